@@ -3,10 +3,10 @@
 //! bincode reads numbers and strings safely, but it trusts the input where values contain values. It recurses as deep as
 //! the input says. It announces as many elements as the input says, and collections allocate memory for them in advance.
 //! It reads that many elements even if an element takes no bytes. For this reason [`Limited`] reads structs, sequences,
-//! maps and enums itself, in bincode's format, and leaves only numbers and strings to bincode. A [`Listener`] can hear of all that is read.
+//! maps, enums and strings itself, in bincode's format, and leaves only numbers to bincode. A [`Listener`] can hear of all that is read.
 
 use crate::error::{Error, ErrorKind};
-use bincode::{BincodeRead, DefaultOptions};
+use bincode::DefaultOptions;
 use serde::de::{
     Deserialize, DeserializeOwned, DeserializeSeed, Deserializer, EnumAccess, Error as _, IntoDeserializer,
     MapAccess, SeqAccess, VariantAccess, Visitor,
@@ -159,21 +159,6 @@ impl io::Read for Input<'_> {
     }
 }
 
-impl<'de> BincodeRead<'de> for &mut Input<'de> {
-    fn forward_read_str<V: Visitor<'de>>(&mut self, len: usize, visitor: V) -> Result<V::Value> {
-        let text = std::str::from_utf8(self.take(len)?).map_err(bincode::ErrorKind::InvalidUtf8Encoding)?;
-        visitor.visit_borrowed_str(text)
-    }
-
-    fn get_byte_buffer(&mut self, len: usize) -> Result<Vec<u8>> {
-        Ok(self.take(len)?.to_vec())
-    }
-
-    fn forward_read_bytes<V: Visitor<'de>>(&mut self, len: usize, visitor: V) -> Result<V::Value> {
-        visitor.visit_borrowed_bytes(self.take(len)?)
-    }
-}
-
 /// A deserializer for the bytes of one value. It enforces the limits.
 struct Limited<'a, 'de, 'v, L> {
     input: Input<'de>,
@@ -189,10 +174,10 @@ struct Limited<'a, 'de, 'v, L> {
 }
 
 impl<'a, 'de, 'v, L: Listener> Limited<'a, 'de, 'v, L> {
-    /// Reads a number, a text or the like.
+    /// Reads a number or the like.
     #[inline]
     fn plain<T: Deserialize<'de>>(&mut self) -> Result<T> {
-        T::deserialize(&mut bincode::Deserializer::with_bincode_read(&mut self.input, DefaultOptions::new()))
+        T::deserialize(&mut bincode::Deserializer::with_reader(&mut self.input, DefaultOptions::new()))
     }
 
     /// Reads an unsigned number of more than 8 bits.
@@ -201,8 +186,20 @@ impl<'a, 'de, 'v, L: Listener> Limited<'a, 'de, 'v, L> {
         self.input.small().map_or_else(|| self.plain(), |byte| Ok(byte.into()))
     }
 
+    /// Reads a length, and so many bytes.
+    #[inline]
+    fn counted(&mut self) -> Result<&'de [u8]> {
+        let len: u64 = self.number()?;
+        Ok(self.input.take(usize::try_from(len).unwrap_or(usize::MAX))?)
+    }
+
+    fn text<T: From<&'de str>>(&mut self) -> Result<T> {
+        let text = std::str::from_utf8(self.counted()?).map_err(bincode::ErrorKind::InvalidUtf8Encoding)?;
+        Ok(text.into())
+    }
+
     fn bytes(&mut self) -> Result<&'de [u8]> {
-        let bytes: &'de [u8] = self.plain()?;
+        let bytes = self.counted()?;
         self.listener.write(format_args!("{} bytes \"{}\"", bytes.len(), bytes.escape_ascii()))?;
         self.listener.note(self.depth, || Scalar::Bytes(bytes.to_vec()));
         Ok(bytes)
@@ -282,13 +279,13 @@ impl<'de, 'v, L: Listener> Deserializer<'v> for &mut Limited<'_, 'de, 'v, L> {
         deserialize_i32, i32, plain, visit_i32, |value| Scalar::Number(*value as u128);
         deserialize_i64, i64, plain, visit_i64, |value| Scalar::Number(*value as u128);
         deserialize_i128, i128, plain, visit_i128, |value| Scalar::Number(*value as u128);
-        deserialize_string, String, plain, visit_string, |value| Scalar::Text(value.clone());
+        deserialize_string, String, text, visit_string, |value| Scalar::Text(value.clone());
     }
 
     refuse! { deserialize_any deserialize_identifier deserialize_ignored_any }
 
     fn deserialize_str<V: Visitor<'v>>(self, visitor: V) -> Result<V::Value> {
-        let text: &'de str = self.plain()?;
+        let text: &'de str = self.text()?;
         self.listener.write(format_args!("{text:?}"))?;
         self.listener.note(self.depth, || Scalar::Text(text.to_string()));
         visitor.visit_borrowed_str((self.lending.text)(text))
