@@ -5,10 +5,10 @@
 //! it left; a refusal promises nothing. A request tells what held before it left, and need not have been saved. Facts of different terms are in the order of these terms, whatever their times.
 
 use super::exchange::{Asks, Exchange};
+use super::sorted::Sorted;
 use super::trace::{Lives, Trace};
 use record::{Focus, Mark, Seen, Step};
 use std::cell::OnceCell;
-use std::collections::{BTreeMap, HashSet};
 use std::ops::Deref;
 use std::time::Duration;
 
@@ -50,7 +50,7 @@ pub(super) enum Role {
 }
 
 /// What a leader has told of its log: by index, the terms of the entries, and where it first told them.
-pub(super) type Told<'a> = BTreeMap<u64, (u64, &'a Exchange)>;
+pub(super) type Told<'a> = Sorted<u64, (u64, &'a Exchange)>;
 
 /// What happened to a server.
 #[derive(Clone, Copy)]
@@ -73,7 +73,7 @@ pub struct Case<'a> {
     /// In the order of the times at which they were known.
     pub(super) facts: Vec<Fact<'a>>,
     /// By term and leader. Within its term, a leader changes no entry.
-    pub(super) logs: BTreeMap<(u64, usize), Told<'a>>,
+    pub(super) logs: Sorted<(u64, usize), Told<'a>>,
     /// The operations that the failure is about, as places in the list.
     pub(super) about: Vec<usize>,
     /// The ids of those whose results are wrong.
@@ -81,7 +81,7 @@ pub struct Case<'a> {
     pub(super) news: OnceCell<Vec<(Duration, usize, News<'a>)>>,
     pub(super) roles: OnceCell<Vec<Known>>,
     /// For each server, life and term: the first fact that shows the server there for certain.
-    pub(super) terms: OnceCell<BTreeMap<(usize, usize, u64), Fact<'a>>>,
+    pub(super) terms: OnceCell<Sorted<(usize, usize, u64), Fact<'a>>>,
 }
 
 impl Deref for Case<'_> {
@@ -108,11 +108,11 @@ impl<'a> Case<'a> {
             Some(Fact { server, life, from, at, term, role, told, is_saved, is_sure })
         }));
         facts.sort_by_key(|fact| fact.at);
-        let mut logs: BTreeMap<(u64, usize), Told<'_>> = BTreeMap::new();
+        let mut logs: Sorted<(u64, usize), Told<'_>> = Sorted::default();
         for one in leaders_news(trace) {
             let Some(term) = one.term else { continue };
-            let log = logs.entry((term, one.from)).or_default();
-            one.known().for_each(|(index, of)| _ = log.entry(index).or_insert((of, one)));
+            let log = logs.at((term, one.from), Told::default);
+            one.known().for_each(|(index, of)| _ = log.at(index, || (of, one)));
         }
         let (about, refused) = about(trace);
         let (news, roles, terms) = Default::default();
@@ -208,7 +208,7 @@ fn about(trace: &Trace) -> (Vec<usize>, Vec<u64>) {
         is_before && write.what.key().is_some() && write.what.written().is_some()
     };
     let written = operations.iter().rev().filter(may_explain).take(WRITES);
-    let written: HashSet<u64> = written.chain(of_focus).map(|seen| seen.id).collect();
+    let written: Vec<u64> = written.chain(of_focus).map(|seen| seen.id).collect();
     let is_about = |seen: &Seen| {
         written.contains(&seen.id)
             || !test.sought.is_empty() && seen.call.what.written() == Some(&*test.sought)

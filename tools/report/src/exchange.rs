@@ -5,7 +5,7 @@
 use super::entries::entries;
 use labgob::{Field, Scalar};
 use record::{Messages, Rpc, Sender};
-use std::collections::HashMap;
+use std::collections::VecDeque;
 use std::mem::{Discriminant, discriminant};
 use std::sync::Arc;
 use std::time::Duration;
@@ -208,35 +208,40 @@ fn is_leaders(name: &str) -> bool {
 /// Words that say that a request for votes only asks who would vote.
 const TRIALS: [&str; 7] = ["prevote", "would", "probe", "trial", "poll", "dry", "canvass"];
 
-/// What was read already, by method and bytes: a leader sends most requests to several servers, or again and again, and most replies say the
-/// same.
+/// What was read already: a leader sends most requests to several servers, or again and again, and most replies say the same.
 #[derive(Default)]
 struct Decoded<'a> {
-    requests: HashMap<(u8, Option<&'a [u8]>), Exchange>,
-    replies: HashMap<(u8, Option<&'a [u8]>), Reply>,
-    forms: Forms,
+    requests: Recent<(u8, Option<&'a [u8]>), Exchange>,
+    replies: Recent<(u8, Option<&'a [u8]>), Reply>,
+    /// Which fields hold the numbers, by the method and the own fields of a request.
+    forms: Recent<(u8, Vec<Form>), Numbers>,
 }
 
-/// For each method, the own fields of the last request that was read, and its numbers among them. Most requests have the same fields.
-#[derive(Default)]
-struct Forms(HashMap<u8, (Vec<Form>, Numbers)>);
+/// The last few values that were made, with their keys. Older ones are seldom needed again.
+struct Recent<K, V>(VecDeque<(K, V)>);
+
+impl<K, V> Default for Recent<K, V> {
+    fn default() -> Recent<K, V> {
+        Recent(VecDeque::new())
+    }
+}
+
+impl<K, V> Recent<K, V> {
+    const KEPT: usize = 16;
+
+    /// The value of the newest key that `is_key`; if there is none, the one that `make` returns.
+    fn get(&mut self, is_key: impl Fn(&K) -> bool, make: impl FnOnce() -> (K, V)) -> &V {
+        let place = self.0.iter().position(|(key, _)| is_key(key)).unwrap_or_else(|| {
+            self.0.truncate(Self::KEPT - 1);
+            self.0.push_front(make());
+            0
+        });
+        &self.0[place].1
+    }
+}
 
 /// The name of a field, and what kind of value it has.
 type Form = (&'static str, Discriminant<Scalar>);
-
-impl Forms {
-    fn numbers(&mut self, method: u8, asks: Asks, args: &Said) -> Numbers {
-        let form = || args.own.iter().map(|field| (field.name, discriminant(&field.value)));
-        match self.0.get(&method) {
-            Some((last, numbers)) if last.iter().copied().eq(form()) => *numbers,
-            _ => {
-                let numbers = Numbers::of(asks, args);
-                self.0.insert(method, (form().collect(), numbers));
-                numbers
-            }
-        }
-    }
-}
 
 /// What a reply says.
 struct Reply {
@@ -278,18 +283,24 @@ fn exchange<'a>(
         Sender::Client(_) => return None,
     };
     let Decoded { requests, replies, forms } = decoded;
-    let request = requests.entry((rpc.method, rpc.raw_args())).or_insert_with(|| {
+    let mut read_request = || {
         let asks = methods[usize::from(rpc.method)];
-        let numbers = |args: &Said| forms.numbers(rpc.method, asks, args);
+        let numbers = |args: &Said| {
+            let form = || args.own.iter().map(|field| (field.name, discriminant(&field.value)));
+            let is_same =
+                |(method, last): &(u8, Vec<Form>)| *method == rpc.method && last.iter().copied().eq(form());
+            *forms.get(is_same, || ((rpc.method, form().collect()), Numbers::of(asks, args)))
+        };
         let mut request = read(asks, messages.args_fields(rpc), has_commands, numbers);
         // The record has the beginning of a long request: the last entry there may be a part of one.
         if !rpc.has_all_args() {
             request.entries = request.entries.split_last().map_or([].into(), |(_, whole)| whole.into());
         }
         request
-    });
-    let reply = replies.entry((rpc.method, rpc.raw_reply()));
-    let reply = reply.or_insert_with(|| Reply::read(messages.reply_fields(rpc)));
+    };
+    let (asked, answered) = ((rpc.method, rpc.raw_args()), (rpc.method, rpc.raw_reply()));
+    let request = requests.get(|key| *key == asked, || (asked, read_request()));
+    let reply = replies.get(|key| *key == answered, || (answered, Reply::read(messages.reply_fields(rpc))));
     Some(Exchange {
         number,
         from,
@@ -402,8 +413,9 @@ struct Said {
 }
 
 impl Said {
-    fn new(fields: Vec<Field>) -> Said {
-        Said { own: fields.into_iter().filter(|field| field.depth == 1).collect() }
+    fn new(mut fields: Vec<Field>) -> Said {
+        fields.retain(|field| field.depth == 1);
+        Said { own: fields }
     }
 
     /// The fields with their names in small letters.

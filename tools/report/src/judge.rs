@@ -11,6 +11,7 @@ mod names;
 mod operation;
 #[cfg(test)]
 mod samples;
+mod sorted;
 mod trace;
 mod verdict;
 

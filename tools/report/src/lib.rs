@@ -4,13 +4,14 @@
 //! | --- | --- |
 //! | `exchange`, `entries` | what servers say to each other, in the terms of the paper's Figure 2 |
 //! | `clients` | what clients ask servers for |
-//! | `trace`, `case` | all that is known of a test that has ended, and what follows from it: everything below is made from it |
+//! | `trace`, `read`, `case` | all that is known of a test that has ended, and what follows from it: everything below is made from it |
 //! | `verdict` | why it has failed |
 //! | `story`, `event`, `operation` | what happened before, in words |
 //! | `text`, `log_file`, `page` | the report for a terminal, the log, the page; `files`: where the last two are |
 //! | `lanes`, `messages`, `logs` | what the page draws |
 //! | `outcome` | a test, and how it ended: what the log and the page are about |
 //! | `run` | a simulated run, and the commands that make it again |
+//! | `sorted` | the map that judges use |
 #![forbid(unsafe_code)]
 
 mod case;
@@ -27,9 +28,11 @@ mod names;
 mod operation;
 mod outcome;
 mod page;
+mod read;
 mod run;
 #[cfg(test)]
 mod samples;
+mod sorted;
 mod story;
 mod text;
 mod trace;

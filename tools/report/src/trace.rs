@@ -1,6 +1,6 @@
 //! What the record holds of a test that has ended, read once: the story, the verdict, the page and the log are made from it.
 
-use super::clients::{self, Request};
+use super::clients::Request;
 use super::exchange::{Asks, Exchange, exchanges};
 use super::names::Names;
 use record::acts::Steps;
@@ -34,25 +34,15 @@ pub struct Trace {
 }
 
 impl Trace {
-    /// The trace of a test that has ended at a time, or has failed. `focus`: what the failure is about.
-    pub fn read(end: Duration, focus: Option<Focus>) -> Trace {
-        let servers = record::with_servers(|servers| servers.clone());
-        let operations = record::operations(|operations| operations.seen());
-        let ((exchanges, is_all), names, requests) = record::messages(|messages, _| {
-            let (exchanges, is_all) = exchanges(messages, true);
-            let names = Names::of(messages, &exchanges);
-            ((exchanges, is_all), names, clients::requests(messages, &operations))
-        });
-        let (acts, test, silent) = (record::acts(), record::test(), record::silent());
-        let trace = Trace::of(servers, exchanges, is_all);
-        Trace { names, operations, requests, acts, test, focus, end, silent, ..trace }
-    }
-
-    /// What servers have told each other in the test until now, but for the commands: this shows whether one has broken a rule.
-    pub(super) fn of_servers() -> Trace {
-        let servers = record::with_servers(|servers| servers.clone());
+    /// Calls `f` with what servers have told each other in the test until now, but for the commands: this shows whether one has broken a rule.
+    /// No other thread may run meanwhile: the record lends its servers, because a copy takes long.
+    pub(super) fn of_servers<T>(f: impl FnOnce(&Trace) -> T) -> T {
+        let servers = record::with_servers(std::mem::take);
         let (exchanges, is_all) = record::messages(|messages, _| exchanges(messages, false));
-        Trace::of(servers, exchanges, is_all)
+        let trace = Trace::of(servers, exchanges, is_all);
+        let result = f(&trace);
+        record::with_servers(|servers| *servers = trace.servers);
+        result
     }
 
     /// `is_all`: whether the exchanges are all of the test.

@@ -128,8 +128,7 @@ pub(super) fn of(case: &Case<'_>, is_servers: bool) -> Option<Found> {
 
 /// Whether the messages prove that a server has broken a rule of Raft, so that results can be wrong. They prove nothing if some are unlike those of the paper.
 pub fn breaks_rule() -> bool {
-    let trace = Trace::of_servers();
-    trace.is_whole && unsafe_deed(&Case::of(&trace)).is_some()
+    Trace::of_servers(|trace| trace.is_whole && unsafe_deed(&Case::of(trace)).is_some())
 }
 
 /// The first thing that a server has done for certain that can lead to wrong results.

@@ -306,14 +306,14 @@ pub(super) fn waits_for_ever(case: &Case<'_>) -> Option<Verdict> {
     case.tried(|seen| seen.ret.is_none()).find_map(|(Seen { call, .. }, requests)| {
         let last = requests.last()?;
         let (server, arrived) = (last.server?, last.arrived.filter(|_| last.answered.is_none())?);
-        let end = |log: &Told<'_>| log.last_key_value().map_or(0, |(last, _)| *last);
+        let end = |log: &Told<'_>| log.iter().next_back().map_or(0, |(last, _)| *last);
         let logs = || case.logs.iter();
         // The request's entry may be one of several that it has sent nobody.
         let own = logs().filter(|((_, leader), _)| *leader == server).map(|(_, log)| end(log)).max().unwrap_or(0) + MANY as u64;
         let is_over = |one: &&Exchange| {
             // A leader commits nothing before it has an entry of its own term.
             let log = logs().find(|(leader, _)| Some(leader.0) == one.term && leader.1 == one.from);
-            let log = log.filter(|(leader, log)| log.values().any(|(of, _)| *of == leader.0));
+            let log = log.filter(|(leader, log)| log.iter().any(|(_, (of, _))| *of == leader.0));
             let all = log.map_or(0, |(_, log)| end(log));
             let follows = one.to == server && one.asks == Asks::Append && one.is_accepted() && one.arrived >= Some(arrived);
             follows && one.commit.is_some_and(|commit| commit >= all.min(own))

@@ -7,10 +7,10 @@ use super::mistake::{Verdict, mistake};
 use crate::case::{Case, News, Told};
 use crate::event::{Event, Place, s};
 use crate::exchange::{Asks, Exchange};
+use crate::sorted::Sorted;
 use record::Focus;
 use std::cell::OnceCell;
 use std::cmp::Reverse;
-use std::collections::BTreeMap;
 use std::ops::Deref;
 use std::time::Duration;
 
@@ -61,15 +61,15 @@ pub(super) enum How {
 #[derive(Default)]
 pub(super) struct Logs<'a> {
     /// By server and the leader's term, in the order of time.
-    same: BTreeMap<(usize, u64), Vec<Same<'a>>>,
+    same: Sorted<(usize, u64), Vec<Same<'a>>>,
     /// By server and term: the first index from which on the leader of the term may have replaced the server's entries, and since when.
-    replaced: BTreeMap<(usize, u64), (u64, Duration)>,
+    replaced: Sorted<(usize, u64), (u64, Duration)>,
     /// By the leader's term: the last of its entries that each other server may have.
-    got: BTreeMap<u64, Vec<u64>>,
+    got: Sorted<u64, Vec<u64>>,
     /// By the leader's term: the last of its entries that each other server may have confirmed to it.
-    heard: BTreeMap<u64, Vec<u64>>,
+    heard: Sorted<u64, Vec<u64>>,
     /// By the leader's term: the last entry that may be committed.
-    committed: BTreeMap<u64, u64>,
+    committed: Sorted<u64, u64>,
     /// By server: the last entry that others have called committed, and the newest term in which it may have led.
     told: Vec<u64>,
     led: Vec<u64>,
@@ -134,7 +134,7 @@ impl<'a> Logs<'a> {
                     // A number in the answer may tell of more than the request had.
                     let got = self.got.get(&term).map(|got| got[one.to]).filter(|got| *got > 0);
                     let last = if one.taken.is_some() { got } else { one.last() };
-                    let heard = self.heard.entry(term).or_insert_with(|| vec![0; case.servers.count]);
+                    let heard = self.heard.at(term, || vec![0; case.servers.count]);
                     rise(&mut heard[one.to], last.or(Some(u64::MAX)));
                 }
                 let may_lead = one.asks == Asks::Vote && one.is_granted != Some(false);
@@ -153,7 +153,7 @@ impl<'a> Logs<'a> {
             News::Did(mark) if mark.is_applied() => (mark.index, Place::Of(Focus::Mark(mark.id))),
             _ => return None,
         };
-        let since = self.committed.iter().find(|(_, last)| **last >= index).map(|(term, _)| *term);
+        let since = self.committed.iter().find(|(_, last)| *last >= index).map(|(term, _)| *term);
         let event = |how| {
             let what = format!("server {server} takes index {index} for committed{how}");
             Event::new(at, place, what).about(index)
@@ -182,8 +182,12 @@ impl<'a> Logs<'a> {
         if self.told[server] >= index {
             return None;
         }
-        let others =
-            self.got.values().map(|got| got.iter().filter(|last| **last >= index).count()).max().unwrap_or(0);
+        let others = self
+            .got
+            .iter()
+            .map(|(_, got)| got.iter().filter(|last| **last >= index).count())
+            .max()
+            .unwrap_or(0);
         let (details, rule) = if 2 * (others + 1) > case.servers.count {
             (
                 ": no majority has an entry of the leader's own term".to_string(),
@@ -203,7 +207,7 @@ impl<'a> Logs<'a> {
 
     fn note(&mut self, server: usize, term: u64, same: Option<Same<'a>>) {
         let Some(same) = same else { return };
-        let own = self.same.entry((server, term)).or_default();
+        let own = self.same.at((server, term), Vec::new);
         let is_as_good = |other: &&Same<'_>| other.how != How::Sent || same.how == How::Sent;
         if own.iter().rfind(is_as_good).is_none_or(|other| other.last < same.last) {
             own.push(same);
@@ -219,15 +223,15 @@ impl<'a> Logs<'a> {
         };
         // An append without entries replaces none. A reply may have the term in which it leaves.
         if !(one.is_accepted() && one.count == Some(0)) {
-            let known = self.replaced.entry((one.to, term)).or_insert((first, at));
+            let known = self.replaced.at((one.to, term), || (first, at));
             known.0 = first.min(known.0);
         }
         if one.is_granted == Some(false) {
             return;
         }
-        let got = self.got.entry(term).or_insert_with(|| vec![0; case.servers.count]);
+        let got = self.got.at(term, || vec![0; case.servers.count]);
         let in_snapshot = one.index.filter(|_| one.asks == Asks::Snapshot);
-        let committed = self.committed.entry(term).or_default();
+        let committed = self.committed.at(term, || 0);
         rise(committed, in_snapshot);
         if !rise(&mut got[one.to], Some(one.last().unwrap_or(u64::MAX))) {
             return;
@@ -258,10 +262,10 @@ impl<'a> Logs<'a> {
         known.find_map(|(of, same)| {
             // Of a long append, the record has only the first entries.
             let log = case.logs.get(&(of, same.told.from))?;
-            let (&index, &(entry, _)) = log.range(..=same.last).next_back()?;
+            let &(index, (entry, _)) = log.range(..=same.last).next_back()?;
             let is_kept = same.life == life || same.how != How::Sent && same.life < life;
             let mut later = self.replaced.range((server, of + 1)..=(server, u64::MAX));
-            let may_replace = |((_, newer), (first, since)): (&(usize, u64), &(u64, Duration))| {
+            let may_replace = |((_, newer), (first, since)): &((usize, u64), (u64, Duration))| {
                 let has_same = |log: &Told<'_>| log.get(&index).is_some_and(|(known, _)| *known == entry);
                 let mut logs = case.logs.range((*newer, 0)..=(*newer, usize::MAX));
                 *since <= until && *first <= index && !logs.any(|(_, log)| has_same(log))

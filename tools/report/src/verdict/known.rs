@@ -2,16 +2,16 @@
 
 use crate::case::{Case, Fact};
 use crate::exchange::{Asks, Exchange};
-use std::collections::BTreeMap;
+use crate::sorted::Sorted;
 use std::time::Duration;
 
 impl<'a> Case<'a> {
     /// What shows that the receiver of a request was in a newer term than the sender before the request came.
     pub(super) fn newer(&self, one: &Exchange) -> Option<&Fact<'a>> {
         let terms = self.terms.get_or_init(|| {
-            let mut first = BTreeMap::new();
+            let mut first = Sorted::default();
             for fact in self.facts.iter().filter(|fact| fact.is_sure) {
-                first.entry((fact.server, fact.life, fact.term)).or_insert(*fact);
+                first.at((fact.server, fact.life, fact.term), || *fact);
             }
             first
         });
@@ -63,6 +63,7 @@ impl<'a> Case<'a> {
         };
         self.trace.exchanges.iter().any(has_counted) || self.knows_committed(server, index, by)
     }
+
     /// What shows that a follower had the entry that an append follows, although it refuses this append: its answer to an earlier request,
     /// if possible to one with entries.
     pub(super) fn had_entry_before(&self, refused: &Exchange) -> Option<&'a Exchange> {

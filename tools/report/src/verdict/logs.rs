@@ -5,19 +5,20 @@ use super::mistake::{Verdict, mistake};
 use crate::case::{Case, News, leaders_news};
 use crate::event::{Event, Place, s};
 use crate::exchange::{Asks, Exchange};
+use crate::sorted::Sorted;
 use record::{Focus, Mark, Step};
 use std::cmp::Reverse;
-use std::collections::{BTreeSet, HashMap};
 use std::time::Duration;
 
 /// Whether requests for votes count entries as appends do, as far as anything tells it: what a new leader sends first follows the last entry
 /// that it has told the voters.
 fn votes_count_as_appends(exchanges: &[Exchange]) -> bool {
-    let (mut asked, mut has_other) = (HashMap::new(), false);
+    let (mut asked, mut has_other) = (Sorted::default(), false);
     for one in exchanges {
         if one.asks == Asks::Vote {
-            asked.entry((one.from, one.term)).or_insert(Some(one.index));
-        } else if let Some(last) = asked.get_mut(&(one.from, one.term)).and_then(Option::take)
+            asked.at((one.from, one.term), || Some(one.index));
+        } else if asked.get(&(one.from, one.term)).is_some()
+            && let Some(last) = asked.at((one.from, one.term), || None).take()
             && one.asks == Asks::Append
         {
             if last > Some(0) && last == one.index {
@@ -117,12 +118,14 @@ pub(super) fn leaves_gaps(case: &Case<'_>) -> Option<Verdict> {
     });
     // By server: the indexes and terms of the entries that it was sent, the last index at which it may have got any entry, and the terms in which
     // it may have led. A leader gets entries from clients.
-    let (mut sent, mut unknown, mut led) = (BTreeSet::new(), vec![0; case.servers.count], BTreeSet::new());
+    let count = case.servers.count;
+    let (mut sent, mut unknown, mut led) =
+        (vec![Sorted::default(); count], vec![0; count], vec![Sorted::default(); count]);
     news.find_map(|&(_, server, news)| {
         let one = match news {
             News::Got(one) if one.is_leaders() => {
                 let new = one.known().filter(|(index, _)| Some(*index) > one.index);
-                sent.extend(new.map(|(index, term)| (server, index, term)));
+                new.for_each(|entry| _ = sent[server].add(entry));
                 let terms = one.entries.iter().filter(|(term, _)| term.is_some()).count() as u64;
                 let is_known = one.asks == Asks::Append && one.index.is_some() && one.count == Some(terms);
                 rise(&mut unknown[server], one.last().or(Some(u64::MAX)).filter(|_| !is_known));
@@ -131,17 +134,17 @@ pub(super) fn leaves_gaps(case: &Case<'_>) -> Option<Verdict> {
             News::Sent(one) | News::Heard(one)
                 if one.is_leaders() || one.asks == Asks::Vote && one.is_granted != Some(false) =>
             {
-                led.extend(one.term.map(|term| (server, term)));
+                one.term.into_iter().for_each(|term| _ = led[server].add(term));
                 return None;
             }
             News::Answered(one) if one.confirmed() > one.index => one,
             _ => return None,
         };
         let (index, term) = one.known().next().filter(|(index, _)| Some(*index) == one.index)?;
-        let may_have = sent.contains(&(server, index, term)) || led.contains(&(server, term)) || unknown[server] >= index;
+        let (sent, led) = (&sent[server], &led[server]);
+        let may_have = sent.get(&(index, term)).or(led.get(&term)).is_some() || unknown[server] >= index;
         // A server need not compare what it knows to be committed; but then it has some entry there.
-        let is_short = sent.range((server, index, 0)..=(server, index, u64::MAX)).next().is_none()
-            && led.range((server, 0)..=(server, u64::MAX)).next().is_none();
+        let is_short = sent.range((index, 0)..=(index, u64::MAX)).len() == 0 && led.iter().len() == 0;
         if may_have || !is_short && case.may_know_committed(server, index, one.answered?) {
             return None;
         }
@@ -192,7 +195,7 @@ pub(super) fn terms_differ(case: &Case<'_>) -> Option<Verdict> {
         let log = case.logs.get(&(one.term?, one.from))?;
         let differs = |(index, term): &(u64, u64)| log.get(index).is_some_and(|(first, _)| first != term);
         let (index, term) = one.known().find(differs)?;
-        let (first, before) = log[&index];
+        let (first, before) = *log.get(&index)?;
         let how = if one.asks == Asks::Snapshot { "a snapshot" } else { "an append" };
         let what = format!("leader {} sends server {} {how}, with term {term} for entry {index}", one.from, one.to);
         let proof = before.request(format!("leader {} sends entry {index} with term {first}", one.from));
@@ -234,7 +237,7 @@ pub(super) fn commits_without_majority(case: &Evidence<'_, '_>) -> Option<Verdic
     // Everything must be known of each append, and a leader must count as the paper does: up to its last entry.
     let is_usual = |one: &Exchange| {
         let log = one.term.and_then(|term| case.logs.get(&(term, one.from)));
-        let end = log.and_then(|log| log.last_key_value()).map(|(last, _)| *last);
+        let end = log.and_then(|log| log.iter().next_back()).map(|(last, _)| *last);
         one.last().is_some()
             && one.term.is_some()
             && (one.life.is_none() || one.commit.unwrap_or(0) <= end.unwrap_or(0))
@@ -249,22 +252,22 @@ pub(super) fn applies_another(case: &Case<'_>) -> Option<Verdict> {
     let (case, exchanges) = (case, case.whole()?);
     let marks = &case.servers.marks;
     // The command that was applied first at each index.
-    let mut first: HashMap<u64, &str> = HashMap::new();
-    let applied = marks.iter().filter(|mark| mark.is_applied());
-    let differ = applied.filter(|mark| *first.entry(mark.index).or_insert(&mark.command) != mark.command);
-    let differ: BTreeSet<u64> = differ.map(|mark| mark.index).collect();
-    if differ.is_empty() {
-        return None;
+    let (mut first, mut differ) = (Sorted::default(), Sorted::default());
+    for mark in marks.iter().filter(|mark| mark.is_applied()) {
+        if *first.at(mark.index, || &mark.command) != &mark.command {
+            differ.add(mark.index);
+        }
     }
+    differ.iter().next()?;
     // The term of each command that servers got. None: it has come twice.
-    let mut terms: HashMap<(u64, &str), Option<u64>> = HashMap::new();
+    let mut terms: Sorted<(u64, &str), Option<u64>> = Sorted::default();
     for Mark { index, command, step, .. } in marks.iter() {
         if let Step::Started(term) = step {
-            let known = terms.entry((*index, command)).or_insert(Some(*term));
+            let known = terms.at((*index, command), || Some(*term));
             *known = known.filter(|known| known == term);
         }
     }
-    let applied = marks.iter().filter(|mark| mark.is_applied() && differ.contains(&mark.index));
+    let applied = marks.iter().filter(|mark| mark.is_applied() && differ.get(&mark.index).is_some());
     let is_known = marks.dropped() == 0 && case.counts_as_tests();
     applied.take_while(|_| is_known).find_map(|mark| {
         let &Mark { server, index, at, id, .. } = mark;

@@ -4,7 +4,7 @@ use super::mistake::{Verdict, mistake};
 use crate::case::{Case, Fact, Role};
 use crate::event::{Event, Place, s};
 use crate::exchange::{Asks, Exchange};
-use std::collections::{BTreeMap, BTreeSet};
+use crate::sorted::Sorted;
 use std::time::Duration;
 
 impl Fact<'_> {
@@ -31,9 +31,9 @@ pub(super) fn goes_back(case: &Case<'_>) -> Option<Verdict> {
         return None;
     }
     // When each server was first known to be in a term, in each of its lives.
-    let mut first: BTreeMap<(usize, u64, usize, bool), &Fact<'_>> = BTreeMap::new();
+    let mut first: Sorted<(usize, u64, usize, bool), &Fact<'_>> = Sorted::default();
     for fact in case.facts.iter().filter(|fact| fact.is_sure) {
-        first.entry((fact.server, fact.term, fact.life, fact.is_saved)).or_insert(fact);
+        first.at((fact.server, fact.term, fact.life, fact.is_saved), || fact);
     }
     let (fact, before, told) = old.into_iter().find_map(|fact| {
         let told = fact.told.filter(|told| fact.is_saved || told.from == fact.server)?;
@@ -77,9 +77,9 @@ pub(super) fn accepts_old_entries(case: &Case<'_>) -> Option<Verdict> {
 
 /// When each leader was first known to lead in a term.
 fn leaders<'f, 'a>(case: &'f Case<'a>) -> impl Iterator<Item = &'f Fact<'a>> {
-    let mut known = BTreeSet::new();
+    let mut known = Sorted::default();
     let leaders = case.facts.iter().filter(|fact| fact.role == Role::Leader && fact.is_sure);
-    leaders.filter(move |fact| known.insert((fact.server, fact.term)))
+    leaders.filter(move |fact| known.add((fact.server, fact.term)))
 }
 
 /// What a leader has sent to get votes in its term.
@@ -90,9 +90,11 @@ fn asked<'f>(case: &'f Case<'_>, leader: &'f Fact<'_>) -> impl Iterator<Item = &
 }
 
 /// The other servers that may have voted for a leader, as far as it knew when it led.
-fn voters(case: &Case<'_>, leader: &Fact<'_>) -> BTreeSet<usize> {
+fn voters(case: &Case<'_>, leader: &Fact<'_>) -> Vec<usize> {
     let votes = asked(case, leader).filter(|one| one.to != one.from && one.may_count(leader.at));
-    votes.map(|one| one.to).collect()
+    let mut voters = Sorted::default();
+    votes.for_each(|one| _ = voters.add(one.to));
+    voters.iter().map(|(voter, ())| *voter).collect()
 }
 
 pub(super) fn votes_twice(case: &Case<'_>) -> Option<Verdict> {
@@ -107,9 +109,9 @@ pub(super) fn votes_twice(case: &Case<'_>) -> Option<Verdict> {
         .chain(counted.map(|one| (Some(one.sent), one.from, one)))
         .collect();
     votes.sort_by_key(|(at, ..)| *at);
-    let mut first = BTreeMap::new();
+    let mut first = Sorted::default();
     let (before, second) = votes.iter().find_map(|vote| {
-        let before = *first.entry((vote.1, vote.2.term?)).or_insert(vote);
+        let before = *first.at((vote.1, vote.2.term?), || vote);
         (before.2.from != vote.2.from).then_some((before, vote))
     })?;
     let [(whom, first), (_, second)] = [before, second].map(|&(_, voter, one)| {
