@@ -2,8 +2,6 @@
 //! something. The history of the clients' operations must be linearizable all the time.
 
 mod clerk;
-mod history;
-mod judge;
 mod servers;
 
 use cluster::{Act, Verb};
@@ -11,7 +9,7 @@ use crossbeam_channel::{Sender, unbounded};
 use history::History;
 use hunt::{Cluster, Run};
 use kvraft::make_clerk;
-use linearizability::{KvInput, KvOp, KvOutput, Operation};
+use linearizability::{KvInput, KvOp};
 use parking_lot::Mutex;
 use servers::KvServers;
 use std::process::ExitCode;
@@ -54,21 +52,15 @@ fn play(maxraftstate: Option<usize>) {
 }
 
 /// Starts a client, which does what the channel says, one thing after the other. After each, the history is judged.
-fn start_client(number: usize, cluster: &Cluster<KvServers>, history: &Arc<History>) -> Sender<KvInput> {
+fn start_client(number: usize, cluster: &Cluster, history: &Arc<History>) -> Sender<KvInput> {
     let (sender, inputs) = unbounded::<KvInput>();
     let (own, ends) = cluster.make_client();
     cluster.link_client(own, 0..cluster.n, true);
     let (mut clerk, history, name) = (make_clerk(ends), history.clone(), format!("client {number}"));
     harness::spawn_client(name.clone(), move || {
         for input in inputs {
-            if input.op != KvOp::Get {
-                let output = KvOutput { value: String::new() };
-                let write = Operation { input: input.clone(), call: history.now(), output, ret: i64::MAX };
-                history.recorded.lock().pending.push((number, write));
-            }
-            history.record(input, |input| clerk::run(&mut clerk, name.clone(), input));
-            history.recorded.lock().pending.retain(|(client, _)| *client != number);
-            judge::check(&history, "");
+            history.record_pending(number, input, |input| clerk::run(&mut clerk, name.clone(), input));
+            history.judge("");
         }
     });
     sender

@@ -7,7 +7,7 @@ use harness::record::{self, on_server};
 use hunt::Cluster;
 use parking_lot::Mutex;
 use raft::ApplyMsg;
-use std::collections::{BTreeMap, HashSet};
+use std::collections::HashSet;
 use std::sync::Arc;
 
 /// How many indexes in a row, at most, a server may pass over.
@@ -22,21 +22,26 @@ pub struct Ledger(Mutex<Entries>);
 
 #[derive(Default)]
 struct Entries {
-    /// The command at each index, and the server that applied it first. None: this server has passed over the index, as it may
+    /// The command at each index from 1 on, and the server that applied it first. None: this server has passed over the index, as it may
     /// with an entry that has no command.
-    first: BTreeMap<usize, (Option<Command>, usize)>,
-    /// For each server, the last index that it has applied since its start.
-    last: BTreeMap<usize, usize>,
+    first: Vec<(Option<Command>, usize)>,
+    /// For each server that was started, the last index that it has applied since its start.
+    last: Vec<usize>,
     started: HashSet<Command>,
     /// The highest index that a client was told is committed, and the highest term at which that may have happened.
     told: Option<(usize, u64)>,
 }
 
 impl Entries {
+    /// See [`Ledger::decided`].
+    fn decided(&self, index: usize) -> Option<Option<Command>> {
+        self.first.get(index.checked_sub(1)?).map(|(command, _)| *command)
+    }
+
     /// Notes that a server has applied a command at `index`, or has passed over the index. Every server must do the same there: a right
-    /// solution does, because it applies only what is committed.
+    /// solution does, because it applies only what is committed. All earlier indexes of this server were noted.
     fn agree(&mut self, server: usize, index: usize, command: Option<Command>) {
-        let (first, by) = *self.first.entry(index).or_insert((command, server));
+        let Some(&(first, by)) = self.first.get(index - 1) else { return self.first.push((command, server)) };
         if first != command {
             let (at_fault, other) = if first.is_none() { (by, server) } else { (server, by) };
             let message = if let Some((first, command)) = first.zip(command) {
@@ -63,7 +68,9 @@ fn fail(server: usize, index: usize, message: &str) -> ! {
 impl Ledger {
     /// Notes that a server starts: it applies all commands anew. Returns what receives them.
     pub fn begin(self: &Arc<Ledger>, server: usize, life: Life) -> Service {
-        self.0.lock().last.insert(server, 0);
+        let last = &mut self.0.lock().last;
+        last.resize(last.len().max(server + 1), 0);
+        last[server] = 0;
         let ledger = self.clone();
         Box::new(move |msg| ledger.apply(server, &life, msg))
     }
@@ -82,14 +89,14 @@ impl Ledger {
         });
         record::applied(server, index, command);
         // A right solution passes: a leader's blank entry, and all else that is no command, has `command_valid` false or no message.
-        if !entries.started.contains(&command) {
+        if entries.decided(index) != Some(Some(command)) && !entries.started.contains(&command) {
             let message = format!(
                 "Validity: server {server} applies at index {index} the command {command}, which nobody started"
             );
             fail(server, index, &message);
         }
         // A right solution passes, even if blank entries have indexes of their own, which the service never sees.
-        let last = entries.last.insert(server, index).unwrap_or(0);
+        let last = std::mem::replace(&mut entries.last[server], index);
         if !(last + 1..=last + 1 + MOST_BLANKS).contains(&index) {
             let message = format!("Order: server {server} applies index {index} after index {last}");
             fail(server, index, &message);
@@ -101,18 +108,18 @@ impl Ledger {
     /// The command that a server has applied at `index` in this life.
     pub fn applied(&self, server: usize, life: &Life, index: usize) -> Option<Command> {
         let entries = self.0.lock();
-        let is_applied = life.goes_on() && *entries.last.get(&server)? >= index;
-        entries.first.get(&index).filter(|_| is_applied).and_then(|(command, _)| *command)
+        let is_applied = life.goes_on() && *entries.last.get(server)? >= index;
+        entries.decided(index).filter(|_| is_applied).flatten()
     }
 
     /// The command at an index, which a server has applied first. Some(None): it has passed over the index. None: nobody has come so far.
     pub fn decided(&self, index: usize) -> Option<Option<Command>> {
-        self.0.lock().first.get(&index).map(|(command, _)| *command)
+        self.0.lock().decided(index)
     }
 
     /// The last index that a server has applied since its start.
     pub fn last(&self, server: usize) -> usize {
-        self.0.lock().last.get(&server).copied().unwrap_or(0)
+        self.0.lock().last.get(server).copied().unwrap_or(0)
     }
 
     /// Notes that a client may start this command.
@@ -146,8 +153,8 @@ impl Ledger {
     }
 
     /// Starts a command on a server. None: it is down, or does not lead.
-    pub fn start_on(&self, cluster: &Cluster<Rafts>, server: usize, command: Command) -> Option<Started> {
-        let (instance, life) = cluster.living(server)?;
+    pub fn start_on(&self, cluster: &Cluster, server: usize, command: Command) -> Option<Started> {
+        let (instance, life) = cluster.living::<Rafts>(server)?;
         let (index, term, is_leader) = on_server(server, || instance.raft.start(&command));
         if !is_leader || !life.goes_on() {
             return None;
@@ -159,7 +166,7 @@ impl Ledger {
     }
 
     /// The command that the server has applied where it accepted one. If it is that one, the client hears that it is committed.
-    pub fn hear(&self, cluster: &Cluster<Rafts>, started: &Started) -> Option<Command> {
+    pub fn hear(&self, cluster: &Cluster, started: &Started) -> Option<Command> {
         let applied = self.applied(started.server, &started.life, started.index)?;
         if applied == started.command
             && let Some((term, _)) = cluster.state(started.server)

@@ -50,7 +50,7 @@ fn play() {
 }
 
 /// Whether nobody knows yet what became of a command. Tells if it is lost.
-fn is_open(run: &Run<Rafts>, ledger: &Ledger, started: &Started) -> bool {
+fn is_open(run: &Run, ledger: &Ledger, started: &Started) -> bool {
     ledger.hear(&run.cluster, started);
     let Started { server, index, term, command, .. } = *started;
     let decided = ledger.decided(index);

@@ -1,6 +1,6 @@
 //! Acts happen: steps of a person, and what the hunt does.
 
-use super::{Cluster, Host};
+use super::AnyCluster;
 use crossbeam_channel::bounded;
 use harness::Held;
 use labrpc::Fate;
@@ -23,11 +23,10 @@ const SENDING: Duration = Duration::from_millis(1);
 /// How long an elected server takes, at most, to tell the others.
 const FIRST_HEARTBEATS: Duration = Duration::from_millis(20);
 
-impl<H: Host> Cluster<H> {
+impl AnyCluster {
     /// Lets the steps of this run happen. `clients` does what a client does, and returns false if the act is no client's.
     pub fn follow_steps(&self, clients: impl Fn(&'static Act) -> bool + Send + Sync + 'static) {
-        let me = self.me.clone();
-        harness::observe(move |i| Some(H::state(&me.upgrade()?.server(i)?)));
+        self.observe();
         self.decide_fates();
         let me = self.me.clone();
         harness::perform(self.n, move |act| {
@@ -128,11 +127,11 @@ impl<H: Host> Cluster<H> {
 
     /// Whether server `i` says at once whether it leads. If not, a thread that stands still probably has its lock. A server that is down has none.
     fn answers(&self, i: usize) -> bool {
-        let Some(server) = self.server(i) else { return true };
-        let (tell, told) = bounded(1);
+        let Some((server, _)) = self.handle(i) else { return true };
+        let (host, (tell, told)) = (self.host.clone(), bounded(1));
         labrpc::go("asks a server that stands still", move || {
             // Ignore the error: the answer has come too late.
-            let _ = tell.send(H::state(&server));
+            let _ = tell.send(host.state(&server));
         });
         told.recv_timeout(Duration::from_millis(2)).is_ok()
     }

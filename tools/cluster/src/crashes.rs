@@ -1,14 +1,14 @@
 //! Crashes: at once, or at a moment at which they can do harm.
 
-use super::{Cluster, Host};
+use super::AnyCluster;
+use crate::host::Handle;
 use labrpc::Departure;
 use record::acts::{Act, Moment};
 use record::on_server;
-use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
-impl<H: Host> Cluster<H> {
+impl AnyCluster {
     /// Crashes server `i`, if it is up. What it has saved stays.
     pub fn crash(&self, i: usize) {
         self.cut_off(i).iter().for_each(|server| self.kill(i, server));
@@ -19,7 +19,7 @@ impl<H: Host> Cluster<H> {
     pub fn crash_at_save(&self, i: usize, nth: u32) {
         self.set_trap(i, Moment::AfterSave, nth - 1);
         let begun = Instant::now();
-        while self.server(i).is_some() && begun.elapsed() < Duration::from_secs(1) {
+        while self.is_up(i) && begun.elapsed() < Duration::from_secs(1) {
             std::thread::sleep(Duration::from_millis(1));
         }
         self.crash(i);
@@ -55,7 +55,7 @@ impl<H: Host> Cluster<H> {
         self.strike(i);
     }
 
-    /// Crashes server `i` at once. Until [`Cluster::bury`] kills it, its threads run.
+    /// Crashes server `i` at once. Until [`AnyCluster::bury`] kills it, its threads run.
     pub fn strike(&self, i: usize) {
         let server = self.cut_off(i);
         self.graveyard.lock().extend(server.map(|server| (i, server)));
@@ -87,26 +87,26 @@ impl<H: Host> Cluster<H> {
         });
     }
 
-    /// How many requests of server `i` have left, since [`Cluster::watch_messages`].
+    /// How many requests of server `i` have left, since [`AnyCluster::watch_messages`].
     pub fn requests(&self, i: usize) -> usize {
         self.requests[i].load(Ordering::Relaxed)
     }
 
     /// Separates server `i` from the network and from its disk. Its threads still run, but nobody hears of it any more. Returns
     /// the server, which is to be killed; None if it is down, or is being started.
-    fn cut_off(&self, i: usize) -> Option<H::Server> {
+    fn cut_off(&self, i: usize) -> Option<Handle> {
         let slots = &mut *self.slots.lock();
         if !slots[i].life.goes_on() {
             return None;
         }
-        slots[i].life.0.store(false, Ordering::SeqCst);
+        slots[i].life.end();
         record::down(i);
-        self.link_slots(slots, |from, to, is_linked| is_linked && from != i && to != i);
+        self.link_slots(slots, &|from, to, is_linked| is_linked && from != i && to != i);
         // Delete the server before its disk is copied: what it saves after the copy is lost, so nobody may get a reply about it.
         self.net.delete_server(i);
         let slot = &mut slots[i];
         // Copy the disk, so that the old instance cannot write to the disk of its successor.
-        slot.disk = Arc::new(H::copy(&slot.disk));
+        slot.disk = self.host.copy(&slot.disk);
         for (sent, end) in slot.sent.iter_mut().zip(slot.ends.drain(..)) {
             *sent += self.net.get_sent_count(end.name);
         }
@@ -114,7 +114,7 @@ impl<H: Host> Cluster<H> {
     }
 
     /// Kills a server that was cut off.
-    pub(crate) fn kill(&self, i: usize, server: &H::Server) {
+    pub(crate) fn kill(&self, i: usize, server: &Handle) {
         on_server(i, || self.host.kill(server));
     }
 }

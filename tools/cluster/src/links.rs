@@ -1,11 +1,11 @@
 //! Who reaches whom: servers and clients.
 
-use super::{Cluster, Host, Slot};
+use super::{AnyCluster, Slot};
 use labrpc::ClientEnd;
 use rand::seq::SliceRandom;
 use std::sync::atomic::Ordering;
 
-impl<H: Host> Cluster<H> {
+impl AnyCluster {
     /// Sets whether the network loses and delays messages.
     pub fn set_unreliable(&self, yes: bool) {
         self.net.reliable(!yes);
@@ -21,10 +21,10 @@ impl<H: Host> Cluster<H> {
     /// Sets which servers reach which others. `reaches` is given the sender of requests, their receiver, and whether the receiver
     /// gets them now. A server that is down reaches nobody and is not reached.
     pub fn link(&self, reaches: impl Fn(usize, usize, bool) -> bool) {
-        self.link_slots(&mut self.slots.lock(), reaches);
+        self.link_slots(&mut self.slots.lock(), &reaches);
     }
 
-    pub(crate) fn link_slots(&self, slots: &mut [Slot<H>], reaches: impl Fn(usize, usize, bool) -> bool) {
+    pub(crate) fn link_slots(&self, slots: &mut [Slot], reaches: &dyn Fn(usize, usize, bool) -> bool) {
         let is_up: Vec<bool> = slots.iter().map(|slot| !slot.ends.is_empty()).collect();
         for (i, slot) in slots.iter_mut().enumerate() {
             for (j, end) in slot.ends.iter_mut().enumerate() {

@@ -2,7 +2,7 @@
 
 use crate::figures::{Cost, Figure};
 use crate::tally::{self, Counts, Most, What};
-use cluster::{Cluster, Host};
+use cluster::{AnyCluster, Cluster, Host};
 use harness::LockWatch;
 use labrpc::Latency;
 use std::sync::Arc;
@@ -109,7 +109,7 @@ fn idle() -> Cost {
 }
 
 /// How long it takes until a follower that was away has caught up.
-fn late<H: Host>(cluster: &Cluster<H>, client: &mut Client, times: usize) -> Cost {
+fn late(cluster: &AnyCluster, client: &mut Client, times: usize) -> Cost {
     tally::note();
     let took: Duration = (0..ABSENCES).map(|_| absence(cluster, client, times * MISSED)).sum();
     Cost::new(Figure::CatchUp, took.as_secs_f64() * 1e3 / ABSENCES as f64, sends(What::Entries, "entries"))
@@ -132,14 +132,14 @@ fn work(clients: &mut [Client], operations: usize) -> Duration {
 }
 
 /// The server that leads, as soon as there is one.
-fn leader<H: Host>(cluster: &Cluster<H>) -> usize {
+fn leader(cluster: &AnyCluster) -> usize {
     let leader = cluster.wait_for_leader(&[0, 1, 2], Duration::from_secs(10));
     leader.expect("no server has led for 10 s")
 }
 
 /// Restarts a follower that has missed so many operations. Returns how long it takes until it has caught up: the leader needs it then,
 /// because the third server is cut off.
-fn absence<H: Host>(cluster: &Cluster<H>, client: &mut Client, missed: usize) -> Duration {
+fn absence(cluster: &AnyCluster, client: &mut Client, missed: usize) -> Duration {
     let leader = leader(cluster);
     let [away, other] = [1, 2].map(|i| (leader + i) % SERVERS);
     cluster.crash(away);

@@ -7,7 +7,6 @@ mod hang;
 mod leftovers;
 mod locks;
 mod logger;
-mod messages;
 mod observer;
 mod pauses;
 mod peak;
@@ -20,7 +19,6 @@ mod watch;
 mod whereabouts;
 
 pub use locks::LockWatch;
-pub use observer::observe;
 pub use pauses::{Held, end_pause, pause_server};
 pub use peak::busy_threads;
 pub use player::{perform, steps};
@@ -91,7 +89,7 @@ fn run_in_real_time(limit: Duration, (name, test): Test, start: &Start) -> Vec<S
     let is_observed = session::draws(start);
     if is_observed {
         record::start();
-        messages::start();
+        record::record_messages();
         observer::start();
     }
     logger::install(false, is_observed, false);

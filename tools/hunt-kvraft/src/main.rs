@@ -3,17 +3,12 @@
 
 #[path = "../../../kvraft/tests/clerk.rs"]
 mod clerk;
-#[path = "../../../kvraft/tests/history.rs"]
-mod history;
-#[path = "../../../kvraft/tests/judge.rs"]
-mod judge;
 #[path = "../../../kvraft/tests/servers.rs"]
 mod servers;
 
 use harness::{Task, record};
 use history::History;
 use hunt::{Cluster, Demand, Prey, Run};
-use judge::check;
 use kvraft::{Clerk, make_clerk};
 use linearizability::{KvInput, KvOp};
 use parking_lot::Mutex;
@@ -96,9 +91,9 @@ fn hunt_kvraft() {
         }
     };
     get_all();
-    check(&history, "");
+    history.judge("");
     run.with_each_majority(get_all);
-    check(&history, ", since servers were cut off");
+    history.judge(", since servers were cut off");
     run.check_speed(|| {
         let begun = Instant::now();
         operate(KvInput { op: KvOp::Append, key: "speed".to_string(), value: "x".to_string() });
@@ -120,7 +115,7 @@ struct Client {
 }
 
 impl Client {
-    fn new(cluster: &Cluster<KvServers>, name: String) -> Client {
+    fn new(cluster: &Cluster, name: String) -> Client {
         let (number, ends) = cluster.make_client();
         cluster.link_client(number, 0..cluster.n, true);
         Client { name, clerk: make_clerk(ends) }

@@ -108,7 +108,7 @@ fn describe(ledger: &Ledger, n: usize) -> String {
 }
 
 struct Client<'a> {
-    cluster: &'a Arc<Cluster<Rafts>>,
+    cluster: &'a Arc<Cluster>,
     ledger: &'a Ledger,
     number: usize,
 }

@@ -27,7 +27,7 @@ fn links_are_fast_after_the_last_fault() {
         run.disturb();
         for (from, to) in [(0, 1), (1, 0)].repeat(10) {
             let begun = Instant::now();
-            let server = run.cluster.server(from).expect("all servers run");
+            let (server, _) = run.cluster.living::<Idlers>(from).expect("all servers run");
             assert!(server.ends[to].call("Idler.Answer", &(), &mut ()), "the network is calm");
             assert!(begun.elapsed() < Duration::from_millis(10), "a call took {:?}", begun.elapsed());
         }
@@ -42,7 +42,7 @@ fn a_step_crashes_a_server_when_it_sends() {
     let lives = Arc::new(AtomicUsize::new(0));
     let host = Idlers { lives: lives.clone(), ..Idlers::default() };
     let run = Run::begin(host, scenario.parse().expect("it is a scenario"), "Hunt");
-    let first = run.cluster.server(0).expect("all servers run");
+    let (first, _) = run.cluster.living::<Idlers>(0).expect("all servers run");
     let sends = harness::spawn("server 0 sends", move || {
         [50, 200, 200].map(|millis| {
             std::thread::sleep(Duration::from_millis(millis));

@@ -3,8 +3,6 @@
 
 #[path = "../../../kvraft/tests/clerk.rs"]
 mod clerk;
-#[path = "../../../kvraft/tests/history.rs"]
-mod history;
 mod processes;
 mod storm;
 
@@ -25,8 +23,8 @@ use std::sync::Arc;
 use std::sync::mpsc::{Receiver, Sender, channel};
 use std::thread::{park, sleep, spawn};
 use std::time::Duration;
-use store::disk;
-use store::net::Peers;
+use store_server::disk;
+use store_server::net::Peers;
 
 /// The size of Raft's state, in bytes, at which a server takes a snapshot.
 const SNAPSHOTS_AT: usize = 16 << 20;
@@ -73,7 +71,7 @@ struct Settings {
 }
 
 fn main() {
-    store::end(run());
+    store_server::end(run());
 }
 
 fn run() -> Result<()> {
@@ -123,7 +121,9 @@ fn serve(processes: &Arc<Processes>, own: Range<usize>, ends: Vec<ClientEnd>) ->
             ["put" | "append", _, _, ..] | ["get", _] => orders.send(line)?,
             ["build"] => {
                 let cargo = std::env::var("CARGO").unwrap_or_else(|_| "cargo".to_string());
-                let built = Command::new(cargo).args(["build", "--package", "store"]).status()?;
+                let built = Command::new(cargo)
+                    .args(["build", "--package", "store", "--package", "store-server"])
+                    .status()?;
                 for i in own.clone().filter(|_| built.success()) {
                     println!("restarts server {i}");
                     processes.perform(&Act::Restart(i))?;

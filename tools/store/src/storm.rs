@@ -1,13 +1,13 @@
 //! `make storm`: disturbs real servers while clients work. The history of the clients' operations must be linearizable.
 
-use crate::history::History;
 use crate::{clerk, processes::Processes};
 use anyhow::{Result, bail};
 use harness::record::acts::{Act, Moment};
 use harness::record::{self, Focus};
+use history::History;
 use kvraft::make_clerk;
 use labrpc::ClientEnd;
-use linearizability::{CheckResult, KvInput, KvOp, KvOutput, Operation};
+use linearizability::{CheckResult, KvInput, KvOp};
 use lines::{LogLine, State};
 use rand::random_range;
 use rand::seq::SliceRandom;
@@ -113,13 +113,8 @@ fn work(client: usize, history: &History, ends: Vec<ClientEnd>, is_over: &Atomic
         count += 1;
         let value = if op == KvOp::Get { String::new() } else { format!("{client}.{count} ") };
         let input = KvInput { op, key: key.to_string(), value };
-        if op != KvOp::Get {
-            let output = KvOutput { value: String::new() };
-            let write = Operation { input: input.clone(), call: history.now(), output, ret: i64::MAX };
-            history.recorded.lock().pending.push((client, write));
-        }
-        history.record(input, |input| clerk::run(&mut clerk, format!("client {client}"), input));
-        history.recorded.lock().pending.retain(|(other, _)| *other != client);
+        history
+            .record_pending(client, input, |input| clerk::run(&mut clerk, format!("client {client}"), input));
         sleep(millis(0..4));
     };
     while !is_over.load(SeqCst) {

@@ -32,7 +32,8 @@ fn features(packages: &[&str]) -> Features {
 fn each_library_has_one_set_of_features() {
     let all = features(&["--workspace"]);
     let mut differ = BTreeSet::new();
-    for package in ["raft", "kvraft", "harness", "hunt", "play", "handin", "grade", "logview", "rules"] {
+    let programs = ["play", "handin", "grade", "logview", "store", "cost-raft", "cost-kvraft"];
+    for package in ["raft", "kvraft", "harness", "hunt", "rules"].into_iter().chain(programs) {
         for (library, here) in features(&["--package", package]) {
             let everywhere = &all[&library];
             // Cargo chooses the features of what procedural macros use apart, so that there can be two sets.

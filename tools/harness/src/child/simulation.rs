@@ -1,8 +1,6 @@
 //! Runs a test as a simulation.
 
-use super::{
-    debugger, ending, leftovers, logger, messages, observer, peak, session, threads, watch, whereabouts,
-};
+use super::{debugger, ending, leftovers, logger, observer, peak, session, threads, watch, whereabouts};
 use crate::test::Test;
 use labrpc::Latency;
 use report::SimulatedRun;
@@ -66,9 +64,10 @@ pub(super) fn run(limit: Duration, (name, test): Test, run: &SimulatedRun, recor
         let file = File::options().read(true).write(true).create(true).truncate(false).open(path);
         file.unwrap_or_else(|e| watch::fail(&format!("cannot open {}: {e}", path.display())))
     });
-    logger::install(true, records, trace.is_some());
+    // Only a picture shows the lines of the log.
+    logger::install(true, session::start().is_some_and(session::draws), trace.is_some());
     if records {
-        messages::start();
+        record::record_messages();
     }
     let switcher = if run.on_kernel_threads { sim::Switcher::Kernel } else { sim::Switcher::Registers };
     let options =

@@ -84,25 +84,17 @@ fn lines_in(lab: &Path, places: &[sim::Place], others: &[&str]) -> Vec<(usize, L
 
 /// Whether a file is one that the tests share, and no test's own.
 pub(super) fn is_support(file: &str) -> bool {
-    const FILES: [&str; 9] = [
-        "appends.rs",
-        "clerk.rs",
-        "config.rs",
-        "history.rs",
-        "judge.rs",
-        "ledger.rs",
-        "logs.rs",
-        "servers.rs",
-        "traffic.rs",
-    ];
+    const FILES: [&str; 7] =
+        ["appends.rs", "clerk.rs", "config.rs", "ledger.rs", "logs.rs", "servers.rs", "traffic.rs"];
     file.rsplit_once("/tests/").is_some_and(|(_, name)| FILES.contains(&name))
 }
 
 /// What runs in each test, and is neither a test nor code under test.
-const TOOLS: [&str; 6] = [
+const TOOLS: [&str; 7] = [
     "tools/cluster/src",
     "tools/cost/src",
     "tools/harness/src",
+    "tools/history/src",
     "tools/record/src",
     "tools/report/src",
     "tools/sim/src",

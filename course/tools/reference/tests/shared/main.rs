@@ -4,9 +4,6 @@
 #[path = "../../../../../kvraft/tests/appends.rs"]
 mod appends;
 mod appends_test;
-#[path = "../../../../../kvraft/tests/history.rs"]
-mod history;
-mod history_test;
 mod persister_test;
 #[path = "../../../../../kvraft/tests/traffic.rs"]
 mod traffic;

@@ -1,4 +1,7 @@
 //! The history of a test, and the check that it is linearizable (Go: a part of `GenericTestLinearizability`).
+//!
+//! The tests of kvraft, `make hunt`, `make play` and `make storm` use it. As a crate of its own, it is compiled once for all of them.
+#![forbid(unsafe_code)]
 
 use harness::record::Finding;
 use linearizability::{
@@ -11,19 +14,28 @@ use std::time::{Duration, Instant};
 /// How long the checker may take to find where a history stops being linearizable.
 const EXPLANATION_LIMIT: Duration = Duration::from_secs(3);
 
+/// How long the checker may take with a history of `make hunt` or `make play`, in virtual time: for ever. These are short, so it takes milliseconds.
+const NO_LIMIT: Duration = Duration::from_secs(100_000);
+
 /// The operations of all clients, with their results and times.
 pub struct History {
     begun: Instant,
-    pub recorded: Mutex<Recorded>,
+    recorded: Mutex<Recorded>,
 }
 
 #[derive(Default)]
-pub struct Recorded {
+struct Recorded {
     operations: Vec<Operation<KvInput, KvOutput>>,
     /// The id of each operation in the record.
     names: Vec<u64>,
     /// The writes of clients that may have them pending when the history is checked, each with its client: it may have been done.
-    pub pending: Vec<(usize, Operation<KvInput, KvOutput>)>,
+    pending: Vec<(usize, Operation<KvInput, KvOutput>)>,
+}
+
+impl Default for History {
+    fn default() -> History {
+        History::new()
+    }
 }
 
 impl History {
@@ -42,6 +54,17 @@ impl History {
         recorded.names.push(name);
     }
 
+    /// As [`History::record`], if the history may be checked before the operation has returned. `client` has one operation at a time.
+    pub fn record_pending(&self, client: usize, input: KvInput, run: impl FnOnce(&KvInput) -> (String, u64)) {
+        if input.op != KvOp::Get {
+            let output = KvOutput { value: String::new() };
+            let write = Operation { input: input.clone(), call: self.now(), output, ret: i64::MAX };
+            self.recorded.lock().pending.push((client, write));
+        }
+        self.record(input, run);
+        self.recorded.lock().pending.retain(|(other, _)| *other != client);
+    }
+
     /// The time since the history began, in nanoseconds.
     pub fn now(&self) -> i64 {
         self.begun.elapsed().as_nanos() as i64
@@ -53,6 +76,20 @@ impl History {
         self.with_all(|operations, _| {
             (check_operations_timeout(&KvModel, operations, limit), operations.len())
         })
+    }
+
+    /// Fails a simulated run if the history is not linearizable. `since`: since when, if it was linearizable before. A right solution passes,
+    /// however it reads (through the log, or with ReadIndex) and however often its clerks send a request: only results count.
+    pub fn judge(&self, since: &str) {
+        let (result, operations) = self.check(NO_LIMIT);
+        match result {
+            CheckResult::Ok => {}
+            CheckResult::Illegal => harness::fail(&format!(
+                "Linearizability: no order of the {operations} operations explains all results{since}{}",
+                self.explain()
+            )),
+            CheckResult::Unknown => panic!("the checker did not decide on {operations} operations"),
+        }
     }
 
     /// Explains why the history is not linearizable, in words and for the picture: how many of its operations some order

@@ -1,30 +1,30 @@
-//! Records every RPC: hears of it from labrpc, and writes it into the record.
+//! Hears of every RPC from labrpc, and writes it into the record.
 
 use labrpc::{Contents, Fields, Observer, Request, Step, TaskName};
 
 struct Recorder;
 
 /// From now on, records every RPC.
-pub(super) fn start() {
+pub fn record_messages() {
     labrpc::set_observer(&Recorder);
 }
 
 impl Observer for Recorder {
     fn offers(&self, svc_meth: &str, contents: Contents) {
-        record::messages(|messages, _| messages.method(svc_meth).contents = Some(contents));
+        crate::messages(|messages, _| messages.method(svc_meth).contents = Some(contents));
     }
 
     fn offers_fields(&self, svc_meth: &str, fields: Fields) {
-        record::messages(|messages, _| messages.method(svc_meth).fields = Some(fields));
+        crate::messages(|messages, _| messages.method(svc_meth).fields = Some(fields));
     }
 
     fn sends(&self, Request { end, server, svc_meth, args }: Request<'_>) -> u64 {
         let (server, client) = (server.and_then(|name| name.parse().ok()), sim::outside(client));
-        record::messages(|messages, at| messages.send(at, end, server, svc_meth, args, client))
+        crate::messages(|messages, at| messages.send(at, end, server, svc_meth, args, client))
     }
 
     fn happens(&self, rpc: u64, step: Step<'_>) {
-        record::messages(|messages, at| messages.happens(at, rpc, step));
+        crate::messages(|messages, at| messages.happens(at, rpc, step));
     }
 }
 

@@ -1,6 +1,6 @@
 //! Tests of what is said of a history that is not linearizable: only what is certain.
 
-use super::history::{History, Reason, reason};
+use history::{History, Reason, reason};
 use linearizability::{CheckResult, KvInput, KvOp, KvOutput, Operation};
 
 fn operation(op: KvOp, value: &str, call: i64, ret: i64) -> Operation<KvInput, KvOutput> {

@@ -15,14 +15,14 @@ use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::{Duration, SystemTime};
-use store::net::{CUT, Link, Peers};
-use store::{disk, redis};
+use store_server::net::{CUT, Link, Peers};
+use store_server::{disk, redis};
 
 /// How many files and connections a server may have, if the system allows it. Usually it gives 1024 to who does not ask.
 const FILES: u64 = 4096;
 
 fn main() {
-    store::end(run());
+    store_server::end(run());
 }
 
 fn run() -> Result<()> {
