@@ -2,6 +2,10 @@
 // [what, what it does, what holds on the page to which it leads]. `pauses`: for how many seconds a person looks at the first pages before the
 // click. The browser uses a connection for it that it has opened before.
 "use strict";
+// The page may load nothing, but lead elsewhere.
+const tell = (lines) => location.assign(`/results/${encodeURIComponent(`${lines.join("\n")}\nend`)}`);
+// A click that throws leads to no page: without this, the test would only run out of time.
+addEventListener("error", (event) => tell([...JSON.parse(sessionStorage.results || "[]"), `FAILED ${location.search} ${event.message}`]));
 const $ = (id) => document.getElementById(id),
   game = JSON.parse($("play").textContent),
   { data, lanes } = picture,
@@ -45,6 +49,5 @@ function go(clicks, pauses) {
   sessionStorage.results = JSON.stringify(done);
   const next = clicks[done.length - 1];
   if (next && !done.some((line) => line.startsWith("FAILED"))) return setTimeout(next[1], 1000 * (pauses[done.length - 1] || 0));
-  // The page may load nothing, but lead elsewhere.
-  location.assign(`/results/${encodeURIComponent(`${done.join("\n")}\nend`)}`);
+  tell(done);
 }
