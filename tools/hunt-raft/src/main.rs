@@ -10,8 +10,9 @@ use harness::Task;
 use hunt::{Cluster, Demand, Prey, Run, nap};
 use ledger::{Command, Ledger, Started};
 use rand::RngExt;
-use rand::seq::SliceRandom;
+use rand::seq::{IndexedRandom, SliceRandom};
 use servers::Rafts;
+use std::ops::Range;
 use std::process::ExitCode;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -26,6 +27,20 @@ fn main() -> ExitCode {
 /// How many times, after the faults, the servers must agree on a few commands that follow each other closely.
 const LAST_ROUNDS: usize = 10;
 
+/// How much the clients of a run do.
+struct Pace {
+    /// How many commands a client starts at once, each with its share of the times.
+    batches: &'static [(Range<usize>, u32)],
+    /// The longest pause after a batch.
+    pause: Duration,
+}
+
+/// Now and then a leader gets many commands at once: its log becomes longer than the one of its successor.
+const BUSY: Pace = Pace { batches: &[(1..2, 11), (2..8, 4), (10..60, 1)], pause: Duration::from_millis(30) };
+
+/// Such a run finds most bugs as often as a busy one, in two thirds of the processor time.
+const CALM: Pace = Pace { batches: &[(1..2, 11), (2..4, 5)], pause: Duration::from_millis(120) };
+
 fn hunt_raft() {
     let ledger = Arc::new(Ledger::default());
     let mut host = Rafts::new({
@@ -37,11 +52,12 @@ fn hunt_raft() {
     let run = Run::begin(host, hunt::scenario(), "Hunt: Raft");
     let cluster = run.cluster.clone();
     let over = Arc::new(AtomicBool::new(false));
+    let pace = if rand::rng().random_ratio(1, 6) { &BUSY } else { &CALM };
     let clients: Vec<Task<()>> = (0..cluster.scenario.clients)
         .map(|number| {
             let (cluster, ledger, over) = (cluster.clone(), ledger.clone(), over.clone());
             harness::spawn_client(format!("client {number}"), move || {
-                work(&Client { cluster: &cluster, ledger: &ledger, number }, &over);
+                work(&Client { cluster: &cluster, ledger: &ledger, number }, pace, &over);
             })
         })
         .collect();
@@ -142,7 +158,7 @@ impl Client<'_> {
 }
 
 /// Starts commands, one or a few at a time, until `over`.
-fn work(client: &Client<'_>, over: &AtomicBool) {
+fn work(client: &Client<'_>, pace: &Pace, over: &AtomicBool) {
     let mut count = 0;
     while !over.load(Ordering::SeqCst) {
         let (on, batch) = match client.cluster.demand() {
@@ -151,12 +167,10 @@ fn work(client: &Client<'_>, over: &AtomicBool) {
                 continue;
             }
             Demand::Rush { server, commands } => (Some(server), commands),
-            // Now and then a leader gets many commands at once: its log becomes longer than the one of its successor.
-            Demand::Usual => match rand::rng().random_range(0..32) {
-                0..2 => (None, rand::rng().random_range(10..60)),
-                2..10 => (None, rand::rng().random_range(2..8)),
-                _ => (None, 1),
-            },
+            Demand::Usual => {
+                let batch = pace.batches.choose_weighted(&mut rand::rng(), |(_, share)| *share);
+                (None, rand::rng().random_range(batch.expect("there are shares").0.clone()))
+            }
         };
         let mut last: Option<Started> = None;
         for _ in 0..batch {
@@ -168,6 +182,6 @@ fn work(client: &Client<'_>, over: &AtomicBool) {
             Some(started) => client.wait(&started),
             None => sleep(Duration::from_millis(10)),
         }
-        sleep(Duration::from_micros(rand::rng().random_range(0..30_000)));
+        sleep(rand::rng().random_range(Duration::ZERO..pace.pause));
     }
 }

@@ -6,8 +6,8 @@ use std::fs::read_dir;
 use std::io::{Error, Result};
 use std::os::fd::{AsRawFd, OwnedFd};
 
-/// How many slots a process has ready before it is copied: about as many as a run of the hunt has threads at once.
-const SLOTS: usize = 80;
+/// How many slots a process has ready before it is copied: about as many as most runs of the hunt have threads at once. Each makes the copy take longer.
+const SLOTS: usize = 40;
 
 /// See `crate::prepare_copies`. Only after this, a copy saves time.
 pub(crate) fn prepare() {
