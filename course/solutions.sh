@@ -11,7 +11,7 @@
 #   Seldom: a reason        few runs or hunts notice the mutant, for this reason; it is not an error if none does
 #   Skip: WORDS             a right solution need not pass the tests with these words in their names
 #   Grade: OPTIONS          options of `grade handin`
-#   Points: N of M          the points that the hand-in must get
+#   Points: WHICH           what the hand-in must get, whatever the tests are worth: 0, all, all but N, or for TEXT (the tests with it in their names)
 #   Handin: LAB packed REGEX, Handin: LAB refused REGEX   make handin must do this, and say this
 #   Says: TEXT, Lacks: TEXT what the feedback, make cost or make handin must say, and what it must not say
 set -euo pipefail
