@@ -41,7 +41,7 @@ const fn test(function: &'static str, name: &'static str, points: f64, seconds: 
     Test { part, function, problem, points, seconds, limit, is_extra_credit, is_simulated, is_long }
 }
 
-/// A test beyond the Go lab's, which runs only if the instructor wants it.
+/// An extra test, which earns no points, and runs only if the instructor wants it.
 const fn extra(function: &'static str, name: &'static str, seconds: f64) -> Test {
     test(function, name, 0.0, seconds)
 }
@@ -59,7 +59,7 @@ impl Test {
         Test { is_simulated: true, ..self }
     }
 
-    /// Whether it is a test beyond the Go lab's.
+    /// Whether it is an extra test.
     pub fn is_extra(&self) -> bool {
         self.function.ends_with("_extra")
     }
@@ -138,7 +138,7 @@ static TABLE: [(Part, &[Test]); 5] = [
     ]),
 ];
 
-/// The tests of the Go lab, and the extra ones.
+/// The tests that earn points, and the extra ones.
 static NUMBERED: LazyLock<[Vec<Test>; 2]> = LazyLock::new(|| {
     [false, true].map(|is_extra| {
         let numbered = |lab: Lab| {
@@ -166,7 +166,7 @@ impl Part {
         self.of(&NUMBERED[0])
     }
 
-    /// The tests beyond the Go lab's.
+    /// The extra tests.
     pub fn extra_tests(self) -> &'static [Test] {
         self.of(&NUMBERED[1])
     }

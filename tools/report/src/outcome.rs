@@ -16,3 +16,10 @@ pub struct Outcome<'a> {
     /// What led to the failure.
     pub story: &'a Story,
 }
+
+impl<'a> Outcome<'a> {
+    /// A test that has failed in real time, and of whose page nobody has asked anything.
+    pub fn failed(test: &'a str, message: &'a str, story: &'a Story) -> Outcome<'a> {
+        Outcome { test, run: None, has_failed: true, message, story }
+    }
+}

@@ -226,6 +226,6 @@ fn failure(processes: &Processes, n: usize, history: &History) -> String {
         }
     }
     let (trace, story) = (Trace::read(record::elapsed(), focus), Story::default());
-    let outcome = Outcome { test: "storm", run: None, has_failed: true, message: &text, story: &story };
+    let outcome = Outcome::failed("storm", &text, &story);
     format!("{text}{}", report::draw(&Case::of(&trace), &outcome))
 }

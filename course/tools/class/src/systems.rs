@@ -32,8 +32,9 @@ pub enum Column {
 #[derive(Debug)]
 pub struct System {
     pub name: &'static str,
-    /// The form of the names that it gives to what it exports. `attempt` tells the hand-ins of a student apart, `file` is a number that no
-    /// other file has, and files beside the hand-ins say who `who` is.
+    /// The form of the names that it gives to what it exports. The groups `address`, `login`, `id` and `name` say whose it is, `attempt` tells the
+    /// hand-ins of a student apart, `late` is there if it is late, `file` is a number that no other file has, and files beside the hand-ins say
+    /// who `who` is.
     form: &'static str,
     /// True if `id` is a number of its own, which its rosters do not have.
     pub has_own_ids: bool,

@@ -145,13 +145,44 @@ fn the_page_about_tests_has_the_time_limits() {
     }
 }
 
+/// The pages and the makefiles, a path in each line.
+fn pages() -> String {
+    let pages =
+        Command::new("git").args(["ls-files", "*.md", "*akefile", "*.mk"]).current_dir(root()).output();
+    String::from_utf8(pages.expect("git runs").stdout).expect("names are text")
+}
+
+#[test]
+fn no_other_page_has_the_time_limit() {
+    let limits = ["s", "seconds", "virtual"].map(|unit| format!(" {} {unit}", lab::LIMIT.as_secs()));
+    for page in pages().lines().filter(|page| *page != "docs/tests.md") {
+        let text = read(page).replace('\n', " ");
+        let has_limit = limits.iter().any(|limit| text.contains(limit));
+        assert!(
+            !has_limit,
+            "{page}: tests can have limits of their own; link to docs/tests.md, which has all"
+        );
+    }
+}
+
+#[test]
+fn a_graded_test_that_the_go_lab_lacks_is_a_difference() {
+    let (go, differences) =
+        (read("course/tools/map/go-names.txt").to_lowercase(), read("docs/differences.md"));
+    for Test { function, .. } in [Part::Lab2, Part::Lab3].into_iter().flat_map(Part::tests) {
+        // Go's TestOnePartition3A prints three titles, and is three tests here.
+        let name =
+            if function.starts_with("test_one_partition_") { "test_one_partition_3a" } else { function };
+        let is_gos = go.split([' ', '\n', '=']).any(|other| other == name.replace('_', ""));
+        assert!(is_gos || differences.contains(function), "docs/differences.md must name {function}");
+    }
+}
+
 /// The numbers of tests change, and no reader needs them.
 #[test]
 fn no_page_counts_the_tests() {
     const NUMBERS: &str = "five six seven eight nine ten twelve fifteen seventeen eighteen twenty";
-    let pages =
-        Command::new("git").args(["ls-files", "*.md", "*akefile", "*.mk"]).current_dir(root()).output();
-    let pages = String::from_utf8(pages.expect("git runs").stdout).expect("names are text");
+    let pages = pages();
     let mut faults = Vec::new();
     for page in pages.lines() {
         for line in read(page).lines() {
