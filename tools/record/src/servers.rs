@@ -199,15 +199,20 @@ impl Servers {
     pub fn live(&mut self, at: Duration, server: usize, is_up: bool) {
         self.latest[server] = None;
         self.end_pause(at, server);
-        let was_up =
-            self.lives.iter().rev().find(|life| life.server == server).is_some_and(|life| life.is_up);
-        if was_up != is_up {
+        if self.is_up(server) != is_up {
             self.lives.push(Life { at, server, is_up });
         }
     }
 
-    /// Notes that a server stands still, for so long at least.
+    fn is_up(&self, server: usize) -> bool {
+        self.lives.iter().rev().find(|life| life.server == server).is_some_and(|life| life.is_up)
+    }
+
+    /// Notes that a server stands still, for so long at least. Does nothing if it is down: what is left of its threads counts for nothing.
     pub fn pause(&mut self, at: Duration, server: usize, time: Duration) {
+        if !self.is_up(server) {
+            return;
+        }
         match self.pause_at(at, server) {
             Some(pause) => pause.until = pause.until.max(at + time),
             None => self.pauses.push(Pause { server, from: at, until: at + time }),
@@ -264,5 +269,22 @@ impl Servers {
         let id = self.marks.count();
         self.marks.push(Mark { id, since: at, at, server, step, index, command });
         id
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_server_that_runs_stands_still() {
+        let (mut servers, s) = (Servers::new(), Duration::from_secs);
+        servers.live(s(0), 0, true);
+        servers.pause(s(1), 0, s(5));
+        servers.live(s(2), 0, false);
+        // Threads of a server that has crashed may still be there, and be stopped.
+        servers.pause(s(3), 0, s(5));
+        let pauses: Vec<_> = servers.pauses.iter().map(|pause| pause.from..pause.until).collect();
+        assert_eq!(pauses, [s(1)..s(2)]);
     }
 }
