@@ -105,10 +105,6 @@ impl Game {
         }
         let mut cargo = Command::new(std::env::var_os("CARGO").unwrap_or("cargo".into()));
         cargo.args(["test", "--quiet", "--package", &self.owner(), "--test", self.binary, "--no-run"]);
-        if self.binary == "play" {
-            // It makes one short run at a time. The student's code stays optimised.
-            cargo.args(["--config", &format!("profile.dev.package.{}.opt-level=0", self.owner())]);
-        }
         cargo.arg("--message-format=json-render-diagnostics").current_dir(workspace()).stderr(errors);
         let output = cargo
             .stdin(Stdio::null())

@@ -118,16 +118,10 @@ fn only_who_knows_the_address_gets_a_run_and_only_for_steps() {
     assert_eq!(idle.read_to_end(&mut said).unwrap(), 0, "{}", String::from_utf8_lossy(&said));
 }
 
-/// The test program that the command of a page runs.
+/// The test program that `make play` has built.
 fn program(package: &str, binary: &str) -> PathBuf {
-    program_with(package, binary, "")
-}
-
-/// The same, with more options for cargo, each behind a space.
-fn program_with(package: &str, binary: &str, options: &str) -> PathBuf {
-    let arguments = format!(
-        "test -q -p {package} --test {binary} --no-run --message-format=json-render-diagnostics{options}"
-    );
+    let arguments =
+        format!("test -q -p {package} --test {binary} --no-run --message-format=json-render-diagnostics");
     let output = Command::new(env!("CARGO")).args(arguments.split(' ')).output().unwrap();
     let output = String::from_utf8(output.stdout).unwrap();
     // The package may have other programs.
@@ -187,29 +181,6 @@ fn before_the_first_changed_step_a_run_stays_the_same() {
             last = trace;
         }
         assert_ne!(last, traced(&program, test, "").1, "the steps change the run");
-    }
-}
-
-/// `make play` does not optimise its program; the command does.
-#[test]
-fn the_command_of_a_page_makes_the_run_of_the_page() {
-    let faults = "1.5 cut 0; 1.6 crash 1; 1.7 lose 2 3; 2 restart 1; 2.5 elect 2; 3 heal; 3.5 pause 3 0.5; 4 crash 2 after a save";
-    for (package, test, commands) in [
-        ("hunt-raft", "play_2", "0 elect 0; 1 start 0 1; 1.55 start 0 2; 4.1 start 2 3"),
-        (
-            "hunt-kvraft",
-            "play_3b",
-            "1 put 0 x a; 1.5 append 1 x a-long-value; 1.5 get 0 x; 4.1 append 0 x b; 4.1 get 2 x",
-        ),
-    ] {
-        let of_page =
-            program_with(package, "play", &format!(" --config profile.dev.package.{package}.opt-level=0"));
-        let of_command = program(package, "play");
-        assert_ne!(of_page, of_command);
-        let steps = format!("{faults}; {commands}");
-        let [one, other] = [of_page, of_command].map(|program| traced(&program, test, &steps).1);
-        let differ = one.lines().zip(other.lines()).find(|(one, other)| one != other);
-        assert!(one.contains("fingerprint") && one == other, "{test}: {differ:?}");
     }
 }
 
