@@ -35,7 +35,7 @@ pub const HUNT: &str = "hunt";
 pub const COST: &str = "cost";
 
 /// The crates that no student wrote, and with them all that they use.
-const PRISTINE: [&str; 6] = ["harness", "labrpc", "labgob", "history", "hunt", "cost"];
+const PRISTINE: [&str; 7] = ["harness", "labrpc", "labgob", "linearizability", "history", "hunt", "cost"];
 
 /// Stands in for the compiler when they are built.
 const COPIER: &str = include_str!("built.sh");

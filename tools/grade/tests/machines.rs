@@ -15,8 +15,17 @@ use std::time::{Duration, Instant};
 use tempfile::TempDir;
 
 /// The packages that the grader names when it builds.
-const PACKAGES: [&str; 8] =
-    ["labgob", "labrpc", "linearizability", "raft", "kvraft", "tools/harness", "tools/hunt", "tools/cost"];
+const PACKAGES: [&str; 9] = [
+    "labgob",
+    "labrpc",
+    "linearizability",
+    "raft",
+    "kvraft",
+    "tools/harness",
+    "tools/history",
+    "tools/hunt",
+    "tools/cost",
+];
 
 fn write(path: &Path, text: &str) {
     handin::write(path, text).expect("a file");
