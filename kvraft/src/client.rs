@@ -4,7 +4,9 @@
 //! - its `get`, `put` and `append` find the leader, and retry until they succeed.
 #![warn(clippy::all, clippy::unwrap_used)]
 
-use crate::common::{Err, GetArgs, GetReply, PutAppendArgs, PutAppendReply, PutOrAppend, RequestId};
+use crate::common::{
+    Err, GetArgs, GetReply, PutAppendArgs, PutAppendReply, PutOrAppend, RequestId,
+};
 use labrpc::ClientEnd;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -29,15 +31,28 @@ pub struct Clerk {
 /// # Panics
 /// If there are no ends.
 pub fn make_clerk(servers: Vec<ClientEnd>) -> Clerk {
-    assert!(!servers.is_empty(), "kvraft: make_clerk: there must be a server");
-    Clerk { servers, client: rand::random(), seq: 0, leader: 0 }
+    assert!(
+        !servers.is_empty(),
+        "kvraft: make_clerk: there must be a server"
+    );
+    Clerk {
+        servers,
+        client: rand::random(),
+        seq: 0,
+        leader: 0,
+    }
 }
 
 impl Clerk {
     /// Returns the value of a key, or the empty string if the key has none. Retries until it succeeds.
     pub fn get(&mut self, key: &str) -> String {
-        let args = GetArgs { id: self.next_id(), key: key.to_string() };
-        let reply = self.request("KVServer.Get", &args, |reply: &GetReply| !reply.wrong_leader);
+        let args = GetArgs {
+            id: self.next_id(),
+            key: key.to_string(),
+        };
+        let reply = self.request("KVServer.Get", &args, |reply: &GetReply| {
+            !reply.wrong_leader
+        });
         match reply.err {
             Err::OK => reply.value,
             Err::ErrNoKey => String::new(),
@@ -56,14 +71,22 @@ impl Clerk {
     }
 
     fn put_append(&mut self, op: PutOrAppend, key: &str, value: &str) {
-        let args = PutAppendArgs { id: self.next_id(), op, key: key.to_string(), value: value.to_string() };
+        let args = PutAppendArgs {
+            id: self.next_id(),
+            op,
+            key: key.to_string(),
+            value: value.to_string(),
+        };
         let is_done = |reply: &PutAppendReply| !reply.wrong_leader && reply.err == Err::OK;
         self.request("KVServer.PutAppend", &args, is_done);
     }
 
     fn next_id(&mut self) -> RequestId {
         self.seq += 1;
-        RequestId { client: self.client, seq: self.seq }
+        RequestId {
+            client: self.client,
+            seq: self.seq,
+        }
     }
 
     /// Asks the servers in turn, beginning with the last leader, until a reply says that the request is done.

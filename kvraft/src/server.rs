@@ -16,7 +16,9 @@
 //! across `Raft::snapshot`. Raft takes no lock of the service. No thread waits for anything while it holds this lock.
 #![warn(clippy::all, clippy::unwrap_used)]
 
-use crate::common::{Err, GetArgs, GetReply, PutAppendArgs, PutAppendReply, PutOrAppend, RequestId};
+use crate::common::{
+    Err, GetArgs, GetReply, PutAppendArgs, PutAppendReply, PutOrAppend, RequestId,
+};
 use crossbeam_channel::{Receiver, Sender, after, bounded, select};
 use labrpc::{ClientEnd, Service};
 use parking_lot::Mutex;
@@ -100,7 +102,13 @@ pub fn start_kv_server(
 ) -> Arc<KVServer> {
     let (apply_ch, committed) = bounded(APPLY_QUEUE);
     let rf = Raft::make(servers, me, persister.clone(), apply_ch);
-    let kv = Arc::new(KVServer { me, rf, persister, maxraftstate, state: Mutex::new(State::default()) });
+    let kv = Arc::new(KVServer {
+        me,
+        rf,
+        persister,
+        maxraftstate,
+        state: Mutex::new(State::default()),
+    });
     labrpc::go(format!("server {me}: kv apply loop"), {
         let kv = kv.clone();
         move || kv.apply(&committed)
@@ -123,7 +131,11 @@ impl KVServer {
     }
 
     fn get(&self, args: &GetArgs, reply: &mut GetReply) {
-        let op = Op { id: args.id, key: args.key.clone(), kind: Kind::Get };
+        let op = Op {
+            id: args.id,
+            key: args.key.clone(),
+            kind: Kind::Get,
+        };
         match self.execute(op) {
             Some(Some(value)) => (reply.err, reply.value) = (Err::OK, value),
             Some(None) => reply.err = Err::ErrNoKey,
@@ -137,7 +149,11 @@ impl KVServer {
             PutOrAppend::Put => Kind::Put(value),
             PutOrAppend::Append => Kind::Append(value),
         };
-        match self.execute(Op { id: args.id, key: args.key.clone(), kind }) {
+        match self.execute(Op {
+            id: args.id,
+            key: args.key.clone(),
+            kind,
+        }) {
             Some(_) => reply.err = Err::OK,
             None => reply.wrong_leader = true,
         }
@@ -170,7 +186,11 @@ impl KVServer {
             }
             if self.rf.get_state() != (term, true) {
                 let mut state = self.state.lock();
-                if state.waiting.get(&index).is_some_and(|waiting| waiting.id == id) {
+                if state
+                    .waiting
+                    .get(&index)
+                    .is_some_and(|waiting| waiting.id == id)
+                {
                     state.waiting.remove(&index);
                 }
                 // The operation may have been executed meanwhile.
@@ -198,8 +218,9 @@ impl KVServer {
                 }
             }
             if self.is_worth_a_snapshot(executed_bytes) {
-                let snapshot = labgob::encode(&state.machine)
-                    .unwrap_or_else(|e| panic!("server {}: cannot encode a snapshot: {e}", self.me));
+                let snapshot = labgob::encode(&state.machine).unwrap_or_else(|e| {
+                    panic!("server {}: cannot encode a snapshot: {e}", self.me)
+                });
                 self.rf.snapshot(last_applied, snapshot);
                 executed_bytes = 0;
             }
@@ -209,7 +230,9 @@ impl KVServer {
     /// Whether the log is too large, and a snapshot would remove a good part of it. A server that catches up has a long
     /// log and has executed little of it: if it took a snapshot every few entries, it would never catch up.
     fn is_worth_a_snapshot(&self, executed_bytes: usize) -> bool {
-        let Some(max) = self.maxraftstate else { return false };
+        let Some(max) = self.maxraftstate else {
+            return false;
+        };
         let size = self.persister.raft_state_size();
         size >= max && executed_bytes >= size / 2
     }
@@ -217,7 +240,10 @@ impl KVServer {
     fn apply_snapshot(&self, state: &mut State, msg: &ApplyMsg) {
         let index = msg.snapshot_index;
         state.machine = labgob::decode(&msg.snapshot).unwrap_or_else(|e| {
-            panic!("server {}: cannot decode the snapshot up to entry {index}: {e}", self.me)
+            panic!(
+                "server {}: cannot decode the snapshot up to entry {index}: {e}",
+                self.me
+            )
         });
         dprintf!("server {}: has a snapshot up to entry {index}", self.me);
         // The entries that the other handlers wait for are in the snapshot, or lost. Dropping their slots makes these
@@ -227,9 +253,15 @@ impl KVServer {
 
     fn apply_entry(&self, state: &mut State, msg: &ApplyMsg) {
         let index = msg.command_index;
-        let Op { id, key, kind } = labgob::decode(&msg.command)
-            .unwrap_or_else(|e| panic!("server {}: entry {index} of the log is not an Op: {e}", self.me));
-        let State { machine, waiting, .. } = state;
+        let Op { id, key, kind } = labgob::decode(&msg.command).unwrap_or_else(|e| {
+            panic!(
+                "server {}: entry {index} of the log is not an Op: {e}",
+                self.me
+            )
+        });
+        let State {
+            machine, waiting, ..
+        } = state;
         let waiting = waiting.remove(&index);
         dprintf!("server {}: executes entry {index}, {id:?}", self.me);
         let output = match kind {
@@ -249,7 +281,10 @@ impl KVServer {
                 None
             }
         };
-        if let Some(Waiting { id: waited_for, slot }) = waiting
+        if let Some(Waiting {
+            id: waited_for,
+            slot,
+        }) = waiting
             && waited_for == id
         {
             // The handler may just have given up. The slot has room for one message, so this does not block.
@@ -261,7 +296,9 @@ impl KVServer {
 impl Machine {
     /// Whether this put or append has been executed. A request that was sent twice may be in the log twice.
     fn has_executed(&self, id: RequestId) -> bool {
-        self.executed.get(&id.client).is_some_and(|seq| *seq >= id.seq)
+        self.executed
+            .get(&id.client)
+            .is_some_and(|seq| *seq >= id.seq)
     }
 
     /// Records that this put or append is executed. False if it was executed before.
@@ -278,6 +315,8 @@ impl Machine {
 impl labrpc::Receiver for KVServer {
     fn service(self: Arc<KVServer>) -> Service {
         let service = Service::new("KVServer");
-        service.method("Get", &self, KVServer::get).method("PutAppend", &self, KVServer::put_append)
+        service
+            .method("Get", &self, KVServer::get)
+            .method("PutAppend", &self, KVServer::put_append)
     }
 }

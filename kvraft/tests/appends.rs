@@ -37,11 +37,15 @@ pub fn fault(value: &str, counts: &[usize]) -> Option<String> {
         }
         if j < next[client] {
             harness::record::about_repeated(&append);
-            return Some(format!("duplicate element {append:?} in Append result (byte {at})"));
+            return Some(format!(
+                "duplicate element {append:?} in Append result (byte {at})"
+            ));
         }
         if j > next[client] {
             let missing = missing(client, next[client]);
-            return Some(format!("{missing}, or wrong order: {append:?} comes before it (byte {at})"));
+            return Some(format!(
+                "{missing}, or wrong order: {append:?} comes before it (byte {at})"
+            ));
         }
         next[client] += 1;
         rest = tail;
@@ -62,5 +66,7 @@ fn parse(value: &str) -> Option<(usize, usize, &str)> {
     let (j, rest) = rest.split_once(" y")?;
     let (client_number, j_number) = (client.parse().ok()?, j.parse().ok()?);
     // Accept only what `nth` writes: no plus sign, no leading zero.
-    value.starts_with(&nth(client_number, j_number)).then_some((client_number, j_number, rest))
+    value
+        .starts_with(&nth(client_number, j_number))
+        .then_some((client_number, j_number, rest))
 }

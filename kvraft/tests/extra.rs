@@ -27,7 +27,9 @@ pub fn test_append_outlives_its_leader_extra() {
     [a, b, c].into_iter().for_each(|i| cfg.shutdown_server(i));
     let mut client = cfg.make_client(&[leader, heir]);
     let number = client.number;
-    let append = harness::spawn_client("client thread: append", move || client.append("k", &nth(0, 0)));
+    let append = harness::spawn_client("client thread: append", move || {
+        client.append("k", &nth(0, 0))
+    });
     sleep(ELECTION_TIMEOUT);
 
     // Make a majority in which only the remaining follower can be elected, because the other servers lack the append.
@@ -85,7 +87,8 @@ pub fn test_speed_extra() {
 pub fn test_any_majority_extra() {
     let cfg = Config::new(5, false, None);
     cfg.begin("Test (extra): any majority goes on with all that clients were told");
-    cfg.check_each_majority(1).unwrap_or_else(|why| panic!("{why}"));
+    cfg.check_each_majority(1)
+        .unwrap_or_else(|why| panic!("{why}"));
     cfg.end();
 }
 
@@ -111,7 +114,8 @@ pub fn test_crash_after_any_save_extra() {
         // This put completes only when there is a leader, so the clients can go on too.
         ck.put("round", &round.to_string());
         let first = round % 3;
-        cfg.cluster.crash_at_save(first, rand::rng().random_range(1..=10));
+        cfg.cluster
+            .crash_at_save(first, rand::rng().random_range(1..=10));
         (1..3).for_each(|i| cfg.shutdown_server((first + i) % 3));
         cfg.all().into_iter().for_each(|i| cfg.start_server(i));
         cfg.connect_all();
@@ -150,7 +154,9 @@ pub fn test_retry_after_snapshot_extra() {
     cfg.partition(&[leader], &[late]);
     let number = client.number;
     let before = cfg.raft_state_sizes()[leader];
-    let append = harness::spawn_client("client thread: append", move || client.append("k", &nth(0, 0)));
+    let append = harness::spawn_client("client thread: append", move || {
+        client.append("k", &nth(0, 0))
+    });
     let begun = Instant::now();
     while cfg.raft_state_sizes()[leader] <= before && begun.elapsed() < ELECTION_TIMEOUT {
         sleep(Duration::from_millis(1));
@@ -175,6 +181,13 @@ pub fn test_retry_after_snapshot_extra() {
 }
 
 fn wait_for_leader(cfg: &Config) -> usize {
-    let leader = cfg.cluster.wait_for_leader(&cfg.all(), 10 * ELECTION_TIMEOUT);
-    leader.unwrap_or_else(|| panic!("no server leads {:?} after a put succeeded", 10 * ELECTION_TIMEOUT))
+    let leader = cfg
+        .cluster
+        .wait_for_leader(&cfg.all(), 10 * ELECTION_TIMEOUT);
+    leader.unwrap_or_else(|| {
+        panic!(
+            "no server leads {:?} after a put succeeded",
+            10 * ELECTION_TIMEOUT
+        )
+    })
 }

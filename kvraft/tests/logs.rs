@@ -29,15 +29,29 @@ pub fn check_logs_are_trimmed(cfg: &Config) {
     let Some(max) = cfg.maxraftstate else { return };
     let (mut unchanged, mut before) = (0, Vec::new());
     for polls in 1.. {
-        let largest = cfg.raft_state_sizes().into_iter().enumerate().max_by_key(|(_, size)| *size);
-        let Some((server, size)) = largest.filter(|(_, size)| *size > 2 * max) else { return };
+        let largest = cfg
+            .raft_state_sizes()
+            .into_iter()
+            .enumerate()
+            .max_by_key(|(_, size)| *size);
+        let Some((server, size)) = largest.filter(|(_, size)| *size > 2 * max) else {
+            return;
+        };
         let now = [cfg.raft_state_sizes(), cfg.snapshot_sizes()].concat();
         unchanged = if now == before { unchanged + 1 } else { 0 };
         before = now;
         if unchanged == POLLS || polls == MOST_POLLS {
             harness::record::about_server(server);
-            let seconds = if unchanged == POLLS { POLLS } else { MOST_POLLS } / 1000;
-            let how = if unchanged == POLLS { "unchanged" } else { "too large" };
+            let seconds = if unchanged == POLLS {
+                POLLS
+            } else {
+                MOST_POLLS
+            } / 1000;
+            let how = if unchanged == POLLS {
+                "unchanged"
+            } else {
+                "too large"
+            };
             panic!(
                 "logs were not trimmed ({size} > 2*{max}): server {server}'s is {how} after {seconds} s without \
                  requests{}",
@@ -50,7 +64,11 @@ pub fn check_logs_are_trimmed(cfg: &Config) {
 
 /// The sizes of each server, as lines.
 fn sizes(cfg: &Config) -> String {
-    let both = cfg.raft_state_sizes().into_iter().zip(cfg.snapshot_sizes()).enumerate();
+    let both = cfg
+        .raft_state_sizes()
+        .into_iter()
+        .zip(cfg.snapshot_sizes())
+        .enumerate();
     let line = |(i, (state, snapshot))| {
         format!("\n  server {i}: Raft's state {state} bytes, snapshot {snapshot} bytes")
     };
@@ -69,13 +87,19 @@ fn sizes(cfg: &Config) -> String {
 #[track_caller]
 pub fn sleep_watching_logs(cfg: &Config, duration: Duration) {
     let begun = Instant::now();
-    let Some(max) = cfg.maxraftstate else { return sleep(duration) };
+    let Some(max) = cfg.maxraftstate else {
+        return sleep(duration);
+    };
     let (mut polls, mut before) = (0, Vec::new());
     while begun.elapsed() < duration {
         let now = cfg.raft_state_sizes();
         let is_trimmed = now.iter().any(|size| *size <= 2 * max);
         let was_trimmed = now.iter().zip(&before).any(|(now, before)| now < before);
-        polls = if is_trimmed || was_trimmed { 0 } else { polls + 1 };
+        polls = if is_trimmed || was_trimmed {
+            0
+        } else {
+            polls + 1
+        };
         assert!(
             polls < POLLS,
             "logs were not trimmed: while clients work, all are larger than 2*{max} bytes, and none has become shorter for {} s{}",

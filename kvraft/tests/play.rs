@@ -16,7 +16,13 @@ use std::process::ExitCode;
 use std::sync::Arc;
 
 fn main() -> ExitCode {
-    harness::run_with_simulated(&[], &[("play_3a", || play(None)), ("play_3b", || play(Some(SNAPSHOTS_AT)))])
+    harness::run_with_simulated(
+        &[],
+        &[
+            ("play_3a", || play(None)),
+            ("play_3b", || play(Some(SNAPSHOTS_AT))),
+        ],
+    )
 }
 
 /// The size of Raft's state, in bytes, at which a server takes a snapshot: after a few operations.
@@ -30,20 +36,29 @@ fn play(maxraftstate: Option<usize>) {
     harness::perform(run.cluster.n, {
         let cluster = Arc::downgrade(&run.cluster);
         move |act| {
-            let Some(cluster) = cluster.upgrade() else { return true };
+            let Some(cluster) = cluster.upgrade() else {
+                return true;
+            };
             let clients = &mut *clients.lock();
             if let Act::Operate(client, ..) | Act::CutClient(client, _) = act {
                 // In the order of their numbers: these are the cluster's too.
-                clients.extend((clients.len()..=*client).map(|i| start_client(i, &cluster, &history)));
+                clients
+                    .extend((clients.len()..=*client).map(|i| start_client(i, &cluster, &history)));
             }
-            let Act::Operate(client, verb, key, value) = act else { return cluster.perform(act) };
+            let Act::Operate(client, verb, key, value) = act else {
+                return cluster.perform(act);
+            };
             let op = match verb {
                 Verb::Put => KvOp::Put,
                 Verb::Append => KvOp::Append,
                 Verb::Get => KvOp::Get,
             };
             // Ignore the error: the client has ended, because the run has.
-            let _ = clients[*client].send(KvInput { op, key: key.clone(), value: value.clone() });
+            let _ = clients[*client].send(KvInput {
+                op,
+                key: key.clone(),
+                value: value.clone(),
+            });
             true
         }
     });
@@ -56,10 +71,16 @@ fn start_client(number: usize, cluster: &Cluster, history: &Arc<History>) -> Sen
     let (sender, inputs) = unbounded::<KvInput>();
     let (own, ends) = cluster.make_client();
     cluster.link_client(own, 0..cluster.n, true);
-    let (mut clerk, history, name) = (make_clerk(ends), history.clone(), format!("client {number}"));
+    let (mut clerk, history, name) = (
+        make_clerk(ends),
+        history.clone(),
+        format!("client {number}"),
+    );
     harness::spawn_client(name.clone(), move || {
         for input in inputs {
-            history.record_pending(number, input, |input| clerk::run(&mut clerk, name.clone(), input));
+            history.record_pending(number, input, |input| {
+                clerk::run(&mut clerk, name.clone(), input)
+            });
             history.judge("");
         }
     });

@@ -28,7 +28,13 @@ impl Host for KvServers {
         disk.after_save(after);
     }
 
-    fn start(&self, i: usize, ends: Vec<ClientEnd>, disk: Arc<Persister>, _life: Life) -> Arc<KVServer> {
+    fn start(
+        &self,
+        i: usize,
+        ends: Vec<ClientEnd>,
+        disk: Arc<Persister>,
+        _life: Life,
+    ) -> Arc<KVServer> {
         start_kv_server(ends, i, disk, self.maxraftstate)
     }
 

@@ -44,7 +44,12 @@ impl fmt::Debug for Bytes {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         const SHOWN: usize = 16;
         let dots = if self.len() > SHOWN { "..." } else { "" };
-        write!(f, "Bytes({}, \"{}{dots}\")", self.len(), self[..self.len().min(SHOWN)].escape_ascii())
+        write!(
+            f,
+            "Bytes({}, \"{}{dots}\")",
+            self.len(),
+            self[..self.len().min(SHOWN)].escape_ascii()
+        )
     }
 }
 

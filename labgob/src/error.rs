@@ -49,7 +49,13 @@ impl Error {
     }
 
     pub(crate) fn encoding<T: ?Sized>(reason: String) -> Error {
-        Error::new("encode", type_name::<T>(), ErrorKind::Unsupported, reason, None)
+        Error::new(
+            "encode",
+            type_name::<T>(),
+            ErrorKind::Unsupported,
+            reason,
+            None,
+        )
     }
 
     pub(crate) fn writing<T: ?Sized>(bytes: usize, io: io::Error) -> Error {
@@ -69,13 +75,26 @@ impl Error {
         reason: String,
         io: Option<io::Error>,
     ) -> Error {
-        Error(Box::new(Inner { action, type_name, nth: None, kind, reason, io }))
+        Error(Box::new(Inner {
+            action,
+            type_name,
+            nth: None,
+            kind,
+            reason,
+            io,
+        }))
     }
 }
 
 impl fmt::Display for Error {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Inner { action, type_name, nth, reason, .. } = &*self.0;
+        let Inner {
+            action,
+            type_name,
+            nth,
+            reason,
+            ..
+        } = &*self.0;
         write!(f, "labgob cannot {action} {type_name}")?;
         if let Some(nth) = nth {
             write!(f, " (value {nth} of the stream)")?;

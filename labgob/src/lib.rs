@@ -111,12 +111,16 @@ use std::io::{self, Read, Write};
 ///
 /// [`ErrorKind::Unsupported`] if the type cannot be encoded. A type made of derives and the standard collections can.
 pub fn encode<T: Serialize + ?Sized>(x: &T) -> Result<Vec<u8>, Error> {
-    let len = DefaultOptions::new().serialized_size(x).map_err(|error| unsupported::<T>(*error))?;
+    let len = DefaultOptions::new()
+        .serialized_size(x)
+        .map_err(|error| unsupported::<T>(*error))?;
     let mut prefix = [0; length::MAX_BYTES];
     let prefix = length::encode(len, &mut prefix);
     let mut bytes = Vec::with_capacity(prefix.len() + len as usize);
     bytes.extend_from_slice(prefix);
-    DefaultOptions::new().serialize_into(Output(&mut bytes), x).map_err(|error| unsupported::<T>(*error))?;
+    DefaultOptions::new()
+        .serialize_into(Output(&mut bytes), x)
+        .map_err(|error| unsupported::<T>(*error))?;
     Ok(bytes)
 }
 
@@ -152,7 +156,10 @@ impl Write for Output<'_> {
 pub fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, Error> {
     let (length, value) = length::split(bytes);
     let Some(len) = checked::<T>(length)? else {
-        return Err(Error::decoding::<T>(ErrorKind::Truncated, NOTHING.to_string()));
+        return Err(Error::decoding::<T>(
+            ErrorKind::Truncated,
+            NOTHING.to_string(),
+        ));
     };
     match value.len() as u64 {
         got if got < len => Err(ended::<T>(got, len)),
@@ -177,7 +184,8 @@ fn checked<T>(length: Length) -> Result<Option<u64>, Error> {
             Err(Error::decoding::<T>(ErrorKind::Truncated, reason))
         }
         Length::Malformed => {
-            let reason = String::from("it begins with what is no length: the bytes are not a labgob stream");
+            let reason =
+                String::from("it begins with what is no length: the bytes are not a labgob stream");
             Err(Error::decoding::<T>(ErrorKind::Malformed, reason))
         }
     }
@@ -215,7 +223,10 @@ pub struct LabEncoder<W> {
 impl<W: Write> LabEncoder<W> {
     /// An encoder that writes to this writer, most often a `&mut Vec<u8>`. It holds nothing back.
     pub fn new(writer: W) -> LabEncoder<W> {
-        LabEncoder { writer, value: Vec::new() }
+        LabEncoder {
+            writer,
+            value: Vec::new(),
+        }
     }
 
     /// Writes one value.
@@ -252,7 +263,11 @@ pub struct LabDecoder<R> {
 impl<R: Read> LabDecoder<R> {
     /// A decoder that reads from this reader, most often a `&[u8]`.
     pub fn new(reader: R) -> LabDecoder<R> {
-        LabDecoder { reader, value: Vec::new(), count: 0 }
+        LabDecoder {
+            reader,
+            value: Vec::new(),
+            count: 0,
+        }
     }
 
     /// Reads the next value and replaces `x` by it.
@@ -300,7 +315,12 @@ impl<R: Read> LabDecoder<R> {
         self.value.clear();
         // The length may be a false claim. Beyond a page, the vector grows with the bytes that arrive.
         self.value.reserve(len.min(4096) as usize);
-        let got = self.reader.by_ref().take(len).read_to_end(&mut self.value).map_err(Error::reading::<T>)?;
+        let got = self
+            .reader
+            .by_ref()
+            .take(len)
+            .read_to_end(&mut self.value)
+            .map_err(Error::reading::<T>)?;
         if (got as u64) < len {
             return Err(ended::<T>(got as u64, len));
         }

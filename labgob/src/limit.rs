@@ -8,8 +8,8 @@
 use crate::error::{Error, ErrorKind};
 use bincode::DefaultOptions;
 use serde::de::{
-    Deserialize, DeserializeOwned, DeserializeSeed, Deserializer, EnumAccess, Error as _, IntoDeserializer,
-    MapAccess, SeqAccess, VariantAccess, Visitor,
+    Deserialize, DeserializeOwned, DeserializeSeed, Deserializer, EnumAccess, Error as _,
+    IntoDeserializer, MapAccess, SeqAccess, VariantAccess, Visitor,
 };
 use std::{fmt, io};
 
@@ -62,20 +62,30 @@ impl Listener for () {}
 
 /// Decodes one value from exactly these bytes.
 pub(crate) fn decode<T: DeserializeOwned>(bytes: &[u8]) -> std::result::Result<T, Error> {
-    let lending = Lending { text: |text| text, bytes: Some };
+    let lending = Lending {
+        text: |text| text,
+        bytes: Some,
+    };
     let (result, Input { rest, missing }) = read::<T, _>(bytes, lending, &mut ());
     let (total, at) = (bytes.len(), bytes.len() - rest.len());
     let (kind, reason) = match (result, missing) {
         (Ok(value), _) if rest.is_empty() => return Ok(value),
-        (Ok(_), _) => (ErrorKind::Malformed, String::from("bytes are left over after the value")),
-        (Err(_), Some(wanted)) => {
-            (ErrorKind::Truncated, format!("the input ended after {} of {wanted} bytes", rest.len()))
-        }
+        (Ok(_), _) => (
+            ErrorKind::Malformed,
+            String::from("bytes are left over after the value"),
+        ),
+        (Err(_), Some(wanted)) => (
+            ErrorKind::Truncated,
+            format!("the input ended after {} of {wanted} bytes", rest.len()),
+        ),
         (Err(error), None) => explain(*error),
     };
     let reason = format!("{reason}, at byte {at} of {total}");
-    let hint =
-        if kind == ErrorKind::Unsupported { "" } else { "; were these bytes encoded from another type?" };
+    let hint = if kind == ErrorKind::Unsupported {
+        ""
+    } else {
+        "; were these bytes encoded from another type?"
+    };
     Err(Error::decoding::<T>(kind, reason + hint))
 }
 
@@ -92,8 +102,18 @@ pub(crate) fn read<'de, 'v, T: Deserialize<'v>, L: Listener>(
     lending: Lending<'de, 'v>,
     listener: &mut L,
 ) -> (Result<T>, Input<'de>) {
-    let input = Input { rest: bytes, missing: None };
-    let mut limited = Limited { input, lending, listener, depth: 0, promised: 0, empty: 0 };
+    let input = Input {
+        rest: bytes,
+        missing: None,
+    };
+    let mut limited = Limited {
+        input,
+        lending,
+        listener,
+        depth: 0,
+        promised: 0,
+        empty: 0,
+    };
     let result = T::deserialize(&mut limited);
     (result, limited.input)
 }
@@ -104,11 +124,12 @@ fn explain(error: bincode::ErrorKind) -> (ErrorKind, String) {
     let reason = match error {
         B::InvalidUtf8Encoding(error) => format!("a string is not UTF-8 ({error})"),
         B::InvalidBoolEncoding(byte) => format!("a bool must be 0 or 1 and is {byte}"),
-        B::InvalidTagEncoding(tag) => format!("an Option must begin with 0 or 1 and begins with {tag}"),
+        B::InvalidTagEncoding(tag) => {
+            format!("an Option must begin with 0 or 1 and begins with {tag}")
+        }
         B::InvalidCharEncoding => String::from("a char is not UTF-8"),
         B::DeserializeAnyNotSupported => {
-            let reason =
-                "the type asks what the bytes hold (serde's untagged, tag, flatten), which they do not say";
+            let reason = "the type asks what the bytes hold (serde's untagged, tag, flatten), which they do not say";
             return (ErrorKind::Unsupported, String::from(reason));
         }
         other => other.to_string(),
@@ -177,31 +198,44 @@ impl<'a, 'de, 'v, L: Listener> Limited<'a, 'de, 'v, L> {
     /// Reads a number or the like.
     #[inline]
     fn plain<T: Deserialize<'de>>(&mut self) -> Result<T> {
-        T::deserialize(&mut bincode::Deserializer::with_reader(&mut self.input, DefaultOptions::new()))
+        T::deserialize(&mut bincode::Deserializer::with_reader(
+            &mut self.input,
+            DefaultOptions::new(),
+        ))
     }
 
     /// Reads an unsigned number of more than 8 bits.
     #[inline]
     fn number<T: Deserialize<'de> + From<u8>>(&mut self) -> Result<T> {
-        self.input.small().map_or_else(|| self.plain(), |byte| Ok(byte.into()))
+        self.input
+            .small()
+            .map_or_else(|| self.plain(), |byte| Ok(byte.into()))
     }
 
     /// Reads a length, and so many bytes.
     #[inline]
     fn counted(&mut self) -> Result<&'de [u8]> {
         let len: u64 = self.number()?;
-        Ok(self.input.take(usize::try_from(len).unwrap_or(usize::MAX))?)
+        Ok(self
+            .input
+            .take(usize::try_from(len).unwrap_or(usize::MAX))?)
     }
 
     fn text<T: From<&'de str>>(&mut self) -> Result<T> {
-        let text = std::str::from_utf8(self.counted()?).map_err(bincode::ErrorKind::InvalidUtf8Encoding)?;
+        let text = std::str::from_utf8(self.counted()?)
+            .map_err(bincode::ErrorKind::InvalidUtf8Encoding)?;
         Ok(text.into())
     }
 
     fn bytes(&mut self) -> Result<&'de [u8]> {
         let bytes = self.counted()?;
-        self.listener.write(format_args!("{} bytes \"{}\"", bytes.len(), bytes.escape_ascii()))?;
-        self.listener.note(self.depth, || Scalar::Bytes(bytes.to_vec()));
+        self.listener.write(format_args!(
+            "{} bytes \"{}\"",
+            bytes.len(),
+            bytes.escape_ascii()
+        ))?;
+        self.listener
+            .note(self.depth, || Scalar::Bytes(bytes.to_vec()));
         Ok(bytes)
     }
 
@@ -214,7 +248,9 @@ impl<'a, 'de, 'v, L: Listener> Limited<'a, 'de, 'v, L> {
         read: impl FnOnce(&mut Self) -> Result<T>,
     ) -> Result<T> {
         if self.depth == MAX_DEPTH {
-            return Err(bincode::Error::custom(format!("values are nested deeper than {MAX_DEPTH}")));
+            return Err(bincode::Error::custom(format!(
+                "values are nested deeper than {MAX_DEPTH}"
+            )));
         }
         self.listener.write(begin)?;
         self.depth += 1;
@@ -227,7 +263,13 @@ impl<'a, 'de, 'v, L: Listener> Limited<'a, 'de, 'v, L> {
 
     /// The fields of a struct, tuple, array or variant. The type says how many there are, not the input.
     fn fields(&mut self, names: &'static [&'static str], left: usize) -> Parts<'_, 'a, 'de, 'v, L> {
-        Parts { limited: self, names, left, is_first: true, promised: None }
+        Parts {
+            limited: self,
+            names,
+            left,
+            is_first: true,
+            promised: None,
+        }
     }
 
     /// The elements of a sequence or the entries of a map. The input claims how many there are.
@@ -237,7 +279,13 @@ impl<'a, 'de, 'v, L: Listener> Limited<'a, 'de, 'v, L> {
         let promised = left.min(self.input.rest.len().saturating_sub(self.promised));
         self.promised += promised;
         self.listener.note(self.depth - 1, || Scalar::Length(left));
-        Ok(Parts { limited: self, names: &[], left, is_first: true, promised: Some(promised) })
+        Ok(Parts {
+            limited: self,
+            names: &[],
+            left,
+            is_first: true,
+            promised: Some(promised),
+        })
     }
 }
 
@@ -287,7 +335,8 @@ impl<'de, 'v, L: Listener> Deserializer<'v> for &mut Limited<'_, 'de, 'v, L> {
     fn deserialize_str<V: Visitor<'v>>(self, visitor: V) -> Result<V::Value> {
         let text: &'de str = self.text()?;
         self.listener.write(format_args!("{text:?}"))?;
-        self.listener.note(self.depth, || Scalar::Text(text.to_string()));
+        self.listener
+            .note(self.depth, || Scalar::Text(text.to_string()));
         visitor.visit_borrowed_str((self.lending.text)(text))
     }
 
@@ -307,7 +356,11 @@ impl<'de, 'v, L: Listener> Deserializer<'v> for &mut Limited<'_, 'de, 'v, L> {
         self.deserialize_unit_struct("()", visitor)
     }
 
-    fn deserialize_unit_struct<V: Visitor<'v>>(self, name: &'static str, visitor: V) -> Result<V::Value> {
+    fn deserialize_unit_struct<V: Visitor<'v>>(
+        self,
+        name: &'static str,
+        visitor: V,
+    ) -> Result<V::Value> {
         self.listener.write(format_args!("{name}"))?;
         visitor.visit_unit()
     }
@@ -318,21 +371,33 @@ impl<'de, 'v, L: Listener> Deserializer<'v> for &mut Limited<'_, 'de, 'v, L> {
                 self.listener.write(format_args!("None"))?;
                 visitor.visit_none()
             }
-            1 => self.nested(format_args!("Some("), ")", |limited| visitor.visit_some(limited)),
+            1 => self.nested(format_args!("Some("), ")", |limited| {
+                visitor.visit_some(limited)
+            }),
             tag => Err(bincode::ErrorKind::InvalidTagEncoding(tag.into()).into()),
         }
     }
 
-    fn deserialize_newtype_struct<V: Visitor<'v>>(self, name: &'static str, visitor: V) -> Result<V::Value> {
-        self.nested(format_args!("{name}("), ")", |limited| visitor.visit_newtype_struct(limited))
+    fn deserialize_newtype_struct<V: Visitor<'v>>(
+        self,
+        name: &'static str,
+        visitor: V,
+    ) -> Result<V::Value> {
+        self.nested(format_args!("{name}("), ")", |limited| {
+            visitor.visit_newtype_struct(limited)
+        })
     }
 
     fn deserialize_seq<V: Visitor<'v>>(self, visitor: V) -> Result<V::Value> {
-        self.nested(format_args!("["), "]", |limited| visitor.visit_seq(limited.claimed()?))
+        self.nested(format_args!("["), "]", |limited| {
+            visitor.visit_seq(limited.claimed()?)
+        })
     }
 
     fn deserialize_map<V: Visitor<'v>>(self, visitor: V) -> Result<V::Value> {
-        self.nested(format_args!("{{"), "}", |limited| visitor.visit_map(limited.claimed()?))
+        self.nested(format_args!("{{"), "}", |limited| {
+            visitor.visit_map(limited.claimed()?)
+        })
     }
 
     fn deserialize_tuple<V: Visitor<'v>>(self, len: usize, visitor: V) -> Result<V::Value> {
@@ -345,7 +410,9 @@ impl<'de, 'v, L: Listener> Deserializer<'v> for &mut Limited<'_, 'de, 'v, L> {
         len: usize,
         visitor: V,
     ) -> Result<V::Value> {
-        self.nested(format_args!("{name}("), ")", |limited| visitor.visit_seq(limited.fields(&[], len)))
+        self.nested(format_args!("{name}("), ")", |limited| {
+            visitor.visit_seq(limited.fields(&[], len))
+        })
     }
 
     fn deserialize_struct<V: Visitor<'v>>(
@@ -365,7 +432,9 @@ impl<'de, 'v, L: Listener> Deserializer<'v> for &mut Limited<'_, 'de, 'v, L> {
         variants: &'static [&'static str],
         visitor: V,
     ) -> Result<V::Value> {
-        self.nested(format_args!(""), "", |limited| visitor.visit_enum(Variant { limited, variants }))
+        self.nested(format_args!(""), "", |limited| {
+            visitor.visit_enum(Variant { limited, variants })
+        })
     }
 
     /// bincode's serializer says the same. If this were true, some types would expect text.
@@ -390,7 +459,12 @@ impl<'v, L: Listener> Parts<'_, '_, '_, 'v, L> {
         if self.left == 0 {
             return Ok(None);
         }
-        let name = self.names.len().checked_sub(self.left).and_then(|i| self.names.get(i)).copied();
+        let name = self
+            .names
+            .len()
+            .checked_sub(self.left)
+            .and_then(|i| self.names.get(i))
+            .copied();
         self.left -= 1;
         if let Some(promised @ 1..) = &mut self.promised {
             *promised -= 1;
@@ -409,7 +483,9 @@ impl<'v, L: Listener> Parts<'_, '_, '_, 'v, L> {
         if self.promised.is_some() && self.limited.input.rest.len() == before {
             self.limited.empty += 1;
             if self.limited.empty > MAX_EMPTY {
-                return Err(bincode::Error::custom(format!("more than {MAX_EMPTY} elements take no bytes")));
+                return Err(bincode::Error::custom(format!(
+                    "more than {MAX_EMPTY} elements take no bytes"
+                )));
             }
         }
         Ok(Some(part))
@@ -486,7 +562,11 @@ impl<'v, L: Listener> VariantAccess<'v> for Variant<'_, '_, '_, 'v, L> {
         Ok(value)
     }
 
-    fn struct_variant<V: Visitor<'v>>(self, fields: &'static [&'static str], visitor: V) -> Result<V::Value> {
+    fn struct_variant<V: Visitor<'v>>(
+        self,
+        fields: &'static [&'static str],
+        visitor: V,
+    ) -> Result<V::Value> {
         self.limited.listener.write(format_args!(" {{ "))?;
         let value = visitor.visit_seq(self.limited.fields(fields, fields.len()))?;
         self.limited.listener.write(format_args!(" }}"))?;

@@ -47,12 +47,18 @@ pub(crate) mod tests {
         assert_eq!(ms.iter().min(), Some(&shortest));
         assert_eq!(ms.iter().max(), Some(&longest));
         let measured = ms.iter().sum::<u128>() as f64 / ms.len() as f64;
-        assert!((measured / mean - 1.0).abs() < 0.02, "mean {measured} ms, wanted {mean} ms");
+        assert!(
+            (measured / mean - 1.0).abs() < 0.02,
+            "mean {measured} ms, wanted {mean} ms"
+        );
     }
 
     pub(crate) fn assert_rate(hits: usize, rate: f64) {
         let measured = hits as f64 / DRAWS as f64;
-        assert!((measured - rate).abs() < 0.005, "rate {measured}, wanted {rate}");
+        assert!(
+            (measured - rate).abs() < 0.005,
+            "rate {measured}, wanted {rate}"
+        );
     }
 
     #[test]
@@ -87,6 +93,11 @@ pub(crate) mod tests {
     fn nobody_answers_within_99_ms_or_6999_ms() {
         let rng = &mut StdRng::seed_from_u64(4);
         assert_spread((0..DRAWS).map(|_| no_answer_delay(rng, false)), 0, 99, 49.5);
-        assert_spread((0..DRAWS).map(|_| no_answer_delay(rng, true)), 0, 6999, 3499.5);
+        assert_spread(
+            (0..DRAWS).map(|_| no_answer_delay(rng, true)),
+            0,
+            6999,
+            3499.5,
+        );
     }
 }

@@ -66,7 +66,10 @@ impl<P: Pending> Timer<P> {
             is_stopped: false,
             asleep_until: None,
         };
-        Timer { queue: Mutex::new(queue), wake: Condvar::new() }
+        Timer {
+            queue: Mutex::new(queue),
+            wake: Condvar::new(),
+        }
     }
 
     /// Lets `event` happen after `delay`. Once the timer has stopped, ends `pending` at once.
@@ -78,7 +81,12 @@ impl<P: Pending> Timer<P> {
         }
         let (at, seq) = (Instant::now() + delay, queue.seq);
         queue.seq += 1;
-        queue.events.push(Reverse(Entry { at, seq, pending, event }));
+        queue.events.push(Reverse(Entry {
+            at,
+            seq,
+            pending,
+            event,
+        }));
         self.wake_for(&queue, at);
     }
 
@@ -163,7 +171,11 @@ impl<P: Pending> Queue<P> {
     }
 
     fn pop_due(&mut self, now: Instant) -> Option<Entry<P>> {
-        if self.events.peek().is_some_and(|Reverse(entry)| entry.at <= now) {
+        if self
+            .events
+            .peek()
+            .is_some_and(|Reverse(entry)| entry.at <= now)
+        {
             return self.events.pop().map(|Reverse(entry)| entry);
         }
         None

@@ -20,11 +20,9 @@ impl JunkServer {
 
 impl Receiver for JunkServer {
     fn service(self: Arc<Self>) -> Service {
-        Service::new("JunkServer").method("Handler1", &self, Self::handler1).method(
-            "Panics",
-            &self,
-            Self::panics,
-        )
+        Service::new("JunkServer")
+            .method("Handler1", &self, Self::handler1)
+            .method("Panics", &self, Self::panics)
     }
 }
 
@@ -43,7 +41,10 @@ fn die_calling(svc_meth: &str, args: &impl Serialize) {
 /// Runs the ignored test `name` of this binary in a process of its own, and returns what it prints before it dies.
 fn last_words_of(name: &str) -> String {
     let exe = std::env::current_exe().expect("this test binary");
-    let output = Command::new(exe).args(["--exact", name, "--ignored"]).output().expect("it starts");
+    let output = Command::new(exe)
+        .args(["--exact", name, "--ignored"])
+        .output()
+        .expect("it starts");
     let words = String::from_utf8_lossy(&output.stderr).into_owned();
     assert_eq!(output.status.code(), Some(2), "{words}");
     words
@@ -76,7 +77,10 @@ fn die_of_wrong_arguments() {
 #[test]
 fn a_handlers_panic_ends_the_process() {
     let words = last_words_of("die_in_a_handler");
-    assert!(words.contains("server s: JunkServer.Panics handler panicked: index out of luck"), "{words}");
+    assert!(
+        words.contains("server s: JunkServer.Panics handler panicked: index out of luck"),
+        "{words}"
+    );
 }
 
 #[test]
@@ -95,7 +99,8 @@ fn an_unknown_method_is_fatal_and_names_the_choices() {
 fn arguments_of_the_wrong_type_are_fatal() {
     let words = last_words_of("die_of_wrong_arguments");
     assert!(
-        words.contains("JunkServer.Handler1: the caller's arguments are not what the handler takes"),
+        words
+            .contains("JunkServer.Handler1: the caller's arguments are not what the handler takes"),
         "{words}"
     );
 }

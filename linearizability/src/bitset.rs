@@ -10,7 +10,9 @@ pub(crate) struct Bitset {
 impl Bitset {
     /// The empty set, with room for the numbers below `size`.
     pub(crate) fn new(size: usize) -> Bitset {
-        Bitset { words: vec![0; size.div_ceil(64)] }
+        Bitset {
+            words: vec![0; size.div_ceil(64)],
+        }
     }
 
     pub(crate) fn insert(&mut self, number: u32) {

@@ -21,12 +21,22 @@ pub(crate) struct Foresight<'a, M: Model> {
 
 impl<'a, M: Model> Foresight<'a, M> {
     pub(crate) fn new(model: &'a M, part: &'a Part<'a, M::Input, M::Output>) -> Foresight<'a, M> {
-        Foresight { model, part, called_before_return: part.called_before_return() }
+        Foresight {
+            model,
+            part,
+            called_before_return: part.called_before_return(),
+        }
     }
 
     /// True if one of the next reads cannot be accepted any more, whatever order follows `state`. `called`: how many
     /// operations were called before the front returned. `seen`: how many configurations the search has come upon.
-    pub(crate) fn is_hopeless(&self, state: &M::State, open: &Open, called: u32, seen: usize) -> bool {
+    pub(crate) fn is_hopeless(
+        &self,
+        state: &M::State,
+        open: &Open,
+        called: u32,
+        seen: usize,
+    ) -> bool {
         let mut ahead = self.look_ahead(seen);
         let mut number = open.first(List::Reads);
         while (number as usize) < self.part.len() && ahead > 0 {
@@ -54,7 +64,10 @@ impl<'a, M: Model> Foresight<'a, M> {
         [List::Updates, List::Optional].into_iter().any(|list| {
             let mut number = open.first(list);
             while number < self.called_before_return[read as usize] {
-                if self.model.brings(self.part.operations[number as usize], got) {
+                if self
+                    .model
+                    .brings(self.part.operations[number as usize], got)
+                {
                     return true;
                 }
                 number = open.after(number);

@@ -106,5 +106,6 @@ pub use linearizability::{
 };
 pub use model::{CheckResult, Event, Explanation, Kind, Model, Operation, PartExplanation, Prefix};
 pub use models::{
-    CasInput, CasModel, CasOutput, KvInput, KvModel, KvOp, KvOutput, KvState, RegisterInput, RegisterModel,
+    CasInput, CasModel, CasOutput, KvInput, KvModel, KvOp, KvOutput, KvState, RegisterInput,
+    RegisterModel,
 };

@@ -119,7 +119,11 @@ fn parts_of_operations<'a, M: Model>(
             "malformed history: operation {index} returns at {ret}, before its call at {call}"
         );
     }
-    model.partition(history).into_iter().map(|part| Part::from_operations(history, part)).collect()
+    model
+        .partition(history)
+        .into_iter()
+        .map(|part| Part::from_operations(history, part))
+        .collect()
 }
 
 /// The parts of a history of events.
@@ -129,7 +133,11 @@ fn parts_of_events<'a, M: Model>(
 ) -> Vec<Part<'a, M::Input, M::Output>> {
     // The model's partition may rely on a well-formed history.
     check_events_are_paired(history);
-    model.partition_event(history).iter().map(|part| Part::from_events(history, part)).collect()
+    model
+        .partition_event(history)
+        .iter()
+        .map(|part| Part::from_events(history, part))
+        .collect()
 }
 
 /// Checks the parts, until one is illegal.
@@ -138,7 +146,10 @@ fn check<M: Model>(
     parts: &[Part<'_, M::Input, M::Output>],
     deadline: Option<Instant>,
 ) -> CheckResult {
-    let mut searches: Vec<_> = parts.iter().map(|part| Search::new(model, part, deadline)).collect();
+    let mut searches: Vec<_> = parts
+        .iter()
+        .map(|part| Search::new(model, part, deadline))
+        .collect();
     worst(&run_by_turns(&mut searches, deadline, true))
 }
 
@@ -148,7 +159,10 @@ fn explain<M: Model>(
     parts: &[Part<'_, M::Input, M::Output>],
     deadline: Option<Instant>,
 ) -> Explanation {
-    let mut searches: Vec<_> = parts.iter().map(|part| Search::new(model, part, deadline)).collect();
+    let mut searches: Vec<_> = parts
+        .iter()
+        .map(|part| Search::new(model, part, deadline))
+        .collect();
     let results = run_by_turns(&mut searches, deadline, false);
     let mut explanations: Vec<_> = (parts.iter().zip(&searches).zip(&results))
         .map(|((part, search), &result)| PartExplanation {
@@ -161,21 +175,32 @@ fn explain<M: Model>(
 
     let is_illegal = |part: &usize| results[*part] == CheckResult::Illegal;
     let illegal: Vec<usize> = (0..parts.len()).filter(is_illegal).collect();
-    let mut searches: Vec<_> =
-        illegal.iter().map(|&part| Search::for_longest(model, &parts[part], deadline)).collect();
+    let mut searches: Vec<_> = illegal
+        .iter()
+        .map(|&part| Search::for_longest(model, &parts[part], deadline))
+        .collect();
     let ends = run_by_turns(&mut searches, deadline, false);
     for ((part, search), end) in illegal.into_iter().zip(searches).zip(ends) {
         let longest = search.into_longest();
-        explanations[part].prefixes = longest.iter().map(|order| prefix(&parts[part], order)).collect();
+        explanations[part].prefixes = longest
+            .iter()
+            .map(|order| prefix(&parts[part], order))
+            .collect();
         explanations[part].exact = end == CheckResult::Illegal;
     }
-    Explanation { result: worst(&results), parts: explanations }
+    Explanation {
+        result: worst(&results),
+        parts: explanations,
+    }
 }
 
 /// The verdict on a history whose parts have these results.
 fn worst(results: &[CheckResult]) -> CheckResult {
     let is_worst = |result: &CheckResult| results.contains(result);
-    [CheckResult::Illegal, CheckResult::Unknown].into_iter().find(is_worst).unwrap_or(CheckResult::Ok)
+    [CheckResult::Illegal, CheckResult::Unknown]
+        .into_iter()
+        .find(is_worst)
+        .unwrap_or(CheckResult::Ok)
 }
 
 /// Runs searches by turns, until each has ended or the deadline has passed; with `until_illegal`, also until one finds that its
@@ -188,8 +213,10 @@ fn run_by_turns<M: Model>(
     let mut results = vec![CheckResult::Unknown; searches.len()];
     let mut steps = FIRST_STEPS;
     while results.contains(&CheckResult::Unknown) && !has_passed(deadline) {
-        let left =
-            searches.iter_mut().zip(&mut results).filter(|(_, result)| **result == CheckResult::Unknown);
+        let left = searches
+            .iter_mut()
+            .zip(&mut results)
+            .filter(|(_, result)| **result == CheckResult::Unknown);
         for (search, result) in left {
             *result = search.run(steps.saturating_add(search.shortest()));
             if until_illegal && *result == CheckResult::Illegal {
@@ -204,9 +231,14 @@ fn run_by_turns<M: Model>(
 /// An order in terms of the whole history, and the operations that could have come next.
 fn prefix<I, O>(part: &Part<'_, I, O>, order: &[u32]) -> Prefix {
     let mut open = vec![true; part.len()];
-    order.iter().for_each(|&number| open[number as usize] = false);
+    order
+        .iter()
+        .for_each(|&number| open[number as usize] = false);
     let index_of = |number: &u32| part.indexes[*number as usize];
-    let front = part.returns.iter().position(|&number| open[number as usize]);
+    let front = part
+        .returns
+        .iter()
+        .position(|&number| open[number as usize]);
     let refused = front.map_or(Vec::new(), |front| {
         part.returns[front..]
             .iter()
@@ -214,5 +246,8 @@ fn prefix<I, O>(part: &Part<'_, I, O>, order: &[u32]) -> Prefix {
             .map(index_of)
             .collect()
     });
-    Prefix { order: order.iter().map(index_of).collect(), refused }
+    Prefix {
+        order: order.iter().map(index_of).collect(),
+        refused,
+    }
 }

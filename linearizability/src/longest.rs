@@ -13,7 +13,9 @@ pub(crate) struct Longest {
 
 impl Longest {
     pub(crate) fn new(operations: usize) -> Longest {
-        Longest { with: vec![[].into(); operations] }
+        Longest {
+            with: vec![[].into(); operations],
+        }
     }
 
     /// Keeps an order for each of its operations from the place `first` on, unless a longer one with that operation is

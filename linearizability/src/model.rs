@@ -172,7 +172,11 @@ pub trait Model {
     ///
     /// An example is a put, if what was read begins with what was put. Without this method the answer is true, which is
     /// never wrong.
-    fn brings(&self, operation: (&Self::Input, &Self::Output), read: (&Self::Input, &Self::Output)) -> bool {
+    fn brings(
+        &self,
+        operation: (&Self::Input, &Self::Output),
+        read: (&Self::Input, &Self::Output),
+    ) -> bool {
         _ = (operation, read);
         true
     }
@@ -188,5 +192,10 @@ pub trait Model {
     fn init(&self) -> Self::State;
 
     /// The state after an operation that runs in `state`. `None` if the object does not answer `output` in that state.
-    fn step(&self, state: &Self::State, input: &Self::Input, output: &Self::Output) -> Option<Self::State>;
+    fn step(
+        &self,
+        state: &Self::State,
+        input: &Self::Input,
+        output: &Self::Output,
+    ) -> Option<Self::State>;
 }

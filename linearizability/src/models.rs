@@ -66,15 +66,26 @@ impl KvState {
     fn append(&self, suffix: &str) -> KvState {
         // A polynomial in an odd number, 2^64 divided by the golden ratio, modulo 2^64.
         let hash = suffix.bytes().fold(self.hash, |hash, byte| {
-            hash.wrapping_mul(0x9E37_79B9_7F4A_7C15).wrapping_add(u64::from(byte) + 1)
+            hash.wrapping_mul(0x9E37_79B9_7F4A_7C15)
+                .wrapping_add(u64::from(byte) + 1)
         });
         let text = [&*self.rest, suffix.as_bytes()].concat();
         let (full, rest) = text.as_chunks::<PIECE>();
         let pieces = match full {
             [] => self.pieces.clone(),
-            _ => self.pieces.iter().cloned().chain(full.iter().map(|piece| Arc::new(*piece))).collect(),
+            _ => self
+                .pieces
+                .iter()
+                .cloned()
+                .chain(full.iter().map(|piece| Arc::new(*piece)))
+                .collect(),
         };
-        KvState { length: self.length + suffix.len(), hash, rest: rest.into(), pieces }
+        KvState {
+            length: self.length + suffix.len(),
+            hash,
+            rest: rest.into(),
+            pieces,
+        }
     }
 
     /// True if `value` is the value.
@@ -83,7 +94,10 @@ impl KvState {
         // Compare from the end: different values of a key most often begin alike.
         value.len() == self.length
             && *rest == *self.rest
-            && full.iter().rev().eq(self.pieces.iter().rev().map(|piece| &**piece))
+            && full
+                .iter()
+                .rev()
+                .eq(self.pieces.iter().rev().map(|piece| &**piece))
     }
 }
 
@@ -115,9 +129,10 @@ impl Model for KvModel {
                 keys.insert(*id, &input.key);
                 &input.key
             }
-            Event::Return { id, .. } => {
-                keys.get(id).copied().unwrap_or_else(|| panic!("id {id} returns before it is called"))
-            }
+            Event::Return { id, .. } => keys
+                .get(id)
+                .copied()
+                .unwrap_or_else(|| panic!("id {id} returns before it is called")),
         })
     }
 
@@ -129,7 +144,11 @@ impl Model for KvModel {
     }
 
     fn leads_to(&self, state: &KvState, _: &KvInput, output: &KvOutput) -> bool {
-        output.value.as_bytes().get(..state.length).is_some_and(|start| state.is(start))
+        output
+            .value
+            .as_bytes()
+            .get(..state.length)
+            .is_some_and(|start| state.is(start))
     }
 
     fn brings(&self, (input, _): (&KvInput, &KvOutput), (get, got): (&KvInput, &KvOutput)) -> bool {
@@ -276,7 +295,11 @@ impl Model for CasModel {
         self.step(state, input, output).is_some()
     }
 
-    fn brings(&self, (input, _): (&CasInput, &CasOutput), (read, output): (&CasInput, &CasOutput)) -> bool {
+    fn brings(
+        &self,
+        (input, _): (&CasInput, &CasOutput),
+        (read, output): (&CasInput, &CasOutput),
+    ) -> bool {
         match *input {
             CasInput::Read => false,
             CasInput::Write(new) | CasInput::CompareAndSet { new, .. } => {
@@ -289,7 +312,9 @@ impl Model for CasModel {
         let asked = match input {
             CasInput::Read => "read".to_string(),
             CasInput::Write(value) => format!("write({value})"),
-            CasInput::CompareAndSet { expected, new } => format!("compare_and_set({expected}, {new})"),
+            CasInput::CompareAndSet { expected, new } => {
+                format!("compare_and_set({expected}, {new})")
+            }
         };
         match output {
             CasOutput::Read(Some(value)) => format!("{asked} \u{2192} {value}"),
@@ -304,7 +329,12 @@ impl Model for CasModel {
         None
     }
 
-    fn step(&self, state: &Option<u64>, input: &CasInput, output: &CasOutput) -> Option<Option<u64>> {
+    fn step(
+        &self,
+        state: &Option<u64>,
+        input: &CasInput,
+        output: &CasOutput,
+    ) -> Option<Option<u64>> {
         let (right, after) = match *input {
             CasInput::Read => (CasOutput::Read(*state), *state),
             CasInput::Write(value) => (CasOutput::Written, Some(value)),

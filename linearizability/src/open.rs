@@ -29,12 +29,24 @@ pub(crate) struct Open {
 impl Open {
     /// All operations, by their kinds. Those in `optional` go to the list of optional ones.
     pub(crate) fn new(kinds: &[Kind], optional: &[u32]) -> Open {
-        let list = |kind: &Kind| if *kind == Kind::Read { List::Reads } else { List::Updates };
+        let list = |kind: &Kind| {
+            if *kind == Kind::Read {
+                List::Reads
+            } else {
+                List::Updates
+            }
+        };
         let mut lists: Vec<_> = kinds.iter().map(list).collect();
-        optional.iter().for_each(|&number| lists[number as usize] = List::Optional);
+        optional
+            .iter()
+            .for_each(|&number| lists[number as usize] = List::Optional);
         let size = kinds.len();
         let ends = (0..size + 3).map(|node| node as u32);
-        let mut open = Open { next: ends.clone().collect(), previous: ends.collect(), lists };
+        let mut open = Open {
+            next: ends.clone().collect(),
+            previous: ends.collect(),
+            lists,
+        };
         for number in 0..size {
             let end = open.end(open.lists[number]);
             let last = open.previous[end];

@@ -25,16 +25,34 @@ impl<'a, I, O> Part<'a, I, O> {
         part: Vec<&'a Operation<I, O>>,
     ) -> Part<'a, I, O> {
         let named = |operation: &'a Operation<I, O>| {
-            let Operation { input, call, output, ret } = operation;
-            (index_in(history, operation), Operation { input, call: *call, output, ret: *ret })
+            let Operation {
+                input,
+                call,
+                output,
+                ret,
+            } = operation;
+            (
+                index_in(history, operation),
+                Operation {
+                    input,
+                    call: *call,
+                    output,
+                    ret: *ret,
+                },
+            )
         };
         Part::new(part.into_iter().map(named).collect())
     }
 
     /// `part` refers to events of `history`.
-    pub(crate) fn from_events(history: &'a [Event<I, O>], part: &[&'a Event<I, O>]) -> Part<'a, I, O> {
+    pub(crate) fn from_events(
+        history: &'a [Event<I, O>],
+        part: &[&'a Event<I, O>],
+    ) -> Part<'a, I, O> {
         let mut operations = paired("partition_event", part);
-        operations.iter_mut().for_each(|(index, _)| *index = index_in(history, part[*index]));
+        operations
+            .iter_mut()
+            .for_each(|(index, _)| *index = index_in(history, part[*index]));
         Part::new(operations)
     }
 
@@ -47,12 +65,18 @@ impl<'a, I, O> Part<'a, I, O> {
         let mut calls = 0;
         let called = returns.iter().map(|&number| {
             let ret = part[number as usize].1.ret;
-            calls += part[calls..].iter().take_while(|(_, other)| other.call <= ret).count();
+            calls += part[calls..]
+                .iter()
+                .take_while(|(_, other)| other.call <= ret)
+                .count();
             number_of(calls)
         });
         Part {
             called: called.collect(),
-            operations: part.iter().map(|(_, operation)| (operation.input, operation.output)).collect(),
+            operations: part
+                .iter()
+                .map(|(_, operation)| (operation.input, operation.output))
+                .collect(),
             indexes: part.iter().map(|(index, _)| *index).collect(),
             returns,
         }
@@ -84,7 +108,9 @@ impl<'a, I, O> Part<'a, I, O> {
             count += 1;
             count - 1
         };
-        lasting.iter().for_each(|&number| seats[number as usize] = add());
+        lasting
+            .iter()
+            .for_each(|&number| seats[number as usize] = add());
         let (mut free, mut seated) = (Vec::new(), 0);
         for (&number, &called) in passing.iter().zip(&self.called) {
             for seat in &mut seats[seated..called as usize] {
@@ -109,14 +135,20 @@ pub(crate) fn check_events_are_paired<I, O>(history: &[Event<I, O>]) {
 
 /// The operations of these events, each with the position of its call. Positions serve as times. Panics if an event lacks its
 /// counterpart; `what` is the name of the events.
-fn paired<'a, I, O>(what: &str, events: &[&'a Event<I, O>]) -> Vec<(usize, Operation<&'a I, &'a O>)> {
+fn paired<'a, I, O>(
+    what: &str,
+    events: &[&'a Event<I, O>],
+) -> Vec<(usize, Operation<&'a I, &'a O>)> {
     let mut numbers: FastMap<u64, usize> = HashMap::default();
     let mut operations = Vec::with_capacity(events.len() / 2);
     for (position, event) in events.iter().enumerate() {
         match event {
             Event::Call { id, input } => {
                 let earlier = numbers.insert(*id, operations.len());
-                assert!(earlier.is_none(), "malformed {what}: event {position} calls id {id} again");
+                assert!(
+                    earlier.is_none(),
+                    "malformed {what}: event {position} calls id {id} again"
+                );
                 operations.push((position, id, input, None));
             }
             Event::Return { id, output } => {
@@ -124,7 +156,10 @@ fn paired<'a, I, O>(what: &str, events: &[&'a Event<I, O>]) -> Vec<(usize, Opera
                     panic!("malformed {what}: event {position} returns id {id} before it is called")
                 };
                 let earlier = operations[number].3.replace((output, position as i64));
-                assert!(earlier.is_none(), "malformed {what}: event {position} returns id {id} again");
+                assert!(
+                    earlier.is_none(),
+                    "malformed {what}: event {position} returns id {id} again"
+                );
             }
         }
     }
@@ -132,7 +167,15 @@ fn paired<'a, I, O>(what: &str, events: &[&'a Event<I, O>]) -> Vec<(usize, Opera
         let Some((output, ret)) = answer else {
             panic!("malformed {what}: event {position} calls id {id}, which never returns")
         };
-        (position, Operation { input, call: position as i64, output, ret })
+        (
+            position,
+            Operation {
+                input,
+                call: position as i64,
+                output,
+                ret,
+            },
+        )
     };
     operations.into_iter().map(finished).collect()
 }
@@ -144,7 +187,13 @@ fn number_of(index: usize) -> u32 {
 
 /// The index of an item of a slice.
 fn index_in<T>(slice: &[T], item: &T) -> usize {
-    let index = ptr::from_ref(item).addr().wrapping_sub(slice.as_ptr().addr()) / size_of::<T>();
-    assert!(index < slice.len(), "a partition gives what is not in the history");
+    let index = ptr::from_ref(item)
+        .addr()
+        .wrapping_sub(slice.as_ptr().addr())
+        / size_of::<T>();
+    assert!(
+        index < slice.len(),
+        "a partition gives what is not in the history"
+    );
     index
 }

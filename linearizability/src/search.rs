@@ -114,7 +114,11 @@ impl<M: Model> Search<'_, M> {
             self.next = self.open.after(number);
             return;
         };
-        let step = Step { before: self.current, placed: self.order.len(), longest: 0 };
+        let step = Step {
+            before: self.current,
+            placed: self.order.len(),
+            longest: 0,
+        };
         self.place(number);
         self.place_reads(&after);
         if !self.is_hopeless(&after) && self.enter(after) {
@@ -143,7 +147,9 @@ impl<M: Model> Search<'_, M> {
 
     /// Makes the placed operations and this state the current configuration. False if it was seen before.
     fn enter(&mut self, state: M::State) -> bool {
-        let Some(number) = self.seen.insert(self.front, self.placed.words(), state) else { return false };
+        let Some(number) = self.seen.insert(self.front, self.placed.words(), state) else {
+            return false;
+        };
         self.current = number;
         self.list = List::Updates;
         self.next = self.open.first(self.list);
@@ -162,7 +168,10 @@ impl<M: Model> Search<'_, M> {
 
     /// Undoes a step. Its update was the last candidate tried in the configuration before it; the next one is due.
     fn undo(&mut self, step: &Step) {
-        self.order[step.placed..].iter().rev().for_each(|&number| self.open.put_back(number));
+        self.order[step.placed..]
+            .iter()
+            .rev()
+            .for_each(|&number| self.open.put_back(number));
         let number = self.order[step.placed];
         self.order.truncate(step.placed);
         let (front, set, _) = self.seen.get(step.before);
@@ -182,7 +191,11 @@ impl<'a, M: Model> Search<'a, M> {
         part: &'a Part<'a, M::Input, M::Output>,
         deadline: Option<Instant>,
     ) -> Search<'a, M> {
-        let kinds: Vec<_> = part.operations.iter().map(|(input, output)| model.kind(input, output)).collect();
+        let kinds: Vec<_> = part
+            .operations
+            .iter()
+            .map(|(input, output)| model.kind(input, output))
+            .collect();
         let is_update = |number: &&u32| matches!(kinds[**number as usize], Kind::Update);
         let optional = part.returns.iter().rev().take_while(is_update).count();
         Search::with(model, part, kinds, optional, None, deadline)
@@ -194,8 +207,19 @@ impl<'a, M: Model> Search<'a, M> {
         part: &'a Part<'a, M::Input, M::Output>,
         deadline: Option<Instant>,
     ) -> Search<'a, M> {
-        let kinds = part.operations.iter().map(|(input, output)| model.kind(input, output)).collect();
-        Search::with(model, part, kinds, 0, Some(Longest::new(part.len())), deadline)
+        let kinds = part
+            .operations
+            .iter()
+            .map(|(input, output)| model.kind(input, output))
+            .collect();
+        Search::with(
+            model,
+            part,
+            kinds,
+            0,
+            Some(Longest::new(part.len())),
+            deadline,
+        )
     }
 
     fn with(
@@ -209,13 +233,19 @@ impl<'a, M: Model> Search<'a, M> {
         let (seats, seat_count) = part.seats(optional);
         let mut optional_seats = Bitset::new(seat_count);
         let (required, optional) = part.returns.split_at(part.len() - optional);
-        optional.iter().for_each(|&number| optional_seats.insert(seats[number as usize]));
+        optional
+            .iter()
+            .for_each(|&number| optional_seats.insert(seats[number as usize]));
         let mut search = Search {
             model,
             part,
             order: Vec::with_capacity(part.len()),
             open: Open::new(&kinds, optional),
-            path: vec![Step { before: 0, placed: 0, longest: 0 }],
+            path: vec![Step {
+                before: 0,
+                placed: 0,
+                longest: 0,
+            }],
             // A search that never turns back enters one configuration for each update.
             seen: Seen::new(&optional_seats, part.len().min(1024)),
             current: 0,
@@ -268,7 +298,9 @@ impl<'a, M: Model> Search<'a, M> {
     fn is_hopeless(&self, state: &M::State) -> bool {
         self.longest.is_none()
             && !self.is_complete()
-            && self.foresight.is_hopeless(state, &self.open, self.called(), self.seen.len())
+            && self
+                .foresight
+                .is_hopeless(state, &self.open, self.called(), self.seen.len())
     }
 
     /// The order found. It is complete if the search has ended well.
@@ -277,7 +309,8 @@ impl<'a, M: Model> Search<'a, M> {
         if self.is_complete() {
             // Optional operations can come at the end: nothing is called after one of them returned.
             let left = self.part.returns[self.required as usize..].iter();
-            order.extend(left.filter(|&&number| !self.placed.contains(self.seats[number as usize])));
+            order
+                .extend(left.filter(|&&number| !self.placed.contains(self.seats[number as usize])));
         }
         order
     }
@@ -285,15 +318,23 @@ impl<'a, M: Model> Search<'a, M> {
     /// The longest orders found with each of the operations, the longest of all first.
     pub(crate) fn into_longest(mut self) -> Vec<Rc<[u32]>> {
         self.record();
-        self.longest.unwrap_or_else(|| Longest::new(0)).into_orders()
+        self.longest
+            .unwrap_or_else(|| Longest::new(0))
+            .into_orders()
     }
 
     /// Records the order found so far for those of its operations that have not been in one as long.
     fn record(&mut self) {
-        let Some(longest) = &mut self.longest else { return };
+        let Some(longest) = &mut self.longest else {
+            return;
+        };
         // An order that was recorded since a step contains all operations up to that step. If it was as long as this
         // one, these operations gain nothing.
-        let gaining = self.path.iter_mut().rev().take_while(|step| step.longest < self.order.len());
+        let gaining = self
+            .path
+            .iter_mut()
+            .rev()
+            .take_while(|step| step.longest < self.order.len());
         let first = gaining.map(|step| {
             step.longest = self.order.len();
             step.placed

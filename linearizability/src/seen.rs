@@ -47,19 +47,25 @@ impl<S: Eq + Hash> Seen<S> {
     pub(crate) fn insert(&mut self, front: u32, set: &[u64], state: S) -> Option<u32> {
         let mut hasher = FastHasher::default();
         hasher.write_u32(front);
-        set.iter().zip(&self.optional).for_each(|(word, optional)| hasher.write_u64(word & !optional));
+        set.iter()
+            .zip(&self.optional)
+            .for_each(|(word, optional)| hasher.write_u64(word & !optional));
         state.hash(&mut hasher);
         let hash = hasher.finish();
 
         let mut same_hash = self.last.get(&hash).copied();
         while let Some(number) = same_hash {
             let index = number as usize;
-            if self.fronts[index] == front && self.is_as_good(index, set) && self.states[index] == state {
+            if self.fronts[index] == front
+                && self.is_as_good(index, set)
+                && self.states[index] == state
+            {
                 return None;
             }
             same_hash = self.previous[index];
         }
-        let number = u32::try_from(self.states.len()).expect("memory ends before 2^32 configurations");
+        let number =
+            u32::try_from(self.states.len()).expect("memory ends before 2^32 configurations");
         self.previous.push(self.last.insert(hash, number));
         self.fronts.push(front);
         self.sets.extend_from_slice(set);

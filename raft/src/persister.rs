@@ -43,7 +43,12 @@ impl Saved {
         match change {
             Change::Append(bytes) => self.raft_state.extend_from_slice(bytes),
             Change::State(state) => self.raft_state = state,
-            Change::StateAndSnapshot(raft_state, snapshot) => *self = Saved { raft_state, snapshot },
+            Change::StateAndSnapshot(raft_state, snapshot) => {
+                *self = Saved {
+                    raft_state,
+                    snapshot,
+                }
+            }
         }
     }
 }
@@ -56,12 +61,18 @@ impl Persister {
 
     /// An independent persister with the same contents.
     pub fn copy(&self) -> Persister {
-        Persister { saved: Mutex::new(self.saved.lock().clone()), ..Persister::default() }
+        Persister {
+            saved: Mutex::new(self.saved.lock().clone()),
+            ..Persister::default()
+        }
     }
 
     /// This persister, which from now on also passes each change to `disk`, with what it held before. The change counts as saved when `disk`
     /// has returned. Go's lab has no disk.
-    pub fn on_disk(mut self, disk: impl FnMut(&Persister, &Change<'_>) + Send + 'static) -> Persister {
+    pub fn on_disk(
+        mut self,
+        disk: impl FnMut(&Persister, &Change<'_>) + Send + 'static,
+    ) -> Persister {
         self.disk = Some(Mutex::new(Box::new(disk)));
         self
     }

@@ -33,10 +33,16 @@ pub fn test_one_vote_per_term_extra() {
         let elected = first_leader(&cfg, &[leader, one, two]);
         let [voter, other] = without(elected, [leader, one, two]);
 
-        [elected, voter, other].into_iter().for_each(|i| cfg.crash1(i));
-        [three, four].into_iter().for_each(|i| start_and_connect(&cfg, i));
+        [elected, voter, other]
+            .into_iter()
+            .for_each(|i| cfg.crash1(i));
+        [three, four]
+            .into_iter()
+            .for_each(|i| start_and_connect(&cfg, i));
         sleep(HEAD_START);
-        [elected, voter].into_iter().for_each(|i| start_and_connect(&cfg, i));
+        [elected, voter]
+            .into_iter()
+            .for_each(|i| start_and_connect(&cfg, i));
         first_leader(&cfg, &[elected, voter, three, four]);
         start_and_connect(&cfg, other);
     }
@@ -65,7 +71,9 @@ pub fn test_vote_in_a_known_term_extra() {
         cfg.crash1(short);
         cfg.one(random(), n - 1, true);
         let (term, _) = cfg.state(leader);
-        [leader, second, voter, other].into_iter().for_each(|i| cfg.crash1(i));
+        [leader, second, voter, other]
+            .into_iter()
+            .for_each(|i| cfg.crash1(i));
 
         for candidate in [short, leader, second] {
             start_and_connect(&cfg, candidate);
@@ -76,7 +84,9 @@ pub fn test_vote_in_a_known_term_extra() {
             } else {
                 first_leader(&cfg, &[candidate, voter, other]);
             }
-            [candidate, voter, other].into_iter().for_each(|i| cfg.crash1(i));
+            [candidate, voter, other]
+                .into_iter()
+                .for_each(|i| cfg.crash1(i));
         }
         (0..n).for_each(|i| start_and_connect(&cfg, i));
     }
@@ -102,23 +112,33 @@ fn start_and_connect(cfg: &Config, i: usize) {
 
 /// Connects server `i` with the servers in `others`, in both directions, and with no others.
 fn link(cfg: &Config, i: usize, others: &[usize]) {
-    cfg.cluster.link(|from, to, is_linked| match (from == i, to == i) {
-        (true, false) => others.contains(&to),
-        (false, true) => others.contains(&from),
-        _ => is_linked,
-    });
+    cfg.cluster
+        .link(|from, to, is_linked| match (from == i, to == i) {
+            (true, false) => others.contains(&to),
+            (false, true) => others.contains(&from),
+            _ => is_linked,
+        });
 }
 
 /// Sets how long each message is under way. None: the usual time.
 fn set_latency(cfg: &Config, latency: Option<Duration>) {
-    let latency = latency.map(|latency| Latency { usual: Some(latency..=latency), ..Latency::default() });
-    cfg.cluster.net.latency(latency.unwrap_or_else(harness::latency));
+    let latency = latency.map(|latency| Latency {
+        usual: Some(latency..=latency),
+        ..Latency::default()
+    });
+    cfg.cluster
+        .net
+        .latency(latency.unwrap_or_else(harness::latency));
 }
 
 /// How many requests server `i` has sent since it started, lost ones included. A follower sends none before its election timeout is
 /// over (section 5.1 of the paper). Then it asks for votes, or first, with Pre-Vote, who would vote for it.
 fn requests_sent(cfg: &Config, i: usize) -> usize {
-    cfg.cluster.ends(i).iter().map(|end| cfg.cluster.net.get_sent_count(end)).sum()
+    cfg.cluster
+        .ends(i)
+        .iter()
+        .map(|end| cfg.cluster.net.get_sent_count(end))
+        .sum()
 }
 
 /// Waits until one of the servers leads in the newest term, and all of them are in this term. Returns the leader.
@@ -126,7 +146,10 @@ fn settle(cfg: &Config, servers: &[usize]) -> usize {
     let settled = within(10 * RAFT_ELECTION_TIMEOUT, || {
         let states: Vec<(u64, bool)> = servers.iter().map(|i| cfg.state(*i)).collect();
         let leader = states.iter().position(|(_, is_leader)| *is_leader)?;
-        states.iter().all(|(term, _)| *term == states[0].0).then_some(servers[leader])
+        states
+            .iter()
+            .all(|(term, _)| *term == states[0].0)
+            .then_some(servers[leader])
     });
     settled.unwrap_or_else(|| panic!("servers {servers:?} have not agreed on a leader in 10 s"))
 }
@@ -134,9 +157,14 @@ fn settle(cfg: &Config, servers: &[usize]) -> usize {
 /// Waits until one of the servers leads, and returns that server.
 fn first_leader(cfg: &Config, servers: &[usize]) -> usize {
     let since = harness::elapsed();
-    let leader = within(10 * RAFT_ELECTION_TIMEOUT, || servers.iter().copied().find(|i| cfg.state(*i).1));
+    let leader = within(10 * RAFT_ELECTION_TIMEOUT, || {
+        servers.iter().copied().find(|i| cfg.state(*i).1)
+    });
     leader.unwrap_or_else(|| {
-        panic!("servers {servers:?} elected no leader in 10 s{}", record::votes_asked_since(since))
+        panic!(
+            "servers {servers:?} elected no leader in 10 s{}",
+            record::votes_asked_since(since)
+        )
     })
 }
 
@@ -197,16 +225,24 @@ pub fn test_late_votes_extra() {
         // Of the two others, one soon asks the other for its vote. Long reordering holds two replies in three back, for up to 2.2 s.
         cfg.set_long_reordering(true);
         cfg.disconnect(leader);
-        let candidate =
-            within(10 * RAFT_ELECTION_TIMEOUT, || others.iter().find(|i| cfg.state(**i).0 > term));
-        assert!(candidate.is_some(), "servers {others:?} hear from no leader, and begin no election");
+        let candidate = within(10 * RAFT_ELECTION_TIMEOUT, || {
+            others.iter().find(|i| cfg.state(**i).0 > term)
+        });
+        assert!(
+            candidate.is_some(),
+            "servers {others:?} hear from no leader, and begin no election"
+        );
         sleep(Duration::from_millis(5));
         others.iter().for_each(|i| cfg.disconnect(*i));
         let terms = others.map(|i| (i, cfg.state(i).0));
 
         let wrong = within(3 * RAFT_ELECTION_TIMEOUT, || {
-            let states = terms.iter().map(|(i, cut_off_in)| (*i, *cut_off_in, cfg.state(*i)));
-            states.into_iter().find(|(_, cut_off_in, (term, leads))| *leads && term > cut_off_in)
+            let states = terms
+                .iter()
+                .map(|(i, cut_off_in)| (*i, *cut_off_in, cfg.state(*i)));
+            states
+                .into_iter()
+                .find(|(_, cut_off_in, (term, leads))| *leads && term > cut_off_in)
         });
         if let Some((i, cut_off_in, (term, _))) = wrong {
             record::about_server(i);
@@ -306,7 +342,11 @@ pub fn test_late_appends_extra() {
 #[cfg_attr(rust_analyzer, test)]
 pub fn test_stale_replies_extra() {
     // Repeat this five times, because a reply does not always come at the right moment.
-    disturb("Test (extra): replies from an earlier term count nothing", 5, lead_twice);
+    disturb(
+        "Test (extra): replies from an earlier term count nothing",
+        5,
+        lead_twice,
+    );
 }
 
 /// Disturbs five servers again and again, as far as that works; all must agree before and after each time.
@@ -375,7 +415,11 @@ fn soon(mut it: impl FnMut() -> bool) -> Option<()> {
 #[cfg_attr(rust_analyzer, test)]
 pub fn test_stalled_leader_extra() {
     // Repeat this ten times, because the thread does not always stall at the right moment.
-    disturb("Test (extra): a leader is overtaken while it sends", 10, overtake);
+    disturb(
+        "Test (extra): a leader is overtaken while it sends",
+        10,
+        overtake,
+    );
 }
 
 /// One round of the test above. None: an election takes too long.
@@ -401,7 +445,9 @@ fn overtake(cfg: &Config) -> Option<()> {
     // rounds, the old leader's follower does not hear from the new leader.
     cfg.set_long_reordering(true);
     let next = if percent(50) { a } else { between };
-    cfg.cluster.net.stall(&cfg.cluster.ends(leader)[next], Duration::from_millis(300));
+    cfg.cluster
+        .net
+        .stall(&cfg.cluster.ends(leader)[next], Duration::from_millis(300));
     let (begun, mut last) = (Instant::now(), (0, Instant::now()));
     start_until(&mut || {
         let count = cfg.cluster.net.get_count(a);
@@ -421,7 +467,10 @@ fn overtake(cfg: &Config) -> Option<()> {
     // Another server is elected and commits. A server whose log mixes the two logs makes the test fail when it applies
     // them.
     cfg.set_long_reordering(false);
-    let rest = [leader, a, b, c, d].into_iter().filter(|i| *i != between).collect::<Vec<_>>();
+    let rest = [leader, a, b, c, d]
+        .into_iter()
+        .filter(|i| *i != between)
+        .collect::<Vec<_>>();
     cfg.cluster.partition(&[&[between], &rest]);
     let next = first_leader(cfg, &rest);
     let index = start_many(cfg, next, 1);
@@ -472,7 +521,11 @@ fn election_timeouts(cfg: &Config, servers: &[usize]) -> Vec<Duration> {
     let mut timeouts = vec![None; servers.len()];
     while timeouts.contains(&None) {
         sleep(Duration::from_millis(1));
-        for (i, timeout) in servers.iter().zip(&mut timeouts).filter(|(_, timeout)| timeout.is_none()) {
+        for (i, timeout) in servers
+            .iter()
+            .zip(&mut timeouts)
+            .filter(|(_, timeout)| timeout.is_none())
+        {
             *timeout = (requests_sent(cfg, *i) > 0).then(|| begun.elapsed());
             assert_asks_in_time(*i, begun);
         }
@@ -485,7 +538,9 @@ fn election_timeouts(cfg: &Config, servers: &[usize]) -> Vec<Duration> {
 fn assert_asks_in_time(i: usize, since: Instant) {
     if since.elapsed() > 10 * RAFT_ELECTION_TIMEOUT {
         record::about_server(i);
-        panic!("server {i} is cut off from all others, and has not asked one of them for its vote in 10 s");
+        panic!(
+            "server {i} is cut off from all others, and has not asked one of them for its vote in 10 s"
+        );
     }
 }
 
@@ -513,7 +568,8 @@ pub fn test_timer_after_granted_vote_extra() {
         let term = cfg.term(settle(&cfg, &all));
         set_latency(&cfg, Some(LATENCY));
         all.into_iter().for_each(|i| cfg.start1(i));
-        all.into_iter().for_each(|i| assert_term_was_saved(&cfg, i, term));
+        all.into_iter()
+            .for_each(|i| assert_term_was_saved(&cfg, i, term));
         all.into_iter().for_each(|i| cfg.connect(i));
         after_vote.extend(silence_of_voters(&cfg, &all, term, LATENCY));
         set_latency(&cfg, None);
@@ -546,7 +602,12 @@ fn assert_term_was_saved(cfg: &Config, i: usize, term: u64) {
 /// Waits for an election in which messages take `latency`, and cuts each server off as soon as it has voted for another
 /// one. Returns how long it then takes until these servers ask for votes themselves. `term` is the servers' term at
 /// the beginning.
-fn silence_of_voters(cfg: &Config, servers: &[usize], term: u64, latency: Duration) -> Vec<Duration> {
+fn silence_of_voters(
+    cfg: &Config,
+    servers: &[usize],
+    term: u64,
+    latency: Duration,
+) -> Vec<Duration> {
     let begun = Instant::now();
     let mut candidacy = None;
     let mut voters = Vec::new();
@@ -578,7 +639,10 @@ fn silence_of_voters(cfg: &Config, servers: &[usize], term: u64, latency: Durati
             is_silent
         });
         if begun.elapsed() > 10 * RAFT_ELECTION_TIMEOUT && voters.is_empty() {
-            assert!(candidacy.is_some(), "servers {servers:?} have no leader, and began no election in 10 s");
+            assert!(
+                candidacy.is_some(),
+                "servers {servers:?} have no leader, and began no election in 10 s"
+            );
             // A server without a majority need not begin a term.
             break;
         }
@@ -607,7 +671,10 @@ pub fn test_timer_after_denied_vote_extra() {
         alive.into_iter().for_each(|i| cfg.connect(i));
         cfg.one(random(), alive.len(), true);
         let leader = settle(&cfg, &alive);
-        alive.into_iter().filter(|i| *i != leader).for_each(|i| cfg.crash1(i));
+        alive
+            .into_iter()
+            .filter(|i| *i != leader)
+            .for_each(|i| cfg.crash1(i));
         let before = cfg.cluster.disk(leader).raft_state_size();
         cfg.start(leader, random());
         soon(|| cfg.cluster.disk(leader).raft_state_size() > before);
@@ -660,7 +727,8 @@ pub fn test_timer_after_stale_append_extra() {
         // The leader's requests arrive from now + LATENCY on. Its first reply arrives at now + 2 * LATENCY, and its last
         // request at now + 3 * LATENCY.
         if cfg.state(leader) == (term, true) && cfg.term(follower) > term {
-            cfg.cluster.link(|from, to, is_linked| is_linked || (from, to) == (leader, follower));
+            cfg.cluster
+                .link(|from, to, is_linked| is_linked || (from, to) == (leader, follower));
             let before = count_terms(&cfg, follower, LATENCY);
             let during = count_terms(&cfg, follower, LATENCY);
             if cfg.state(leader) == (term, true) {

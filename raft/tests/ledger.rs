@@ -35,15 +35,23 @@ struct Entries {
 impl Entries {
     /// See [`Ledger::decided`].
     fn decided(&self, index: usize) -> Option<Option<Command>> {
-        self.first.get(index.checked_sub(1)?).map(|(command, _)| *command)
+        self.first
+            .get(index.checked_sub(1)?)
+            .map(|(command, _)| *command)
     }
 
     /// Notes that a server has applied a command at `index`, or has passed over the index. Every server must do the same there: a right
     /// solution does, because it applies only what is committed. All earlier indexes of this server were noted.
     fn agree(&mut self, server: usize, index: usize, command: Option<Command>) {
-        let Some(&(first, by)) = self.first.get(index - 1) else { return self.first.push((command, server)) };
+        let Some(&(first, by)) = self.first.get(index - 1) else {
+            return self.first.push((command, server));
+        };
         if first != command {
-            let (at_fault, other) = if first.is_none() { (by, server) } else { (server, by) };
+            let (at_fault, other) = if first.is_none() {
+                (by, server)
+            } else {
+                (server, by)
+            };
             let message = if let Some((first, command)) = first.zip(command) {
                 format!(
                     "State Machine Safety: server {server} applies {command} at index {index}, and server {by} has applied {first} there"
@@ -83,8 +91,9 @@ impl Ledger {
         }
         let index = msg.command_index;
         let command: Command = labgob::decode(&msg.command).unwrap_or_else(|e| {
-            let message =
-                format!("Validity: server {server} applies at index {index} what is no command: {e}");
+            let message = format!(
+                "Validity: server {server} applies at index {index} what is no command: {e}"
+            );
             fail(server, index, &message)
         });
         record::applied(server, index, command);
@@ -98,7 +107,8 @@ impl Ledger {
         // A right solution passes, even if blank entries have indexes of their own, which the service never sees.
         let last = std::mem::replace(&mut entries.last[server], index);
         if !(last + 1..=last + 1 + MOST_BLANKS).contains(&index) {
-            let message = format!("Order: server {server} applies index {index} after index {last}");
+            let message =
+                format!("Order: server {server} applies index {index} after index {last}");
             fail(server, index, &message);
         }
         (last + 1..index).for_each(|blank| entries.agree(server, blank, None));
@@ -162,7 +172,13 @@ impl Ledger {
         record::started(server, index, term, command);
         cluster.note_leader(server, term);
         self.start(server, index, term);
-        Some(Started { server, life, index, term, command })
+        Some(Started {
+            server,
+            life,
+            index,
+            term,
+            command,
+        })
     }
 
     /// The command that the server has applied where it accepted one. If it is that one, the client hears that it is committed.

@@ -31,8 +31,12 @@ fn play() {
     harness::perform(run.cluster.n, {
         let (cluster, ledger, open) = (Arc::downgrade(&run.cluster), ledger.clone(), open.clone());
         move |act| {
-            let Some(cluster) = cluster.upgrade() else { return true };
-            let Act::Start(server, command) = *act else { return cluster.perform(act) };
+            let Some(cluster) = cluster.upgrade() else {
+                return true;
+            };
+            let Act::Start(server, command) = *act else {
+                return cluster.perform(act);
+            };
             ledger.expect(command);
             match ledger.start_on(&cluster, server, command) {
                 Some(started) => open.lock().push(started),
@@ -52,7 +56,13 @@ fn play() {
 /// Whether nobody knows yet what became of a command. Tells if it is lost.
 fn is_open(run: &Run, ledger: &Ledger, started: &Started) -> bool {
     ledger.hear(&run.cluster, started);
-    let Started { server, index, term, command, .. } = *started;
+    let Started {
+        server,
+        index,
+        term,
+        command,
+        ..
+    } = *started;
     let decided = ledger.decided(index);
     if let Some(other) = decided.filter(|other| *other != Some(command)) {
         let other = other.map_or("no command".to_string(), |other| other.to_string());

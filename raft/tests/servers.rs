@@ -36,8 +36,14 @@ pub struct Running {
 impl Rafts {
     pub fn new(make_service: impl Fn(usize, Life) -> Service + Send + Sync + 'static) -> Rafts {
         let (killed, channels) = unbounded();
-        labrpc::go("apply reader of killed servers", move || read_killed(&channels));
-        Rafts { make_service: Box::new(make_service), killed, buffer: 0 }
+        labrpc::go("apply reader of killed servers", move || {
+            read_killed(&channels)
+        });
+        Rafts {
+            make_service: Box::new(make_service),
+            killed,
+            buffer: 0,
+        }
     }
 }
 
@@ -77,7 +83,11 @@ impl Host for Rafts {
             // Ignore the error: at the end of a test nobody asks.
             let _ = end.send((applied, service));
         });
-        Running { raft: Raft::make(ends, i, disk, apply_ch), stop, stopped }
+        Running {
+            raft: Raft::make(ends, i, disk, apply_ch),
+            stop,
+            stopped,
+        }
     }
 
     fn services(server: &Running) -> Server {
@@ -94,7 +104,10 @@ impl Host for Rafts {
         server.raft.kill();
         // Errors mean that the reader, or the thread that receives from killed servers, has ended.
         let _ = server.stop.send(());
-        let _ = server.stopped.recv().map(|applied| self.killed.send(applied));
+        let _ = server
+            .stopped
+            .recv()
+            .map(|applied| self.killed.send(applied));
     }
 }
 
@@ -105,7 +118,8 @@ fn read_killed(channels: &Receiver<Applied>) {
     loop {
         let mut select = Select::new();
         select.recv(channels);
-        open.iter().for_each(|(channel, _)| _ = select.recv(channel));
+        open.iter()
+            .for_each(|(channel, _)| _ = select.recv(channel));
         let ready = select.select();
         match ready.index().checked_sub(1) {
             None => match ready.recv(channels) {

@@ -61,7 +61,10 @@ const SLACK: usize = 1 << 20;
 #[track_caller]
 fn bounded<T>(input: usize, f: impl FnOnce() -> T) -> T {
     let (result, peak) = peak_of(f);
-    assert!(peak <= FACTOR * input + SLACK, "{peak} bytes of memory for {input} bytes of input");
+    assert!(
+        peak <= FACTOR * input + SLACK,
+        "{peak} bytes of memory for {input} bytes of input"
+    );
     result
 }
 
@@ -101,7 +104,10 @@ struct Skipped {
 /// The bytes of a value without their length.
 fn plain<T: Serialize + ?Sized>(x: &T) -> Vec<u8> {
     let bytes = encode(x).unwrap();
-    let length = bytes.iter().position(|byte| *byte < 0x80).map_or(0, |last| last + 1);
+    let length = bytes
+        .iter()
+        .position(|byte| *byte < 0x80)
+        .map_or(0, |last| last + 1);
     bytes[length..].to_vec()
 }
 
@@ -123,8 +129,13 @@ fn framed(value: &[u8]) -> Vec<u8> {
 fn decode_plain<T: DeserializeOwned + Debug>(bytes: &[u8]) -> Result<T, Error> {
     let framed = framed(bytes);
     let result = bounded(framed.len(), || decode(&framed));
-    let streamed = bounded(framed.len(), || LabDecoder::new(&framed[..]).decode_next::<T>());
-    assert_eq!(streamed.map_err(|e| e.kind()).err(), result.as_ref().map_err(|e: &Error| e.kind()).err());
+    let streamed = bounded(framed.len(), || {
+        LabDecoder::new(&framed[..]).decode_next::<T>()
+    });
+    assert_eq!(
+        streamed.map_err(|e| e.kind()).err(),
+        result.as_ref().map_err(|e: &Error| e.kind()).err()
+    );
     result
 }
 
@@ -161,24 +172,38 @@ const HUGE: &[u8] = &[253, 0, 0, 0, 0, 0, 0, 0, 0x10];
 const HUGE_PREFIX: &[u8] = &[0x80, 0x80, 0x80, 0x80, 0x80, 0x80, 0x80, 0x80, 0x10];
 
 fn random_bytes(rng: &mut StdRng, most: usize, below: u16) -> Vec<u8> {
-    (0..rng.random_range(0..most)).map(|_| rng.random_range(0..below) as u8).collect()
+    (0..rng.random_range(0..most))
+        .map(|_| rng.random_range(0..below) as u8)
+        .collect()
 }
 
 fn random_op(rng: &mut StdRng) -> Op {
-    let text = |rng: &mut StdRng| ["", "a", "Zürich", "some text"].choose(rng).unwrap().to_string();
+    let text = |rng: &mut StdRng| {
+        ["", "a", "Zürich", "some text"]
+            .choose(rng)
+            .unwrap()
+            .to_string()
+    };
     match rng.random_range(0..5) {
         0 => Op::Nothing,
         1 => Op::Get(text(rng)),
         2 => Op::Append(text(rng), text(rng)),
-        _ => Op::Put { key: text(rng), value: rng.random::<bool>().then(|| Box::new(random_op(rng))) },
+        _ => Op::Put {
+            key: text(rng),
+            value: rng.random::<bool>().then(|| Box::new(random_op(rng))),
+        },
     }
 }
 
 fn random_append(rng: &mut StdRng) -> Append {
     Append {
         term: rng.random(),
-        entries: (0..rng.random_range(0..8)).map(|_| (rng.random(), random_op(rng))).collect(),
-        seen: (0..rng.random_range(0..4)).map(|key| (key.to_string(), rng.random())).collect(),
+        entries: (0..rng.random_range(0..8))
+            .map(|_| (rng.random(), random_op(rng)))
+            .collect(),
+        seen: (0..rng.random_range(0..4))
+            .map(|key| (key.to_string(), rng.random()))
+            .collect(),
         letter: rng.random(),
         sure: rng.random(),
     }
@@ -208,7 +233,10 @@ fn damaged_values_are_refused() {
         let append = random_append(rng);
         let mut bytes = plain(&append);
         for end in 0..bytes.len() {
-            assert_eq!(decode_plain::<Append>(&bytes[..end]).unwrap_err().kind(), ErrorKind::Truncated);
+            assert_eq!(
+                decode_plain::<Append>(&bytes[..end]).unwrap_err().kind(),
+                ErrorKind::Truncated
+            );
         }
         let stream = framed(&bytes);
         for end in 1..stream.len() {
@@ -216,7 +244,10 @@ fn damaged_values_are_refused() {
             assert_eq!(result.unwrap_err().kind(), ErrorKind::Truncated);
         }
         let longer = [&bytes[..], &[0]].concat();
-        assert_eq!(decode_plain::<Append>(&longer).unwrap_err().kind(), ErrorKind::Malformed);
+        assert_eq!(
+            decode_plain::<Append>(&longer).unwrap_err().kind(),
+            ErrorKind::Malformed
+        );
         for _ in 0..3 {
             let at = rng.random_range(0..bytes.len());
             bytes[at] ^= 1 << rng.random_range(0..8);
@@ -237,15 +268,29 @@ fn the_format_is_that_of_bincode() {
         assert_eq!(plain(&append), encoded);
         assert_eq!(decode_plain::<Append>(&encoded).unwrap(), append);
         let bytes = random_bytes(rng, 40, 6);
-        assert_eq!(decode_plain::<Append>(&bytes).ok(), bincode.deserialize(&bytes).ok());
-        assert_eq!(decode_plain::<Vec<Op>>(&bytes).ok(), bincode.deserialize(&bytes).ok());
-        assert_eq!(decode_plain::<Named>(&bytes).ok(), bincode.deserialize(&bytes).ok());
+        assert_eq!(
+            decode_plain::<Append>(&bytes).ok(),
+            bincode.deserialize(&bytes).ok()
+        );
+        assert_eq!(
+            decode_plain::<Vec<Op>>(&bytes).ok(),
+            bincode.deserialize(&bytes).ok()
+        );
+        assert_eq!(
+            decode_plain::<Named>(&bytes).ok(),
+            bincode.deserialize(&bytes).ok()
+        );
     }
 }
 
 /// Runs `f` on a thread with a smaller stack than the default.
 fn on_a_small_stack(f: impl FnOnce() + Send + 'static) {
-    thread::Builder::new().stack_size(512 << 10).spawn(f).unwrap().join().unwrap();
+    thread::Builder::new()
+        .stack_size(512 << 10)
+        .spawn(f)
+        .unwrap()
+        .join()
+        .unwrap();
 }
 
 #[track_caller]
@@ -290,8 +335,18 @@ fn depth_up_to_the_limit_is_allowed() {
 #[test]
 fn elements_without_bytes_are_counted() {
     const TOO_EMPTY: &str = "more than 4096 elements take no bytes";
-    assert_eq!(decode_plain::<Vec<()>>(&plain(&vec![(); 4096])).unwrap().len(), 4096);
-    assert_eq!(decode_plain::<Vec<Skipped>>(&plain(&vec![Skipped::default(); 4096])).unwrap().len(), 4096);
+    assert_eq!(
+        decode_plain::<Vec<()>>(&plain(&vec![(); 4096]))
+            .unwrap()
+            .len(),
+        4096
+    );
+    assert_eq!(
+        decode_plain::<Vec<Skipped>>(&plain(&vec![Skipped::default(); 4096]))
+            .unwrap()
+            .len(),
+        4096
+    );
     // Ten million comes before 2^60: without the limit, the former ends and fails the test, and the latter never ends.
     for claim in [&plain(&4097u64)[..], &plain(&10_000_000u64), HUGE] {
         refused::<Vec<()>>(claim, TOO_EMPTY);
@@ -302,7 +357,12 @@ fn elements_without_bytes_are_counted() {
     // The limit is for the whole value, not for each sequence in it.
     refused::<Vec<Vec<()>>>(&plain(&vec![vec![(); 100]; 41]), TOO_EMPTY);
     // Elements that take bytes are not counted.
-    assert_eq!(decode_plain::<Vec<Vec<()>>>(&plain(&vec![vec![(); 0]; 9000])).unwrap().len(), 9000);
+    assert_eq!(
+        decode_plain::<Vec<Vec<()>>>(&plain(&vec![vec![(); 0]; 9000]))
+            .unwrap()
+            .len(),
+        9000
+    );
 }
 
 /// Each level claims 2^60 elements. The memory that all levels together allocate in advance must be bounded by the input.
@@ -322,7 +382,10 @@ fn claims_are_not_believed() {
     }
     let (result, peak) = peak_of(|| LabDecoder::new(HUGE_PREFIX).decode_next::<Bytes>());
     assert_eq!(result.unwrap_err().kind(), ErrorKind::Truncated);
-    assert!(peak < 4096 + 1024, "{peak}: more than a page and the error's text");
+    assert!(
+        peak < 4096 + 1024,
+        "{peak}: more than a page and the error's text"
+    );
 }
 
 /// If the input holds as many elements as it claims, a collection is allocated once, at its size.

@@ -34,7 +34,11 @@ pub(crate) struct Handover<T> {
 
 impl<T> Handover<T> {
     pub(crate) fn new() -> Handover<T> {
-        Handover { full: AtomicBool::new(false), value: Mutex::new(None), filled: Condvar::new() }
+        Handover {
+            full: AtomicBool::new(false),
+            value: Mutex::new(None),
+            filled: Condvar::new(),
+        }
     }
 
     /// Puts a value into the empty place, and wakes the thread that waits for it.
@@ -67,7 +71,11 @@ impl<T> Handover<T> {
                 spin_loop();
             }
         }
-        PARKED.set(if self.full.load(Ordering::Acquire) { 0 } else { parked.wrapping_add(1) });
+        PARKED.set(if self.full.load(Ordering::Acquire) {
+            0
+        } else {
+            parked.wrapping_add(1)
+        });
     }
 }
 

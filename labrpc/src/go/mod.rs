@@ -16,7 +16,9 @@ mod task_name;
 
 pub use cgroup::{CgroupLimit, cgroup_limit, throttled_time};
 pub(crate) use handover::Handover;
-pub use pool::{Running, current_task, go, idle_threads, limit_threads, running, shortage, thread_census};
+pub use pool::{
+    Running, current_task, go, idle_threads, limit_threads, running, shortage, thread_census,
+};
 pub(crate) use pool::{Worker, start};
 pub use shortage::{OTHERS_HAVE_THEM, OTHERS_HAVE_THREADS_CODE, others_have_threads};
 pub use task_name::TaskName;

@@ -77,13 +77,20 @@ thread_local! {
 #[track_caller]
 pub fn go(name: impl Into<TaskName>, f: impl FnOnce() + Send + 'static) {
     let started_at = Some(Location::caller());
-    hand_over(Task { name: name.into(), started_at, run: Box::new(|_| f()) });
+    hand_over(Task {
+        name: name.into(),
+        started_at,
+        run: Box::new(|_| f()),
+    });
 }
 
 /// The name of the task that the calling thread is running. None if the thread is not one of the pool.
 pub fn current_task() -> Option<TaskName> {
     // `CURRENT` may be gone: a destructor may log a line, and ask for the task, while its thread is ending.
-    CURRENT.try_with(|name| name.borrow().clone()).ok().flatten()
+    CURRENT
+        .try_with(|name| name.borrow().clone())
+        .ok()
+        .flatten()
 }
 
 /// A task that is running on the pool.
@@ -105,9 +112,19 @@ pub struct Running {
 pub fn running() -> Vec<Running> {
     let workers = POOL.lock().workers.clone();
     let task = |(index, worker): (usize, &Arc<Worker>)| {
-        let Noted { name, since, started_at } = worker.running.lock().clone()?;
+        let Noted {
+            name,
+            since,
+            started_at,
+        } = worker.running.lock().clone()?;
         let thread = worker.thread.get().copied();
-        Some(Running { name, elapsed: since.elapsed(), thread, worker: index + 1, started_at })
+        Some(Running {
+            name,
+            elapsed: since.elapsed(),
+            thread,
+            worker: index + 1,
+            started_at,
+        })
     };
     workers.iter().enumerate().filter_map(task).collect()
 }
@@ -119,7 +136,11 @@ pub fn idle_threads() -> usize {
 
 /// Runs a handler. It may call [`Worker::rest`] before its last step, if that step does not block.
 pub(crate) fn start(name: TaskName, run: impl FnOnce(&Arc<Worker>) + Send + 'static) {
-    hand_over(Task { name, started_at: None, run: Box::new(run) });
+    hand_over(Task {
+        name,
+        started_at: None,
+        run: Box::new(run),
+    });
 }
 
 /// Tells how many threads this process can have now. If there are fewer later, the message says that others have taken them.
@@ -138,8 +159,14 @@ fn hand_over(task: Task) {
     let idle = pool.idle.pop();
     let is_new = idle.is_none();
     let worker = idle.unwrap_or_else(|| {
-        let (running, is_at_rest, thread) = (Mutex::new(None), AtomicBool::new(false), OnceLock::new());
-        let worker = Arc::new(Worker { tasks: Handover::new(), running, is_at_rest, thread });
+        let (running, is_at_rest, thread) =
+            (Mutex::new(None), AtomicBool::new(false), OnceLock::new());
+        let worker = Arc::new(Worker {
+            tasks: Handover::new(),
+            running,
+            is_at_rest,
+            thread,
+        });
         pool.workers.push(worker.clone());
         worker
     });
@@ -149,9 +176,14 @@ fn hand_over(task: Task) {
     let name = is_new.then(|| task.name.clone());
     worker.tasks.put(task);
     let Some(name) = name else { return };
-    let builder = std::thread::Builder::new().name(format!("labrpc-{number}")).stack_size(STACK);
+    let builder = std::thread::Builder::new()
+        .name(format!("labrpc-{number}"))
+        .stack_size(STACK);
     if let Err(e) = builder.spawn(move || worker.work()) {
-        fatal(&format!("cannot start a thread for \"{name}\": {e}. {}", thread_census()));
+        fatal(&format!(
+            "cannot start a thread for \"{name}\": {e}. {}",
+            thread_census()
+        ));
     }
 }
 
@@ -182,9 +214,14 @@ impl Worker {
     }
 
     fn note(&self, task: &Task) {
-        let Task { name, started_at, .. } = task;
-        *self.running.lock() =
-            Some(Noted { name: name.clone(), since: Instant::now(), started_at: *started_at });
+        let Task {
+            name, started_at, ..
+        } = task;
+        *self.running.lock() = Some(Noted {
+            name: name.clone(),
+            since: Instant::now(),
+            started_at: *started_at,
+        });
     }
 }
 
@@ -195,20 +232,33 @@ fn fatal(message: &str) -> ! {
     use std::io::Write;
     // Ignore the error: if standard error is closed, the message cannot be printed at all.
     let _ = writeln!(std::io::stderr(), "fatal: {message}");
-    std::process::exit(if others_have_threads() { OTHERS_HAVE_THREADS_CODE } else { 2 });
+    std::process::exit(if others_have_threads() {
+        OTHERS_HAVE_THREADS_CODE
+    } else {
+        2
+    });
 }
 
 fn panic_message(panic: &(dyn Any + Send)) -> &str {
     let text = panic.downcast_ref::<&str>().copied();
-    text.or_else(|| panic.downcast_ref::<String>().map(String::as_str)).unwrap_or("(no message)")
+    text.or_else(|| panic.downcast_ref::<String>().map(String::as_str))
+        .unwrap_or("(no message)")
 }
 
 /// The number of threads, their limit, and what labrpc's threads are doing: the end of a message that no thread can be
 /// started.
 pub fn thread_census() -> String {
     let mut counts: BTreeMap<String, usize> = BTreeMap::new();
-    running().iter().for_each(|task| *counts.entry(task.name.to_string()).or_default() += 1);
-    let names = counts.into_iter().map(|(name, n)| if n > 1 { format!("{name} ({n} times)") } else { name });
+    running()
+        .iter()
+        .for_each(|task| *counts.entry(task.name.to_string()).or_default() += 1);
+    let names = counts.into_iter().map(|(name, n)| {
+        if n > 1 {
+            format!("{name} ({n} times)")
+        } else {
+            name
+        }
+    });
     let names: Vec<String> = names.collect();
     let told = POOL.lock().told;
     format!(

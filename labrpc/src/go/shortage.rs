@@ -6,10 +6,14 @@ use std::sync::atomic::{AtomicBool, Ordering};
 /// How many threads this process has, and how many it may have. `told`: how many it could have when it began.
 pub(crate) fn threads_in_words(told: Option<usize>) -> String {
     let Some(threads) = threads_of_process() else {
-        return "How many threads run, and how many may run, can be seen on Linux only.".to_string();
+        return "How many threads run, and how many may run, can be seen on Linux only."
+            .to_string();
     };
     let others = told.map_or(String::new(), |told| about_others(told, threads));
-    format!("This process runs {threads} threads; {}.{others}", limit_in_words())
+    format!(
+        "This process runs {threads} threads; {}.{others}",
+        limit_in_words()
+    )
 }
 
 /// Words in a message about threads, when others than this process have too many of them.
@@ -46,15 +50,22 @@ fn threads_of_process() -> Option<usize> {
 
 /// The limit that keeps the system from starting another thread, in words.
 fn limit_in_words() -> String {
-    let used =
-        field("/proc/self/status", "VmSize:").and_then(|kib| kib.parse::<usize>().ok()).map(|kib| kib << 10);
+    let used = field("/proc/self/status", "VmSize:")
+        .and_then(|kib| kib.parse::<usize>().ok())
+        .map(|kib| kib << 10);
     let most = field("/proc/self/limits", "Max address space").and_then(|bytes| bytes.parse().ok());
-    let processes =
-        field("/proc/self/limits", "Max processes").unwrap_or_else(|| "an unknown number".to_string());
+    let processes = field("/proc/self/limits", "Max processes")
+        .unwrap_or_else(|| "an unknown number".to_string());
     // The user's limit does not hold for root.
     let is_root = field("/proc/self/status", "Uid:").is_some_and(|user| user == "0");
-    let in_force = processes.parse().ok().filter(|_| !is_root).unwrap_or(u64::MAX);
-    let of_cgroup = cgroup_limit().map(|limit| limit.most).filter(|most| *most < in_force);
+    let in_force = processes
+        .parse()
+        .ok()
+        .filter(|_| !is_root)
+        .unwrap_or(u64::MAX);
+    let of_cgroup = cgroup_limit()
+        .map(|limit| limit.most)
+        .filter(|most| *most < in_force);
     words_of_limit(used, most, &processes, of_cgroup)
 }
 
@@ -92,7 +103,10 @@ const LARGE_STACK: usize = 8 << 20;
 fn field(file: &str, label: &str) -> Option<String> {
     let text = std::fs::read_to_string(file).ok()?;
     let line = text.lines().find(|line| line.starts_with(label))?;
-    line[label.len()..].split_whitespace().next().map(str::to_string)
+    line[label.len()..]
+        .split_whitespace()
+        .next()
+        .map(str::to_string)
 }
 
 #[cfg(test)]
@@ -101,17 +115,29 @@ mod tests {
 
     #[test]
     fn too_little_memory_is_not_taken_for_the_limit_on_threads() {
-        let words = words_of_limit(Some(1_999_780 << 10), Some(2_000_000 << 10), "100", Some(50));
-        assert!(
-            words.contains("(ulimit -v) is 2000000 KiB of addresses, of which this process uses 1999780")
+        let words = words_of_limit(
+            Some(1_999_780 << 10),
+            Some(2_000_000 << 10),
+            "100",
+            Some(50),
         );
-        for (used, most) in [(Some(90 << 20), Some(2_000_000 << 10)), (Some(90 << 20), None), (None, None)] {
+        assert!(words.contains(
+            "(ulimit -v) is 2000000 KiB of addresses, of which this process uses 1999780"
+        ));
+        for (used, most) in [
+            (Some(90 << 20), Some(2_000_000 << 10)),
+            (Some(90 << 20), None),
+            (None, None),
+        ] {
             let words = words_of_limit(used, most, "100", None);
             assert_eq!(
                 words,
                 "the limit (ulimit -u) is 100 for all processes and threads of the user together"
             );
-            assert!(words_of_limit(used, most, "100", Some(50)).contains("(pids.max of its cgroup) is 50 "));
+            assert!(
+                words_of_limit(used, most, "100", Some(50))
+                    .contains("(pids.max of its cgroup) is 50 ")
+            );
         }
     }
 }

@@ -83,12 +83,17 @@ impl From<Cow<'_, str>> for TaskName {
 
 impl From<String> for TaskName {
     fn from(mut name: String) -> TaskName {
-        let parts = name.strip_prefix("server ").and_then(|rest| rest.split_once(": "));
+        let parts = name
+            .strip_prefix("server ")
+            .and_then(|rest| rest.split_once(": "));
         let parts = parts.and_then(|(server, purpose)| Some((number(server)?, purpose.len())));
         match parts {
             Some((server, length)) => {
                 name.drain(..name.len() - length);
-                TaskName::OfServer { server, purpose: name }
+                TaskName::OfServer {
+                    server,
+                    purpose: name,
+                }
             }
             None => TaskName::Other(name),
         }
@@ -107,7 +112,9 @@ impl From<TaskName> for String {
 impl fmt::Display for TaskName {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            TaskName::Handler { server, svc_meth } => write!(f, "server {server}: {svc_meth} handler"),
+            TaskName::Handler { server, svc_meth } => {
+                write!(f, "server {server}: {svc_meth} handler")
+            }
             TaskName::OfServer { server, purpose } => write!(f, "server {server}: {purpose}"),
             TaskName::Other(name) => f.write_str(name),
         }
@@ -145,7 +152,11 @@ mod tests {
     #[test]
     fn a_name_can_be_any_text() {
         let name = String::from("server 2: ticker");
-        for same in [TaskName::from(&name), Cow::from(&name).into(), name.clone().into_boxed_str().into()] {
+        for same in [
+            TaskName::from(&name),
+            Cow::from(&name).into(),
+            name.clone().into_boxed_str().into(),
+        ] {
             assert_eq!(same, name.as_str().into());
         }
     }
@@ -153,9 +164,15 @@ mod tests {
     #[test]
     fn a_handlers_server_may_have_any_name() {
         for (server, number) in [("2", Some(2)), ("s", None), ("02", None)] {
-            let name = TaskName::Handler { server: server.into(), svc_meth: "Raft.AppendEntries".into() };
+            let name = TaskName::Handler {
+                server: server.into(),
+                svc_meth: "Raft.AppendEntries".into(),
+            };
             assert_eq!(name.server(), number);
-            assert_eq!(name.to_string(), format!("server {server}: Raft.AppendEntries handler"));
+            assert_eq!(
+                name.to_string(),
+                format!("server {server}: Raft.AppendEntries handler")
+            );
         }
     }
 }

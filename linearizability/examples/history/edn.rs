@@ -27,7 +27,9 @@ pub fn history(text: &str) -> Result<History, String> {
         return Err("it has no operations".to_string());
     }
     let is_client = |entry: &Edn<'_>| matches!(field(entry, "process"), Edn::Int(_));
-    let has_times = entries.iter().any(|(_, entry)| is_client(entry) && *field(entry, "time") != Edn::Nil);
+    let has_times = entries
+        .iter()
+        .any(|(_, entry)| is_client(entry) && *field(entry, "time") != Edn::Nil);
     let has_keys = entries.iter().any(|(_, entry)| {
         is_client(entry)
             && matches!(name(field(entry, "f")), "read" | "write")
@@ -40,7 +42,9 @@ pub fn history(text: &str) -> Result<History, String> {
     for (i, (place, entry)) in entries.iter().enumerate() {
         let wrong = |reason: &str| format!("{place}: {reason}");
         if !matches!(entry, Edn::Map(_)) {
-            return Err(wrong("it is not a map such as {:process 0, :type :invoke, :f :read, :value nil}"));
+            return Err(wrong(
+                "it is not a map such as {:process 0, :type :invoke, :f :read, :value nil}",
+            ));
         }
         let process = match field(entry, "process") {
             Edn::Int(process) => *process,
@@ -56,7 +60,11 @@ pub fn history(text: &str) -> Result<History, String> {
             Edn::Int(time) => *time,
             // Without times, the order of the entries is the order of events.
             Edn::Nil if !has_times => i as i64 * 1000,
-            _ => return Err(wrong("its :time is not a whole number, and others have one")),
+            _ => {
+                return Err(wrong(
+                    "its :time is not a whole number, and others have one",
+                ));
+            }
         };
         let now = times.len() as i64;
         times.push(time);
@@ -73,18 +81,34 @@ pub fn history(text: &str) -> Result<History, String> {
             let ask = match (name(field(entry, "f")), pair(value)) {
                 ("read", _) => CasInput::Read,
                 ("write", _) => CasInput::Write(number(value)),
-                ("cas", Some((expected, new))) => {
-                    CasInput::CompareAndSet { expected: number(expected), new: number(new) }
-                }
+                ("cas", Some((expected, new))) => CasInput::CompareAndSet {
+                    expected: number(expected),
+                    new: number(new),
+                },
                 _ => return Err(wrong("its :f is not :read, :write or :cas with a pair")),
             };
-            if open.insert(process, (Input { key: number(key), ask }, now)).is_some() {
-                return Err(wrong("its process has called before, and has had no answer"));
+            if open
+                .insert(
+                    process,
+                    (
+                        Input {
+                            key: number(key),
+                            ask,
+                        },
+                        now,
+                    ),
+                )
+                .is_some()
+            {
+                return Err(wrong(
+                    "its process has called before, and has had no answer",
+                ));
             }
             continue;
         }
-        let (input, call) =
-            open.remove(&process).ok_or_else(|| wrong("it answers a call that is not there"))?;
+        let (input, call) = open
+            .remove(&process)
+            .ok_or_else(|| wrong("it answers a call that is not there"))?;
         let called = times[call as usize];
         if time < called {
             let what = name(field(entry, "f"));
@@ -100,12 +124,25 @@ pub fn history(text: &str) -> Result<History, String> {
             ("ok", CasInput::CompareAndSet { .. }) => (CasOutput::Set(true), now),
             _ => return Err(wrong("its :type is not :invoke, :ok, :fail or :info")),
         };
-        history.operations.push(Operation { input, call, output, ret });
+        history.operations.push(Operation {
+            input,
+            call,
+            output,
+            ret,
+        });
         history.clients.push(format!("process {process}"));
     }
     // The test has ended before these had an answer.
-    for (process, (input, call)) in open.into_iter().filter(|(_, (input, _))| input.ask != CasInput::Read) {
-        history.operations.push(Operation { input, call, output: CasOutput::Unknown, ret: i64::MAX });
+    for (process, (input, call)) in open
+        .into_iter()
+        .filter(|(_, (input, _))| input.ask != CasInput::Read)
+    {
+        history.operations.push(Operation {
+            input,
+            call,
+            output: CasOutput::Unknown,
+            ret: i64::MAX,
+        });
         history.clients.push(format!("process {process}"));
     }
     make_distinct(&mut times);
@@ -141,24 +178,34 @@ fn entries(text: &str) -> Result<Vec<(String, Edn<'_>)>, String> {
     let mut rest = text;
     loop {
         let before = rest;
-        let line = |within: usize| text[..text.len() - before.len()].lines().count().max(1) + within - 1;
+        let line =
+            |within: usize| text[..text.len() - before.len()].lines().count().max(1) + within - 1;
         let (value, after) = match read(before) {
             Ok(read) => read,
             // Nothing but blanks and comments is left.
             Err(e) if e.code == Code::UnexpectedEOF && e.line.is_none() => return Ok(entries),
             Err(e) => {
-                return Err(format!("line {}: this is no EDN: {:?}", line(e.line.unwrap_or(1)), e.code));
+                return Err(format!(
+                    "line {}: this is no EDN: {:?}",
+                    line(e.line.unwrap_or(1)),
+                    e.code
+                ));
             }
         };
         rest = after;
         match bare(value) {
             Edn::Vector(ref mut values) | Edn::List(ref mut values) => {
                 let items = std::mem::take(values).into_iter().enumerate();
-                entries.extend(items.map(|(i, value)| (format!("item {} of the list", i + 1), bare(value))));
+                entries.extend(
+                    items.map(|(i, value)| (format!("item {} of the list", i + 1), bare(value))),
+                );
             }
             value => {
                 let blanks = &before[..before.len() - before.trim_start().len()];
-                entries.push((format!("line {}", line(1 + blanks.matches('\n').count())), value));
+                entries.push((
+                    format!("line {}", line(1 + blanks.matches('\n').count())),
+                    value,
+                ));
             }
         }
     }
@@ -175,8 +222,13 @@ fn bare(mut value: Edn<'_>) -> Edn<'_> {
 /// What a map holds under this name, which may be a keyword, a symbol or a string.
 fn field<'a, 'e>(entry: &'a Edn<'e>, wanted: &str) -> &'a Edn<'e> {
     static NOTHING: Edn<'static> = Edn::Nil;
-    let Edn::Map(fields) = entry else { return &NOTHING };
-    fields.iter().find(|(key, _)| name(key) == wanted).map_or(&NOTHING, |(_, value)| value)
+    let Edn::Map(fields) = entry else {
+        return &NOTHING;
+    };
+    fields
+        .iter()
+        .find(|(key, _)| name(key) == wanted)
+        .map_or(&NOTHING, |(_, value)| value)
 }
 
 fn name<'a>(value: &'a Edn<'_>) -> &'a str {
@@ -188,7 +240,9 @@ fn name<'a>(value: &'a Edn<'_>) -> &'a str {
 
 fn pair<'a, 'e>(value: &'a Edn<'e>) -> Option<(&'a Edn<'e>, &'a Edn<'e>)> {
     match value {
-        Edn::Vector(values) | Edn::List(values) if values.len() == 2 => Some((&values[0], &values[1])),
+        Edn::Vector(values) | Edn::List(values) if values.len() == 2 => {
+            Some((&values[0], &values[1]))
+        }
         _ => None,
     }
 }
@@ -211,14 +265,25 @@ mod tests {
 ";
 
     fn is_linearizable(text: &str) -> bool {
-        let History { registers, operations, .. } = history(text).unwrap();
+        let History {
+            registers,
+            operations,
+            ..
+        } = history(text).unwrap();
         check_operations(&registers, &operations)
     }
 
     #[test]
     fn a_stale_read_is_found_however_the_file_is_written() {
-        let History { operations, clients, .. } = history(STALE).unwrap();
-        assert_eq!(clients, ["process 0", "process 1", "process 2", "process 0"]);
+        let History {
+            operations,
+            clients,
+            ..
+        } = history(STALE).unwrap();
+        assert_eq!(
+            clients,
+            ["process 0", "process 1", "process 2", "process 0"]
+        );
         assert_eq!(operations[2].ret, i64::MAX);
         let list = format!("[{STALE}]");
         for text in [
@@ -230,7 +295,10 @@ mod tests {
         ] {
             assert!(!is_linearizable(text), "{text}");
             // What has no answer may have taken effect.
-            assert!(is_linearizable(&text.replace(":f :read, :value 1", ":f :read, :value 9")), "{text}");
+            assert!(
+                is_linearizable(&text.replace(":f :read, :value 1", ":f :read, :value 9")),
+                "{text}"
+            );
         }
     }
 
@@ -241,11 +309,13 @@ mod tests {
             {:process 1, :type :invoke, :f :read, :value nil, :time 6} {:process 1, :type :ok, :f :read, :value nil, :time 6}";
         assert!(!is_linearizable(text));
         // Here it is called before.
-        assert!(is_linearizable(&text.replace(":time 5", ":time 6").replacen(
-            "{:process 0, :type :ok, :f :write, :value 1, :time 6}",
-            "",
-            1
-        )));
+        assert!(is_linearizable(
+            &text.replace(":time 5", ":time 6").replacen(
+                "{:process 0, :type :ok, :f :write, :value 1, :time 6}",
+                "",
+                1
+            )
+        ));
         let mut times = [7, 3, 3, i64::MAX, 4, 3, i64::MAX];
         make_distinct(&mut times);
         assert_eq!(times, [7, 3, 4, i64::MAX, 6, 5, i64::MAX]);
@@ -254,7 +324,11 @@ mod tests {
     #[test]
     fn a_register_can_hold_another_value_than_nil_at_the_start() {
         let text = "{:process 0, :type :invoke, :f :cas, :value [0 3]} {:process 0, :type :ok, :f :cas, :value [0 3]}";
-        let History { mut registers, operations, .. } = history(text).unwrap();
+        let History {
+            mut registers,
+            operations,
+            ..
+        } = history(text).unwrap();
         assert!(!check_operations(&registers, &operations));
         registers = registers.starting_with(value(" 0 ").unwrap());
         assert!(check_operations(&registers, &operations));
@@ -274,17 +348,26 @@ mod tests {
                 })
             };
             assert!(!is_linearizable(&spelt(STALE.to_string())));
-            assert!(is_linearizable(&spelt(STALE.replace(":f :read, :value 1", ":f :read, :value 9"))));
+            assert!(is_linearizable(&spelt(
+                STALE.replace(":f :read, :value 1", ":f :read, :value 9")
+            )));
         }
     }
 
     #[test]
     fn a_value_is_anything() {
-        for value in ["-1", "123456789012345678901234567890", ":a", "\"a b\"", "nil"] {
+        for value in [
+            "-1",
+            "123456789012345678901234567890",
+            ":a",
+            "\"a b\"",
+            "nil",
+        ] {
             let text = STALE.replace("[1 2]", &format!("[1 {value}]"));
-            assert!(is_linearizable(
-                &text.replace(":f :read, :value 1", &format!(":f :read, :value {value}"))
-            ));
+            assert!(is_linearizable(&text.replace(
+                ":f :read, :value 1",
+                &format!(":f :read, :value {value}")
+            )));
             assert!(!is_linearizable(&text));
         }
     }
@@ -306,19 +389,40 @@ mod tests {
     #[test]
     fn what_is_no_history_is_named() {
         for (text, what) in [
-            ("\n{:process 0, :type :ok, :f :read, :value 1}", "line 2: it answers a call that is not there"),
+            (
+                "\n{:process 0, :type :ok, :f :read, :value 1}",
+                "line 2: it answers a call that is not there",
+            ),
             (
                 "{:process 3, :type :invoke, :f :write, :value 1, :time 5}\n{:process 3, :type :ok, :f :write, :value 1, :time 4}",
                 "line 2: the write of process 3 returns at 4, before its call at 5",
             ),
             ("[]", "it has no operations"),
             ("nonsense", "line 1: it is not a map"),
-            ("; a comment\n\n{:process 0, :type :invoke,", "line 3: this is no EDN: UnexpectedEOF"),
-            ("{:process 0, :type :invoke, :f :pop, :value 1}", "line 1: its :f is not"),
-            ("[{:process 0, :type :invoke, :f :pop, :value 1}]", "item 1 of the list: its :f is not"),
-            ("{:process \"0\", :type :invoke, :f :read}", "line 1: its :process is not a number"),
-            ("{:type :invoke, :f :read}", "line 1: its :process is not a number"),
-            ("{:process 0, :type :invoke, :f :read, :time 1.5}", "line 1: its :time is not a whole number"),
+            (
+                "; a comment\n\n{:process 0, :type :invoke,",
+                "line 3: this is no EDN: UnexpectedEOF",
+            ),
+            (
+                "{:process 0, :type :invoke, :f :pop, :value 1}",
+                "line 1: its :f is not",
+            ),
+            (
+                "[{:process 0, :type :invoke, :f :pop, :value 1}]",
+                "item 1 of the list: its :f is not",
+            ),
+            (
+                "{:process \"0\", :type :invoke, :f :read}",
+                "line 1: its :process is not a number",
+            ),
+            (
+                "{:type :invoke, :f :read}",
+                "line 1: its :process is not a number",
+            ),
+            (
+                "{:process 0, :type :invoke, :f :read, :time 1.5}",
+                "line 1: its :time is not a whole number",
+            ),
         ] {
             let error = history(text).err().unwrap();
             assert!(error.starts_with(what), "{error}");

@@ -54,7 +54,11 @@ fn main() -> ExitCode {
         Ok(history) => history,
         Err(e) => return fail(&format!("{}: {e}", file.display())),
     };
-    let edn::History { mut registers, operations, clients } = history;
+    let edn::History {
+        mut registers,
+        operations,
+        clients,
+    } = history;
     if let Some(start) = &start {
         match edn::value(&start.to_string_lossy()) {
             Ok(value) => registers = registers.starting_with(value),
@@ -72,7 +76,11 @@ fn main() -> ExitCode {
         CheckResult::Illegal => ("not linearizable", 1),
         CheckResult::Unknown => ("not decided within a minute", 2),
     };
-    println!("{} operations: {verdict}\n{}", operations.len(), page.display());
+    println!(
+        "{} operations: {verdict}\n{}",
+        operations.len(),
+        page.display()
+    );
     if start.is_none() && explanation.result == CheckResult::Illegal {
         println!("Each register was taken to hold nil at the start. If it held 0, add: --start 0");
     }

@@ -15,7 +15,9 @@ pub fn html<M: Model>(
     clients: &[String],
     explanation: &Explanation,
 ) -> String {
-    let data = data(title, model, history, clients, explanation).to_string().replace('<', "\\u003c");
+    let data = data(title, model, history, clients, explanation)
+        .to_string()
+        .replace('<', "\\u003c");
     let title = title.replace('&', "&amp;").replace('<', "&lt;");
     let page = PAGE.replace("@TITLE@", &title).replace("@SCRIPT@", SCRIPT);
     page.replace("@MESSAGES@", "[]").replace("@DATA@", &data)
@@ -29,16 +31,34 @@ fn data<M: Model>(
     clients: &[String],
     explanation: &Explanation,
 ) -> Value {
-    let first = history.iter().map(|operation| operation.call).min().unwrap_or(0);
+    let first = history
+        .iter()
+        .map(|operation| operation.call)
+        .min()
+        .unwrap_or(0);
     let micros = |time: i64| time.saturating_sub(first) / 1000;
-    let times = history.iter().flat_map(|operation| [operation.call, operation.ret]);
+    let times = history
+        .iter()
+        .flat_map(|operation| [operation.call, operation.ret]);
     let end = micros(times.filter(|time| *time != i64::MAX).max().unwrap_or(0)) + 1;
     let mut lanes: Vec<(&str, Vec<Value>)> = Vec::new();
-    for (id, Operation { input, call, output, ret }) in history.iter().enumerate() {
-        let lane = lanes.iter().position(|(client, _)| *client == clients[id]).unwrap_or_else(|| {
-            lanes.push((&clients[id], Vec::new()));
-            lanes.len() - 1
-        });
+    for (
+        id,
+        Operation {
+            input,
+            call,
+            output,
+            ret,
+        },
+    ) in history.iter().enumerate()
+    {
+        let lane = lanes
+            .iter()
+            .position(|(client, _)| *client == clients[id])
+            .unwrap_or_else(|| {
+                lanes.push((&clients[id], Vec::new()));
+                lanes.len() - 1
+            });
         let pending = *ret == i64::MAX;
         let ret = if pending { end } else { micros(*ret) };
         lanes[lane].1.push(json!({
@@ -49,9 +69,14 @@ fn data<M: Model>(
     for (_, items) in &mut lanes {
         items.sort_by_key(|item| item["t"].as_i64());
     }
-    let lanes = lanes.iter().map(|(name, items)| json!({ "kind": "client", "name": name, "items": items }));
-    let mut broken: Vec<_> =
-        explanation.parts.iter().filter(|part| part.result == CheckResult::Illegal).collect();
+    let lanes = lanes
+        .iter()
+        .map(|(name, items)| json!({ "kind": "client", "name": name, "items": items }));
+    let mut broken: Vec<_> = explanation
+        .parts
+        .iter()
+        .filter(|part| part.result == CheckResult::Illegal)
+        .collect();
     broken.sort_by_key(|part| part.prefixes[0].refused.first().map(|i| history[*i].ret));
     let findings: Vec<Value> = (broken.iter())
         .map(|part| {
@@ -61,14 +86,19 @@ fn data<M: Model>(
             json!({ "order": prefix.order, "refused": prefix.refused, "part": part.operations, "note": note })
         })
         .collect();
-    let refused = broken.first().and_then(|part| part.prefixes[0].refused.first());
+    let refused = broken
+        .first()
+        .and_then(|part| part.prefixes[0].refused.first());
     let message = match explanation.result {
         CheckResult::Ok => "linearizable".to_string(),
         CheckResult::Illegal => match refused {
             Some(i) => {
                 let Operation { input, output, .. } = &history[*i];
                 let what = model.describe(input, output);
-                format!("not linearizable: no order of the operations explains {}: {what}", clients[*i])
+                format!(
+                    "not linearizable: no order of the operations explains {}: {what}",
+                    clients[*i]
+                )
             }
             None => "not linearizable".to_string(),
         },

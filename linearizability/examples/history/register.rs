@@ -19,7 +19,10 @@ pub struct Input {
 
 impl Default for Register {
     fn default() -> Register {
-        Register { names: vec!["nil".to_string()], start: 0 }
+        Register {
+            names: vec!["nil".to_string()],
+            start: 0,
+        }
     }
 }
 
@@ -54,7 +57,12 @@ impl Model for Register {
         history: &'a [Operation<Input, CasOutput>],
     ) -> Vec<Vec<&'a Operation<Input, CasOutput>>> {
         let mut parts: BTreeMap<u64, Vec<_>> = BTreeMap::new();
-        history.iter().for_each(|operation| parts.entry(operation.input.key).or_default().push(operation));
+        history.iter().for_each(|operation| {
+            parts
+                .entry(operation.input.key)
+                .or_default()
+                .push(operation)
+        });
         parts.into_values().collect()
     }
 
@@ -66,12 +74,20 @@ impl Model for Register {
         CasModel.leads_to(state, &input.ask, output)
     }
 
-    fn brings(&self, (input, output): (&Input, &CasOutput), (read, got): (&Input, &CasOutput)) -> bool {
+    fn brings(
+        &self,
+        (input, output): (&Input, &CasOutput),
+        (read, got): (&Input, &CasOutput),
+    ) -> bool {
         CasModel.brings((&input.ask, output), (&read.ask, got))
     }
 
     fn describe(&self, Input { key, ask }: &Input, output: &CasOutput) -> String {
-        let of = if *key == 0 { String::new() } else { format!("{}: ", self.name(*key)) };
+        let of = if *key == 0 {
+            String::new()
+        } else {
+            format!("{}: ", self.name(*key))
+        };
         let asked = match *ask {
             CasInput::Read => "read".to_string(),
             CasInput::Write(value) => format!("write {}", self.name(value)),
@@ -80,7 +96,9 @@ impl Model for Register {
             }
         };
         match *output {
-            CasOutput::Read(value) => format!("{of}{asked} \u{2192} {}", self.name(value.unwrap_or(0))),
+            CasOutput::Read(value) => {
+                format!("{of}{asked} \u{2192} {}", self.name(value.unwrap_or(0)))
+            }
             CasOutput::Written | CasOutput::Set(_) => format!("{of}{asked}"),
             CasOutput::Unknown => format!("{of}{asked} \u{2192} ?"),
         }

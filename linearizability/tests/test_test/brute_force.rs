@@ -74,13 +74,22 @@ impl<I: Clone + Debug, O: Clone + Debug + PartialEq, S: Clone> Object<I, O, S> {
             .map(|_| {
                 let call = rng.random_range(0..2 * length);
                 let ret = call + rng.random_range(0..4);
-                (rng.random_range(call as f64..=ret as f64), call, (self.input)(rng), ret)
+                (
+                    rng.random_range(call as f64..=ret as f64),
+                    call,
+                    (self.input)(rng),
+                    ret,
+                )
             })
             .collect();
         planned.sort_by(|(one, ..), (other, ..)| one.total_cmp(other));
         let mut state = self.start.clone();
-        let answered =
-            |(_, call, input, ret)| Operation { call, output: (self.run)(&mut state, &input), input, ret };
+        let answered = |(_, call, input, ret)| Operation {
+            call,
+            output: (self.run)(&mut state, &input),
+            input,
+            ret,
+        };
         let mut history: Vec<_> = planned.into_iter().map(answered).collect();
         history.shuffle(rng);
         for _ in 0..rng.random_range(0..self.changes) {
@@ -92,9 +101,12 @@ impl<I: Clone + Debug, O: Clone + Debug + PartialEq, S: Clone> Object<I, O, S> {
 
     /// Either one output becomes that of another operation, or it becomes wrong, or one operation moves in time.
     fn disturb(&self, rng: &mut StdRng, history: &mut [Operation<I, O>]) {
-        let telling: Vec<_> =
-            (0..history.len()).filter(|&index| (self.is_telling)(&history[index].input)).collect();
-        let (Some(&one), Some(&other)) = (telling.choose(rng), telling.choose(rng)) else { return };
+        let telling: Vec<_> = (0..history.len())
+            .filter(|&index| (self.is_telling)(&history[index].input))
+            .collect();
+        let (Some(&one), Some(&other)) = (telling.choose(rng), telling.choose(rng)) else {
+            return;
+        };
         match rng.random_range(0..3) {
             0 => history[one].output = history[other].output.clone(),
             1 => history[one].output = (self.change)(&history[one].output),
@@ -118,29 +130,67 @@ impl<I: Clone + Debug, O: Clone + Debug + PartialEq, S: Clone> Object<I, O, S> {
             } else {
                 history.remove(index);
             }
-            history.push(Operation { output, ret: i64::MAX, ..operation });
+            history.push(Operation {
+                output,
+                ret: i64::MAX,
+                ..operation
+            });
         }
     }
 
     /// Asserts that an explanation agrees with what trying every order finds.
     #[track_caller]
     fn assert_explains(&self, explanation: &Explanation, history: &[Operation<I, O>]) {
-        let mut all: Vec<_> = explanation.parts.iter().flat_map(|part| part.operations.clone()).collect();
+        let mut all: Vec<_> = explanation
+            .parts
+            .iter()
+            .flat_map(|part| part.operations.clone())
+            .collect();
         all.sort_unstable();
-        assert!(all.into_iter().eq(0..history.len()), "parts of {history:#?}");
+        assert!(
+            all.into_iter().eq(0..history.len()),
+            "parts of {history:#?}"
+        );
         for part in &explanation.parts {
-            let operations: Vec<_> = part.operations.iter().map(|&index| &history[index]).collect();
-            assert!(operations.is_sorted_by_key(|operation| operation.call), "the order of calls");
+            let operations: Vec<_> = part
+                .operations
+                .iter()
+                .map(|&index| &history[index])
+                .collect();
+            assert!(
+                operations.is_sorted_by_key(|operation| operation.call),
+                "the order of calls"
+            );
             let mut longest = vec![0; operations.len()];
             self.longest_with(&operations, &self.start, &mut Vec::new(), &mut longest);
             let is_legal = longest.iter().all(|&length| length == operations.len());
-            assert_eq!(part.result, if is_legal { CheckResult::Ok } else { CheckResult::Illegal });
+            assert_eq!(
+                part.result,
+                if is_legal {
+                    CheckResult::Ok
+                } else {
+                    CheckResult::Illegal
+                }
+            );
             assert!(part.exact);
-            let first = |index| part.prefixes.iter().find(|prefix| prefix.order.contains(index));
-            let found =
-                part.operations.iter().map(|index| first(index).map_or(0, |prefix| prefix.order.len()));
-            assert!(found.eq(longest), "longest orders in {part:#?} of {history:#?}");
-            assert!(part.prefixes.is_sorted_by_key(|prefix| Reverse(prefix.order.len())), "{part:#?}");
+            let first = |index| {
+                part.prefixes
+                    .iter()
+                    .find(|prefix| prefix.order.contains(index))
+            };
+            let found = part
+                .operations
+                .iter()
+                .map(|index| first(index).map_or(0, |prefix| prefix.order.len()));
+            assert!(
+                found.eq(longest),
+                "longest orders in {part:#?} of {history:#?}"
+            );
+            assert!(
+                part.prefixes
+                    .is_sorted_by_key(|prefix| Reverse(prefix.order.len())),
+                "{part:#?}"
+            );
             let distinct: BTreeSet<_> = part.prefixes.iter().map(|prefix| &prefix.order).collect();
             assert_eq!(distinct.len(), part.prefixes.len(), "{part:#?}");
             for (number, prefix) in part.prefixes.iter().enumerate() {
@@ -158,19 +208,42 @@ impl<I: Clone + Debug, O: Clone + Debug + PartialEq, S: Clone> Object<I, O, S> {
         operations: &[&Operation<I, O>],
         is_longest: bool,
     ) {
-        let number = |index| part.operations.iter().position(|operation| operation == index).unwrap();
+        let number = |index| {
+            part.operations
+                .iter()
+                .position(|operation| operation == index)
+                .unwrap()
+        };
         let order: Vec<usize> = prefix.order.iter().map(number).collect();
         let mut refused: Vec<usize> = prefix.refused.iter().map(number).collect();
         let mut state = self.start.clone();
         for (length, &next) in order.iter().enumerate() {
-            assert!(next_of(operations, &order[..length]).contains(&next), "{order:?} of {operations:#?}");
-            assert!(self.accepts(&mut state, operations[next]), "{order:?} of {operations:#?}");
+            assert!(
+                next_of(operations, &order[..length]).contains(&next),
+                "{order:?} of {operations:#?}"
+            );
+            assert!(
+                self.accepts(&mut state, operations[next]),
+                "{order:?} of {operations:#?}"
+            );
         }
-        assert!(refused.is_sorted_by_key(|&number| operations[number].ret), "{refused:?} of {operations:#?}");
-        let goes_on = refused.iter().any(|&next| self.accepts(&mut state.clone(), operations[next]));
-        assert!(!is_longest || !goes_on, "{order:?} of {operations:#?} can go on");
+        assert!(
+            refused.is_sorted_by_key(|&number| operations[number].ret),
+            "{refused:?} of {operations:#?}"
+        );
+        let goes_on = refused
+            .iter()
+            .any(|&next| self.accepts(&mut state.clone(), operations[next]));
+        assert!(
+            !is_longest || !goes_on,
+            "{order:?} of {operations:#?} can go on"
+        );
         refused.sort_unstable();
-        assert_eq!(refused, next_of(operations, &order), "what follows {order:?} of {operations:#?}");
+        assert_eq!(
+            refused,
+            next_of(operations, &order),
+            "what follows {order:?} of {operations:#?}"
+        );
     }
 
     /// Asserts that on random histories the checker agrees with trying every order, that both verdicts are frequent, and that
@@ -180,12 +253,21 @@ impl<I: Clone + Debug, O: Clone + Debug + PartialEq, S: Clone> Object<I, O, S> {
         for seed in 0..COUNT {
             let rng = &mut StdRng::seed_from_u64(seed);
             let mut history = self.random_history(rng);
-            let [verdict, tieless_verdict] = [&history, &without_ties(rng, &history)].map(|history| {
-                let verdict = self.explains(&history.iter().collect::<Vec<_>>(), &self.start);
-                assert_eq!(check_events(model, &events_of(history)), verdict, "seed {seed}: {history:#?}");
-                verdict
-            });
-            assert_eq!(check_operations(model, &history), verdict, "seed {seed}: {history:#?}");
+            let [verdict, tieless_verdict] =
+                [&history, &without_ties(rng, &history)].map(|history| {
+                    let verdict = self.explains(&history.iter().collect::<Vec<_>>(), &self.start);
+                    assert_eq!(
+                        check_events(model, &events_of(history)),
+                        verdict,
+                        "seed {seed}: {history:#?}"
+                    );
+                    verdict
+                });
+            assert_eq!(
+                check_operations(model, &history),
+                verdict,
+                "seed {seed}: {history:#?}"
+            );
             if seed < EXPLAINED {
                 // In the order of their calls, the operations of both forms correspond.
                 history.sort_by_key(|operation| operation.call);
@@ -193,36 +275,61 @@ impl<I: Clone + Debug, O: Clone + Debug + PartialEq, S: Clone> Object<I, O, S> {
                 self.assert_explains(&explanation, &history);
                 let events = events_of(&history);
                 name_by_call(&mut explanation, &events);
-                assert_eq!(explain_events(model, &events, LONG), explanation, "seed {seed}: {history:#?}");
+                assert_eq!(
+                    explain_events(model, &events, LONG),
+                    explanation,
+                    "seed {seed}: {history:#?}"
+                );
             }
             legal += u64::from(verdict);
             differ_without_ties += u64::from(verdict != tieless_verdict);
         }
         println!("{legal} of {COUNT} legal; {differ_without_ties} depend on equal times");
-        assert!((COUNT / 4..COUNT * 3 / 4).contains(&legal), "{legal} of {COUNT} legal");
-        assert!(differ_without_ties > COUNT / 100, "{differ_without_ties} of {COUNT} depend on equal times");
+        assert!(
+            (COUNT / 4..COUNT * 3 / 4).contains(&legal),
+            "{legal} of {COUNT} legal"
+        );
+        assert!(
+            differ_without_ties > COUNT / 100,
+            "{differ_without_ties} of {COUNT} depend on equal times"
+        );
     }
 }
 
 /// The operations that may come after this order: those before whose call none of the others had returned.
 fn next_of<I, O>(part: &[&Operation<I, O>], order: &[usize]) -> Vec<usize> {
-    let open: Vec<usize> = (0..part.len()).filter(|number| !order.contains(number)).collect();
-    let is_next = |next: &usize| open.iter().all(|&other| part[other].ret >= part[*next].call);
+    let open: Vec<usize> = (0..part.len())
+        .filter(|number| !order.contains(number))
+        .collect();
+    let is_next = |next: &usize| {
+        open.iter()
+            .all(|&other| part[other].ret >= part[*next].call)
+    };
     open.iter().copied().filter(is_next).collect()
 }
 
 /// Names operations by the indexes of their calls in `events`.
 fn name_by_call<I, O>(explanation: &mut Explanation, events: &[Event<I, O>]) {
-    let calls: Vec<usize> =
-        (0..events.len()).filter(|&index| matches!(events[index], Event::Call { .. })).collect();
+    let calls: Vec<usize> = (0..events.len())
+        .filter(|&index| matches!(events[index], Event::Call { .. }))
+        .collect();
     for part in &mut explanation.parts {
-        let orders = part.prefixes.iter_mut().flat_map(|prefix| [&mut prefix.order, &mut prefix.refused]);
-        orders.chain([&mut part.operations]).flatten().for_each(|index| *index = calls[*index]);
+        let orders = part
+            .prefixes
+            .iter_mut()
+            .flat_map(|prefix| [&mut prefix.order, &mut prefix.refused]);
+        orders
+            .chain([&mut part.operations])
+            .flatten()
+            .for_each(|index| *index = calls[*index]);
     }
 }
 
 /// The same operations with distinct times. Equal times are put in a random order.
-fn without_ties<I: Clone, O: Clone>(rng: &mut StdRng, history: &[Operation<I, O>]) -> Vec<Operation<I, O>> {
+fn without_ties<I: Clone, O: Clone>(
+    rng: &mut StdRng,
+    history: &[Operation<I, O>],
+) -> Vec<Operation<I, O>> {
     let mut ends: Vec<_> = (history.iter().enumerate())
         .flat_map(|(index, operation)| [(operation.call, index), (operation.ret, index)])
         .collect();
@@ -231,7 +338,11 @@ fn without_ties<I: Clone, O: Clone>(rng: &mut StdRng, history: &[Operation<I, O>
     let times = |(index, operation): (usize, &Operation<I, O>)| {
         let is_own = |end: &(i64, usize)| end.1 == index;
         let call = ends.iter().position(is_own).unwrap() as i64;
-        Operation { call, ret: ends.iter().rposition(is_own).unwrap() as i64, ..operation.clone() }
+        Operation {
+            call,
+            ret: ends.iter().rposition(is_own).unwrap() as i64,
+            ..operation.clone()
+        }
     };
     history.iter().enumerate().map(times).collect()
 }
@@ -240,18 +351,33 @@ fn without_ties<I: Clone, O: Clone>(rng: &mut StdRng, history: &[Operation<I, O>
 fn key_value_agrees_with_trying_every_order() {
     let store = Object {
         start: Store::new(),
-        run: |store, input| KvOutput { value: run_store(store, input) },
+        run: |store, input| KvOutput {
+            value: run_store(store, input),
+        },
         input: |rng| KvInput {
-            op: *[KvOp::Get, KvOp::Get, KvOp::Get, KvOp::Put, KvOp::Append, KvOp::Append]
-                .choose(rng)
-                .unwrap(),
+            op: *[
+                KvOp::Get,
+                KvOp::Get,
+                KvOp::Get,
+                KvOp::Put,
+                KvOp::Append,
+                KvOp::Append,
+            ]
+            .choose(rng)
+            .unwrap(),
             key: ["x", "y"].choose(rng).unwrap().to_string(),
             value: ["a", "b", "c", "ab", ""].choose(rng).unwrap().to_string(),
         },
         is_telling: |input| input.op == KvOp::Get,
-        change: |output| KvOutput { value: output.value.chars().skip(1).collect() },
+        change: |output| KvOutput {
+            value: output.value.chars().skip(1).collect(),
+        },
         changes: 16,
-        no_answer: |input| (input.op != KvOp::Get).then(|| KvOutput { value: String::new() }),
+        no_answer: |input| {
+            (input.op != KvOp::Get).then(|| KvOutput {
+                value: String::new(),
+            })
+        },
     };
     store.agrees_with(&KvModel);
 }
@@ -297,7 +423,10 @@ fn compare_and_set_agrees_with_trying_every_order() {
         },
         input: |rng| match rng.random_range(0..6) {
             0..2 => CasInput::Write(rng.random_range(0..3)),
-            2..4 => CasInput::CompareAndSet { expected: rng.random_range(0..3), new: rng.random_range(0..3) },
+            2..4 => CasInput::CompareAndSet {
+                expected: rng.random_range(0..3),
+                new: rng.random_range(0..3),
+            },
             _ => CasInput::Read,
         },
         is_telling: |input| !matches!(input, CasInput::Write(_)),

@@ -24,7 +24,11 @@ pub(super) struct Log {
 impl Log {
     /// A log with this base and without entries.
     pub(super) fn after(base_index: usize, base_term: u64) -> Log {
-        Log { base_index, base_term, entries: Vec::new() }
+        Log {
+            base_index,
+            base_term,
+            entries: Vec::new(),
+        }
     }
 
     pub(super) fn base(&self) -> (usize, u64) {
@@ -45,7 +49,9 @@ impl Log {
     }
 
     pub(super) fn last_term(&self) -> u64 {
-        self.entries.last().map_or(self.base_term, |entry| entry.term)
+        self.entries
+            .last()
+            .map_or(self.base_term, |entry| entry.term)
     }
 
     /// The number of entries after the base.
@@ -88,7 +94,11 @@ impl Log {
     pub(super) fn compact(&mut self, index: usize, term: u64) {
         let has_entry = self.term(index) == Some(term);
         // A new vector frees the memory of the old entries.
-        self.entries = if has_entry { self.from(index + 1).to_vec() } else { Vec::new() };
+        self.entries = if has_entry {
+            self.from(index + 1).to_vec()
+        } else {
+            Vec::new()
+        };
         (self.base_index, self.base_term) = (index, term);
     }
 

@@ -100,7 +100,9 @@ impl Progress {
             Flow::Ready if self.needs_snapshot(log) => (self.heard_at, Message::Snapshot),
             Flow::Ready => (self.heard_at, Message::Append),
             Flow::BackOff { until } => (until, Message::Append),
-            Flow::Waiting { .. } | Flow::Snapshot { .. } => return (self.heartbeat_due, Message::Append),
+            Flow::Waiting { .. } | Flow::Snapshot { .. } => {
+                return (self.heartbeat_due, Message::Append);
+            }
         };
         let due = if self.next_index <= log.last_index() {
             // Figure 2, Leaders, rule 3: there are entries to send.
@@ -127,7 +129,13 @@ impl Progress {
             bytes += entry.command.len();
             has_room
         };
-        let entries = log.from(first).iter().take(MAX_ENTRIES).take_while(has_room).cloned().collect();
+        let entries = log
+            .from(first)
+            .iter()
+            .take(MAX_ENTRIES)
+            .take_while(has_room)
+            .cloned()
+            .collect();
         (first - 1, entries)
     }
 
@@ -137,7 +145,9 @@ impl Progress {
         self.told_commit_index = commit_index;
         self.heartbeat_due = next_heartbeat;
         if !matches!(self.flow, Flow::Snapshot { .. }) {
-            self.flow = Flow::Waiting { number: self.requests };
+            self.flow = Flow::Waiting {
+                number: self.requests,
+            };
         }
         self.requests
     }
@@ -146,7 +156,9 @@ impl Progress {
     pub(super) fn record_snapshot(&mut self, next_heartbeat: Instant) -> u64 {
         self.requests += 1;
         self.heartbeat_due = next_heartbeat;
-        self.flow = Flow::Snapshot { number: self.requests };
+        self.flow = Flow::Snapshot {
+            number: self.requests,
+        };
         self.requests
     }
 
@@ -160,10 +172,17 @@ impl Progress {
     /// Records that the follower lacks the entry before the entries of an append. Section 5.3: the leader backs up
     /// past all entries of the follower's conflicting term, or to its own last entry of that term. `conflict`: the reply's
     /// conflict_term and conflict_index.
-    pub(super) fn refused(&mut self, sent: &Sent, conflict: (Option<u64>, usize), log: &Log, now: Instant) {
+    pub(super) fn refused(
+        &mut self,
+        sent: &Sent,
+        conflict: (Option<u64>, usize),
+        log: &Log,
+        now: Instant,
+    ) {
         let (conflict_term, conflict_index) = conflict;
         // The refusal of an earlier append may arrive late. It says nothing new.
-        let is_news = sent.prev_log_index + 1 == self.next_index && sent.prev_log_index > self.match_index;
+        let is_news =
+            sent.prev_log_index + 1 == self.next_index && sent.prev_log_index > self.match_index;
         if is_news {
             let backed_up = conflict_term
                 .and_then(|term| log.last_index_of_term(term))
@@ -188,7 +207,9 @@ impl Progress {
         if let Flow::Waiting { number } | Flow::Snapshot { number } = self.flow
             && number == sent.number
         {
-            self.flow = Flow::BackOff { until: sent.at + RETRY_INTERVAL };
+            self.flow = Flow::BackOff {
+                until: sent.at + RETRY_INTERVAL,
+            };
         }
     }
 }

@@ -48,13 +48,24 @@ impl Saved {
     /// Saves what has changed, if anything has. This takes time in proportion to the number of new entries. When
     /// the term or the vote has changed, a short log is written anew: the saved state then holds no deleted entries
     /// and no old heads.
-    pub(super) fn save(&mut self, persister: &Persister, term: u64, vote: Option<usize>, log: &Log) {
-        let needs_head = (self.current_term, self.voted_for) != (term, vote) || self.last_index < self.end;
+    pub(super) fn save(
+        &mut self,
+        persister: &Persister,
+        term: u64,
+        vote: Option<usize>,
+        log: &Log,
+    ) {
+        let needs_head =
+            (self.current_term, self.voted_for) != (term, vote) || self.last_index < self.end;
         if needs_head && log.len() <= SHORT_LOG {
             let head = encode_head(term, vote, log, log.base_index());
             persister.save_raft_state(encode_entries(head, log.from(log.first_index())));
         } else if needs_head || self.last_index < log.last_index() {
-            let head = if needs_head { encode_head(term, vote, log, self.last_index) } else { Vec::new() };
+            let head = if needs_head {
+                encode_head(term, vote, log, self.last_index)
+            } else {
+                Vec::new()
+            };
             persister.append_raft_state(&encode_entries(head, log.from(self.last_index + 1)));
         }
         self.mark_saved(term, vote, log);
@@ -71,13 +82,19 @@ impl Saved {
         snapshot: Bytes,
     ) {
         let head = encode_head(term, vote, log, log.base_index());
-        persister.save_state_and_snapshot(encode_entries(head, log.from(log.first_index())), snapshot);
+        persister
+            .save_state_and_snapshot(encode_entries(head, log.from(log.first_index())), snapshot);
         self.mark_saved(term, vote, log);
     }
 
     fn mark_saved(&mut self, term: u64, vote: Option<usize>, log: &Log) {
         let last_index = log.last_index();
-        *self = Saved { current_term: term, voted_for: vote, last_index, end: last_index };
+        *self = Saved {
+            current_term: term,
+            voted_for: vote,
+            last_index,
+            end: last_index,
+        };
     }
 
     /// Reads what was saved: what the persister holds, and the log.

@@ -30,7 +30,8 @@ impl AnyCluster {
         self.decide_fates();
         let me = self.me.clone();
         harness::perform(self.n, move |act| {
-            me.upgrade().is_none_or(|cluster| clients(act) || cluster.perform(act))
+            me.upgrade()
+                .is_none_or(|cluster| clients(act) || cluster.perform(act))
         });
     }
 
@@ -54,7 +55,9 @@ impl AnyCluster {
             }
             Act::Cut(i) => self.disconnect(i),
             Act::Join(i) => self.connect(i),
-            Act::Split(ref groups) => self.partition(&groups.iter().map(Vec::as_slice).collect::<Vec<_>>()),
+            Act::Split(ref groups) => {
+                self.partition(&groups.iter().map(Vec::as_slice).collect::<Vec<_>>())
+            }
             Act::Block(ref pairs) => self.link(|from, to, _| !pairs.contains(&(from, to))),
             Act::Heal => self.heal(),
             Act::CutClient(client, ref servers) => {
@@ -68,7 +71,10 @@ impl AnyCluster {
             Act::Stall(i, time) => {
                 let held = (0..ATTEMPTS_WITH_THREAD).find_map(|_| self.hold_thread(i, time));
                 if held.is_none() {
-                    on_server(i, || log::info!(target: "play", "no thread of it could be held"));
+                    on_server(
+                        i,
+                        || log::info!(target: "play", "no thread of it could be held"),
+                    );
                 }
                 self.held.lock().extend(held);
             }
@@ -82,9 +88,15 @@ impl AnyCluster {
     /// Lets server `i` lead, if those that it reaches may vote for it. Until it does, the others stand still but for their handlers, so that
     /// only the timer of server `i` runs out, and no requests but its own arrive.
     fn elect(&self, i: usize) {
-        let newest = (0..self.n).filter_map(|j| self.state(j)).map(|(term, _)| term).max();
+        let newest = (0..self.n)
+            .filter_map(|j| self.state(j))
+            .map(|(term, _)| term)
+            .max();
         // Only this server is asked: the others may wait for a thread that stands still.
-        let leads = || self.state(i).is_some_and(|(term, is_leader)| is_leader && Some(term) >= newest);
+        let leads = || {
+            self.state(i)
+                .is_some_and(|(term, is_leader)| is_leader && Some(term) >= newest)
+        };
         if leads() {
             return;
         }
@@ -100,7 +112,10 @@ impl AnyCluster {
             // Its first heartbeats arrive before the others look at their timers.
             std::thread::sleep(FIRST_HEARTBEATS);
         } else {
-            on_server(i, || log::info!(target: "play", "was not elected: the others do not vote for it"));
+            on_server(
+                i,
+                || log::info!(target: "play", "was not elected: the others do not vote for it"),
+            );
         }
         self.link(|from, to, _| links[from][to]);
         (0..self.n).for_each(harness::end_pause);
@@ -127,7 +142,9 @@ impl AnyCluster {
 
     /// Whether server `i` says at once whether it leads. If not, a thread that stands still probably has its lock. A server that is down has none.
     fn answers(&self, i: usize) -> bool {
-        let Some((server, _)) = self.handle(i) else { return true };
+        let Some((server, _)) = self.handle(i) else {
+            return true;
+        };
         let (host, (tell, told)) = (self.host.clone(), bounded(1));
         labrpc::go("asks a server that stands still", move || {
             // Ignore the error: the answer has come too late.
@@ -139,7 +156,10 @@ impl AnyCluster {
     /// Makes messages take up to `longest` more when server `from` asks server `to`, also after a restart.
     pub fn slow(&self, from: usize, to: usize, longest: Duration) {
         self.slowness.lock().insert((from, to), longest);
-        self.ends(from).get(to).iter().for_each(|end| self.net.slow(end, longest));
+        self.ends(from)
+            .get(to)
+            .iter()
+            .for_each(|end| self.net.slow(end, longest));
     }
 
     /// Ends what acts have begun: pauses, and slow links. Forgets what was decided on messages that have not left, and on crashes at moments that
@@ -148,9 +168,12 @@ impl AnyCluster {
         self.fates.lock().clear();
         self.traps.lock().fill(None);
         self.held.lock().clear();
-        std::mem::take(&mut *self.paused.lock()).into_iter().for_each(harness::end_pause);
+        std::mem::take(&mut *self.paused.lock())
+            .into_iter()
+            .for_each(harness::end_pause);
         let slow: Vec<(usize, usize)> = self.slowness.lock().keys().copied().collect();
-        slow.into_iter().for_each(|(from, to)| self.slow(from, to, Duration::ZERO));
+        slow.into_iter()
+            .for_each(|(from, to)| self.slow(from, to, Duration::ZERO));
     }
 
     /// From now on, messages can have other fates than usual ([`Act::Decide`]).
@@ -162,7 +185,10 @@ impl AnyCluster {
                 let (client, server) = if is_reply { (*to, *from) } else { (*from, *to) };
                 joins(end, client, server)
             };
-            fates.iter().position(is_next).map_or(Fate::Usual, |place| fates.remove(place).2)
+            fates
+                .iter()
+                .position(is_next)
+                .map_or(Fate::Usual, |place| fates.remove(place).2)
         });
     }
 }
@@ -174,5 +200,7 @@ fn joins(end: &str, client: Party, server: Party) -> bool {
         Party::Client => text.starts_with("client "),
     };
     let parts = end.split_once(" to ");
-    parts.is_some_and(|(from, to)| is(from, client) && is(to.split(',').next().unwrap_or(to), server))
+    parts.is_some_and(|(from, to)| {
+        is(from, client) && is(to.split(',').next().unwrap_or(to), server)
+    })
 }

@@ -11,7 +11,9 @@ use std::time::{Duration, Instant};
 impl AnyCluster {
     /// Crashes server `i`, if it is up. What it has saved stays.
     pub fn crash(&self, i: usize) {
-        self.cut_off(i).iter().for_each(|server| self.kill(i, server));
+        self.cut_off(i)
+            .iter()
+            .for_each(|server| self.kill(i, server));
     }
 
     /// Crashes server `i` right after its `nth` save from now on, before anybody hears of it. If it does not save that often within a
@@ -38,14 +40,19 @@ impl AnyCluster {
     pub fn disarm(&self, i: usize) {
         let trap = self.traps.lock()[i].take();
         if let Some((moment, _)) = trap {
-            on_server(i, || log::info!(target: "play", "did not crash {moment}: there was none"));
+            on_server(
+                i,
+                || log::info!(target: "play", "did not crash {moment}: there was none"),
+            );
         }
     }
 
     /// Called at each moment at which a server may have to crash.
     pub(crate) fn at(&self, i: usize, moment: Moment) {
         let traps = &mut *self.traps.lock();
-        let Some((_, passes)) = traps[i].as_mut().filter(|(other, _)| *other == moment) else { return };
+        let Some((_, passes)) = traps[i].as_mut().filter(|(other, _)| *other == moment) else {
+            return;
+        };
         if *passes > 0 {
             *passes -= 1;
             return;
@@ -58,7 +65,9 @@ impl AnyCluster {
     /// Crashes server `i` at once. Until [`AnyCluster::bury`] kills it, its threads run.
     pub fn strike(&self, i: usize) {
         let server = self.cut_off(i);
-        self.graveyard.lock().extend(server.map(|server| (i, server)));
+        self.graveyard
+            .lock()
+            .extend(server.map(|server| (i, server)));
     }
 
     /// Kills the servers that have crashed.
@@ -75,7 +84,10 @@ impl AnyCluster {
             match departure {
                 // The names of servers are their numbers.
                 Departure::Reply { server } => {
-                    server.parse().into_iter().for_each(|i| cluster.at(i, Moment::AfterReply));
+                    server
+                        .parse()
+                        .into_iter()
+                        .for_each(|i| cluster.at(i, Moment::AfterReply));
                 }
                 Departure::Request { end } => {
                     if let Some(i) = cluster.sender(end) {
@@ -101,7 +113,9 @@ impl AnyCluster {
         }
         slots[i].life.end();
         record::down(i);
-        self.link_slots(slots, &|from, to, is_linked| is_linked && from != i && to != i);
+        self.link_slots(slots, &|from, to, is_linked| {
+            is_linked && from != i && to != i
+        });
         // Delete the server before its disk is copied: what it saves after the copy is lost, so nobody may get a reply about it.
         self.net.delete_server(i);
         let slot = &mut slots[i];

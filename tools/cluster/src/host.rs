@@ -24,7 +24,13 @@ pub trait Host: Send + Sync + 'static {
     );
 
     /// Starts server `i`. What it does counts only until `life` ends.
-    fn start(&self, i: usize, ends: Vec<ClientEnd>, disk: Arc<Self::Disk>, life: Life) -> Self::Server;
+    fn start(
+        &self,
+        i: usize,
+        ends: Vec<ClientEnd>,
+        disk: Arc<Self::Disk>,
+        life: Life,
+    ) -> Self::Server;
 
     /// What a server serves on the network.
     fn services(server: &Self::Server) -> Server;

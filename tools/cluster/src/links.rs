@@ -24,7 +24,11 @@ impl AnyCluster {
         self.link_slots(&mut self.slots.lock(), &reaches);
     }
 
-    pub(crate) fn link_slots(&self, slots: &mut [Slot], reaches: &dyn Fn(usize, usize, bool) -> bool) {
+    pub(crate) fn link_slots(
+        &self,
+        slots: &mut [Slot],
+        reaches: &dyn Fn(usize, usize, bool) -> bool,
+    ) {
         let is_up: Vec<bool> = slots.iter().map(|slot| !slot.ends.is_empty()).collect();
         for (i, slot) in slots.iter_mut().enumerate() {
             for (j, end) in slot.ends.iter_mut().enumerate() {
@@ -43,7 +47,10 @@ impl AnyCluster {
 
     /// Whether requests of server `from` reach server `to`.
     pub fn is_linked(&self, from: usize, to: usize) -> bool {
-        self.slots.lock()[from].ends.get(to).is_some_and(|end| end.is_enabled)
+        self.slots.lock()[from]
+            .ends
+            .get(to)
+            .is_some_and(|end| end.is_enabled)
     }
 
     /// Splits the network: servers of a group reach each other, and those of different groups do not. The links of servers that are
@@ -58,7 +65,9 @@ impl AnyCluster {
 
     /// Attaches a server to the network: it reaches all others that are attached.
     pub fn connect(&self, i: usize) {
-        let is_connected: Vec<bool> = (0..self.n).map(|j| j == i || self.is_linked(j, j)).collect();
+        let is_connected: Vec<bool> = (0..self.n)
+            .map(|j| j == i || self.is_linked(j, j))
+            .collect();
         self.link(|from, to, is_linked| {
             is_linked || (from == i || to == i) && is_connected[from] && is_connected[to]
         });
@@ -76,18 +85,29 @@ impl AnyCluster {
 
     /// The names of the ends through which server `i` sends to each server; none if it is down.
     pub fn ends(&self, i: usize) -> Vec<String> {
-        self.slots.lock()[i].ends.iter().map(|end| end.name.clone()).collect()
+        self.slots.lock()[i]
+            .ends
+            .iter()
+            .map(|end| end.name.clone())
+            .collect()
     }
 
     /// The server that sends through the end of this name. None: a client does, or the server is down.
     pub(crate) fn sender(&self, end: &str) -> Option<usize> {
-        self.slots.lock().iter().position(|slot| slot.ends.iter().any(|own| own.name == end))
+        self.slots
+            .lock()
+            .iter()
+            .position(|slot| slot.ends.iter().any(|own| own.name == end))
     }
 
     /// How many requests server `from` has sent to server `to`, in all its lives, lost ones included.
     pub fn sent(&self, from: usize, to: usize) -> usize {
         let slot = &self.slots.lock()[from];
-        slot.sent[to] + slot.ends.get(to).map_or(0, |end| self.net.get_sent_count(&end.name))
+        slot.sent[to]
+            + slot
+                .ends
+                .get(to)
+                .map_or(0, |end| self.net.get_sent_count(&end.name))
     }
 
     /// Makes a new client's ends, one to each server, in random order. None of them is enabled. Returns the client's number too.
@@ -102,7 +122,9 @@ impl AnyCluster {
 
     /// Sets whether a client reaches `servers`; its other connections stay.
     pub fn link_client(&self, client: usize, servers: impl IntoIterator<Item = usize>, yes: bool) {
-        servers.into_iter().for_each(|j| self.net.enable(client_end(client, j), yes));
+        servers
+            .into_iter()
+            .for_each(|j| self.net.enable(client_end(client, j), yes));
     }
 
     /// How many clients were made.
@@ -117,7 +139,11 @@ impl AnyCluster {
 
     /// The same for the requests to server `j`.
     pub fn sent_by_client_to(&self, client: usize, j: usize) -> usize {
-        if client < self.clients() { self.net.get_sent_count(client_end(client, j)) } else { 0 }
+        if client < self.clients() {
+            self.net.get_sent_count(client_end(client, j))
+        } else {
+            0
+        }
     }
 
     pub(crate) fn make_end(&self, name: &str, server: usize) -> ClientEnd {

@@ -27,7 +27,10 @@ fn each_step_has_an_effect() {
         (0..SERVERS).for_each(|i| cluster.start(i));
         cluster.heal();
         let step: Steps = example(form).parse().expect("it is a step");
-        assert!(has_effect(&cluster, &step.list()[0].act), "the step \"{form}\" has no effect");
+        assert!(
+            has_effect(&cluster, &step.list()[0].act),
+            "the step \"{form}\" has no effect"
+        );
     }
 }
 
@@ -42,7 +45,13 @@ fn example(form: &str) -> String {
         "SECONDS" => LASTS.as_secs_f64().to_string(),
         _ => word.to_lowercase(),
     };
-    format!("0 {}", form.split(' ').map(&mut word).collect::<Vec<String>>().join(" "))
+    format!(
+        "0 {}",
+        form.split(' ')
+            .map(&mut word)
+            .collect::<Vec<String>>()
+            .join(" ")
+    )
 }
 
 /// Performs an act, and looks for what it is there for.
@@ -84,7 +93,9 @@ fn has_effect(cluster: &Arc<Cluster<Echoes>>, act: &Act) -> bool {
         }
         Act::Block(pairs) => {
             perform();
-            pairs.iter().all(|(from, to)| !reaches(*from, *to) && reaches(*to, *from))
+            pairs
+                .iter()
+                .all(|(from, to)| !reaches(*from, *to) && reaches(*to, *from))
         }
         Act::Heal => {
             cluster.disconnect(1);
@@ -96,7 +107,10 @@ fn has_effect(cluster: &Arc<Cluster<Echoes>>, act: &Act) -> bool {
             assert_eq!(number, *client);
             cluster.link_client(number, 0..SERVERS, !cut.is_empty());
             perform();
-            ends.iter().filter(|end| !end.call("Echo.Answer", &(), &mut ())).count() == cut.len()
+            ends.iter()
+                .filter(|end| !end.call("Echo.Answer", &(), &mut ()))
+                .count()
+                == cut.len()
         }
         Act::Elect(i) => {
             let led = cluster.state(*i);
@@ -116,12 +130,18 @@ fn has_effect(cluster: &Arc<Cluster<Echoes>>, act: &Act) -> bool {
         Act::Stall(..) => true,
         Act::Slow(from, to, time) => {
             perform();
-            (0..20).filter_map(|_| call(cluster, *from, *to)).any(|took| took > *time / 4)
+            (0..20)
+                .filter_map(|_| call(cluster, *from, *to))
+                .any(|took| took > *time / 4)
         }
         Act::Decide(Party::Server(from), Party::Server(to), fate) => {
             perform();
             let took = call(cluster, *from, *to);
-            let has_come = || cluster.server(*to).is_some_and(|server| server.has_answered());
+            let has_come = || {
+                cluster
+                    .server(*to)
+                    .is_some_and(|server| server.has_answered())
+            };
             match fate {
                 Fate::Usual => took.is_some(),
                 Fate::Lost => took.is_none() && !has_come(),
@@ -144,7 +164,9 @@ fn has_effect(cluster: &Arc<Cluster<Echoes>>, act: &Act) -> bool {
 /// How long it takes until one server has another's answer. None: no answer comes.
 fn call(cluster: &Cluster<Echoes>, from: usize, to: usize) -> Option<Duration> {
     let (server, begun) = (cluster.server(from).expect("it runs"), Instant::now());
-    server.ends[to].call("Echo.Answer", &(), &mut ()).then(|| begun.elapsed())
+    server.ends[to]
+        .call("Echo.Answer", &(), &mut ())
+        .then(|| begun.elapsed())
 }
 
 /// What is called at a moment.
@@ -157,7 +179,10 @@ struct Disk(Mutex<Vec<Hook>>);
 impl Disk {
     fn save(&self, moment: Moment) {
         let hooks = std::mem::take(&mut *self.0.lock());
-        hooks.iter().filter(|(other, _)| *other == moment).for_each(|(_, hook)| hook());
+        hooks
+            .iter()
+            .filter(|(other, _)| *other == moment)
+            .for_each(|(_, hook)| hook());
     }
 }
 
@@ -181,7 +206,8 @@ impl Echo {
 
 impl labrpc::Receiver for Echo {
     fn service(self: Arc<Echo>) -> Service {
-        let answer = |echo: &Echo, (): &(), (): &mut ()| echo.has_answered.store(true, Ordering::SeqCst);
+        let answer =
+            |echo: &Echo, (): &(), (): &mut ()| echo.has_answered.store(true, Ordering::SeqCst);
         Service::new("Echo").method("Answer", &self, answer)
     }
 }
@@ -199,16 +225,31 @@ impl Host for Echoes {
         before: impl Fn() + Send + Sync + 'static,
         after: impl Fn() + Send + Sync + 'static,
     ) {
-        *disk.0.lock() = vec![(Moment::BeforeSave, Box::new(before)), (Moment::AfterSave, Box::new(after))];
+        *disk.0.lock() = vec![
+            (Moment::BeforeSave, Box::new(before)),
+            (Moment::AfterSave, Box::new(after)),
+        ];
     }
 
-    fn start(&self, number: usize, ends: Vec<ClientEnd>, _disk: Arc<Disk>, life: Life) -> Arc<Echo> {
-        let echo = Arc::new(Echo { ends, has_answered: AtomicBool::default(), leads: AtomicBool::default() });
+    fn start(
+        &self,
+        number: usize,
+        ends: Vec<ClientEnd>,
+        _disk: Arc<Disk>,
+        life: Life,
+    ) -> Arc<Echo> {
+        let echo = Arc::new(Echo {
+            ends,
+            has_answered: AtomicBool::default(),
+            leads: AtomicBool::default(),
+        });
         let (beats, me) = (self.beats.clone(), echo.clone());
         labrpc::go(format!("server {number}: beats"), move || {
             let others = || {
                 let beats = beats.iter().enumerate().filter(|(i, _)| *i != number);
-                beats.map(|(_, beats)| beats.load(Ordering::SeqCst)).collect::<Vec<usize>>()
+                beats
+                    .map(|(_, beats)| beats.load(Ordering::SeqCst))
+                    .collect::<Vec<usize>>()
             };
             while life.goes_on() {
                 let before = others();

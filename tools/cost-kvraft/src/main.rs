@@ -22,8 +22,12 @@ fn cost_kvraft() {
         let mut clerk = make_clerk(ends);
         let key = number.to_string();
         // The values do not grow, so what grows is the solution's.
-        Box::new(
-            move |i| if i % 2 == 0 { clerk.put(&key, &format!("{i:0100}")) } else { _ = clerk.get(&key) },
-        )
+        Box::new(move |i| {
+            if i % 2 == 0 {
+                clerk.put(&key, &format!("{i:0100}"))
+            } else {
+                _ = clerk.get(&key)
+            }
+        })
     });
 }

@@ -30,7 +30,11 @@ fn cost_raft() {
         move |_, _| {
             let waiting = waiting.clone();
             Box::new(move |msg| {
-                let command = if msg.command_valid { labgob::decode(&msg.command).ok() } else { None };
+                let command = if msg.command_valid {
+                    labgob::decode(&msg.command).ok()
+                } else {
+                    None
+                };
                 // Ignore the error: the client has started the command again.
                 _ = command
                     .and_then(|command: i64| waiting.lock().remove(&command))
@@ -59,5 +63,7 @@ fn cost_raft() {
 /// Starts a command on the leader. False: no server leads.
 fn start(cluster: &Cluster<Rafts>, command: i64) -> bool {
     let servers = (0..cluster.n).filter_map(|i| cluster.server(i));
-    servers.filter(|server| Rafts::state(server).1).any(|server| server.raft.start(&command).2)
+    servers
+        .filter(|server| Rafts::state(server).1)
+        .any(|server| server.raft.start(&command).2)
 }

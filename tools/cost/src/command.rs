@@ -33,10 +33,16 @@ pub fn main(package: &str, test: &'static Test) -> ExitCode {
     if harness::is_child() {
         return harness::run_within(LIMIT, std::slice::from_ref(test), &[]);
     }
-    let Arguments { seed, snapshots, lines } = Arguments::parse();
+    let Arguments {
+        seed,
+        snapshots,
+        lines,
+    } = Arguments::parse();
     // cargo names the folder of the package that it runs a program of.
     let package_folder = std::env::var_os("CARGO_MANIFEST_DIR").map(PathBuf::from);
-    let workspace = package_folder.as_deref().and_then(|folder| folder.ancestors().nth(2));
+    let workspace = package_folder
+        .as_deref()
+        .and_then(|folder| folder.ancestors().nth(2));
     let costs = measure(seed, snapshots, |simulation| {
         let run = TestRun {
             launch: Command::new(std::env::current_exe().map_err(|e| e.to_string())?).into(),
@@ -95,8 +101,14 @@ fn measure(
 ) -> Result<[Costs; 2], String> {
     let measure = |times: usize| {
         let scenario = Some(format!("{times} {snapshots}"));
-        let pass = run(SimulatedRun { seed, scenario, ..SimulatedRun::default() })?;
-        let costs = pass.figures.and_then(|figures| serde_json::from_str(&figures).ok());
+        let pass = run(SimulatedRun {
+            seed,
+            scenario,
+            ..SimulatedRun::default()
+        })?;
+        let costs = pass
+            .figures
+            .and_then(|figures| serde_json::from_str(&figures).ok());
         costs.ok_or_else(|| "the run has told no figures".to_string())
     };
     let [short, long] = std::thread::scope(|scope| {
@@ -108,12 +120,29 @@ fn measure(
 
 /// A sentence for each figure that is far worse than those of the right solutions. Only the longer run is judged: chance matters less there.
 fn sentences(lab: &str, [_, costs]: &[Costs; 2]) -> Vec<String> {
-    let judge = |Cost { figure, value, why, is_known }: &Cost| {
+    let judge = |Cost {
+                     figure,
+                     value,
+                     why,
+                     is_known,
+                 }: &Cost| {
         // A small difference may be a matter of style. If it is known where it comes from, it is told too.
-        let is_worse = if *is_known { Figure::is_outside } else { Figure::is_far_outside };
-        let range = range(lab, TIMES[1], *figure).filter(|range| is_worse(*figure, *value, *range))?;
-        let (name, value, least, most) = (figure.label(), short(*value), short(range.0), short(range.1));
-        Some(format!("{name}: {value}, and right solutions have {least} to {most}. {why}."))
+        let is_worse = if *is_known {
+            Figure::is_outside
+        } else {
+            Figure::is_far_outside
+        };
+        let range =
+            range(lab, TIMES[1], *figure).filter(|range| is_worse(*figure, *value, *range))?;
+        let (name, value, least, most) = (
+            figure.label(),
+            short(*value),
+            short(range.0),
+            short(range.1),
+        );
+        Some(format!(
+            "{name}: {value}, and right solutions have {least} to {most}. {why}."
+        ))
     };
     costs.iter().filter_map(judge).collect()
 }
@@ -124,32 +153,52 @@ fn print(lab: &str, seed: u64, runs: &[Costs; 2]) {
     let last = file.as_deref().and_then(|file| std::fs::read(file).ok());
     let last: Option<[Costs; 2]> = last.and_then(|last| serde_json::from_slice(&last).ok());
     // The first call has nothing to compare with.
-    let column = |before: &str| last.as_ref().map_or(String::new(), |_| format!("{before:>8}"));
+    let column = |before: &str| {
+        last.as_ref()
+            .map_or(String::new(), |_| format!("{before:>8}"))
+    };
     let titles = format!("{:>7}{}{:>15}", "now", column("before"), "right ones");
     let width = titles.len();
-    println!("{:36}{:^width$}{:^width$}", format!("{lab}, seed {seed}"), "400 operations", "4000 operations");
+    println!(
+        "{:36}{:^width$}{:^width$}",
+        format!("{lab}, seed {seed}"),
+        "400 operations",
+        "4000 operations"
+    );
     println!("{:36}{titles}{titles}", "");
     let of = |runs: &[Costs; 2], i: usize, figure| {
-        runs[i].iter().find(|cost| cost.figure == figure).map(|cost| short(cost.value))
+        runs[i]
+            .iter()
+            .find(|cost| cost.figure == figure)
+            .map(|cost| short(cost.value))
     };
     for Cost { figure, .. } in &runs[0] {
         print!("{:36}", figure.label());
         for (i, times) in TIMES.into_iter().enumerate() {
-            let [now, before] = [Some(runs), last.as_ref()]
-                .map(|runs| runs.and_then(|runs| of(runs, i, *figure)).unwrap_or("-".to_string()));
+            let [now, before] = [Some(runs), last.as_ref()].map(|runs| {
+                runs.and_then(|runs| of(runs, i, *figure))
+                    .unwrap_or("-".to_string())
+            });
             let range = range(lab, times, *figure);
-            let range =
-                range.map_or("-".to_string(), |(least, most)| format!("{} to {}", short(least), short(most)));
+            let range = range.map_or("-".to_string(), |(least, most)| {
+                format!("{} to {}", short(least), short(most))
+            });
             print!("{now:>7}{}{range:>15}", column(&before));
         }
         println!();
     }
-    if runs.iter().flatten().all(|cost| cost.figure != Figure::Entries) {
+    if runs
+        .iter()
+        .flatten()
+        .all(|cost| cost.figure != Figure::Entries)
+    {
         println!(
             "\nHow many entries are sent is not known: no request is an append by its name and its fields (Figure 2: AppendEntries, entries)."
         );
     }
-    sentences(lab, runs).iter().for_each(|sentence| println!("\n{sentence}"));
+    sentences(lab, runs)
+        .iter()
+        .for_each(|sentence| println!("\n{sentence}"));
     // Ignore errors: the next table then has no column of this run.
     if let Some(file) = file {
         let _ = file.parent().map(std::fs::create_dir_all);
@@ -161,5 +210,8 @@ fn print(lab: &str, seed: u64, runs: &[Costs; 2]) {
 fn last_run(lab: &str) -> Option<PathBuf> {
     let program = std::env::current_exe().ok()?;
     // target/debug/cost-raft
-    program.ancestors().nth(2).map(|target: &Path| target.join("cost").join(lab))
+    program
+        .ancestors()
+        .nth(2)
+        .map(|target: &Path| target.join("cost").join(lab))
 }

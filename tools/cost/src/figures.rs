@@ -30,7 +30,12 @@ pub(crate) struct Cost {
 
 impl Cost {
     pub(crate) fn new(figure: Figure, value: f64, why: String) -> Cost {
-        Cost { figure, value, why, is_known: false }
+        Cost {
+            figure,
+            value,
+            why,
+            is_known: false,
+        }
     }
 }
 
@@ -86,6 +91,9 @@ impl Figure {
 /// The range of the right solutions. None: none was measured.
 pub(crate) fn range(lab: &str, times: usize, figure: Figure) -> Option<(f64, f64)> {
     let name = format!("{lab} {times} {figure:?} ");
-    let (least, most) = RANGES.lines().find_map(|line| line.strip_prefix(&name))?.split_once(' ')?;
+    let (least, most) = RANGES
+        .lines()
+        .find_map(|line| line.strip_prefix(&name))?
+        .split_once(' ')?;
     Some((least.parse().ok()?, most.parse().ok()?))
 }

@@ -27,7 +27,8 @@ pub type Client = Box<dyn FnMut(usize) + Send>;
 
 /// What the parent wants: how many times as long the run is, and whether servers take snapshots.
 fn scenario() -> (usize, bool) {
-    let text = harness::scenario().unwrap_or_else(|| panic!("this test is run by `make cost` only"));
+    let text =
+        harness::scenario().unwrap_or_else(|| panic!("this test is run by `make cost` only"));
     let (times, snapshots) = text.split_once(' ').expect("the parent has written it");
     (times.parse().expect("a number"), snapshots == "true")
 }
@@ -39,7 +40,10 @@ pub fn takes_snapshots() -> bool {
 
 /// Each message takes 1 to 2 ms.
 fn latency() -> Latency {
-    Latency { usual: Some(Duration::from_millis(1)..=Duration::from_millis(2)), ..Latency::default() }
+    Latency {
+        usual: Some(Duration::from_millis(1)..=Duration::from_millis(2)),
+        ..Latency::default()
+    }
 }
 
 /// Makes the run that this process is to make, and tells the parent what it has cost. `client` makes a client, which reaches all servers.
@@ -72,21 +76,44 @@ fn busy(clients: &mut [Client], times: usize) -> Vec<Cost> {
     let rate = |operations: usize, time: Duration| (times * operations) as f64 / time.as_secs_f64();
     let (slow, fast) = (rate(ALONE, alone), rate(TOGETHER, together));
     let operations = times * (ALONE + TOGETHER);
-    let for_each =
-        |count: fn(&Counts) -> usize| count(&after).saturating_sub(count(&before)) as f64 / operations as f64;
+    let for_each = |count: fn(&Counts) -> usize| {
+        count(&after).saturating_sub(count(&before)) as f64 / operations as f64
+    };
     let committed = match after.last_index.saturating_sub(before.last_index) {
         // The fields of appends do not tell.
         0 => operations,
         committed => committed,
     };
-    let steps = told(What::Steps, |_| true, |times| format!("looked {times} times for something to do"));
-    let memory = told(What::Kept, |_| true, |bytes| format!("allocated {bytes} bytes that are still kept"));
+    let steps = told(
+        What::Steps,
+        |_| true,
+        |times| format!("looked {times} times for something to do"),
+    );
+    let memory = told(
+        What::Kept,
+        |_| true,
+        |bytes| format!("allocated {bytes} bytes that are still kept"),
+    );
     let (is_known, why) = (lock.is_some(), lock.unwrap_or_else(waits));
     let mut costs = vec![
-        Cost { is_known, ..Cost::new(Figure::Operations, fast, why.clone()) },
-        Cost { is_known, ..Cost::new(Figure::AtOnce, fast / slow, why) },
-        Cost::new(Figure::Requests, for_each(|counts| counts.requests), sends(What::Requests, "requests")),
-        Cost::new(Figure::Bytes, for_each(|counts| counts.sent), sends(What::Sent, "bytes")),
+        Cost {
+            is_known,
+            ..Cost::new(Figure::Operations, fast, why.clone())
+        },
+        Cost {
+            is_known,
+            ..Cost::new(Figure::AtOnce, fast / slow, why)
+        },
+        Cost::new(
+            Figure::Requests,
+            for_each(|counts| counts.requests),
+            sends(What::Requests, "requests"),
+        ),
+        Cost::new(
+            Figure::Bytes,
+            for_each(|counts| counts.sent),
+            sends(What::Sent, "bytes"),
+        ),
         Cost::new(Figure::Steps, for_each(|counts| counts.steps), steps),
         Cost::new(Figure::Threads, sim::peak() as f64, threads()),
         Cost::new(Figure::Memory, for_each(|counts| counts.allocated), memory),
@@ -94,7 +121,10 @@ fn busy(clients: &mut [Client], times: usize) -> Vec<Cost> {
     let entries = (after.entries - before.entries) as f64 / committed as f64;
     // There are none if the requests do not tell.
     if entries > 0.0 {
-        costs.insert(4, Cost::new(Figure::Entries, entries, sends(What::Entries, "entries")));
+        costs.insert(
+            4,
+            Cost::new(Figure::Entries, entries, sends(What::Entries, "entries")),
+        );
     }
     costs
 }
@@ -105,14 +135,24 @@ fn idle() -> Cost {
     let before = tally::counts().sent;
     std::thread::sleep(IDLE);
     let sent = (tally::counts().sent - before) as f64;
-    Cost::new(Figure::Idle, sent / IDLE.as_secs_f64(), sends(What::Sent, "bytes"))
+    Cost::new(
+        Figure::Idle,
+        sent / IDLE.as_secs_f64(),
+        sends(What::Sent, "bytes"),
+    )
 }
 
 /// How long it takes until a follower that was away has caught up.
 fn late(cluster: &AnyCluster, client: &mut Client, times: usize) -> Cost {
     tally::note();
-    let took: Duration = (0..ABSENCES).map(|_| absence(cluster, client, times * MISSED)).sum();
-    Cost::new(Figure::CatchUp, took.as_secs_f64() * 1e3 / ABSENCES as f64, sends(What::Entries, "entries"))
+    let took: Duration = (0..ABSENCES)
+        .map(|_| absence(cluster, client, times * MISSED))
+        .sum();
+    Cost::new(
+        Figure::CatchUp,
+        took.as_secs_f64() * 1e3 / ABSENCES as f64,
+        sends(What::Entries, "entries"),
+    )
 }
 
 /// Lets each client do so many operations, all clients at once.
@@ -157,8 +197,16 @@ fn absence(cluster: &AnyCluster, client: &mut Client, missed: usize) -> Duration
 fn waits() -> String {
     let is_handler = |thread: &str| thread.ends_with(" handler") && !thread.contains(": Raft.");
     match tally::most(What::Waited, is_handler) {
-        Some(Most { thread, does, line, amount }) if ["sleeps", "waits for a lock"].contains(&&*does) => {
-            format!("{thread} {does} at {line}: such waits have taken {:.1} s", amount as f64 / 1e9)
+        Some(Most {
+            thread,
+            does,
+            line,
+            amount,
+        }) if ["sleeps", "waits for a lock"].contains(&&*does) => {
+            format!(
+                "{thread} {does} at {line}: such waits have taken {:.1} s",
+                amount as f64 / 1e9
+            )
         }
         _ => sends(What::Entries, "entries"),
     }
@@ -173,9 +221,15 @@ fn sends(what: What, unit: &str) -> String {
 /// Which of these threads has done most, and where. `deed` says what, for an amount.
 fn told(what: What, is_meant: impl Fn(&str) -> bool, deed: impl Fn(usize) -> String) -> String {
     let most = tally::most(what, is_meant);
-    most.map_or(String::new(), |Most { thread, line, amount, .. }| {
-        format!("{thread} ({line}) has {}", deed(amount))
-    })
+    most.map_or(
+        String::new(),
+        |Most {
+             thread,
+             line,
+             amount,
+             ..
+         }| { format!("{thread} ({line}) has {}", deed(amount)) },
+    )
 }
 
 /// The tasks that most threads run.
@@ -183,12 +237,17 @@ fn threads() -> String {
     let tasks = labrpc::running();
     let purpose = |task: &labrpc::Running| {
         let name = task.name.to_string();
-        name.split_once(": ").map_or(name.clone(), |(_, purpose)| purpose.to_string())
+        name.split_once(": ")
+            .map_or(name.clone(), |(_, purpose)| purpose.to_string())
     };
     let mut purposes: Vec<String> = tasks.iter().map(purpose).collect();
     purposes.sort();
-    let most = purposes.chunk_by(|one, other| one == other).max_by_key(|same| same.len());
-    most.map_or(String::new(), |same| format!("{} of them are named \"{}\"", same.len(), same[0]))
+    let most = purposes
+        .chunk_by(|one, other| one == other)
+        .max_by_key(|same| same.len());
+    most.map_or(String::new(), |same| {
+        format!("{} of them are named \"{}\"", same.len(), same[0])
+    })
 }
 
 /// A number with three digits that matter.

@@ -97,13 +97,19 @@ pub(crate) fn note() {
     sim::outside(|| {
         let mut notes = TALLY.notes();
         notes.blocks.clear();
-        notes.places.iter_mut().for_each(|(_, amounts)| *amounts = [0; 6]);
+        notes
+            .places
+            .iter_mut()
+            .for_each(|(_, amounts)| *amounts = [0; 6]);
         TALLY.is_on.store(true, Relaxed);
     });
 }
 
 pub(crate) fn counts() -> Counts {
-    sim::outside(|| Counts { steps: TALLY.steps.load(Relaxed), ..TALLY.notes().counts })
+    sim::outside(|| Counts {
+        steps: TALLY.steps.load(Relaxed),
+        ..TALLY.notes().counts
+    })
 }
 
 /// The line of the solution in which most was done by threads with such names.
@@ -112,30 +118,48 @@ pub(crate) fn most(what: What, is_meant: impl Fn(&str) -> bool) -> Option<Most> 
         let notes = TALLY.notes();
         let mut found: HashMap<usize, Vec<sim::Place>> = HashMap::new();
         let mut lines: HashMap<(String, String), HashMap<&str, usize>> = HashMap::new();
-        for (place, amounts) in notes.places.iter().filter(|(place, _)| is_meant(&place.thread)) {
+        for (place, amounts) in notes
+            .places
+            .iter()
+            .filter(|(place, _)| is_meant(&place.thread))
+        {
             let amount = amounts[what as usize];
             if amount == 0 {
                 continue;
             }
             for address in &place.addresses {
-                found.entry(*address).or_insert_with(|| sim::places(std::iter::once(*address)));
+                found
+                    .entry(*address)
+                    .or_insert_with(|| sim::places(std::iter::once(*address)));
             }
             let places = place.addresses.iter().flat_map(|address| &found[address]);
             let places: Vec<sim::Place> = places.cloned().collect();
             if let Some(at) = harness::in_solution(&places) {
-                *lines.entry(at).or_default().entry(&place.thread).or_default() += amount;
+                *lines
+                    .entry(at)
+                    .or_default()
+                    .entry(&place.thread)
+                    .or_default() += amount;
             }
         }
         let all = |threads: &HashMap<&str, usize>| threads.values().sum::<usize>();
-        let ((does, line), threads) =
-            lines.into_iter().max_by_key(|(at, threads)| (all(threads), at.clone()))?;
+        let ((does, line), threads) = lines
+            .into_iter()
+            .max_by_key(|(at, threads)| (all(threads), at.clone()))?;
         let amount = all(&threads);
-        let (thread, _) = threads.into_iter().max_by_key(|(thread, amount)| (*amount, *thread))?;
+        let (thread, _) = threads
+            .into_iter()
+            .max_by_key(|(thread, amount)| (*amount, *thread))?;
         let thread = match thread.split_once(": ") {
             Some((server, purpose)) => format!("{server}'s {purpose}"),
             None => thread.to_string(),
         };
-        Some(Most { thread, does, line, amount })
+        Some(Most {
+            thread,
+            does,
+            line,
+            amount,
+        })
     })
 }
 
@@ -148,17 +172,24 @@ impl Tally {
 impl Notes {
     /// A number that is `mean` on average.
     fn draw(&mut self, mean: usize) -> usize {
-        self.random =
-            self.random.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
+        self.random = self
+            .random
+            .wrapping_mul(6_364_136_223_846_793_005)
+            .wrapping_add(1_442_695_040_888_963_407);
         1 + (self.random >> 33) % (2 * mean - 1)
     }
 
     /// The number of the place where the calling thread is.
     fn here(&mut self) -> usize {
         let thread = labrpc::current_task().map(|task| task.to_string());
-        let thread = thread.or_else(|| std::thread::current().name().map(String::from)).unwrap_or_default();
-        let addresses =
-            Backtrace::new_unresolved().frames().iter().map(|frame| frame.ip() as usize).collect();
+        let thread = thread
+            .or_else(|| std::thread::current().name().map(String::from))
+            .unwrap_or_default();
+        let addresses = Backtrace::new_unresolved()
+            .frames()
+            .iter()
+            .map(|frame| frame.ip() as usize)
+            .collect();
         let place = Place { thread, addresses };
         *self.numbers.entry(place.clone()).or_insert_with(|| {
             self.places.push((place, [0; 6]));
@@ -180,14 +211,19 @@ impl sim::Meter for Tally {
             return None;
         }
         let mut notes = self.notes();
-        self.steps_left.store(notes.draw(STEPS_PER_NOTE) - 1, Relaxed);
+        self.steps_left
+            .store(notes.draw(STEPS_PER_NOTE) - 1, Relaxed);
         let place = notes.here();
         notes.add(place, What::Steps, STEPS_PER_NOTE);
         Some(place)
     }
 
     fn waited(&self, step: usize, time: Duration) {
-        self.notes().add(step, What::Waited, time.as_nanos() as usize * STEPS_PER_NOTE);
+        self.notes().add(
+            step,
+            What::Waited,
+            time.as_nanos() as usize * STEPS_PER_NOTE,
+        );
     }
 
     fn allocated(&self, block: usize, size: usize) {
@@ -225,7 +261,10 @@ impl Observer for Tally {
     fn sends(&self, Request { svc_meth, args, .. }: Request<'_>) -> u64 {
         sim::outside(|| {
             let mut notes = self.notes();
-            let fields = notes.fields.get(svc_meth).map_or(Vec::new(), |read| (read.args)(args));
+            let fields = notes
+                .fields
+                .get(svc_meth)
+                .map_or(Vec::new(), |read| (read.args)(args));
             let (entries, last) = harness::appended(svc_meth, fields);
             notes.counts.requests += 1;
             notes.counts.sent += args.len();

@@ -38,7 +38,10 @@ struct Refused {
 
 impl From<anyhow::Error> for Refused {
     fn from(why: anyhow::Error) -> Refused {
-        Refused { why: why.to_string(), has_nothing: false }
+        Refused {
+            why: why.to_string(),
+            has_nothing: false,
+        }
     }
 }
 
@@ -54,7 +57,11 @@ pub fn read(paths: &[PathBuf], lab: Lab) -> Result<Result<Handin, String>> {
         let data = path.metadata().with_context(cannot_be_read)?;
         let name = base(path);
         if data.is_dir() {
-            let prefix = if paths.len() == 1 { String::new() } else { format!("{name}/") };
+            let prefix = if paths.len() == 1 {
+                String::new()
+            } else {
+                format!("{name}/")
+            };
             members::in_folder(path, &prefix, &mut members).with_context(cannot_be_read)?;
         } else {
             ensure!(data.is_file(), "{} is not a file", path.display());
@@ -78,16 +85,24 @@ fn open(archive: &Member, lab: Lab, depth: usize) -> Result<Handin, Refused> {
 
 /// The last part of a path.
 fn base(path: &Path) -> String {
-    path.file_name().unwrap_or_default().to_string_lossy().into_owned()
+    path.file_name()
+        .unwrap_or_default()
+        .to_string_lossy()
+        .into_owned()
 }
 
 /// The name of a source file without its end, and without what a person, a browser or a system has put behind it: `raft` of `Raft.rs`,
 /// `raft (1).rs` and `raft-1.rs.txt`, and `bell_12_34_raft` of `bell_12_34_raft.rs`.
 fn stem(name: &str) -> Option<String> {
     let name = name.to_lowercase();
-    let name = name.strip_suffix(".txt").unwrap_or(&name).strip_suffix(".rs")?;
+    let name = name
+        .strip_suffix(".txt")
+        .unwrap_or(&name)
+        .strip_suffix(".rs")?;
     let last = name.rfind('_').map_or(0, |at| at + 1);
-    let end = name[last..].find(['-', '(']).map_or(name.len(), |at| last + at);
+    let end = name[last..]
+        .find(['-', '('])
+        .map_or(name.len(), |at| last + at);
     Some(name[..end].trim().to_string())
 }
 
@@ -107,16 +122,29 @@ fn choose(members: &[Member], lab: Lab, depth: usize) -> Result<Handin, Refused>
     // A system or an editor has put these there.
     let is_kept = |member: &&Member| {
         let name = base(&member.path);
-        !name.starts_with('.') && !name.ends_with('~') && !member.path.iter().any(|part| part == ".git")
+        !name.starts_with('.')
+            && !name.ends_with('~')
+            && !member.path.iter().any(|part| part == ".git")
     };
     let members: Vec<&Member> = members.iter().filter(is_kept).collect();
-    let found =
-        lab.files().iter().map(|file| best(file, &members, &mut remarks)).collect::<Result<Vec<_>>>()?;
-    let missing = lab.files().iter().zip(&found).filter(|(_, found)| found.is_none());
+    let found = lab
+        .files()
+        .iter()
+        .map(|file| best(file, &members, &mut remarks))
+        .collect::<Result<Vec<_>>>()?;
+    let missing = lab
+        .files()
+        .iter()
+        .zip(&found)
+        .filter(|(_, found)| found.is_none());
     let missing: Vec<&str> = missing.map(|(file, _)| file.name).collect();
     let has_some = missing.len() < lab.files().len();
 
-    let mut archives: Vec<&Member> = members.iter().copied().filter(|one| is_archive(&one.name)).collect();
+    let mut archives: Vec<&Member> = members
+        .iter()
+        .copied()
+        .filter(|one| is_archive(&one.name))
+        .collect();
     archives.sort_by(|a, b| (a.time, &a.name).cmp(&(b.time, &b.name)));
     while !missing.is_empty()
         && depth < DEEPEST
@@ -129,31 +157,47 @@ fn choose(members: &[Member], lab: Lab, depth: usize) -> Result<Handin, Refused>
         };
         let (name, count) = (&archive.name, archives.len() + 1);
         if count > 1 {
-            handin.remarks.push(format!("of {count} archives, the newest is graded: {name:?}"));
+            handin.remarks.push(format!(
+                "of {count} archives, the newest is graded: {name:?}"
+            ));
         }
         if has_some {
-            handin.remarks.push(format!("{name:?} is graded; beside it, {} is missing", missing[0]));
+            handin.remarks.push(format!(
+                "{name:?} is graded; beside it, {} is missing",
+                missing[0]
+            ));
         }
         return Ok(handin);
     }
 
-    let places: HashMap<String, &Member> =
-        members.iter().map(|member| (key(&member.path), *member)).collect();
+    let places: HashMap<String, &Member> = members
+        .iter()
+        .map(|member| (key(&member.path), *member))
+        .collect();
     let used = RefCell::new(HashSet::new());
     let mut files = Vec::new();
-    for (file, member) in lab.files().iter().zip(&found).filter_map(|(file, found)| Some((file, (*found)?))) {
+    for (file, member) in lab
+        .files()
+        .iter()
+        .zip(&found)
+        .filter_map(|(file, found)| Some((file, (*found)?)))
+    {
         let is_chosen = |other: &Member| found.iter().flatten().any(|one| one.path == other.path);
         files.push((file, fold(file, member, &places, &is_chosen, &used)?));
     }
     let is_other = |member: &&&Member| {
         let name = base(&member.path);
-        !used.borrow().contains(&member.name) && !lab.files().iter().any(|file| is_meant(file, &name))
+        !used.borrow().contains(&member.name)
+            && !lab.files().iter().any(|file| is_meant(file, &name))
     };
     let others: Vec<&Member> = members.iter().filter(is_other).copied().collect();
     let is_other_lab = match (lab, found[0]) {
         (Lab::Two, Some(raft)) => {
-            let is_other = |other: &&Member| FILES.iter().any(|file| file.name == base(&other.path));
-            others.iter().any(|other| other.path.parent() == raft.path.parent() && is_other(other))
+            let is_other =
+                |other: &&Member| FILES.iter().any(|file| file.name == base(&other.path));
+            others
+                .iter()
+                .any(|other| other.path.parent() == raft.path.parent() && is_other(other))
         }
         (Lab::Three, Some(_)) => files.len() == 1 && others.is_empty(),
         _ => false,
@@ -162,9 +206,15 @@ fn choose(members: &[Member], lab: Lab, depth: usize) -> Result<Handin, Refused>
         return Err(anyhow!(other_lab(lab)).into());
     }
     if !missing.is_empty() {
-        let has = others.first().map(|other| format!(" It has {:?}.", other.name)).unwrap_or_default();
+        let has = others
+            .first()
+            .map(|other| format!(" It has {:?}.", other.name))
+            .unwrap_or_default();
         let why = format!("The archive lacks {}.{has}", missing.join(", "));
-        return Err(Refused { why, has_nothing: !has_some });
+        return Err(Refused {
+            why,
+            has_nothing: !has_some,
+        });
     }
     match &others[..] {
         [] => {}
@@ -175,7 +225,10 @@ fn choose(members: &[Member], lab: Lab, depth: usize) -> Result<Handin, Refused>
             other.name
         )),
     }
-    Ok(Handin { solution: Solution { lab, files }, remarks })
+    Ok(Handin {
+        solution: Solution { lab, files },
+        remarks,
+    })
 }
 
 /// The member that is meant by a file's name. Its usual place in a workspace is the best, then its exact name, and then the outermost: below
@@ -188,19 +241,37 @@ fn best<'a>(
     let rank = |member: &Member| {
         let (is_in_place, name) = (member.path.ends_with(file.path), base(&member.path));
         // Of `bell_12_34_server.rs` and `bell_12_35_kv_server.rs`, the second is rather a module.
-        let is_numbered = || stem(&name).is_some_and(|stem| stem.rsplit('_').nth(1).is_some_and(is_number));
-        let has_name = if name == file.name { 2 } else { u8::from(is_numbered()) };
+        let is_numbered =
+            || stem(&name).is_some_and(|stem| stem.rsplit('_').nth(1).is_some_and(is_number));
+        let has_name = if name == file.name {
+            2
+        } else {
+            u8::from(is_numbered())
+        };
         (is_in_place, has_name, Reverse(member.path.iter().count()))
     };
-    let meant: Vec<&Member> =
-        members.iter().copied().filter(|member| is_meant(file, &base(&member.path))).collect();
-    let Some(rank_of_best) = meant.iter().map(|member| rank(member)).max() else { return Ok(None) };
-    let mut best = meant.iter().copied().filter(|member| rank(member) == rank_of_best);
+    let meant: Vec<&Member> = members
+        .iter()
+        .copied()
+        .filter(|member| is_meant(file, &base(&member.path)))
+        .collect();
+    let Some(rank_of_best) = meant.iter().map(|member| rank(member)).max() else {
+        return Ok(None);
+    };
+    let mut best = meant
+        .iter()
+        .copied()
+        .filter(|member| rank(member) == rank_of_best);
     let chosen = best.next();
     let text = chosen.map(Member::source).transpose()?;
     for other in best {
         let is_same = Some(other.source()?) == text;
-        ensure!(is_same, "The archive has {} twice, the second time as {:?}.", file.name, other.name);
+        ensure!(
+            is_same,
+            "The archive has {} twice, the second time as {:?}.",
+            file.name,
+            other.name
+        );
     }
     let name = chosen.map_or("", |member| &member.name);
     let is_rival = |member: &&&Member| {
@@ -210,7 +281,10 @@ fn best<'a>(
             && member.source().ok() != text
     };
     if let Some(rival) = meant.iter().find(is_rival) {
-        remarks.push(format!("{name:?} is graded, and not {:?}, which lies deeper", rival.name));
+        remarks.push(format!(
+            "{name:?} is graded, and not {:?}, which lies deeper",
+            rival.name
+        ));
     }
     if rank_of_best.1 < 2 {
         remarks.push(format!("{name:?} is taken for {}", file.name));
@@ -231,24 +305,33 @@ fn fold(
     let home = member.path.with_file_name(file.name);
     let mut others: Vec<&Member> = places.values().copied().collect();
     others.retain(|other| {
-        other.path.parent() == member.path.parent() && !member.path.ends_with(file.path) && !is_chosen(other)
+        other.path.parent() == member.path.parent()
+            && !member.path.ends_with(file.path)
+            && !is_chosen(other)
     });
     // Of `log.rs` and `my_log.rs`, the first is rather the module `log`.
     others.sort_by_key(|other| (other.name.len(), &other.name));
     let mut beside: HashMap<String, &Member> = HashMap::new();
-    for (other, stem) in others.into_iter().filter_map(|other| Some((other, stem(&base(&other.path))?))) {
+    for (other, stem) in others
+        .into_iter()
+        .filter_map(|other| Some((other, stem(&base(&other.path))?)))
+    {
         for (at, _) in stem.match_indices('_') {
             beside.entry(stem[at + 1..].to_string()).or_insert(other);
         }
         beside.entry(stem).or_insert(other);
     }
     let find = |path: &Path| {
-        let found = if path == home { Some(member) } else { places.get(&key(path)).copied() };
+        let found = if path == home {
+            Some(member)
+        } else {
+            places.get(&key(path)).copied()
+        };
         let found = found.or_else(|| beside.get(&stem(&base(path))?).copied())?;
         used.borrow_mut().insert(found.name.clone());
-        let text = found
-            .source()
-            .and_then(|bytes| rules::decode(bytes).map_err(|why| anyhow!("{:?} {why}", found.name)));
+        let text = found.source().and_then(|bytes| {
+            rules::decode(bytes).map_err(|why| anyhow!("{:?} {why}", found.name))
+        });
         Some(text)
     };
     let text = modules::fold_found(&find, &home, file.path);
@@ -257,13 +340,20 @@ fn fold(
 
 /// A path as systems compare it that do not know small letters from capitals.
 fn key(path: &Path) -> String {
-    members::plain(&path.to_string_lossy()).to_string_lossy().to_lowercase()
+    members::plain(&path.to_string_lossy())
+        .to_string_lossy()
+        .to_lowercase()
 }
 
 fn other_lab(graded: Lab) -> String {
-    let files = graded.either("only raft.rs", "raft.rs, server.rs, client.rs and common.rs");
+    let files = graded.either(
+        "only raft.rs",
+        "raft.rs, server.rs, client.rs and common.rs",
+    );
     let [other, graded] = [graded.other(), graded].map(Lab::number);
-    format!("This is a hand-in of Lab {other}, and Lab {graded} is graded: the archive must hold {files}.")
+    format!(
+        "This is a hand-in of Lab {other}, and Lab {graded} is graded: the archive must hold {files}."
+    )
 }
 
 #[cfg(test)]
@@ -280,10 +370,14 @@ mod tests {
     impl Tar {
         /// The lab's files with these names. Each holds a comment with its right name; None: it is left out.
         fn named(name: impl Fn(&StudentFile) -> Option<String>) -> Tar {
-            FILES.iter().fold(Tar(Builder::new(Vec::new())), |tar, file| match name(file) {
-                Some(name) => tar.file(&name, format!("// {}\n", file.name).as_bytes()),
-                None => tar,
-            })
+            FILES
+                .iter()
+                .fold(Tar(Builder::new(Vec::new())), |tar, file| {
+                    match name(file) {
+                        Some(name) => tar.file(&name, format!("// {}\n", file.name).as_bytes()),
+                        None => tar,
+                    }
+                })
         }
 
         fn right() -> Tar {
@@ -323,7 +417,8 @@ mod tests {
     fn zip_of(files: &[(&str, &[u8])]) -> Vec<u8> {
         let mut zip = zip::ZipWriter::new(Cursor::new(Vec::new()));
         for (name, content) in files {
-            zip.start_file(*name, zip::write::SimpleFileOptions::default()).unwrap();
+            zip.start_file(*name, zip::write::SimpleFileOptions::default())
+                .unwrap();
             zip.write_all(content).unwrap();
         }
         zip.finish().unwrap().into_inner()
@@ -340,7 +435,9 @@ mod tests {
     /// Makes a folder with these files.
     fn folder(files: &[(&str, &[u8])]) -> tempfile::TempDir {
         let folder = tempfile::tempdir().unwrap();
-        files.iter().for_each(|(path, text)| handin::write(&folder.path().join(path), text).unwrap());
+        files
+            .iter()
+            .for_each(|(path, text)| handin::write(&folder.path().join(path), text).unwrap());
         folder
     }
 
@@ -358,43 +455,96 @@ mod tests {
             assert_eq!(handin.remarks.concat(), remark);
             assert_eq!(handin.solution.files.len(), 4);
             assert!(
-                handin.solution.files.iter().all(|(file, text)| *text == format!("// {}\n", file.name)),
+                handin
+                    .solution
+                    .files
+                    .iter()
+                    .all(|(file, text)| *text == format!("// {}\n", file.name)),
                 "{remark}"
             );
         };
-        for bytes in [&right, &gzip(&right), &zip("a.tar", &right), &zip("lab3/a.tgz", &gzip(&right))] {
+        for bytes in [
+            &right,
+            &gzip(&right),
+            &zip("a.tar", &right),
+            &zip("lab3/a.tgz", &gzip(&right)),
+        ] {
             is_read(bytes, "");
         }
         let dotted = Tar::named(|file| Some(format!("./{}", file.name)));
-        is_read(&dotted.member("./", EntryType::Directory, 0, b"").bytes(), "");
+        is_read(
+            &dotted.member("./", EntryType::Directory, 0, b"").bytes(),
+            "",
+        );
         // `tar -P` makes such. No name becomes a path, so none can do any harm.
-        is_read(&Tar::named(|file| Some(format!("/me/../{}", file.path))).bytes(), "");
+        is_read(
+            &Tar::named(|file| Some(format!("/me/../{}", file.path))).bytes(),
+            "",
+        );
         let workspace = Tar::named(|file| Some(format!("me/lab/{}", file.path)));
-        is_read(&workspace.file("me/lab/other/src/server.rs", b"other").bytes(), "");
+        is_read(
+            &workspace
+                .file("me/lab/other/src/server.rs", b"other")
+                .bytes(),
+            "",
+        );
 
         // What macOS, git and editors add.
-        let [attribute, global] = [&b"30 LIBARCHIVE.xattr.a=whatever\n"[..], b"16 comment=abcd\n"];
+        let [attribute, global] = [
+            &b"30 LIBARCHIVE.xattr.a=whatever\n"[..],
+            b"16 comment=abcd\n",
+        ];
         let with_others = Tar::right()
-            .member("pax_global_header", EntryType::XGlobalHeader, global.len() as u64, global)
-            .member("PaxHeader/raft.rs", EntryType::XHeader, attribute.len() as u64, attribute)
+            .member(
+                "pax_global_header",
+                EntryType::XGlobalHeader,
+                global.len() as u64,
+                global,
+            )
+            .member(
+                "PaxHeader/raft.rs",
+                EntryType::XHeader,
+                attribute.len() as u64,
+                attribute,
+            )
             .file("._raft.rs", b"\0\x05\x16\x07")
             .file(".DS_Store", b"\0\0\0\x01Bud1")
             .file("raft.rs~", b"// old\n")
             .file(".raft.rs.swp", b"b0VIM");
         is_read(&with_others.bytes(), "");
-        for other in ["raft.rs.bak", "lib.rs", "Cargo.toml", "build.rs", "a\n\x1b[2J"] {
-            is_read(&Tar::right().file(other, b"").bytes(), &format!("{other:?} is ignored"));
+        for other in [
+            "raft.rs.bak",
+            "lib.rs",
+            "Cargo.toml",
+            "build.rs",
+            "a\n\x1b[2J",
+        ] {
+            is_read(
+                &Tar::right().file(other, b"").bytes(),
+                &format!("{other:?} is ignored"),
+            );
         }
         // What people, browsers and systems make of a name. The right name is better.
-        for name in ["Raft.rs", " raft.rs", "raft (1).rs", "bell_12_34_raft-1.rs", "raft.rs.txt"] {
+        for name in [
+            "Raft.rs",
+            " raft.rs",
+            "raft (1).rs",
+            "bell_12_34_raft-1.rs",
+            "raft.rs.txt",
+        ] {
             let renamed = Tar::without("raft.rs").file(name, b"// raft.rs\n");
             is_read(&renamed.bytes(), &format!("{name:?} is taken for raft.rs"));
             is_read(&Tar::right().file(name, b"// other").bytes(), "");
         }
-        let module =
-            Tar::named(|file| Some(format!("bell_12_34_{}", file.name))).file("bell_12_35_kv_server.rs", b"");
+        let module = Tar::named(|file| Some(format!("bell_12_34_{}", file.name)))
+            .file("bell_12_35_kv_server.rs", b"");
         let files = parse(&module.bytes(), Lab::Three).unwrap().solution.files;
-        assert!(files.iter().all(|(file, text)| *text == format!("// {}\n", file.name)), "{files:?}");
+        assert!(
+            files
+                .iter()
+                .all(|(file, text)| *text == format!("// {}\n", file.name)),
+            "{files:?}"
+        );
     }
 
     #[test]
@@ -403,15 +553,25 @@ mod tests {
             Tar::named(|file| Some(file.name.to_string()).filter(|name| name == "raft.rs")).bytes();
         let workspace = Tar::named(|file| Some(format!("lab/{}", file.path))).bytes();
         // Whatever stands in front of the best one.
-        let copies = Tar::without("raft.rs").file("a/raft.rs", b"").file("b/raft.rs", b"");
+        let copies = Tar::without("raft.rs")
+            .file("a/raft.rs", b"")
+            .file("b/raft.rs", b"");
         let copies = copies.file("raft/src/raft.rs", b"// raft.rs\n").bytes();
-        for bytes in [&raft_alone, &workspace, &copies, &zip("raft.rs", b"// raft.rs\n")] {
+        for bytes in [
+            &raft_alone,
+            &workspace,
+            &copies,
+            &zip("raft.rs", b"// raft.rs\n"),
+        ] {
             let files = parse(bytes, Lab::Two).unwrap().solution.files;
             assert_eq!((files.len(), &*files[0].1), (1, "// raft.rs\n"));
         }
         let lab_3 = "This is a hand-in of Lab 3, and Lab 2 is graded: the archive must hold only raft.rs. Pack it with \
                      `make handin LAB=2`.";
-        for tar in [Tar::right(), Tar::named(|file| Some(format!("me/{}", file.name)))] {
+        for tar in [
+            Tar::right(),
+            Tar::named(|file| Some(format!("me/{}", file.name))),
+        ] {
             assert_eq!(parse(&tar.bytes(), Lab::Two).unwrap_err(), lab_3);
         }
         let lab_2 = "This is a hand-in of Lab 2, and Lab 3 is graded: the archive must hold raft.rs, server.rs, client.rs and \
@@ -428,8 +588,14 @@ mod tests {
         };
         let right = Tar::right().bytes();
         refused(b"", "The archive is empty: it has no bytes.");
-        refused(&b"fn main() {}\n".repeat(100), "The file is not a tar archive.");
-        refused(&[0; 10240], "The archive lacks raft.rs, server.rs, client.rs, common.rs.");
+        refused(
+            &b"fn main() {}\n".repeat(100),
+            "The file is not a tar archive.",
+        );
+        refused(
+            &[0; 10240],
+            "The archive lacks raft.rs, server.rs, client.rs, common.rs.",
+        );
         let deep = zip("a.zip", &zip("b.zip", &zip("c.zip", &zip("raft.rs", b""))));
         refused(&deep, "common.rs. It has \"a.zip\".");
         for bytes in [&b"Rar!\x1a\x07"[..], &zip("lab3.rar", b"Rar!\x1a\x07")] {
@@ -440,16 +606,25 @@ mod tests {
         refused(&gzip(&right)[..100], "The archive is damaged or cut off;");
         refused(b"PK\x03\x04", "The archive is a damaged zip;");
         refused(&right[..100], "The file is not a tar archive.");
-        for (end, name) in
-            [(515, "raft.rs"), (700, "raft.rs"), (1100, "raft.rs"), (3 * 1024 + 520, "common.rs")]
-        {
-            refused(&right[..end], &format!("damaged or cut off at or after {name:?};"));
+        for (end, name) in [
+            (515, "raft.rs"),
+            (700, "raft.rs"),
+            (1100, "raft.rs"),
+            (3 * 1024 + 520, "common.rs"),
+        ] {
+            refused(
+                &right[..end],
+                &format!("damaged or cut off at or after {name:?};"),
+            );
         }
         let mut damaged = right.clone();
         damaged[1024 + 3] ^= 1;
         refused(&damaged, "damaged or cut off at or after \"raft.rs\";");
 
-        refused(&Tar::without("client.rs").bytes(), "The archive lacks client.rs. Pack it");
+        refused(
+            &Tar::without("client.rs").bytes(),
+            "The archive lacks client.rs. Pack it",
+        );
         refused(
             &Tar::without("raft.rs").file("a\n\x1b[2J", b"").bytes(),
             "raft.rs. It has \"a\\n\\u{1b}[2J\".",
@@ -458,36 +633,62 @@ mod tests {
             &Tar::right().file("./raft.rs", b"").bytes(),
             "has raft.rs twice, the second time as \"./raft.rs\"",
         );
-        let raft =
-            |kind, size, content: &[u8]| Tar::without("raft.rs").member("raft.rs", kind, size, content);
-        for kind in
-            [EntryType::Symlink, EntryType::Link, EntryType::Fifo, EntryType::Char, EntryType::new(b'V')]
-        {
-            refused(&raft(kind, 0, b"").bytes(), "\"raft.rs\", which is a link, a device or a sparse file");
+        let raft = |kind, size, content: &[u8]| {
+            Tar::without("raft.rs").member("raft.rs", kind, size, content)
+        };
+        for kind in [
+            EntryType::Symlink,
+            EntryType::Link,
+            EntryType::Fifo,
+            EntryType::Char,
+            EntryType::new(b'V'),
+        ] {
+            refused(
+                &raft(kind, 0, b"").bytes(),
+                "\"raft.rs\", which is a link, a device or a sparse file",
+            );
         }
         let sparse = b"22 GNU.sparse.major=1\n";
         let sparse = Tar::without("raft.rs")
-            .member("PaxHeader/raft.rs", EntryType::XHeader, sparse.len() as u64, sparse)
+            .member(
+                "PaxHeader/raft.rs",
+                EntryType::XHeader,
+                sparse.len() as u64,
+                sparse,
+            )
             .file("GNUSparseFile.7/raft.rs", b"");
-        refused(&sparse.bytes(), "raft.rs\", which is a link, a device or a sparse file");
+        refused(
+            &sparse.bytes(),
+            "raft.rs\", which is a link, a device or a sparse file",
+        );
         // The header claims what the archive does not hold.
         refused(
             &raft(EntryType::Regular, 1 << 33, b"").bytes(),
             "damaged or cut off at or after \"raft.rs\"",
         );
-        let of_size = |size| Tar::without("raft.rs").file("raft.rs", &vec![b' '; size as usize]).bytes();
+        let of_size = |size| {
+            Tar::without("raft.rs")
+                .file("raft.rs", &vec![b' '; size as usize])
+                .bytes()
+        };
         assert!(parse(&of_size(LARGEST_FILE), Lab::Three).is_ok());
         refused(&of_size(LARGEST_FILE + 1), "\"raft.rs\" has 1048577 bytes");
         refused(
             &raft(EntryType::Regular, 11, b"//\n// \xe9t\xe9\n").bytes(),
             "\"raft.rs\" is not UTF-8 text (line 2)",
         );
-        refused(&raft(EntryType::Regular, 8, b"\xff\xfe/\0/\0\n\0").bytes(), "\"raft.rs\" is UTF-16");
+        refused(
+            &raft(EntryType::Regular, 8, b"\xff\xfe/\0/\0\n\0").bytes(),
+            "\"raft.rs\" is UTF-16",
+        );
     }
 
     /// A solution with modules, which `make handin` puts into the four files.
     const SOLUTION: [(&str, &[u8]); 7] = [
-        ("raft/src/raft.rs", b"mod log;\n#[path = \"votes.rs\"]\nmod votes;\n"),
+        (
+            "raft/src/raft.rs",
+            b"mod log;\n#[path = \"votes.rs\"]\nmod votes;\n",
+        ),
         ("raft/src/raft/log.rs", b"//! Log\nmod entry;\n"),
         ("raft/src/raft/log/entry.rs", b"struct Entry;\n"),
         ("raft/src/votes.rs", b"struct Vote;\r\n"),
@@ -499,17 +700,32 @@ mod tests {
     #[test]
     fn modules_are_found_in_each_form_of_a_hand_in_as_make_handin_finds_them() {
         let workspace = folder(&SOLUTION);
-        let expected = FILES.each_ref().map(|file| modules::fold(workspace.path(), file.path).unwrap());
+        let expected = FILES
+            .each_ref()
+            .map(|file| modules::fold(workspace.path(), file.path).unwrap());
         assert!(expected[0].contains("struct Entry;") && expected[0].contains("struct Vote;"));
         let is_read = |form: &str, handin: &dyn Fn(Lab) -> Result<Handin, String>| {
-            for lab in [Lab::Three, Lab::Two].into_iter().take(if form == "flat" { 1 } else { 2 }) {
-                let texts = handin(lab).unwrap().solution.files.into_iter().map(|(_, text)| text);
-                assert_eq!(texts.collect::<Vec<_>>(), expected[..lab.files().len()], "{form}");
+            for lab in [Lab::Three, Lab::Two]
+                .into_iter()
+                .take(if form == "flat" { 1 } else { 2 })
+            {
+                let texts = handin(lab)
+                    .unwrap()
+                    .solution
+                    .files
+                    .into_iter()
+                    .map(|(_, text)| text);
+                assert_eq!(
+                    texts.collect::<Vec<_>>(),
+                    expected[..lab.files().len()],
+                    "{form}"
+                );
             }
         };
         let is_folder =
             |form, folder: &Path| is_read(form, &|lab| read(&[folder.to_path_buf()], lab).unwrap());
-        let renamed = |name: &dyn Fn(&str) -> String| SOLUTION.map(|(path, text)| (name(path), text));
+        let renamed =
+            |name: &dyn Fn(&str) -> String| SOLUTION.map(|(path, text)| (name(path), text));
         let zipped = |name: &dyn Fn(&str) -> String| {
             let files = renamed(name);
             zip_of(&files.each_ref().map(|(name, text)| (&**name, *text)))
@@ -525,9 +741,11 @@ mod tests {
             handin::write(&workspace.path().join(path), text).unwrap();
         }
         is_folder("workspace", workspace.path());
-        let tar = SOLUTION.iter().fold(Tar(Builder::new(Vec::new())), |tar, (path, text)| {
-            tar.file(&format!("./lab3/{path}"), text)
-        });
+        let tar = SOLUTION
+            .iter()
+            .fold(Tar(Builder::new(Vec::new())), |tar, (path, text)| {
+                tar.file(&format!("./lab3/{path}"), text)
+            });
         let tar = tar.bytes();
         let flat = |path: &str| path.rsplit('/').next().unwrap().to_string();
         let windows = |path: &str| format!("lab3\\{}", path.replace('/', "\\"));
@@ -540,10 +758,14 @@ mod tests {
             ("tar in a zip", &zip("lab3/LAB3.TAR.GZ", &gzip(&tar))),
         ] {
             is_read(form, &|lab| parse(bytes, lab));
-            is_folder("an archive in a folder", folder(&[("x.zip", &zip("lab.tar", &tar))]).path());
+            is_folder(
+                "an archive in a folder",
+                folder(&[("x.zip", &zip("lab.tar", &tar))]).path(),
+            );
         }
         // As Canvas names the files that were uploaded one by one.
-        let files = renamed(&|path| format!("bell_LATE_12_34_{}", flat(path).replace(".rs", "-2.rs")));
+        let files =
+            renamed(&|path| format!("bell_LATE_12_34_{}", flat(path).replace(".rs", "-2.rs")));
         let loose = folder(&files.each_ref().map(|(name, text)| (&**name, *text)));
         let paths = files.map(|(name, _)| loose.path().join(name));
         is_read("flat", &|lab| read(&paths, lab).unwrap());
@@ -551,13 +773,24 @@ mod tests {
 
     #[test]
     fn of_two_solutions_the_outer_one_is_graded_and_named_and_two_beside_each_other_are_refused() {
-        let inner = [("raft/src/raft.rs", &b"1"[..]), ("old/raft/src/raft.rs", b"2")];
+        let inner = [
+            ("raft/src/raft.rs", &b"1"[..]),
+            ("old/raft/src/raft.rs", b"2"),
+        ];
         let handin = parse(&zip_of(&inner), Lab::Two).unwrap();
         assert_eq!(handin.solution.files[0].1, "1");
-        let remark = "\"raft/src/raft.rs\" is graded, and not \"old/raft/src/raft.rs\", which lies deeper";
+        let remark =
+            "\"raft/src/raft.rs\" is graded, and not \"old/raft/src/raft.rs\", which lies deeper";
         assert_eq!(handin.remarks, [remark]);
-        let beside = [("a/raft/src/raft.rs", &b"1"[..]), ("b/raft/src/raft.rs", b"2")];
-        assert!(parse(&zip_of(&beside), Lab::Two).unwrap_err().contains("raft.rs twice"));
+        let beside = [
+            ("a/raft/src/raft.rs", &b"1"[..]),
+            ("b/raft/src/raft.rs", b"2"),
+        ];
+        assert!(
+            parse(&zip_of(&beside), Lab::Two)
+                .unwrap_err()
+                .contains("raft.rs twice")
+        );
         let same = beside.map(|(name, _)| (name, &b"1"[..]));
         assert!(parse(&zip_of(&same), Lab::Two).is_ok());
     }
@@ -565,13 +798,21 @@ mod tests {
     /// A folder of the grader's machine has more than the hand-in.
     #[test]
     fn nothing_outside_of_the_hand_in_is_read() {
-        let text = b"#[path = \"../secret.rs\"]\nmod a;\n#[path = \"/etc/passwd\"]\nmod b;\nmod c;\n";
+        let text =
+            b"#[path = \"../secret.rs\"]\nmod a;\n#[path = \"/etc/passwd\"]\nmod b;\nmod c;\n";
         let outer = folder(&[("secret.rs", b"secret"), ("handin/raft.rs", text)]);
         std::os::unix::fs::symlink("../secret.rs", outer.path().join("handin/c.rs")).unwrap();
-        let refused = read(&[outer.path().join("handin")], Lab::Two).unwrap().unwrap_err();
-        assert!(refused.starts_with("The archive has \"c.rs\", which is a link"), "{refused}");
+        let refused = read(&[outer.path().join("handin")], Lab::Two)
+            .unwrap()
+            .unwrap_err();
+        assert!(
+            refused.starts_with("The archive has \"c.rs\", which is a link"),
+            "{refused}"
+        );
         fs::remove_file(outer.path().join("handin/c.rs")).unwrap();
-        let handin = read(&[outer.path().join("handin")], Lab::Two).unwrap().unwrap();
+        let handin = read(&[outer.path().join("handin")], Lab::Two)
+            .unwrap()
+            .unwrap();
         assert_eq!(handin.solution.files[0].1.as_bytes(), text);
     }
 
@@ -580,11 +821,24 @@ mod tests {
     fn a_few_small_files_cannot_make_a_text_without_end() {
         let files: Vec<(String, String)> = (0..19)
             .map(|i| {
-                let next = format!("#[path = \"{0}.rs\"]\nmod a;\n#[path = \"{0}.rs\"]\nmod b;\n", i + 1);
-                (if i == 0 { "raft.rs".to_string() } else { format!("{i}.rs") }, next)
+                let next = format!(
+                    "#[path = \"{0}.rs\"]\nmod a;\n#[path = \"{0}.rs\"]\nmod b;\n",
+                    i + 1
+                );
+                (
+                    if i == 0 {
+                        "raft.rs".to_string()
+                    } else {
+                        format!("{i}.rs")
+                    },
+                    next,
+                )
             })
             .collect();
-        let files: Vec<(&str, &[u8])> = files.iter().map(|(name, text)| (&**name, text.as_bytes())).collect();
+        let files: Vec<(&str, &[u8])> = files
+            .iter()
+            .map(|(name, text)| (&**name, text.as_bytes()))
+            .collect();
         let refused = parse(&zip_of(&files), Lab::Two).unwrap_err();
         assert!(refused.contains(" bytes with its modules"), "{refused}");
     }
@@ -592,15 +846,28 @@ mod tests {
     #[test]
     fn a_folder_is_read_and_of_several_archives_in_it_the_newest() {
         let read = |path: &Path| read(&[path.to_path_buf()], Lab::Three);
-        assert!(read(folder(&[]).path()).unwrap().unwrap_err().contains("lacks raft.rs"));
+        assert!(
+            read(folder(&[]).path())
+                .unwrap()
+                .unwrap_err()
+                .contains("lacks raft.rs")
+        );
         let right = Tar::right().bytes();
         let logs = zip("a.log", b"");
-        let archives = folder(&[("1.tar", &right), ("2.tar.gz", &gzip(&right)), ("3.zip", &logs)]);
+        let archives = folder(&[
+            ("1.tar", &right),
+            ("2.tar.gz", &gzip(&right)),
+            ("3.zip", &logs),
+        ]);
         let remarks = read(archives.path()).unwrap().unwrap().remarks;
-        assert_eq!(remarks, ["of 2 archives, the newest is graded: \"2.tar.gz\""]);
-        for (path, says) in
-            [("/dev/null", "/dev/null is not a file"), ("/no/such/file", "/no/such/file cannot be read")]
-        {
+        assert_eq!(
+            remarks,
+            ["of 2 archives, the newest is graded: \"2.tar.gz\""]
+        );
+        for (path, says) in [
+            ("/dev/null", "/dev/null is not a file"),
+            ("/no/such/file", "/no/such/file cannot be read"),
+        ] {
             assert_eq!(read(Path::new(path)).unwrap_err().to_string(), says);
         }
     }

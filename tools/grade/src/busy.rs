@@ -24,7 +24,11 @@ struct Ticks {
 impl Ticks {
     /// None: this system does not tell it.
     fn now() -> Option<Ticks> {
-        Ticks::of(&std::fs::read_to_string("/proc/stat").ok()?, Process::own()?.ticks, may_use())
+        Ticks::of(
+            &std::fs::read_to_string("/proc/stat").ok()?,
+            Process::own()?.ticks,
+            may_use(),
+        )
     }
 
     /// `machine` is the text of /proc/stat.
@@ -32,11 +36,19 @@ impl Ticks {
         let (mut all, mut others) = (0.0, -(own as f64));
         for line in machine.lines() {
             // The first line has the sum of all processors, and no number.
-            let processor = line.strip_prefix("cpu").and_then(|line| line.split_once(' '));
-            let processor = processor.and_then(|(number, ticks)| Some((number.parse().ok()?, ticks)));
-            let Some((_, ticks)) = processor.filter(|(number, _)| may_use(*number)) else { continue };
+            let processor = line
+                .strip_prefix("cpu")
+                .and_then(|line| line.split_once(' '));
+            let processor =
+                processor.and_then(|(number, ticks)| Some((number.parse().ok()?, ticks)));
+            let Some((_, ticks)) = processor.filter(|(number, _)| may_use(*number)) else {
+                continue;
+            };
             // user, nice, system, idle, iowait, irq, softirq, steal. Guests' time, which follows, is part of user and nice.
-            let ticks: Vec<f64> = ticks.split_whitespace().map_while(|word| word.parse().ok()).collect();
+            let ticks: Vec<f64> = ticks
+                .split_whitespace()
+                .map_while(|word| word.parse().ok())
+                .collect();
             let sum: f64 = ticks.get(..8)?.iter().sum();
             all += sum;
             others += sum - ticks[3] - ticks[4];
@@ -68,13 +80,20 @@ pub(crate) struct Watch {
 impl Watch {
     /// From now on.
     pub(crate) fn begin() -> Watch {
-        Watch { began: Instant::now(), ticks: Ticks::now(), throttled: throttled_time() }
+        Watch {
+            began: Instant::now(),
+            ticks: Ticks::now(),
+            throttled: throttled_time(),
+        }
     }
 
     /// Who else has kept the processors busy since then, or closed, for much of the time: a clause. To be asked when all processes
     /// that this one has started since then have ended and were waited for. None: nobody has, or the system does not tell it.
     pub(crate) fn others(&self) -> Option<String> {
-        let used = self.ticks.zip(Ticks::now()).and_then(|(begin, end)| percentage(begin, end));
+        let used = self
+            .ticks
+            .zip(Ticks::now())
+            .and_then(|(begin, end)| percentage(begin, end));
         used.map(|used| format!("other programs used {used} % of the processors' time")).or_else(|| {
             let held = held_up(throttled_time().saturating_sub(self.throttled), self.began.elapsed())?;
             Some(format!("a limit on processor time (the container's) held it up for {held} % of its time"))
@@ -117,9 +136,15 @@ mod tests {
         };
         let begin = at(1000, 500, 100);
         let after = |idle: u64, own: u64| percentage(begin, at(1200, 500 + idle, 100 + own));
-        assert_eq!([after(0, 0), after(0, 100), after(150, 0)], [Some(100), Some(50), Some(25)]);
+        assert_eq!(
+            [after(0, 0), after(0, 100), after(150, 0)],
+            [Some(100), Some(50), Some(25)]
+        );
         // The test itself was busy, or nobody was.
-        assert_eq!([after(10, 190), after(160, 0), percentage(begin, begin)], [None; 3]);
+        assert_eq!(
+            [after(10, 190), after(160, 0), percentage(begin, begin)],
+            [None; 3]
+        );
         for machine in ["", "cpu0 1 2\n", "cpu0 x\n"] {
             assert!(Ticks::of(machine, 110, |_| true).is_none(), "{machine:?}");
         }

@@ -26,7 +26,11 @@ pub fn make(home: &Path, cargo: &Path) -> Result<Vec<PathBuf>> {
         .iter()
         .try_for_each(|part| link(&users.join(part), &home.join(part)))
         .with_context(|| format!("cannot write cargo's home {}", home.display()))?;
-    Ok(DOWNLOADED.iter().map(|part| users.join(part)).chain(sources.folders).collect())
+    Ok(DOWNLOADED
+        .iter()
+        .map(|part| users.join(part))
+        .chain(sources.folders)
+        .collect())
 }
 
 fn users_home() -> PathBuf {
@@ -38,7 +42,8 @@ fn users_home() -> PathBuf {
 pub fn variables() -> impl Iterator<Item = (OsString, OsString)> {
     std::env::vars_os().filter(|(name, _)| {
         let name = name.to_string_lossy();
-        name.starts_with("CARGO_REGISTRIES_") && (name.ends_with("_INDEX") || name.ends_with("_PROTOCOL"))
+        name.starts_with("CARGO_REGISTRIES_")
+            && (name.ends_with("_INDEX") || name.ends_with("_PROTOCOL"))
     })
 }
 
@@ -46,9 +51,17 @@ pub fn variables() -> impl Iterator<Item = (OsString, OsString)> {
 /// does not tell them: then crates come from crates.io.
 fn settings(cargo: &Path) -> String {
     let mut command = Command::new(cargo);
-    command.env("RUSTC_BOOTSTRAP", "1").args(["-Zunstable-options", "config", "get", "--show-origin"]);
+    command.env("RUSTC_BOOTSTRAP", "1").args([
+        "-Zunstable-options",
+        "config",
+        "get",
+        "--show-origin",
+    ]);
     let output = command.stdin(Stdio::null()).stderr(Stdio::null()).output();
-    output.map_or_else(|_| String::new(), |output| String::from_utf8_lossy(&output.stdout).into_owned())
+    output.map_or_else(
+        |_| String::new(),
+        |output| String::from_utf8_lossy(&output.stdout).into_owned(),
+    )
 }
 
 /// Where crates come from.
@@ -64,8 +77,9 @@ struct Sources {
 fn sources(settings: &str) -> Sources {
     let mut sources = Sources::default();
     for line in settings.lines() {
-        let Some(((key, value), file)) =
-            line.rsplit_once(" # ").and_then(|(setting, file)| Some((setting.split_once(" = ")?, file)))
+        let Some(((key, value), file)) = line
+            .rsplit_once(" # ")
+            .and_then(|(setting, file)| Some((setting.split_once(" = ")?, file)))
         else {
             continue;
         };

@@ -65,10 +65,16 @@ pub fn main() -> ExitCode {
         strays::end_with_parent();
     }
     let done = match Cli::parse().what {
-        What::Handin { archive, gradescope, options } => grade(&archive, gradescope, options, began),
-        What::Folder { arguments } => {
-            instructors("class", "class", &[&["folder".into()], &arguments[..]].concat())
-        }
+        What::Handin {
+            archive,
+            gradescope,
+            options,
+        } => grade(&archive, gradescope, options, began),
+        What::Folder { arguments } => instructors(
+            "class",
+            "class",
+            &[&["folder".into()], &arguments[..]].concat(),
+        ),
         What::Prepare { options } => prepare(options, began),
         What::Confine(allowance) => return confine::main(&allowance),
         What::Assessment { arguments } => instructors("autolab", "assessment", &arguments),
@@ -82,7 +88,12 @@ pub fn main() -> ExitCode {
     }
 }
 
-fn grade(archive: &Path, gradescope: Option<PathBuf>, options: Options, began: Instant) -> Result<()> {
+fn grade(
+    archive: &Path,
+    gradescope: Option<PathBuf>,
+    options: Options,
+    began: Instant,
+) -> Result<()> {
     close_memory();
     strays::adopt();
     Arc::new(Grading::new(checked(options), gradescope, began)?).grade(archive)
@@ -103,7 +114,10 @@ fn checked(options: Options) -> Options {
 
 /// Becomes a program that builds on this one, and that only instructors have. Returns if it cannot.
 fn instructors(package: &str, program: &str, arguments: &[OsString]) -> Result<()> {
-    let place = Path::new(WORKSPACE).join("course/tools").join(package).join("Cargo.toml");
+    let place = Path::new(WORKSPACE)
+        .join("course/tools")
+        .join(package)
+        .join("Cargo.toml");
     ensure!(
         place.exists(),
         "only the instructors' copy of the lab has this program: {} is missing",

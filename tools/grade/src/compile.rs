@@ -35,7 +35,15 @@ pub const HUNT: &str = "hunt";
 pub const COST: &str = "cost";
 
 /// The crates that no student wrote, and with them all that they use.
-const PRISTINE: [&str; 7] = ["harness", "labrpc", "labgob", "linearizability", "history", "hunt", "cost"];
+const PRISTINE: [&str; 7] = [
+    "harness",
+    "labrpc",
+    "labgob",
+    "linearizability",
+    "history",
+    "hunt",
+    "cost",
+];
 
 /// Stands in for the compiler when they are built.
 const COPIER: &str = include_str!("built.sh");
@@ -91,16 +99,29 @@ impl Builder<'_> {
     pub fn new<'a>(options: &'a Options, folders: &'a Folders) -> Result<Builder<'a>> {
         let rustc = std::env::var_os("RUSTC").unwrap_or_else(|| "rustc".into());
         let ask = |question: &[&str]| -> Result<String> {
-            let output = Command::new(&rustc).args(question).stderr(Stdio::inherit()).output();
-            let output =
-                output.with_context(|| format!("cannot start {rustc:?}; install Rust with rustup"))?;
-            ensure!(output.status.success(), "{rustc:?} {} failed", question.join(" "));
+            let output = Command::new(&rustc)
+                .args(question)
+                .stderr(Stdio::inherit())
+                .output();
+            let output = output
+                .with_context(|| format!("cannot start {rustc:?}; install Rust with rustup"))?;
+            ensure!(
+                output.status.success(),
+                "{rustc:?} {} failed",
+                question.join(" ")
+            );
             Ok(String::from_utf8_lossy(&output.stdout).trim().to_string())
         };
         let (sysroot, version) = (ask(&["--print", "sysroot"])?.into(), ask(&["-vV"])?);
         workspace::copy(&options.workspace, &folders.workspace())?;
         let vendor = options.workspace.join("vendor").canonicalize().ok();
-        Ok(Builder { options, folders, sysroot, version, vendor })
+        Ok(Builder {
+            options,
+            folders,
+            sysroot,
+            version,
+            vendor,
+        })
     }
 
     /// A program of the toolchain.
@@ -123,14 +144,18 @@ impl Builder<'_> {
         if let Some(vendor) = &self.vendor {
             workspace::use_vendored_sources(&self.folders.workspace(), vendor)?;
         }
-        let warm = self.cache().is_some_and(|cache| self.copy_cache(cache, &stamp));
+        let warm = self
+            .cache()
+            .is_some_and(|cache| self.copy_cache(cache, &stamp));
         workspace::lay_empty_files(&self.folders.workspace())?;
         // Confined as the hand-in is: if something is closed to compilers, the grader fails here, and not the hand-in later.
         let build = |built: Option<PathBuf>| {
             let mut command = self.cargo(built.clone())?;
             command.args(pristine());
             if let Some(built) = built {
-                command.env("RUSTC_WRAPPER", self.lay_program("built.sh", COPIER)?).env("GRADE_BUILT", built);
+                command
+                    .env("RUSTC_WRAPPER", self.lay_program("built.sh", COPIER)?)
+                    .env("GRADE_BUILT", built);
             }
             run(command, limit, None)
         };
@@ -150,7 +175,10 @@ impl Builder<'_> {
             ),
             Ended::Badly(_, errors) => bail!("the lab's own crates do not build:\n{errors}"),
             Ended::TimeUp(_) | Ended::Overspent => {
-                bail!("the lab's own crates were not built within {} s", limit.as_secs())
+                bail!(
+                    "the lab's own crates were not built within {} s",
+                    limit.as_secs()
+                )
             }
         }
         if let Some(cache) = self.cache().filter(|_| !warm) {
@@ -169,8 +197,15 @@ impl Builder<'_> {
             return None;
         }
         let mut cargo = Command::new(std::env::var_os("CARGO").unwrap_or("cargo".into()));
-        cargo.args(pristine()).args(["--message-format", "json"]).current_dir(workspace);
-        let output = cargo.stdin(Stdio::null()).stderr(Stdio::null()).output().ok()?;
+        cargo
+            .args(pristine())
+            .args(["--message-format", "json"])
+            .current_dir(workspace);
+        let output = cargo
+            .stdin(Stdio::null())
+            .stderr(Stdio::null())
+            .output()
+            .ok()?;
         let messages = String::from_utf8_lossy(&output.stdout);
         output.status.success().then(|| build_folder(&messages))?
     }
@@ -181,21 +216,37 @@ impl Builder<'_> {
     /// # Errors
     /// Also when the machine was too busy for the build: that is not the hand-in's fault.
     pub fn build_handin(&self, left: Duration) -> Result<Built> {
-        let (limit, package) =
-            (Duration::from_secs(self.options.build_limit), self.options.part.lab().package());
+        let (limit, package) = (
+            Duration::from_secs(self.options.build_limit),
+            self.options.part.lab().package(),
+        );
         let hunt = self.options.hunt().map(|_| HUNT);
         let cost = self.options.cost.then_some(COST);
         let programs: Vec<&'static str> = hunt.into_iter().chain(cost).collect();
         let name = |program: &str| format!("{program}-{package}");
         let mut command = self.cargo(None)?;
-        command.args(["build", "--offline", "-p", package, "--test", TESTS, "--message-format", "json"]);
+        command.args([
+            "build",
+            "--offline",
+            "-p",
+            package,
+            "--test",
+            TESTS,
+            "--message-format",
+            "json",
+        ]);
         for name in programs.iter().map(|program| name(program)) {
             command.args(["-p", &name, "--bin", &name]);
         }
         // The program that hunts needs this feature.
-        hunt.iter().for_each(|hunt| _ = command.args(["--features", &format!("{}/races", name(hunt))]));
+        hunt.iter()
+            .for_each(|hunt| _ = command.args(["--features", &format!("{}/races", name(hunt))]));
         self.stand_in_for_compiler(&mut command)?;
-        let time = if cfg!(target_os = "linux") { left } else { limit.min(left) };
+        let time = if cfg!(target_os = "linux") {
+            left
+        } else {
+            limit.min(left)
+        };
         let ended = run(command, time, Some(limit))?;
         // The compiler has run the student's macros and constants, which may have left processes.
         strays::kill_all();
@@ -203,11 +254,18 @@ impl Builder<'_> {
             Ended::Well(messages) => messages,
             Ended::Badly(messages, errors) => return Ok(Err(shown_errors(&messages, &errors))),
             Ended::Overspent => {
-                let why = format!("It did not compile within {} s of processor time.", limit.as_secs());
+                let why = format!(
+                    "It did not compile within {} s of processor time.",
+                    limit.as_secs()
+                );
                 return Ok(Err(why.into()));
             }
             Ended::TimeUp(None) => {
-                return Ok(Err(format!("It did not compile within {} s.", time.as_secs()).into()));
+                return Ok(Err(format!(
+                    "It did not compile within {} s.",
+                    time.as_secs()
+                )
+                .into()));
             }
             Ended::TimeUp(Some(got)) => bail!(
                 "the hand-in was not compiled within {} s, and had got only {} s of processor time: the machine is too \
@@ -216,15 +274,28 @@ impl Builder<'_> {
                 got.as_secs()
             ),
         };
-        if let Some(violation) = self.violation_by_reading()?.or_else(|| self.violation_once_expanded()) {
+        if let Some(violation) = self
+            .violation_by_reading()?
+            .or_else(|| self.violation_once_expanded())
+        {
             return Ok(Err(violation));
         }
         let built = |program: &'static str| {
-            let target = if program == TESTS { TESTS.to_string() } else { name(program) };
-            let file = test_binary(&messages, &target).context("cargo does not say what it has built")?;
+            let target = if program == TESTS {
+                TESTS.to_string()
+            } else {
+                name(program)
+            };
+            let file =
+                test_binary(&messages, &target).context("cargo does not say what it has built")?;
             Ok((program, file))
         };
-        [TESTS].into_iter().chain(programs).map(built).collect::<Result<_>>().map(Ok)
+        [TESTS]
+            .into_iter()
+            .chain(programs)
+            .map(built)
+            .collect::<Result<_>>()
+            .map(Ok)
     }
 
     /// Something that the compiler has read for the hand-in, and that is no part of the lab. The compiler has written a list of
@@ -234,16 +305,29 @@ impl Builder<'_> {
         let mut is_known = false;
         for entry in fs::read_dir(&folder).context("cannot read what cargo has built")? {
             let path = entry?.path();
-            let name = path.file_name().unwrap_or_default().to_string_lossy().into_owned();
-            let list = name.strip_suffix(".d").and_then(|name| name.rsplit_once('-'));
-            let Some((package @ ("raft" | "kvraft"), _)) = list else { continue };
+            let name = path
+                .file_name()
+                .unwrap_or_default()
+                .to_string_lossy()
+                .into_owned();
+            let list = name
+                .strip_suffix(".d")
+                .and_then(|name| name.rsplit_once('-'));
+            let Some((package @ ("raft" | "kvraft"), _)) = list else {
+                continue;
+            };
             is_known = true;
-            let read = fs::read(&path).with_context(|| format!("cannot read {}", path.display()))?;
+            let read =
+                fs::read(&path).with_context(|| format!("cannot read {}", path.display()))?;
             if let Some(violation) = rules::check_read(package, &String::from_utf8_lossy(&read)) {
                 return Ok(Some(violation.into()));
             }
         }
-        ensure!(is_known, "{} does not say what the compiler has read", folder.display());
+        ensure!(
+            is_known,
+            "{} does not say what the compiler has read",
+            folder.display()
+        );
         Ok(None)
     }
 
@@ -277,8 +361,16 @@ impl Builder<'_> {
     /// Whether the compiler can print what macros expand to: it does so for an empty crate.
     fn prints_expanded(&self) -> bool {
         let mut command = Command::new(self.program("rustc"));
-        command.env("RUSTC_BOOTSTRAP", "1").args(["-Zunpretty=expanded", "--crate-type", "lib", "-"]);
-        let command = command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
+        command.env("RUSTC_BOOTSTRAP", "1").args([
+            "-Zunpretty=expanded",
+            "--crate-type",
+            "lib",
+            "-",
+        ]);
+        let command = command
+            .stdin(Stdio::null())
+            .stdout(Stdio::null())
+            .stderr(Stdio::null());
         command.status().is_ok_and(|status| status.success())
     }
 
@@ -289,10 +381,20 @@ impl Builder<'_> {
     /// Makes cargo call [`COMPILER`], which adds options to those of cargo and prints expanded code. Cargo does not see these
     /// options, so it takes what was built without them for up to date: they are for the crates of the hand-in alone.
     fn stand_in_for_compiler(&self, command: &mut Command) -> Result<()> {
-        let (program, expanded) = (self.lay_program("rustc.sh", COMPILER)?, self.expanded_folder());
-        fs::create_dir_all(&expanded).with_context(|| format!("cannot make {}", expanded.display()))?;
+        let (program, expanded) = (
+            self.lay_program("rustc.sh", COMPILER)?,
+            self.expanded_folder(),
+        );
+        fs::create_dir_all(&expanded)
+            .with_context(|| format!("cannot make {}", expanded.display()))?;
         // What runs in real time too is built as students build it.
-        let unless_real = |options| if self.options.time == Clock::Real { "" } else { options };
+        let unless_real = |options| {
+            if self.options.time == Clock::Real {
+                ""
+            } else {
+                options
+            }
+        };
         command
             .env("RUSTC_WRAPPER", program)
             .env("GRADE_EXPANDED", expanded)
@@ -338,7 +440,11 @@ impl Builder<'_> {
         command
             .current_dir(folders.workspace())
             .env_clear()
-            .envs(self.rename().exists().then(|| ("LD_PRELOAD", self.rename())))
+            .envs(
+                self.rename()
+                    .exists()
+                    .then(|| ("LD_PRELOAD", self.rename())),
+            )
             // Without this, cargo would also read the settings of all folders above.
             .env("__CARGO_TEST_ROOT", folders.workspace())
             .envs(cargo_home::variables())
@@ -367,13 +473,21 @@ impl Builder<'_> {
             .args([&self.rename(), &source])
             .output();
         let output = output.context("cannot start cc: install a C compiler")?;
-        ensure!(output.status.success(), "cc failed:\n{}", String::from_utf8_lossy(&output.stderr));
+        ensure!(
+            output.status.success(),
+            "cc failed:\n{}",
+            String::from_utf8_lossy(&output.stderr)
+        );
         Ok(())
     }
 
     /// Cargo's home. Sources that cargo has downloaded lie below it. A build in the cache fits only if they are where they were.
     fn cargo_home(&self) -> Result<PathBuf> {
-        let place = self.cache().filter(|_| self.vendor.is_none()).map(std::path::absolute).transpose()?;
+        let place = self
+            .cache()
+            .filter(|_| self.vendor.is_none())
+            .map(std::path::absolute)
+            .transpose()?;
         Ok(place.unwrap_or_else(|| self.folders.home()).join("cargo"))
     }
 
@@ -385,8 +499,16 @@ impl Builder<'_> {
         let sources = workspace::fingerprint(&workspace)
             .with_context(|| format!("cannot read {}", workspace.display()))?;
         // The sources that come with the workspace lie below a folder that each grading makes anew.
-        let home = if self.vendor.is_some() { PathBuf::new() } else { self.cargo_home()? };
-        Ok(format!("{}\n{}\n{sources:016x}", self.version, home.display()))
+        let home = if self.vendor.is_some() {
+            PathBuf::new()
+        } else {
+            self.cargo_home()?
+        };
+        Ok(format!(
+            "{}\n{}\n{sources:016x}",
+            self.version,
+            home.display()
+        ))
     }
 
     /// Copies the cache into the work folders. Returns false if there is none that fits.
@@ -414,7 +536,9 @@ impl Builder<'_> {
 
 /// What cargo is told to build the crates that no student wrote.
 fn pristine() -> impl Iterator<Item = &'static str> {
-    ["build", "--offline", "--lib"].into_iter().chain(PRISTINE.iter().flat_map(|name| ["-p", name]))
+    ["build", "--offline", "--lib"]
+        .into_iter()
+        .chain(PRISTINE.iter().flat_map(|name| ["-p", name]))
 }
 
 /// Runs a build in a process group of its own, for so long at most. All its processes together may use so much processor time.
@@ -422,7 +546,11 @@ fn run(mut command: Command, time: Duration, processor_time: Option<Duration>) -
     // A confined process cannot make a file too large.
     let outputs = [tempfile::tempfile()?, tempfile::tempfile()?];
     let [out, err] = [outputs[0].try_clone()?, outputs[1].try_clone()?];
-    command.stdin(Stdio::null()).stdout(out).stderr(err).process_group(0);
+    command
+        .stdin(Stdio::null())
+        .stdout(out)
+        .stderr(err)
+        .process_group(0);
     let began = Instant::now();
     let progress = io::stderr().is_terminal().then(|| StatusLine::new(false));
     let mut child = command.spawn().context("cannot start cargo")?;
@@ -433,25 +561,42 @@ fn run(mut command: Command, time: Duration, processor_time: Option<Duration>) -
         }
         std::thread::sleep(POLL_INTERVAL);
         if let Some(line) = &progress {
-            line.show(|| format!("  {} s: {}", began.elapsed().as_secs(), last_line(&outputs[1])));
+            line.show(|| {
+                format!(
+                    "  {} s: {}",
+                    began.elapsed().as_secs(),
+                    last_line(&outputs[1])
+                )
+            });
         }
         let used = processes::time_of_group(group.as_raw_nonzero().get());
-        let is_overspent = processor_time.is_some_and(|limit| used.is_some_and(|used| used >= limit));
+        let is_overspent =
+            processor_time.is_some_and(|limit| used.is_some_and(|used| used >= limit));
         if is_overspent || began.elapsed() >= time {
             // Ignore errors: the group may have ended meanwhile.
             let _ = kill_process_group(group, Signal::KILL);
             let _ = child.wait();
-            return Ok(if is_overspent { Ended::Overspent } else { Ended::TimeUp(used) });
+            return Ok(if is_overspent {
+                Ended::Overspent
+            } else {
+                Ended::TimeUp(used)
+            });
         }
     };
     progress.iter().for_each(StatusLine::clear);
     let [out, err] = outputs.map(|mut output| {
         let mut kept = Vec::new();
         // Ignore errors: what was read counts.
-        let _ = output.rewind().and_then(|()| output.take(KEPT).read_to_end(&mut kept));
+        let _ = output
+            .rewind()
+            .and_then(|()| output.take(KEPT).read_to_end(&mut kept));
         String::from_utf8_lossy(&kept).into_owned()
     });
-    Ok(if status.success() { Ended::Well(out) } else { Ended::Badly(out, format!("{err}({status})")) })
+    Ok(if status.success() {
+        Ended::Well(out)
+    } else {
+        Ended::Badly(out, format!("{err}({status})"))
+    })
 }
 
 /// The last whole line that somebody has written to a file so far. Empty: there is none.
@@ -461,7 +606,11 @@ fn last_line(file: &File) -> String {
     let from = length.saturating_sub(end.len() as u64);
     let read = file.read_at(&mut end, from).unwrap_or_default();
     let text = String::from_utf8_lossy(&end[..read]);
-    text.rsplit_once('\n').and_then(|(whole, _)| whole.lines().last()).unwrap_or_default().trim().to_string()
+    text.rsplit_once('\n')
+        .and_then(|(whole, _)| whole.lines().last())
+        .unwrap_or_default()
+        .trim()
+        .to_string()
 }
 
 #[cfg(test)]
@@ -475,7 +624,10 @@ mod tests {
         let limit = Duration::from_millis(200);
         let mut computes = Command::new("sh");
         computes.args(["-c", "sh -c 'while :; do :; done' & wait"]);
-        assert!(matches!(run(computes, Duration::from_secs(60), Some(limit)), Ok(Ended::Overspent)));
+        assert!(matches!(
+            run(computes, Duration::from_secs(60), Some(limit)),
+            Ok(Ended::Overspent)
+        ));
         let mut waits = Command::new("sleep");
         waits.arg("600");
         let ended = run(waits, Duration::from_secs(1), Some(limit));
@@ -493,11 +645,17 @@ mod tests {
     #[test]
     fn both_outputs_are_kept_whatever_their_size() {
         let mut command = Command::new("sh");
-        command.args(["-c", "head -c 300000 /dev/zero | tr '\\0' x; echo error >&2; exit 3"]);
+        command.args([
+            "-c",
+            "head -c 300000 /dev/zero | tr '\\0' x; echo error >&2; exit 3",
+        ]);
         let Ok(Ended::Badly(out, err)) = run(command, Duration::from_secs(20), None) else {
             panic!("it fails")
         };
         assert_eq!(out.len(), 300_000);
-        assert!(err.starts_with("error\n") && err.contains("exit status: 3"), "{err}");
+        assert!(
+            err.starts_with("error\n") && err.contains("exit status: 3"),
+            "{err}"
+        );
     }
 }

@@ -17,7 +17,10 @@
 //! the program opens no socket, looks into no other process, and, if it is a test, changes no file's mode, owner or times. A
 //! kernel that lacks either confines the less; [`gaps`] says so. On other systems than Linux nothing is confined.
 
-#[cfg(all(target_os = "linux", any(target_arch = "x86_64", target_arch = "aarch64")))]
+#[cfg(all(
+    target_os = "linux",
+    any(target_arch = "x86_64", target_arch = "aarch64")
+))]
 mod calls;
 
 use clap::{Args, ValueEnum};
@@ -81,13 +84,32 @@ pub fn command(allowance: &Allowance) -> Command {
     } else {
         std::env::current_exe().unwrap_or_default()
     };
-    let Allowance { kind, memory, processes, read, write, user, program } = allowance;
+    let Allowance {
+        kind,
+        memory,
+        processes,
+        read,
+        write,
+        user,
+        program,
+    } = allowance;
     let mut command = Command::new(grader);
-    command.args([WORD, if *kind == Kind::Test { "test" } else { "compiler" }]);
+    command.args([
+        WORD,
+        if *kind == Kind::Test {
+            "test"
+        } else {
+            "compiler"
+        },
+    ]);
     command.args([memory, processes].map(u64::to_string));
-    user.iter().for_each(|user| _ = command.arg("--user").arg(user.to_string()));
-    read.iter().for_each(|path| _ = command.arg("--read").arg(path));
-    write.iter().for_each(|path| _ = command.arg("--write").arg(path));
+    user.iter()
+        .for_each(|user| _ = command.arg("--user").arg(user.to_string()));
+    read.iter()
+        .for_each(|path| _ = command.arg("--read").arg(path));
+    write
+        .iter()
+        .for_each(|path| _ = command.arg("--write").arg(path));
     command.arg("--").args(program);
     command
 }
@@ -124,8 +146,8 @@ mod linux {
     use super::{Allowance, Kind, LARGEST_FILE, SYSTEM};
     use anyhow::{Context, Result};
     use landlock::{
-        ABI, Access, AccessFs, AccessNet, Ruleset, RulesetAttr, RulesetCreatedAttr, RulesetStatus, Scope,
-        path_beneath_rules,
+        ABI, Access, AccessFs, AccessNet, Ruleset, RulesetAttr, RulesetCreatedAttr, RulesetStatus,
+        Scope, path_beneath_rules,
     };
     use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
     use rustix::thread::{
@@ -143,7 +165,14 @@ mod linux {
         limit(Resource::Data, allowance.memory)?;
         limit(Resource::Nproc, allowance.processes)?;
         limit(Resource::Core, 0)?;
-        limit(Resource::Fsize, if allowance.kind == Kind::Test { 0 } else { LARGEST_FILE })?;
+        limit(
+            Resource::Fsize,
+            if allowance.kind == Kind::Test {
+                0
+            } else {
+                LARGEST_FILE
+            },
+        )?;
         close_descriptors().context("cannot list the open descriptors")?;
         restrict(&allowance.read, &allowance.write).context("Landlock")?;
         // A program that becomes another user loses its capabilities by that.
@@ -170,7 +199,14 @@ mod linux {
             let _ = remove_capability_from_bounding_set(capability);
         }
         let none = CapabilitySet::empty();
-        set_capabilities(None, CapabilitySets { effective: none, permitted: none, inheritable: none })
+        set_capabilities(
+            None,
+            CapabilitySets {
+                effective: none,
+                permitted: none,
+                inheritable: none,
+            },
+        )
     }
 
     /// Closes what the grader's caller has left open: all but standard input, output and error.
@@ -198,7 +234,10 @@ mod linux {
             .add_rules(path_beneath_rules(SYSTEM.split(' '), read))?
             .add_rules(path_beneath_rules(readable, read))?
             .add_rules(path_beneath_rules(writable, all))?
-            .add_rules(path_beneath_rules(["/dev/null"], AccessFs::from_file(VERSION)))?
+            .add_rules(path_beneath_rules(
+                ["/dev/null"],
+                AccessFs::from_file(VERSION),
+            ))?
             .restrict_self()?;
         Ok(status.ruleset)
     }
@@ -207,18 +246,26 @@ mod linux {
     fn limit(resource: Resource, value: u64) -> Result<()> {
         let Rlimit { current, maximum } = getrlimit(resource);
         let lower = |old: Option<u64>| Some(old.map_or(value, |old| old.min(value)));
-        Ok(setrlimit(resource, Rlimit { current: lower(current), maximum: lower(maximum) })?)
+        Ok(setrlimit(
+            resource,
+            Rlimit {
+                current: lower(current),
+                maximum: lower(maximum),
+            },
+        )?)
     }
 
     pub(super) fn gaps() -> Vec<&'static str> {
         // Restricts a thread that ends at once, to see whether the kernel does it.
-        let tried = std::thread::spawn(|| (restrict(&[], &[]), refuse_calls(Kind::Test).is_ok())).join();
-        let (landlock, filter) = tried.map_or((None, false), |(landlock, filter)| (landlock.ok(), filter));
+        let tried =
+            std::thread::spawn(|| (restrict(&[], &[]), refuse_calls(Kind::Test).is_ok())).join();
+        let (landlock, filter) =
+            tried.map_or((None, false), |(landlock, filter)| (landlock.ok(), filter));
         let of_landlock = match landlock {
             Some(RulesetStatus::FullyEnforced) => None,
-            Some(RulesetStatus::PartiallyEnforced) => {
-                Some("this kernel's Landlock is older than Linux 6.12: signals, or more, are not confined")
-            }
+            Some(RulesetStatus::PartiallyEnforced) => Some(
+                "this kernel's Landlock is older than Linux 6.12: signals, or more, are not confined",
+            ),
             _ => Some("this kernel has no Landlock: the code under test can do what this user can"),
         };
         let of_the_filter = (!filter).then_some(

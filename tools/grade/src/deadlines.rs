@@ -28,7 +28,12 @@ pub(crate) fn longest(test: &Test) -> Duration {
 
 /// How long a run of the plan may take, if its test may take that long ([`longest`]). `left` is the time until the deadline, `own` and `later` what is kept for this run and for
 /// later ones. `optional` is kept too, if there is that much.
-pub(crate) fn share(left: Duration, own: Duration, later: Duration, optional: Duration) -> Duration {
+pub(crate) fn share(
+    left: Duration,
+    own: Duration,
+    later: Duration,
+    optional: Duration,
+) -> Duration {
     // When there is not enough time for all, each run gets its part of it.
     let part = left.mul_f64(own.as_secs_f64() / (own + later).as_secs_f64());
     left.saturating_sub(later + optional).max(part.min(own))
@@ -36,12 +41,20 @@ pub(crate) fn share(left: Duration, own: Duration, later: Duration, optional: Du
 
 /// How long one simulated run of a test may take, if there is so much time left for it.
 pub(crate) fn simulated_limit(test: &Test, left: Duration) -> Duration {
-    left.min(if test.is_long { LONG_RUN } else { longest(test) })
+    left.min(if test.is_long {
+        LONG_RUN
+    } else {
+        longest(test)
+    })
 }
 
 /// The time that is kept for simulated runs of a test. `decide`: they decide about it.
 pub(crate) fn of_seeds(seeds: u32, decide: bool) -> Duration {
-    (SEED * seeds).max(if decide { LEAST_SIMULATED } else { Duration::ZERO })
+    (SEED * seeds).max(if decide {
+        LEAST_SIMULATED
+    } else {
+        Duration::ZERO
+    })
 }
 
 /// The time that is kept for a test that takes `usual` seconds: some machines are slower.
@@ -62,7 +75,9 @@ pub fn most_seeds(time: Duration, usual: &[f64], runs: usize) -> u32 {
 
 /// How many seconds of a hunt fit into `time`, beside the build, `runs` real runs of each test, and `seeds` seeds of each.
 pub fn most_hunt(time: Duration, usual: &[f64], runs: usize, seeds: u32) -> u64 {
-    room(time, usual, runs).saturating_sub(SEED * seeds * usual.len() as u32 + SHRINKING).as_secs()
+    room(time, usual, runs)
+        .saturating_sub(SEED * seeds * usual.len() as u32 + SHRINKING)
+        .as_secs()
 }
 
 /// The part of `time` that the build and the runs in real time leave over.
@@ -82,7 +97,11 @@ mod tests {
 
     /// The shares of all tests of 3A, each of which uses what `used` says.
     fn shares(total: f64, used: impl Fn(usize, Duration) -> Duration) -> Vec<Duration> {
-        let kept: Vec<Duration> = Part::Lab3A.tests().iter().map(|test| of_test(test.seconds)).collect();
+        let kept: Vec<Duration> = Part::Lab3A
+            .tests()
+            .iter()
+            .map(|test| of_test(test.seconds))
+            .collect();
         let mut left = seconds(total);
         (0..kept.len())
             .map(|i| {
@@ -99,20 +118,35 @@ mod tests {
         let tests = Part::Lab3A.tests();
         let usual = |i: usize| seconds(tests[i].seconds);
         let shares_of_600 = shares(600.0, |i, _| usual(i));
-        assert!(tests.iter().zip(shares_of_600).all(|(test, share)| share == longest(test)));
+        assert!(
+            tests
+                .iter()
+                .zip(shares_of_600)
+                .all(|(test, share)| share == longest(test))
+        );
         // All of them, or the first three; 130 s are too few for all.
         for (total, hanging, part) in [(800.0, 15, 1.0), (400.0, 3, 1.0), (130.0, 15, 0.2)] {
             let shares = shares(total, |i, share| if i < hanging { share } else { usual(i) });
             for (test, share) in tests.iter().zip(shares) {
-                assert!(share >= of_test(test.seconds).mul_f64(part), "{}: {share:?}", test.problem);
+                assert!(
+                    share >= of_test(test.seconds).mul_f64(part),
+                    "{}: {share:?}",
+                    test.problem
+                );
             }
         }
     }
 
     #[test]
     fn what_is_optional_uses_only_time_that_is_left_over() {
-        let share =
-            |left: f64, optional| share(seconds(left), seconds(20.0), seconds(40.0), seconds(optional));
+        let share = |left: f64, optional| {
+            share(
+                seconds(left),
+                seconds(20.0),
+                seconds(40.0),
+                seconds(optional),
+            )
+        };
         assert_eq!(share(130.0, 30.0), seconds(60.0));
         assert_eq!(share(70.0, 30.0), seconds(20.0));
         assert_eq!(share(30.0, 30.0), seconds(10.0));

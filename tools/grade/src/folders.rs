@@ -14,7 +14,9 @@ const TRIES: usize = 400;
 fn runs_programs(folder: &Path) -> bool {
     #[cfg(target_os = "linux")]
     if let Ok(system) = rustix::fs::statvfs(folder) {
-        return !system.f_flag.contains(rustix::fs::StatVfsMountFlags::NOEXEC);
+        return !system
+            .f_flag
+            .contains(rustix::fs::StatVfsMountFlags::NOEXEC);
     }
     folder.exists()
 }
@@ -33,21 +35,30 @@ impl Folders {
             None => {
                 // Tests that run as another user must reach it.
                 let mode = Permissions::from_mode(0o755);
-                let made = tempfile::Builder::new().prefix("grade-").permissions(mode).tempdir();
+                let made = tempfile::Builder::new()
+                    .prefix("grade-")
+                    .permissions(mode)
+                    .tempdir();
                 let made = made.context("cannot make a work folder; set TMPDIR or --work")?;
                 (made.path().to_path_buf(), Some(made))
             }
         };
         // Landlock works on real paths, and /tmp is a link on some systems.
-        let root = root.canonicalize().with_context(|| format!("cannot find {}", root.display()))?;
+        let root = root
+            .canonicalize()
+            .with_context(|| format!("cannot find {}", root.display()))?;
         ensure!(
             runs_programs(&root),
             "{} does not allow programs to be run (noexec): choose another work folder with TMPDIR or --work",
             root.display()
         );
-        let folders = Folders { root, temporary_root };
+        let folders = Folders {
+            root,
+            temporary_root,
+        };
         for folder in [folders.home(), folders.target()] {
-            fs::create_dir_all(&folder).with_context(|| format!("cannot make {}", folder.display()))?;
+            fs::create_dir_all(&folder)
+                .with_context(|| format!("cannot make {}", folder.display()))?;
         }
         Ok(folders)
     }
@@ -58,7 +69,9 @@ impl Folders {
             fs::metadata(folder).is_ok_and(|data| data.permissions().mode() & bits == bits)
         };
         let needed = |folder| if folder == self.root { 0o005 } else { 0o001 };
-        self.root.ancestors().find(|folder| !has_mode(folder, needed(*folder)))
+        self.root
+            .ancestors()
+            .find(|folder| !has_mode(folder, needed(*folder)))
     }
 
     pub fn root(&self) -> &Path {
@@ -165,6 +178,9 @@ mod tests {
         let folders = Folders::make(Some(&outer.path().join("work"))).unwrap();
         assert_eq!(folders.closed(), None);
         fs::set_permissions(outer.path(), Permissions::from_mode(0o700)).unwrap();
-        assert_eq!(folders.closed(), Some(&*outer.path().canonicalize().unwrap()));
+        assert_eq!(
+            folders.closed(),
+            Some(&*outer.path().canonicalize().unwrap())
+        );
     }
 }

@@ -11,7 +11,9 @@ const SHOWN_LINE: usize = 400;
 
 /// The text with a bar in front of each line.
 pub fn quoted(text: &str) -> String {
-    shown(text).lines().fold(String::new(), |all, line| all + "    | " + line + "\n")
+    shown(text)
+        .lines()
+        .fold(String::new(), |all, line| all + "    | " + line + "\n")
 }
 
 /// As [`quoted`], without the bars: for a place where nothing else stands.
@@ -27,7 +29,11 @@ pub fn shortened(text: &str, size: usize) -> String {
     }
     let head = char_boundary(&text, size / 4);
     let tail = char_boundary(&text, text.len() - size * 3 / 4);
-    format!("{}\n[the middle is left out]\n{}", &text[..head], &text[tail..])
+    format!(
+        "{}\n[the middle is left out]\n{}",
+        &text[..head],
+        &text[tail..]
+    )
 }
 
 /// The first line of a text, cut to a size. If the second one says why, this is the second one here too.
@@ -58,18 +64,28 @@ pub fn escaped(text: &str) -> String {
 
 /// Whether a character moves the cursor, changes the order or the lines in which others are shown, or makes a page or a workbook unreadable.
 fn is_control(c: char) -> bool {
-    let turns_text =
-        matches!(c, '\u{61c}' | '\u{200e}' | '\u{200f}' | '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}');
+    let turns_text = matches!(c, '\u{61c}' | '\u{200e}' | '\u{200f}' | '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}');
     c.is_control() || turns_text || matches!(c, '\u{fffe}' | '\u{ffff}')
 }
 
 /// The last place at or before `index` where the text can be cut (`str::floor_char_boundary` needs Rust 1.91).
 fn char_boundary(text: &str, index: usize) -> usize {
-    (0..=index).rev().find(|i| text.is_char_boundary(*i)).unwrap_or(0)
+    (0..=index)
+        .rev()
+        .find(|i| text.is_char_boundary(*i))
+        .unwrap_or(0)
 }
 
 fn clean(text: &str) -> String {
-    text.chars().map(|c| if is_control(c) && c != '\n' && c != '\t' { '\u{fffd}' } else { c }).collect()
+    text.chars()
+        .map(|c| {
+            if is_control(c) && c != '\n' && c != '\t' {
+                '\u{fffd}'
+            } else {
+                c
+            }
+        })
+        .collect()
 }
 
 /// Adds to a test's output, whose size has no bound: the middle of a long one is dropped.
@@ -88,10 +104,19 @@ mod tests {
     #[test]
     fn foreign_text_cannot_be_taken_for_ours() {
         let text = quoted("{\"scores\": {}}\r\n\n{\"scores\": {}}");
-        assert!(text.lines().all(|line| line.starts_with("    | ")), "{text}");
+        assert!(
+            text.lines().all(|line| line.starts_with("    | ")),
+            "{text}"
+        );
         assert!(!text.contains('\r'));
-        assert_eq!(first_line("a\u{202e}b\u{2028}c\nmore"), "a\u{fffd}b\u{fffd}c");
-        assert_eq!(first_line("it hung\nWhy: it waits\nmore"), "it hung\nWhy: it waits");
+        assert_eq!(
+            first_line("a\u{202e}b\u{2028}c\nmore"),
+            "a\u{fffd}b\u{fffd}c"
+        );
+        assert_eq!(
+            first_line("it hung\nWhy: it waits\nmore"),
+            "it hung\nWhy: it waits"
+        );
         assert!(quoted(&"\u{e9}\n".repeat(100_000)).len() < 4 * SHOWN);
     }
 
@@ -103,7 +128,10 @@ mod tests {
         push(&mut output, b"end\n");
         assert!(output.len() <= 64 * SHOWN);
         let text = shown(&String::from_utf8(output).unwrap());
-        assert!(text.starts_with("begin\n") && text.ends_with("end\n") && text.len() < 2 * SHOWN, "{text}");
+        assert!(
+            text.starts_with("begin\n") && text.ends_with("end\n") && text.len() < 2 * SHOWN,
+            "{text}"
+        );
         assert!(text.contains("[the middle is left out]"));
     }
 }

@@ -63,18 +63,30 @@ pub struct Grading {
 
 impl Grading {
     pub fn new(options: Options, gradescope: Option<PathBuf>, began: Instant) -> Result<Grading> {
-        let is_extra = |test| options.part.extra_tests().iter().any(|extra| std::ptr::eq(extra, test));
+        let is_extra = |test| {
+            options
+                .part
+                .extra_tests()
+                .iter()
+                .any(|extra| std::ptr::eq(extra, test))
+        };
         let must_pass = options.must_pass();
         let tests = options.tests()?;
         let plan = plan::plan(&options, &tests);
-        let confirming = |i| plan.iter().find(|run| run.test == i && run.why == Why::Confirms);
-        let outcomes = tests.into_iter().enumerate().map(|(i, (test, worth))| Outcome {
-            is_gate: options.extra == Some(Extra::Gate) && is_extra(test),
-            must_pass,
-            may_fail: usize::from(options.runs) - must_pass,
-            seeds: (0, confirming(i).map_or(0, |run| run.seeds)),
-            ..Outcome::new(test, worth)
-        });
+        let confirming = |i| {
+            plan.iter()
+                .find(|run| run.test == i && run.why == Why::Confirms)
+        };
+        let outcomes = tests
+            .into_iter()
+            .enumerate()
+            .map(|(i, (test, worth))| Outcome {
+                is_gate: options.extra == Some(Extra::Gate) && is_extra(test),
+                must_pass,
+                may_fail: usize::from(options.runs) - must_pass,
+                seeds: (0, confirming(i).map_or(0, |run| run.seeds)),
+                ..Outcome::new(test, worth)
+            });
         let graded = Graded {
             outcomes: outcomes.collect(),
             broken: 0.0,
@@ -94,7 +106,16 @@ impl Grading {
             );
         }
         let end = Mutex::new(began + options.deadline());
-        Ok(Grading { graded: graded.into(), folders, user, options, gradescope, plan, began, end })
+        Ok(Grading {
+            graded: graded.into(),
+            folders,
+            user,
+            options,
+            gradescope,
+            plan,
+            began,
+            end,
+        })
     }
 
     /// Builds what no student wrote, and nothing else: fills the cache.
@@ -128,7 +149,12 @@ impl Grading {
         let stopped = self.clone();
         std::thread::Builder::new()
             .name("signals".to_string())
-            .spawn(move || signals.forever().next().map(|_| stopped.give_up(&anyhow!("it was stopped"))))
+            .spawn(move || {
+                signals
+                    .forever()
+                    .next()
+                    .map(|_| stopped.give_up(&anyhow!("it was stopped")))
+            })
             .context("cannot start a thread")?;
         Ok(())
     }
@@ -140,10 +166,14 @@ impl Grading {
             let mut graded = self.graded.lock();
             graded.broken = percentage / 100.0;
             graded.verdict.build = Some(why);
-            graded.verdict.hunt = self.options.hunt().map(|_| Hunt::none("nothing could be run"));
+            graded.verdict.hunt = self
+                .options
+                .hunt()
+                .map(|_| Hunt::none("nothing could be run"));
             Ok(())
         };
-        let read = archive::read(&[handin.to_path_buf()], self.lab()).context("there is no hand-in")?;
+        let read =
+            archive::read(&[handin.to_path_buf()], self.lab()).context("there is no hand-in")?;
         let Handin { solution, remarks } = match read {
             Ok(handin) => handin,
             Err(why) => return refuse(why.into(), 0.0),
@@ -153,14 +183,23 @@ impl Grading {
         }
         let changed = given::changed(&self.options.workspace)?;
         if !changed.is_empty() {
-            say(&format!("remark: graded without the changes in {}", changed.join(", ")));
+            say(&format!(
+                "remark: graded without the changes in {}",
+                changed.join(", ")
+            ));
         }
         if let Some(why) = starter::is_untouched(&solution, &self.options.workspace) {
             return refuse(why.into(), 0.0);
         }
         if let Some(violation) = solution.violations().next() {
             let output = format!("{violation}\nThe hand-in was not compiled.");
-            return refuse(Reason { output, ..violation.into() }, self.options.broken);
+            return refuse(
+                Reason {
+                    output,
+                    ..violation.into()
+                },
+                self.options.broken,
+            );
         }
         let watch = Watch::begin();
         let programs = match self.build(&solution)? {
@@ -168,10 +207,17 @@ impl Grading {
             Err(why) => return refuse(why, self.options.broken),
         };
         for gap in confine::gaps() {
-            say(&format!("remark: the code under test is not fully confined; {gap}"));
+            say(&format!(
+                "remark: the code under test is not fully confined; {gap}"
+            ));
         }
         let workspace = &self.folders.workspace();
-        let runner = Runner { options: &self.options, workspace, program: &programs[TESTS], user: self.user };
+        let runner = Runner {
+            options: &self.options,
+            workspace,
+            program: &programs[TESTS],
+            user: self.user,
+        };
         self.run_tests(&runner, watch.others())?;
         if let (Some(asked), Some(program)) = (self.options.hunt(), programs.get(HUNT)) {
             let hunt = self
@@ -182,7 +228,10 @@ impl Grading {
         }
         if let Some(program) = programs.get(COST) {
             let wastes = Runner { program, ..runner }.wastes(self.left());
-            self.graded.lock().verdict.wastes = wastes.iter().map(|waste| foreign::one_line(waste)).collect();
+            self.graded.lock().verdict.wastes = wastes
+                .iter()
+                .map(|waste| foreign::one_line(waste))
+                .collect();
         }
         Ok(())
     }
@@ -224,7 +273,10 @@ impl Grading {
         print("hunt ... ");
         let search = hunting::search(asked, left, first_seed, has_snapshots(self.options.part));
         let found = hunting::hunt(&|trial, limit| runner.hunt(trial, limit), &search)?;
-        let warning = found.warning.as_ref().map(|warning| foreign::quoted(&format!("warning: {warning}")));
+        let warning = found
+            .warning
+            .as_ref()
+            .map(|warning| foreign::quoted(&format!("warning: {warning}")));
         let summary = hunting::summary(&found, asked);
         match &found.failure {
             None => say(&summary),
@@ -236,20 +288,34 @@ impl Grading {
         }
         print(&warning.unwrap_or_default());
         let (seconds, bug) = (Some(found.took.as_secs_f64()), found.failure);
-        Ok(Hunt { summary, seconds, bug: bug.map(|bug| bug.message.as_str().into()), taken: 0.0 })
+        Ok(Hunt {
+            summary,
+            seconds,
+            bug: bug.map(|bug| bug.message.as_str().into()),
+            taken: 0.0,
+        })
     }
 
     fn since_start(&self) -> String {
-        format!("{:.0} s since the start", self.began.elapsed().as_secs_f64())
+        format!(
+            "{:.0} s since the start",
+            self.began.elapsed().as_secs_f64()
+        )
     }
 
     fn left(&self) -> Duration {
-        self.end.lock().saturating_duration_since(Instant::now() + FINISH)
+        self.end
+            .lock()
+            .saturating_duration_since(Instant::now() + FINISH)
     }
 
     /// Ends the grading if the time is up before it is over. Runs on a thread of its own.
     fn watch(&self) {
-        let left = || self.end.lock().saturating_duration_since(Instant::now() + LAST_CALL);
+        let left = || {
+            self.end
+                .lock()
+                .saturating_duration_since(Instant::now() + LAST_CALL)
+        };
         while let left = left()
             && !left.is_zero()
         {
@@ -273,7 +339,10 @@ impl Grading {
         self.folders.remove();
         let verdict = graded.verdict(self.options.hunt_points);
         if let Some(path) = &self.gradescope
-            && let Err(e) = std::fs::write(path, report::gradescope(&verdict, self.scale(path, &verdict)))
+            && let Err(e) = std::fs::write(
+                path,
+                report::gradescope(&verdict, self.scale(path, &verdict)),
+            )
         {
             print(&format!("cannot write {}: {e}\n", path.display()));
         }
@@ -290,13 +359,28 @@ impl Grading {
         let worth: f64 = verdict.tests.iter().map(|test| test.worth).sum();
         let full = self.options.full_marks().unwrap_or(worth);
         // As Gradescope lays the folders of a job out.
-        let metadata = results.ancestors().nth(2).map(|root| root.join("submission_metadata.json"));
-        let metadata = metadata.and_then(|path| std::fs::read_to_string(path).ok()).unwrap_or_default();
+        let metadata = results
+            .ancestors()
+            .nth(2)
+            .map(|root| root.join("submission_metadata.json"));
+        let metadata = metadata
+            .and_then(|path| std::fs::read_to_string(path).ok())
+            .unwrap_or_default();
         let metadata: Value = serde_json::from_str(&metadata).unwrap_or_default();
-        let total = || metadata["assignment"]["total_points"].as_str()?.parse::<f64>().ok();
+        let total = || {
+            metadata["assignment"]["total_points"]
+                .as_str()?
+                .parse::<f64>()
+                .ok()
+        };
         // Whoever sets the sum of all points wants no extra credit.
-        let total = self.options.gradescope_points.or_else(|| total().filter(|total| *total != worth));
-        total.filter(|total| *total > 0.0 && full > 0.0).map_or(1.0, |total| total / full)
+        let total = self
+            .options
+            .gradescope_points
+            .or_else(|| total().filter(|total| *total != worth));
+        total
+            .filter(|total| *total > 0.0 && full > 0.0)
+            .map_or(1.0, |total| total / full)
     }
 
     /// Ends this process without a score.

@@ -18,13 +18,21 @@ const SHORTEST_LIMIT: Duration = Duration::from_secs(1);
 
 /// One line on what a hunt has done. `asked`: how long it should take; it takes less if the time is up before.
 pub fn summary(found: &Found, asked: Duration) -> String {
-    let Found { runs, took, failure, .. } = found;
+    let Found {
+        runs,
+        took,
+        failure,
+        ..
+    } = found;
     let seconds = took.as_secs_f64();
     if failure.is_some() {
         return format!("run {} failed, after {seconds:.1} s", runs + 1);
     }
     let short = if *took < asked {
-        format!(" of the {} s that were asked for: the time was up", asked.as_secs())
+        format!(
+            " of the {} s that were asked for: the time was up",
+            asked.as_secs()
+        )
     } else {
         String::new()
     };
@@ -75,7 +83,10 @@ pub fn hunt(make: &Make<'_>, search: &Search) -> Result<Found> {
         make(trial, left.max(SHORTEST_LIMIT)).unwrap_or_else(|e| {
             error.lock().get_or_insert(e);
             // A failure ends the search.
-            Outcome { failure: Some("the grader failed".to_string()), ..Outcome::default() }
+            Outcome {
+                failure: Some("the grader failed".to_string()),
+                ..Outcome::default()
+            }
         })
     };
     let run = |trial: &Trial| repeat_failure(&|| once(trial));
@@ -87,7 +98,9 @@ pub fn hunt(make: &Make<'_>, search: &Search) -> Result<Found> {
 /// Makes a run. If it fails, makes it again: a failure that does not come back is only a warning.
 fn repeat_failure(run: &dyn Fn() -> Outcome) -> Outcome {
     let first = run();
-    let Some(message) = &first.failure else { return first };
+    let Some(message) = &first.failure else {
+        return first;
+    };
     let line = |message: &str| message.lines().next().unwrap_or_default().to_string();
     match run().failure {
         Some(again) if line(&again) == line(message) => first,
@@ -119,9 +132,19 @@ mod tests {
     #[test]
     fn a_hunt_with_too_little_time_first_shrinks_less() {
         let seconds = Duration::from_secs;
-        for (left, time, shrinking) in [(100, 20, 30), (50, 20, 30), (35, 20, 15), (20, 20, 0), (8, 8, 0)] {
+        for (left, time, shrinking) in [
+            (100, 20, 30),
+            (50, 20, 30),
+            (35, 20, 15),
+            (20, 20, 0),
+            (8, 8, 0),
+        ] {
             let search = search(seconds(20), seconds(left), 1, true);
-            assert_eq!((search.time, search.shrinking), (seconds(time), seconds(shrinking)), "{left}");
+            assert_eq!(
+                (search.time, search.shrinking),
+                (seconds(time), seconds(shrinking)),
+                "{left}"
+            );
         }
     }
 
@@ -132,11 +155,17 @@ mod tests {
             let next = Cell::new(0);
             repeat_failure(&|| {
                 let message = messages[next.replace(next.get() + 1)];
-                Outcome { failure: message.map(str::to_string), ..Outcome::default() }
+                Outcome {
+                    failure: message.map(str::to_string),
+                    ..Outcome::default()
+                }
             })
         };
         let same = repeated([Some("Order: a\nfirst"), Some("Order: a\nsecond")]);
-        assert_eq!((same.failure.as_deref(), same.warning), (Some("Order: a\nfirst"), None));
+        assert_eq!(
+            (same.failure.as_deref(), same.warning),
+            (Some("Order: a\nfirst"), None)
+        );
         for again in [None, Some("Liveness: b")] {
             let other = repeated([Some("Order: a"), again]);
             assert_eq!(other.failure, None);

@@ -46,7 +46,10 @@ impl FromStr for Extra {
         match text.parse() {
             _ if text == "gate" => Ok(Extra::Gate),
             Ok(points) if f64::is_finite(points) && points >= 0.0 => Ok(Extra::Points(points)),
-            _ => Err("it must be `gate`, or the points of each extra test: a number, 0 or more".to_string()),
+            _ => Err(
+                "it must be `gate`, or the points of each extra test: a number, 0 or more"
+                    .to_string(),
+            ),
         }
     }
 }
@@ -139,8 +142,15 @@ pub fn positive(text: &str) -> Result<f64, &'static str> {
 
 /// What `--help` says of `--points`.
 fn help_of_points() -> String {
-    let usual: Vec<String> = Part::Lab3A.tests().iter().map(|test| test.points.to_string()).collect();
-    format!("The points of its tests, with commas between; for 3A, {} if this is not given", usual.join(","))
+    let usual: Vec<String> = Part::Lab3A
+        .tests()
+        .iter()
+        .map(|test| test.points.to_string())
+        .collect();
+    format!(
+        "The points of its tests, with commas between; for 3A, {} if this is not given",
+        usual.join(",")
+    )
 }
 
 /// Options that are about the machine on which a hand-in is graded.
@@ -156,8 +166,11 @@ pub fn as_given(matches: &ArgMatches) -> String {
     let words = given.map(|arg| {
         let values = matches.get_raw(arg.get_id().as_str()).into_iter().flatten();
         let values: Vec<_> = values.map(|value| value.to_string_lossy()).collect();
-        let value =
-            if arg.get_action().takes_values() { format!("={}", values.join(",")) } else { String::new() };
+        let value = if arg.get_action().takes_values() {
+            format!("={}", values.join(","))
+        } else {
+            String::new()
+        };
         format!("--{}{value}", arg.get_long().unwrap_or_default())
     });
     words.collect::<Vec<_>>().join(" ")
@@ -166,7 +179,10 @@ pub fn as_given(matches: &ArgMatches) -> String {
 impl Options {
     /// These, for a grader that prints the scores at most so many seconds after its start.
     pub fn within(&self, deadline: u64) -> Options {
-        Options { deadline: Some(deadline), ..self.clone() }
+        Options {
+            deadline: Some(deadline),
+            ..self.clone()
+        }
     }
 
     /// How long a grading may take, as far as somebody has said it.
@@ -186,12 +202,20 @@ impl Options {
 
     /// How many seeds of each test are simulated.
     pub fn seeds(&self) -> u32 {
-        self.seeds.unwrap_or(if self.time == Clock::Simulated { SEEDS } else { 0 })
+        self.seeds.unwrap_or(if self.time == Clock::Simulated {
+            SEEDS
+        } else {
+            0
+        })
     }
 
     /// The same of each long test ([`Test::is_long`]).
     pub fn long_seeds(&self) -> u32 {
-        let usual = if self.time == Clock::Simulated { self.seeds().min(LONG_SEEDS) } else { self.seeds() };
+        let usual = if self.time == Clock::Simulated {
+            self.seeds().min(LONG_SEEDS)
+        } else {
+            self.seeds()
+        };
         self.long_seeds.unwrap_or(usual)
     }
 
@@ -205,20 +229,37 @@ impl Options {
         let usual = || self.part.tests().iter().map(|test| test.points).collect();
         let points = self.points.clone().unwrap_or_else(usual);
         let count = self.part.tests().len();
-        ensure!(points.len() == count, "--points needs {count} numbers, not {}", points.len());
         ensure!(
-            points.iter().all(|points| (0.0..f64::INFINITY).contains(points)),
+            points.len() == count,
+            "--points needs {count} numbers, not {}",
+            points.len()
+        );
+        ensure!(
+            points
+                .iter()
+                .all(|points| (0.0..f64::INFINITY).contains(points)),
             "--points: each number must be 0 or more"
         );
         let own = self.part.tests().iter().zip(points);
-        let each = if let Some(Extra::Points(points)) = self.extra { points } else { 0.0 };
-        let extras = self.extra.map_or(&[][..], |_| self.part.extra_tests()).iter();
+        let each = if let Some(Extra::Points(points)) = self.extra {
+            points
+        } else {
+            0.0
+        };
+        let extras = self
+            .extra
+            .map_or(&[][..], |_| self.part.extra_tests())
+            .iter();
         let mut tests: Vec<_> = own.chain(extras.map(|test| (test, each))).collect();
         let words: Vec<&String> = self.tests.iter().filter(|word| !word.is_empty()).collect();
-        let fits = |test: &Test, word: &str| test.function.contains(word) || test.problem.contains(word);
+        let fits =
+            |test: &Test, word: &str| test.function.contains(word) || test.problem.contains(word);
         for word in &words {
             let is_known = tests.iter().any(|(test, _)| fits(test, word));
-            ensure!(is_known, "--tests: no test that is graded has {word} in its name");
+            ensure!(
+                is_known,
+                "--tests: no test that is graded has {word} in its name"
+            );
         }
         tests.retain(|(test, _)| words.is_empty() || words.iter().any(|word| fits(test, word)));
         Ok(tests)
@@ -227,8 +268,14 @@ impl Options {
     /// The points of full marks, without extra credit.
     pub fn full_marks(&self) -> Result<f64> {
         // Where both parts of Lab 3 are graded, all tests are full marks.
-        let counts = |test: &Test| !test.is_extra() && (self.part != test.part || !test.is_extra_credit);
-        Ok(self.tests()?.into_iter().filter(|(test, _)| counts(test)).map(|(_, points)| points).sum())
+        let counts =
+            |test: &Test| !test.is_extra() && (self.part != test.part || !test.is_extra_credit);
+        Ok(self
+            .tests()?
+            .into_iter()
+            .filter(|(test, _)| counts(test))
+            .map(|(_, points)| points)
+            .sum())
     }
 
     /// Refuses what this machine cannot run.
@@ -260,15 +307,24 @@ impl Options {
             "--runs and --must-pass are for runs in real time, and with --time simulated there are none"
         );
         let (must_pass, runs) = (self.must_pass(), self.runs);
-        ensure!(must_pass <= runs.into(), "--must-pass {must_pass}: there are only {runs} runs (--runs)");
-        ensure!((0.0..=100.0).contains(&self.broken), "--broken: the percentage must be from 0 to 100");
+        ensure!(
+            must_pass <= runs.into(),
+            "--must-pass {must_pass}: there are only {runs} runs (--runs)"
+        );
+        ensure!(
+            (0.0..=100.0).contains(&self.broken),
+            "--broken: the percentage must be from 0 to 100"
+        );
         for (option, seeds) in [("--seeds", seeds), ("--long-seeds", long_seeds)] {
             ensure!(
                 !is_simulated || seeds > 0,
                 "--time simulated: {option} must be 1 or more: there are no other runs"
             );
         }
-        ensure!(long_seeds <= seeds, "--long-seeds {long_seeds}: it must not be more than --seeds {seeds}");
+        ensure!(
+            long_seeds <= seeds,
+            "--long-seeds {long_seeds}: it must not be more than --seeds {seeds}"
+        );
         if self.extra.is_some() && self.part.extra_tests().is_empty() {
             bail!(
                 "--extra: the extra tests of Lab 2 restart servers, so they need all of Raft: grade them with --part 2C or 2"
@@ -300,8 +356,14 @@ impl Options {
              allow more time"
         );
         let Some(hunt) = self.hunt else { return Ok(()) };
-        ensure!(self.first_seed > 0, "--first-seed 0: the seeds of a hunt begin with 1");
-        let (points, sum) = (self.hunt_points, tests.iter().map(|(_, points)| points).sum());
+        ensure!(
+            self.first_seed > 0,
+            "--first-seed 0: the seeds of a hunt begin with 1"
+        );
+        let (points, sum) = (
+            self.hunt_points,
+            tests.iter().map(|(_, points)| points).sum(),
+        );
         ensure!(
             (0.0..=sum).contains(&points),
             "--hunt-points {points}: a bug can cost from 0 to {sum} points, which is what all tests together are worth"
@@ -342,11 +404,23 @@ mod tests {
             ("--must-pass 2", "--must-pass 2"),
             ("--broken 150", "--broken"),
             ("--tests nothing", "--tests"),
-            ("--tests basic,typo", "--tests: no test that is graded has typo"),
-            ("--seeds 1000", "--seeds 1000: besides the runs in real time"),
-            ("--time simulated --seeds 99", "--seeds 99: there is time for at most 2"),
+            (
+                "--tests basic,typo",
+                "--tests: no test that is graded has typo",
+            ),
+            (
+                "--seeds 1000",
+                "--seeds 1000: besides the runs in real time",
+            ),
+            (
+                "--time simulated --seeds 99",
+                "--seeds 99: there is time for at most 2",
+            ),
             ("--time simulated --seeds 0", "--time simulated: --seeds"),
-            ("--time simulated --long-seeds 0", "--time simulated: --long-seeds"),
+            (
+                "--time simulated --long-seeds 0",
+                "--time simulated: --long-seeds",
+            ),
             ("--time simulated --runs 2", "--runs and --must-pass"),
             ("--seeds 2 --long-seeds 3", "--long-seeds 3:"),
             ("--part 2A --extra gate", "--extra:"),
@@ -357,7 +431,10 @@ mod tests {
             ("--hunt 60 --hunt-points 999", "--hunt-points 999:"),
             ("--hunt 60 --hunt-points=-1", "--hunt-points -1:"),
             ("--hunt 60 --hunt-points NaN", "--hunt-points NaN:"),
-            ("--hunt 60 --hunt-points 50 --tests test_basic", "--hunt-points 50:"),
+            (
+                "--hunt 60 --hunt-points 50 --tests test_basic",
+                "--hunt-points 50:",
+            ),
             ("--points 1,2", "--points needs "),
             ("--part 2A --points=-1,NaN", "--points: each number"),
         ] {
@@ -369,7 +446,12 @@ mod tests {
     #[test]
     fn a_filter_keeps_the_points_and_extra_tests_come_last() {
         let points = |words: &str| -> Vec<f64> {
-            given(words).tests().unwrap().into_iter().map(|(_, points)| points).collect()
+            given(words)
+                .tests()
+                .unwrap()
+                .into_iter()
+                .map(|(_, points)| points)
+                .collect()
         };
         let usual: Vec<f64> = Part::Lab3A.tests().iter().map(|test| test.points).collect();
         assert_eq!(points(""), usual);

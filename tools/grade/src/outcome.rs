@@ -20,19 +20,35 @@ impl Graded {
     /// A test that has no result yet, if tests could be run. Then there can be no score.
     pub fn open(&self) -> Option<&'static str> {
         let mut open = self.outcomes.iter().filter(|outcome| !outcome.is_judged());
-        if self.verdict.build.is_some() { None } else { open.next().map(|outcome| outcome.test.problem) }
+        if self.verdict.build.is_some() {
+            None
+        } else {
+            open.next().map(|outcome| outcome.test.problem)
+        }
     }
 
     /// The whole verdict. `hunt_points`: what is taken off if the hunt has found a bug.
     pub fn verdict(self, hunt_points: f64) -> Verdict {
-        let Graded { outcomes, broken, mut verdict } = self;
+        let Graded {
+            outcomes,
+            broken,
+            mut verdict,
+        } = self;
         let part = |outcome: &Outcome| match verdict.build {
             Some(_) => broken,
             None => f64::from(outcome.has_passed()),
         };
-        let earned: Vec<f64> = outcomes.iter().map(|outcome| outcome.worth * part(outcome)).collect();
-        let is_closed = |outcome: &Outcome| outcome.is_gate && outcome.is_judged() && !outcome.has_passed();
-        let counts = if outcomes.iter().any(is_closed) { 0.0 } else { 1.0 };
+        let earned: Vec<f64> = outcomes
+            .iter()
+            .map(|outcome| outcome.worth * part(outcome))
+            .collect();
+        let is_closed =
+            |outcome: &Outcome| outcome.is_gate && outcome.is_judged() && !outcome.has_passed();
+        let counts = if outcomes.iter().any(is_closed) {
+            0.0
+        } else {
+            1.0
+        };
         let points = || earned.iter().map(|points| points * counts);
         if let Some(hunt) = verdict.hunt.as_mut().filter(|hunt| hunt.bug.is_some()) {
             hunt.taken = hunt_points.min(points().sum());
@@ -49,7 +65,10 @@ impl Graded {
             figures: outcome.last_pass().and_then(|pass| pass.line),
             reason: outcome.reason(),
         });
-        Verdict { tests: tests.collect(), ..verdict }
+        Verdict {
+            tests: tests.collect(),
+            ..verdict
+        }
     }
 }
 
@@ -129,16 +148,32 @@ impl Outcome {
     /// What went wrong or looks odd; None if nothing did.
     pub fn reason(&self) -> Option<Reason> {
         if !self.has_passed() {
-            return self.confirmed.iter().chain(&self.runs).find_map(|run| run.as_ref().err()).cloned();
+            return self
+                .confirmed
+                .iter()
+                .chain(&self.runs)
+                .find_map(|run| run.as_ref().err())
+                .cloned();
         }
-        let passed = self.last_pass().into_iter().chain(self.confirmed.iter().flatten());
-        let mut remarks = passed.flat_map(|pass| &pass.remarks).map(|remark| remark.as_str().into());
+        let passed = self
+            .last_pass()
+            .into_iter()
+            .chain(self.confirmed.iter().flatten());
+        let mut remarks = passed
+            .flat_map(|pass| &pass.remarks)
+            .map(|remark| remark.as_str().into());
         let first: Option<Reason> = remarks.next();
-        let doubt = first.iter().cloned().chain(remarks).find(|remark| remark.look);
+        let doubt = first
+            .iter()
+            .cloned()
+            .chain(remarks)
+            .find(|remark| remark.look);
         doubt.or_else(|| match self.seeds {
-            (run, all) if run < all => {
-                Some(format!("only {run} of {all} seeds were simulated: the time was up").as_str().into())
-            }
+            (run, all) if run < all => Some(
+                format!("only {run} of {all} seeds were simulated: the time was up")
+                    .as_str()
+                    .into(),
+            ),
             _ => first,
         })
     }
@@ -149,15 +184,32 @@ mod tests {
     use super::*;
     use crate::lab::Part;
 
-    const RUN: Run = Run { test: 0, number: 0, seeds: 0, first_seed: 0, why: Why::Decides };
-    const SEEDS: Run = Run { seeds: 2, why: Why::Confirms, ..RUN };
+    const RUN: Run = Run {
+        test: 0,
+        number: 0,
+        seeds: 0,
+        first_seed: 0,
+        why: Why::Decides,
+    };
+    const SEEDS: Run = Run {
+        seeds: 2,
+        why: Why::Confirms,
+        ..RUN
+    };
 
     fn outcome(must_pass: usize, may_fail: usize) -> Outcome {
-        Outcome { must_pass, may_fail, ..Outcome::new(&Part::Lab3A.tests()[0], 5.0) }
+        Outcome {
+            must_pass,
+            may_fail,
+            ..Outcome::new(&Part::Lab3A.tests()[0], 5.0)
+        }
     }
 
     fn passed(remark: &str) -> Result<TestPass, Reason> {
-        Ok(TestPass { remarks: vec![remark.to_string()], ..TestPass::default() })
+        Ok(TestPass {
+            remarks: vec![remark.to_string()],
+            ..TestPass::default()
+        })
     }
 
     fn said(outcome: &Outcome) -> String {
@@ -185,12 +237,18 @@ mod tests {
 
     #[test]
     fn seeds_confirm_a_test_that_has_passed() {
-        let mut one = Outcome { seeds: (0, 2), ..outcome(1, 1) };
+        let mut one = Outcome {
+            seeds: (0, 2),
+            ..outcome(1, 1)
+        };
         one.record(&RUN, failed());
         assert!(!one.needs(&SEEDS));
         one.record(&RUN, passed(""));
         assert!(one.needs(&SEEDS) && one.has_passed());
-        assert_eq!(said(&one), "only 0 of 2 seeds were simulated: the time was up");
+        assert_eq!(
+            said(&one),
+            "only 0 of 2 seeds were simulated: the time was up"
+        );
         let mut wrong = one.clone();
         one.record(&SEEDS, passed("odd"));
         assert!(one.has_passed());

@@ -17,18 +17,40 @@ use std::time::Duration;
 /// The runs of these tests, in their order.
 pub fn plan(options: &Options, tests: &[(&'static Test, f64)]) -> Vec<Run> {
     let runs = |number: u8, why: Why, seeds: &dyn Fn(&Test) -> u32| -> Vec<Run> {
-        let (number, first_seed) = (number.into(), options.first_seed.wrapping_add(number.into()));
-        let run = |(test, seeds)| Run { test, number, seeds, first_seed, why: why.clone() };
-        tests.iter().map(|(test, _)| seeds(test)).enumerate().map(run).collect()
+        let (number, first_seed) = (
+            number.into(),
+            options.first_seed.wrapping_add(number.into()),
+        );
+        let run = |(test, seeds)| Run {
+            test,
+            number,
+            seeds,
+            first_seed,
+            why: why.clone(),
+        };
+        tests
+            .iter()
+            .map(|(test, _)| seeds(test))
+            .enumerate()
+            .map(run)
+            .collect()
     };
-    let seeds = |test: &Test| if test.is_long { options.long_seeds() } else { options.seeds() };
+    let seeds = |test: &Test| {
+        if test.is_long {
+            options.long_seeds()
+        } else {
+            options.seeds()
+        }
+    };
     if options.time == Clock::Simulated {
         return runs(0, Why::Decides, &seeds);
     }
     // Some extra tests measure time, and are always simulated.
     let deciding =
         (0..options.runs).flat_map(|run| runs(run, Why::Decides, &|test| test.is_simulated.into()));
-    let confirming = runs(0, Why::Confirms, &seeds).into_iter().filter(|run| run.seeds > 0);
+    let confirming = runs(0, Why::Confirms, &seeds)
+        .into_iter()
+        .filter(|run| run.seeds > 0);
     deciding.chain(confirming).collect()
 }
 
@@ -45,7 +67,13 @@ pub fn judge(run: &Run, test: &Test, shown: Shown) -> Result<Then> {
         }
         (Shown::Nothing(nothing), _) => nothing,
     };
-    let instead = |seeds| Then::Instead(Run { seeds, why: Why::Replaces(nothing.clone()), ..*run });
+    let instead = |seeds| {
+        Then::Instead(Run {
+            seeds,
+            why: Why::Replaces(nothing.clone()),
+            ..*run
+        })
+    };
     Ok(match (&run.why, &nothing) {
         (Why::Confirms, Slow(seeds) | NoTime(seeds)) => Then::Keeps(*seeds),
         (Why::Decides, Disturbed { .. } | NoTime(_)) if run.seeds == 0 && CAN_SIMULATE => {
@@ -58,7 +86,8 @@ pub fn judge(run: &Run, test: &Test, shown: Shown) -> Result<Then> {
 }
 
 /// How a message ends that there is no score.
-const AGAIN: &str = ". Grade again, with less beside it, with fewer --seeds or with a later --deadline";
+const AGAIN: &str =
+    ". Grade again, with less beside it, with fewer --seeds or with a later --deadline";
 
 /// One entry of the plan: a run in real time, or simulated runs, all of which must pass.
 #[derive(Clone, Debug, PartialEq)]
@@ -141,9 +170,13 @@ impl Nothing {
                 "it failed in real time while {others}; with {seeds} simulated seeds it passes, so it has passed"
             ),
             Nothing::NoTime(_) => {
-                format!("it ran in simulation, with {seeds} seeds, because there was too little time")
+                format!(
+                    "it ran in simulation, with {seeds} seeds, because there was too little time"
+                )
             }
-            Nothing::Slow(_) => "it ran in real time, once, because simulating it takes too long".to_string(),
+            Nothing::Slow(_) => {
+                "it ran in real time, once, because simulating it takes too long".to_string()
+            }
         }
     }
 }
@@ -171,22 +204,39 @@ mod tests {
         let planned = |words: &str| -> Vec<(usize, u32, Why)> {
             let options = given(words);
             let plan = plan(&options, &options.tests().unwrap());
-            plan.into_iter().map(|run| (run.test, run.seeds, run.why)).collect()
+            plan.into_iter()
+                .map(|run| (run.test, run.seeds, run.why))
+                .collect()
         };
         // Of these two tests, the first is long.
         let two = "--tests 13,14";
         assert_eq!(planned(two), [(0, 0, Decides), (1, 0, Decides)]);
         assert_eq!(
             planned(&format!("{two} --runs 2 --seeds 3 --long-seeds 0")),
-            [(0, 0, Decides), (1, 0, Decides), (0, 0, Decides), (1, 0, Decides), (1, 3, Confirms)]
+            [
+                (0, 0, Decides),
+                (1, 0, Decides),
+                (0, 0, Decides),
+                (1, 0, Decides),
+                (1, 3, Confirms)
+            ]
         );
-        assert_eq!(planned(&format!("{two} --time simulated")), [(0, 1, Decides), (1, 10, Decides)]);
+        assert_eq!(
+            planned(&format!("{two} --time simulated")),
+            [(0, 1, Decides), (1, 10, Decides)]
+        );
         // This one measures time.
         assert_eq!(planned("--part 2 --extra 1 --tests x9"), [(0, 1, Decides)]);
     }
 
     /// A run of a test that is not long, and which decides.
-    const REAL: Run = Run { test: 3, number: 1, seeds: 0, first_seed: 7, why: Why::Decides };
+    const REAL: Run = Run {
+        test: 3,
+        number: 1,
+        seeds: 0,
+        first_seed: 7,
+        why: Why::Decides,
+    };
 
     fn judged(run: &Run, shown: Shown) -> Result<Then> {
         judge(run, &Part::Lab3A.tests()[run.test], shown)
@@ -195,7 +245,11 @@ mod tests {
     /// All that a run can be without a word about the hand-in.
     fn nothings() -> [Nothing; 3] {
         let (failure, others) = ("it hung".into(), "others had it".to_string());
-        [Nothing::Disturbed { failure, others }, Nothing::Slow(2), Nothing::NoTime(2)]
+        [
+            Nothing::Disturbed { failure, others },
+            Nothing::Slow(2),
+            Nothing::NoTime(2),
+        ]
     }
 
     #[test]
@@ -226,11 +280,17 @@ mod tests {
         let Ok(Then::Instead(seeds)) = judged(&REAL, Shown::Nothing(disturbed)) else {
             panic!("it is simulated")
         };
-        assert_eq!((seeds.test, seeds.number, seeds.seeds, seeds.first_seed), (3, 1, 10, 7));
-        let Ok(Then::Counts(Ok(passed))) = judged(&seeds, Shown::Passed(TestPass::default())) else {
+        assert_eq!(
+            (seeds.test, seeds.number, seeds.seeds, seeds.first_seed),
+            (3, 1, 10, 7)
+        );
+        let Ok(Then::Counts(Ok(passed))) = judged(&seeds, Shown::Passed(TestPass::default()))
+        else {
             panic!("it has passed")
         };
-        assert!(passed.remarks[0].starts_with("it failed in real time while others had it; with 10"));
+        assert!(
+            passed.remarks[0].starts_with("it failed in real time while others had it; with 10")
+        );
         let mut long = Run { test: 0, ..REAL };
         long.simulate(&Part::Lab3A.tests()[0]);
         assert_eq!(long.seeds, 1);
@@ -242,9 +302,16 @@ mod tests {
 
     #[test]
     fn seeds_that_only_confirm_cost_nothing_without_time() {
-        let confirms = Run { seeds: 5, why: Why::Confirms, ..REAL };
+        let confirms = Run {
+            seeds: 5,
+            why: Why::Confirms,
+            ..REAL
+        };
         for nothing in [Nothing::Slow(2), Nothing::NoTime(2)] {
-            assert_eq!(judged(&confirms, Shown::Nothing(nothing)).unwrap(), Then::Keeps(2));
+            assert_eq!(
+                judged(&confirms, Shown::Nothing(nothing)).unwrap(),
+                Then::Keeps(2)
+            );
         }
     }
 }

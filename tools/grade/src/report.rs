@@ -10,18 +10,39 @@ use serde_json::{Value, json};
 pub fn table(verdict: &Verdict) -> String {
     let mut text = String::new();
     let mut row = |[name, result, seconds, rpcs, operations, points]: [&str; 6], below: &str| {
-        text += &format!("{name:<33} {result:<6} {seconds:>7} {rpcs:>8} {operations:>10} {points:>6}\n");
+        text += &format!(
+            "{name:<33} {result:<6} {seconds:>7} {rpcs:>8} {operations:>10} {points:>6}\n"
+        );
         text.extend(below.lines().map(|line| format!("    {line}\n")));
     };
-    row(["test", "result", "seconds", "RPCs", "operations", "points"], "");
+    row(
+        ["test", "result", "seconds", "RPCs", "operations", "points"],
+        "",
+    );
     for test in &verdict.tests {
         let [seconds, rpcs, operations] = test.figures.map_or_else(Default::default, |it| {
-            [format!("{:.1}", it.seconds), it.rpcs.to_string(), it.operations.to_string()]
+            [
+                format!("{:.1}", it.seconds),
+                it.rpcs.to_string(),
+                it.operations.to_string(),
+            ]
         });
-        let points = test.score.map_or("gate".to_string(), |_| number(test.earned).to_string());
+        let points = test
+            .score
+            .map_or("gate".to_string(), |_| number(test.earned).to_string());
         // If nothing was run, the reason stands above the table, once.
         let reason = test.reason.as_ref().map_or("", |reason| &reason.text);
-        row([&test.name, &result(test), &seconds, &rpcs, &operations, &points], reason);
+        row(
+            [
+                &test.name,
+                &result(test),
+                &seconds,
+                &rpcs,
+                &operations,
+                &points,
+            ],
+            reason,
+        );
     }
     let taken = verdict.hunt.as_ref().map_or(0.0, |hunt| hunt.taken);
     if let Some(hunt) = &verdict.hunt {
@@ -30,16 +51,36 @@ pub fn table(verdict: &Verdict) -> String {
             Some(_) if hunt.bug.is_some() => "FAIL",
             Some(_) => "pass",
         };
-        let seconds = hunt.seconds.map_or(String::new(), |seconds| format!("{seconds:.1}"));
+        let seconds = hunt
+            .seconds
+            .map_or(String::new(), |seconds| format!("{seconds:.1}"));
         let bug = hunt.bug.as_ref().map_or("", |bug| &bug.text);
         let below = format!("{}\n{bug}", hunt.summary);
-        row(["hunt", result, &seconds, "", "", &number(-taken).to_string()], &below);
+        row(
+            [
+                "hunt",
+                result,
+                &seconds,
+                "",
+                "",
+                &number(-taken).to_string(),
+            ],
+            &below,
+        );
     }
-    verdict.wastes.iter().for_each(|waste| text += &format!("cost (no points): {waste}\n"));
-    if let Some(gate) =
-        verdict.tests.iter().find(|test| test.score.is_none() && result(test).starts_with("FAIL"))
+    verdict
+        .wastes
+        .iter()
+        .for_each(|waste| text += &format!("cost (no points): {waste}\n"));
+    if let Some(gate) = verdict
+        .tests
+        .iter()
+        .find(|test| test.score.is_none() && result(test).starts_with("FAIL"))
     {
-        text += &format!("No points count, because the extra test {:?} has failed.\n", gate.name);
+        text += &format!(
+            "No points count, because the extra test {:?} has failed.\n",
+            gate.name
+        );
     }
     let worth = verdict.tests.iter().map(|test| test.worth).sum();
     text += &format!("{} of {} points\n", number(verdict.points()), number(worth));
@@ -54,13 +95,23 @@ pub fn table(verdict: &Verdict) -> String {
 }
 
 /// "pass", "FAIL", or "-" for a test that was not run. If there are several runs, also how many of them passed.
-fn result(Tested { has_passed, runs: [runs, passed], .. }: &Tested) -> String {
+fn result(
+    Tested {
+        has_passed,
+        runs: [runs, passed],
+        ..
+    }: &Tested,
+) -> String {
     let word = match (has_passed, runs) {
         (true, _) => "pass",
         (false, 0) => "-",
         (false, _) => "FAIL",
     };
-    if *runs > 1 { format!("{word} {passed}/{runs}") } else { word.to_string() }
+    if *runs > 1 {
+        format!("{word} {passed}/{runs}")
+    } else {
+        word.to_string()
+    }
 }
 
 /// Gradescope's results.json. Students see what failed tests have printed, and nothing else of the grader's output. A point is worth
@@ -89,14 +140,23 @@ pub fn gradescope(verdict: &Verdict, scale: f64) -> String {
             json!({ "name": "hunt", "status": status, "output": hunt.summary, "visibility": "visible" }),
         );
     }
-    let mut output = verdict.build.as_ref().map_or_else(|| table(verdict), |why| quoted(&why.output));
+    let mut output = verdict
+        .build
+        .as_ref()
+        .map_or_else(|| table(verdict), |why| quoted(&why.output));
     if scale != 1.0 {
-        output += &format!("Each of these points is worth {} points on Gradescope.\n", scaled(1.0));
+        output += &format!(
+            "Each of these points is worth {} points on Gradescope.\n",
+            scaled(1.0)
+        );
     }
     // The hunt has no score of its own, so Gradescope needs the sum.
     let score = scaled(verdict.points());
     // Otherwise Gradescope shows it as HTML, without what stands in `<>`.
-    format!("{:#}\n", json!({ "score": score, "output": output, "output_format": "text", "tests": tests }))
+    format!(
+        "{:#}\n",
+        json!({ "score": score, "output": output, "output_format": "text", "tests": tests })
+    )
 }
 
 /// What a student can do about a seed that has failed.
@@ -110,7 +170,12 @@ pub fn replay(lab: Lab, function: &str, seed: u64) -> String {
 }
 
 /// What a student can do about the bug that the hunt has found.
-pub fn hunt_again(part: Part, Failure { first, smallest, .. }: &Failure) -> String {
+pub fn hunt_again(
+    part: Part,
+    Failure {
+        first, smallest, ..
+    }: &Failure,
+) -> String {
     let lab = &format!("LAB={part}");
     let indented = |label: &str, Trial { seed, scenario }: &Trial| {
         format!("    {label}, with seed {seed}:\n      {scenario}\n")
@@ -138,25 +203,53 @@ mod tests {
     use harness::{PassedLine, TestPass};
     use std::time::Duration;
 
-    const RUN: Run = Run { test: 0, number: 0, seeds: 0, first_seed: 0, why: Why::Decides };
+    const RUN: Run = Run {
+        test: 0,
+        number: 0,
+        seeds: 0,
+        first_seed: 0,
+        why: Why::Decides,
+    };
 
     /// Two tests: one that has passed and one that has failed.
     fn graded() -> Graded {
-        let line = PassedLine { seconds: 15.1, servers: 5, rpcs: 4653, rpc_width: 5, operations: 126 };
-        let pass = TestPass { line: Some(line), ..TestPass::default() };
-        let results = [(1, 5.0, Ok(pass)), (10, 2.5, Err("it: \"hung\"\x1b[2J\nmore".into()))];
+        let line = PassedLine {
+            seconds: 15.1,
+            servers: 5,
+            rpcs: 4653,
+            rpc_width: 5,
+            operations: 126,
+        };
+        let pass = TestPass {
+            line: Some(line),
+            ..TestPass::default()
+        };
+        let results = [
+            (1, 5.0, Ok(pass)),
+            (10, 2.5, Err("it: \"hung\"\x1b[2J\nmore".into())),
+        ];
         let outcomes = results.map(|(number, points, result)| {
             let mut outcome = Outcome::new(&Part::Lab3A.tests()[number - 1], points);
             outcome.record(&RUN, result);
             outcome
         });
-        let verdict = Verdict { files: "the four files".to_string(), ..Verdict::default() };
-        Graded { outcomes: outcomes.into(), broken: 0.5, verdict }
+        let verdict = Verdict {
+            files: "the four files".to_string(),
+            ..Verdict::default()
+        };
+        Graded {
+            outcomes: outcomes.into(),
+            broken: 0.5,
+            verdict,
+        }
     }
 
     fn broken() -> Verdict {
         let mut graded = graded();
-        graded.outcomes.iter_mut().for_each(|outcome| outcome.runs.clear());
+        graded
+            .outcomes
+            .iter_mut()
+            .for_each(|outcome| outcome.runs.clear());
         graded.verdict.build = Some("no\nwhy".into());
         assert_eq!(graded.open(), None);
         graded.verdict(2.0)
@@ -165,15 +258,28 @@ mod tests {
     /// With a hunt of 20 s that has ended after `took` seconds.
     fn hunted(runs: u64, took: u64, failure: Option<Failure>) -> Graded {
         let mut graded = graded();
-        let found = hunt::Found { runs, took: Duration::from_secs(took), warning: None, failure };
+        let found = hunt::Found {
+            runs,
+            took: Duration::from_secs(took),
+            warning: None,
+            failure,
+        };
         let summary = summary(&found, Duration::from_secs(20));
         let bug = found.failure.map(|bug| bug.message.as_str().into());
-        graded.verdict.hunt = Some(Hunt { summary, seconds: Some(took as f64), bug, taken: 0.0 });
+        graded.verdict.hunt = Some(Hunt {
+            summary,
+            seconds: Some(took as f64),
+            bug,
+            taken: 0.0,
+        });
         graded
     }
 
     fn bug() -> Failure {
-        let trial = |seed, scenario: &str| Trial { seed, scenario: scenario.parse().unwrap() };
+        let trial = |seed, scenario: &str| Trial {
+            seed,
+            scenario: scenario.parse().unwrap(),
+        };
         Failure {
             first: trial(3, "5 servers, 2 clients: loss, crash"),
             smallest: trial(4, "3 servers, 1 client: crash"),
@@ -196,11 +302,21 @@ mod tests {
     #[test]
     fn the_scores_are_one_line_that_autolab_can_parse() {
         let line = scores(&graded().verdict(2.0));
-        assert_eq!(line, r#"{"scores":{"01 one client":5,"10 restarts one client":0}}"#);
+        assert_eq!(
+            line,
+            r#"{"scores":{"01 one client":5,"10 restarts one client":0}}"#
+        );
         // Autolab puts quotes round every run of letters or digits before a colon.
         let before_colon = |i: usize| line[..i].chars().next_back();
-        assert!(line.match_indices(':').all(|(i, _)| before_colon(i) == Some('"')), "{line}");
-        assert_eq!(scores(&broken()), r#"{"scores":{"01 one client":2.5,"10 restarts one client":1.25}}"#);
+        assert!(
+            line.match_indices(':')
+                .all(|(i, _)| before_colon(i) == Some('"')),
+            "{line}"
+        );
+        assert_eq!(
+            scores(&broken()),
+            r#"{"scores":{"01 one client":2.5,"10 restarts one client":1.25}}"#
+        );
     }
 
     #[test]
@@ -210,11 +326,17 @@ mod tests {
             assert!(value[stage.as_str().unwrap()].is_object(), "{stage}");
         }
         assert_eq!(value["Tests"]["01 one client"]["passed"], true);
-        assert_eq!(value["Tests"]["10 restarts one client"]["hint"], "it: \"hung\"\u{fffd}[2J");
+        assert_eq!(
+            value["Tests"]["10 restarts one client"]["hint"],
+            "it: \"hung\"\u{fffd}[2J"
+        );
         assert_eq!(value["Build"]["the four files"]["passed"], true);
         let broken = json_of(&semantic(&broken()));
         assert_eq!(broken["Build"]["the four files"]["hint"], "no");
-        assert_eq!(broken["Tests"]["10 restarts one client"], json!({"passed": false}));
+        assert_eq!(
+            broken["Tests"]["10 restarts one client"],
+            json!({"passed": false})
+        );
     }
 
     #[test]
@@ -228,7 +350,10 @@ mod tests {
             ),
         ] {
             let mut graded = graded();
-            let mut gate = Outcome { is_gate: true, ..Outcome::new(&Part::Lab3A.extra_tests()[0], 0.0) };
+            let mut gate = Outcome {
+                is_gate: true,
+                ..Outcome::new(&Part::Lab3A.extra_tests()[0], 0.0)
+            };
             assert_eq!(graded.open(), None);
             graded.outcomes.push(gate.clone());
             assert_eq!(
@@ -250,16 +375,31 @@ mod tests {
     fn gradescope_shows_what_a_failed_test_has_printed_and_why_nothing_compiles() {
         let mut graded = graded();
         let output = "Test: one (3A) ...\nit: \"hung\"\x1b[2J".to_string();
-        graded.outcomes[1].runs = vec![Err(Reason { output, ..Reason::default() })];
+        graded.outcomes[1].runs = vec![Err(Reason {
+            output,
+            ..Reason::default()
+        })];
         let verdict = graded.verdict(2.0);
         let value = json_of(&gradescope(&verdict, 1.0));
         assert_eq!(value["score"], 5);
         let tests = &value["tests"];
-        assert_eq!((&tests[0]["score"], &tests[0]["output"]), (&json!(5), &json!("")));
-        assert_eq!((&tests[1]["max_score"], &tests[1]["status"]), (&json!(2.5), &json!("failed")));
-        assert_eq!(tests[1]["output"], "Test: one (3A) ...\nit: \"hung\"\u{fffd}[2J");
+        assert_eq!(
+            (&tests[0]["score"], &tests[0]["output"]),
+            (&json!(5), &json!(""))
+        );
+        assert_eq!(
+            (&tests[1]["max_score"], &tests[1]["status"]),
+            (&json!(2.5), &json!("failed"))
+        );
+        assert_eq!(
+            tests[1]["output"],
+            "Test: one (3A) ...\nit: \"hung\"\u{fffd}[2J"
+        );
         let value = json_of(&gradescope(&verdict, 100.0 / 45.0));
-        assert_eq!((&value["score"], &value["tests"][0]["max_score"]), (&json!(11.11), &json!(11.11)));
+        assert_eq!(
+            (&value["score"], &value["tests"][0]["max_score"]),
+            (&json!(11.11), &json!(11.11))
+        );
         let value = json_of(&gradescope(&broken(), 1.0));
         assert_eq!(
             (&value["output"], &value["output_format"]),
@@ -284,8 +424,14 @@ The 2 points for the bug that the hunt has found are taken from the scores of th
 ";
         assert_eq!(table(&buggy(2.0)), expected);
         assert!(table(&buggy(0.0)).ends_with("two leaders\n5 of 7.5 points\n"));
-        assert_eq!(scores(&buggy(2.0)), r#"{"scores":{"01 one client":3,"10 restarts one client":0}}"#);
-        assert_eq!(json_of(&gradescope(&buggy(2.0), 1.0))["tests"][2]["status"], "failed");
+        assert_eq!(
+            scores(&buggy(2.0)),
+            r#"{"scores":{"01 one client":3,"10 restarts one client":0}}"#
+        );
+        assert_eq!(
+            json_of(&gradescope(&buggy(2.0), 1.0))["tests"][2]["status"],
+            "failed"
+        );
         let feedback = json_of(&semantic(&buggy(2.0)));
         assert_eq!(feedback["stages"], json!(["Build", "Tests", "Hunt"]));
         assert_eq!(
@@ -307,13 +453,32 @@ The 2 points for the bug that the hunt has found are taken from the scores of th
     fn a_verdict_is_read_as_it_was_written_and_so_is_that_of_an_earlier_release() {
         let mut graded = hunted(7, 2, Some(bug()));
         let rule = Some("A server votes once in a term.".to_string());
-        let why = Reason { rule, look: true, .."it hung\nWhy: it voted twice".into() };
+        let why = Reason {
+            rule,
+            look: true,
+            .."it hung\nWhy: it voted twice".into()
+        };
         graded.outcomes[1].runs = vec![Err(why.clone())];
-        graded.outcomes.push(Outcome { is_gate: true, ..Outcome::new(&Part::Lab3A.extra_tests()[0], 0.0) });
-        let tests = Verdict::read(&format!("much\n{}\n", graded.verdict(2.0).autolab())).unwrap().tests;
-        assert_eq!(tests.iter().map(|test| test.score).collect::<Vec<_>>(), [Some(3.0), Some(0.0), None]);
-        assert_eq!(tests.iter().map(|test| test.has_passed).collect::<Vec<_>>(), [true, false, false]);
-        let read = Reason { text: why.in_short(), output: String::new(), ..why };
+        graded.outcomes.push(Outcome {
+            is_gate: true,
+            ..Outcome::new(&Part::Lab3A.extra_tests()[0], 0.0)
+        });
+        let tests = Verdict::read(&format!("much\n{}\n", graded.verdict(2.0).autolab()))
+            .unwrap()
+            .tests;
+        assert_eq!(
+            tests.iter().map(|test| test.score).collect::<Vec<_>>(),
+            [Some(3.0), Some(0.0), None]
+        );
+        assert_eq!(
+            tests.iter().map(|test| test.has_passed).collect::<Vec<_>>(),
+            [true, false, false]
+        );
+        let read = Reason {
+            text: why.in_short(),
+            output: String::new(),
+            ..why
+        };
         assert_eq!(tests[1].reason, Some(read));
 
         let old = format!(
@@ -322,8 +487,14 @@ The 2 points for the bug that the hunt has found are taken from the scores of th
         let test = &Verdict::read(&old).unwrap().tests[0];
         assert!(test.has_passed && test.reason.as_ref().unwrap().look && test.score == Some(5.0));
         for (hint, rule) in [
-            ("it Why: 0 lost entry 7: it was there. A server saves entries.", "A server saves entries."),
-            ("it Why: server 1 had heard from nobody: no majority had it.", "no majority had it."),
+            (
+                "it Why: 0 lost entry 7: it was there. A server saves entries.",
+                "A server saves entries.",
+            ),
+            (
+                "it Why: server 1 had heard from nobody: no majority had it.",
+                "no majority had it.",
+            ),
         ] {
             let old = format!(
                 "{{\"Tests\":{{\"a\":{{\"passed\":false,\"hint\":{hint:?}}}}}}}\n{{\"scores\":{{\"a\":0}}}}\n"
@@ -331,13 +502,17 @@ The 2 points for the bug that the hunt has found are taken from the scores of th
             let reason = Verdict::read(&old).unwrap().tests.remove(0).reason.unwrap();
             assert_eq!(reason.rule.as_deref(), Some(rule));
         }
-        assert_eq!(Verdict::read("{\"scores\":{\"a\":9}}\nthe grader failed\n"), None);
+        assert_eq!(
+            Verdict::read("{\"scores\":{\"a\":9}}\nthe grader failed\n"),
+            None
+        );
     }
 
     #[test]
     fn a_seed_that_failed_comes_with_the_command_that_runs_it() {
         let text = replay(Lab::Three, "test_basic_3a", 17);
-        let command = "LAB_SIM=1 LAB_SEED=17 cargo test -p kvraft --test test_test -- --exact test_basic_3a";
+        let command =
+            "LAB_SIM=1 LAB_SEED=17 cargo test -p kvraft --test test_test -- --exact test_basic_3a";
         assert!(text.lines().any(|line| line.trim() == command), "{text}");
         assert!(text.lines().all(|line| line.starts_with("    ")), "{text}");
     }
@@ -347,14 +522,32 @@ The 2 points for the bug that the hunt has found are taken from the scores of th
         let mut not_run = graded();
         not_run.verdict.hunt = Some(Hunt::none("the time was up"));
         for (graded, says, stages) in [
-            (hunted(90, 20, None), "none of 90 runs failed, in 20.0 s\n", 3),
-            (hunted(90, 5, None), "in 5.0 s of the 20 s that were asked for: the time was up\n", 3),
+            (
+                hunted(90, 20, None),
+                "none of 90 runs failed, in 20.0 s\n",
+                3,
+            ),
+            (
+                hunted(90, 5, None),
+                "in 5.0 s of the 20 s that were asked for: the time was up\n",
+                3,
+            ),
             (not_run, "there was no hunt: the time was up\n", 2),
         ] {
             let verdict = graded.verdict(2.0);
             let text = table(&verdict);
-            assert!(text.contains(says) && text.ends_with("5 of 7.5 points\n"), "{text}");
-            assert_eq!(json_of(&semantic(&verdict))["stages"].as_array().unwrap().len(), stages, "{says}");
+            assert!(
+                text.contains(says) && text.ends_with("5 of 7.5 points\n"),
+                "{text}"
+            );
+            assert_eq!(
+                json_of(&semantic(&verdict))["stages"]
+                    .as_array()
+                    .unwrap()
+                    .len(),
+                stages,
+                "{says}"
+            );
         }
     }
 
@@ -368,7 +561,10 @@ The 2 points for the bug that the hunt has found are taken from the scores of th
                 format!("make hunt {lab} SCENARIO='{scenario}'"),
                 format!("make hunt {lab} LAB_SEED=4 SCENARIO='{scenario}'"),
             ] {
-                assert!(text.lines().any(|other| other.trim() == line), "{line}: {text}");
+                assert!(
+                    text.lines().any(|other| other.trim() == line),
+                    "{line}: {text}"
+                );
             }
             assert!(text.lines().all(|line| line.starts_with("    ")), "{text}");
         }

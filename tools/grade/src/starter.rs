@@ -9,15 +9,24 @@ pub const FOLDER: &str = "course/starter";
 
 /// If nothing was written for this lab, a sentence that says so. What was written for Lab 2 does not count in Lab 3.
 pub fn is_untouched(solution: &Solution, workspace: &Path) -> Option<String> {
-    let own = solution.files.iter().filter(|(file, _)| file.path.starts_with(solution.lab.package()));
+    let own = solution
+        .files
+        .iter()
+        .filter(|(file, _)| file.path.starts_with(solution.lab.package()));
     let (names, is_same): (Vec<&str>, Vec<bool>) = own
         .map(|(file, text)| {
             let starter = fs::read_to_string(workspace.join(FOLDER).join(file.name));
-            (file.name, starter.is_ok_and(|starter| rules::is_same_code(text, &starter)))
+            (
+                file.name,
+                starter.is_ok_and(|starter| rules::is_same_code(text, &starter)),
+            )
         })
         .unzip();
     is_same.iter().all(|same| *same).then(|| {
-        format!("This is the starter as it was handed out: nothing was written in {}.", names.join(", "))
+        format!(
+            "This is the starter as it was handed out: nothing was written in {}.",
+            names.join(", ")
+        )
     })
 }
 
@@ -31,7 +40,11 @@ mod tests {
         let workspace = tempfile::tempdir().unwrap();
         let starter = |name: &str| format!("// {name}\nfn f() {{\n    g({name:?})\n}}\n");
         for file in FILES {
-            handin::write(&workspace.path().join(FOLDER).join(file.name), starter(file.name)).unwrap();
+            handin::write(
+                &workspace.path().join(FOLDER).join(file.name),
+                starter(file.name),
+            )
+            .unwrap();
         }
         let said = |lab: Lab, changed: &str| {
             let text = |name: &str| {
@@ -41,14 +54,31 @@ mod tests {
                     starter(name).replace("// ", "/// ").replace("\n   ", "")
                 }
             };
-            let files = lab.files().iter().map(|file| (file, text(file.name))).collect();
+            let files = lab
+                .files()
+                .iter()
+                .map(|file| (file, text(file.name)))
+                .collect();
             is_untouched(&Solution { lab, files }, workspace.path())
         };
-        assert!(said(Lab::Three, "").unwrap().ends_with("written in server.rs, client.rs, common.rs."));
+        assert!(
+            said(Lab::Three, "")
+                .unwrap()
+                .ends_with("written in server.rs, client.rs, common.rs.")
+        );
         assert!(said(Lab::Three, "raft.rs").is_some() && said(Lab::Three, "client.rs").is_none());
         assert!(said(Lab::Two, "").is_some() && said(Lab::Two, "raft.rs").is_none());
         // A student's workspace has no starter to compare with.
         let files = vec![(&FILES[0], String::new())];
-        assert_eq!(is_untouched(&Solution { lab: Lab::Two, files }, Path::new("none")), None);
+        assert_eq!(
+            is_untouched(
+                &Solution {
+                    lab: Lab::Two,
+                    files
+                },
+                Path::new("none")
+            ),
+            None
+        );
     }
 }

@@ -47,8 +47,15 @@ fn descendants() -> Vec<Pid> {
     let mut found = vec![getpid().as_raw_nonzero().get()];
     let mut next = 0;
     while let Some(parent) = found.get(next).copied() {
-        found.extend(others.extract_if(.., |process| process.parent == parent).map(|process| process.id));
+        found.extend(
+            others
+                .extract_if(.., |process| process.parent == parent)
+                .map(|process| process.id),
+        );
         next += 1;
     }
-    found[1..].iter().filter_map(|pid| Pid::from_raw(*pid)).collect()
+    found[1..]
+        .iter()
+        .filter_map(|pid| Pid::from_raw(*pid))
+        .collect()
 }

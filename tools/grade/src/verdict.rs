@@ -82,7 +82,10 @@ pub const LOOK: &str = "look at how the servers communicate";
 impl Hunt {
     /// It did not take place, for this reason.
     pub fn none(why: &str) -> Hunt {
-        Hunt { summary: format!("there was no hunt: {}", first_line(why)), ..Hunt::default() }
+        Hunt {
+            summary: format!("there was no hunt: {}", first_line(why)),
+            ..Hunt::default()
+        }
     }
 }
 
@@ -97,7 +100,12 @@ impl Reason {
 impl From<&str> for Reason {
     fn from(text: &str) -> Reason {
         let (text, output, look) = (first_line(text), text.to_string(), text.contains(LOOK));
-        Reason { text, output, look, ..Reason::default() }
+        Reason {
+            text,
+            output,
+            look,
+            ..Reason::default()
+        }
     }
 }
 
@@ -109,17 +117,27 @@ impl From<String> for Reason {
 
 impl From<rules::Violation> for Reason {
     fn from(violation: rules::Violation) -> Reason {
-        Reason { rule: Some(violation.rule()), line: violation.line(), ..violation.to_string().into() }
+        Reason {
+            rule: Some(violation.rule()),
+            line: violation.line(),
+            ..violation.to_string().into()
+        }
     }
 }
 
 impl From<&TestFailure> for Reason {
     fn from(failure: &TestFailure) -> Reason {
         let rule = match failure {
-            TestFailure::Failed { mistake: Some(mistake), .. } => Some(mistake.rule.clone()),
+            TestFailure::Failed {
+                mistake: Some(mistake),
+                ..
+            } => Some(mistake.rule.clone()),
             _ => None,
         };
-        Reason { rule, ..failure.to_string().into() }
+        Reason {
+            rule,
+            ..failure.to_string().into()
+        }
     }
 }
 
@@ -127,7 +145,10 @@ impl From<&TestFailure> for Reason {
 fn entry(has_passed: bool, reason: Option<&Reason>) -> Value {
     let mut entry = Map::from_iter([("passed".to_string(), has_passed.into())]);
     if let Some(reason) = reason {
-        entry.insert(if has_passed { "remark" } else { "hint" }.to_string(), reason.in_short().into());
+        entry.insert(
+            if has_passed { "remark" } else { "hint" }.to_string(),
+            reason.in_short().into(),
+        );
         entry.extend(json!(reason).as_object().cloned().unwrap_or_default());
     }
     entry.into()
@@ -136,14 +157,30 @@ fn entry(has_passed: bool, reason: Option<&Reason>) -> Value {
 fn reason(entry: &Value) -> Option<Reason> {
     let text = entry["hint"].as_str().or(entry["remark"].as_str())?;
     let facts = Reason::deserialize(entry).unwrap_or_default();
-    let (rule, look) = (facts.rule.or_else(|| old_rule(text)), facts.look || text.contains(LOOK));
-    Some(Reason { text: text.to_string(), rule, look, ..facts })
+    let (rule, look) = (
+        facts.rule.or_else(|| old_rule(text)),
+        facts.look || text.contains(LOOK),
+    );
+    Some(Reason {
+        text: text.to_string(),
+        rule,
+        look,
+        ..facts
+    })
 }
 
 /// The rule in a text of an earlier release, which has it in its last sentence alone.
 fn old_rule(text: &str) -> Option<String> {
     let (_, why) = text.split_once(" Why: ")?;
-    Some(why.rsplit(": ").next()?.trim_end_matches('.').rsplit(". ").next()?.to_string() + ".")
+    Some(
+        why.rsplit(": ")
+            .next()?
+            .trim_end_matches('.')
+            .rsplit(". ")
+            .next()?
+            .to_string()
+            + ".",
+    )
 }
 
 impl Verdict {
@@ -154,24 +191,47 @@ impl Verdict {
 
     /// Reads the verdict in the output of a grader: its last two lines, which Autolab reads too. None: there is no score.
     pub fn read(output: &str) -> Option<Verdict> {
-        let mut lines = output.lines().rev().map(|line| serde_json::from_str(line).unwrap_or_default());
+        let mut lines = output
+            .lines()
+            .rev()
+            .map(|line| serde_json::from_str(line).unwrap_or_default());
         let [last, feedback]: [Value; 2] = [lines.next()?, lines.next().unwrap_or_default()];
         let scores = last["scores"].as_object()?;
         let entries = |stage: &str| feedback[stage].as_object().into_iter().flatten();
-        let gates = entries("Tests").map(|(name, _)| name).filter(|name| !scores.contains_key(*name));
+        let gates = entries("Tests")
+            .map(|(name, _)| name)
+            .filter(|name| !scores.contains_key(*name));
         let tests = scores.keys().chain(gates).map(|name| {
-            let (entry, score) = (&feedback["Tests"][name], scores.get(name).and_then(Value::as_f64));
+            let (entry, score) = (
+                &feedback["Tests"][name],
+                scores.get(name).and_then(Value::as_f64),
+            );
             let (name, has_passed) = (name.clone(), entry["passed"] == true);
-            Tested { name, score, has_passed, reason: reason(entry), ..Tested::default() }
+            Tested {
+                name,
+                score,
+                has_passed,
+                reason: reason(entry),
+                ..Tested::default()
+            }
         });
         let build = entries("Build").find_map(|(_, entry)| reason(entry));
-        Some(Verdict { build, tests: tests.collect(), ..Verdict::default() })
+        Some(Verdict {
+            build,
+            tests: tests.collect(),
+            ..Verdict::default()
+        })
     }
 
     /// What Autolab reads, in two lines: the feedback, without a hunt that did not take place, and the scores.
     pub(crate) fn autolab(&self) -> String {
         let stage = |why: &Option<Reason>| entry(why.is_none(), why.as_ref());
-        let told = |test: &Tested| (test.name.clone(), entry(test.has_passed, test.reason.as_ref()));
+        let told = |test: &Tested| {
+            (
+                test.name.clone(),
+                entry(test.has_passed, test.reason.as_ref()),
+            )
+        };
         let mut feedback = json!({
             "_presentation": "semantic",
             "stages": ["Build", "Tests"],
@@ -192,5 +252,9 @@ impl Verdict {
 pub(crate) fn number(value: f64) -> Value {
     // Sums and differences of decimal numbers are not exact.
     let value = (value * 1e6).round() / 1e6;
-    if value.fract() == 0.0 { json!(value as i64) } else { json!(value) }
+    if value.fract() == 0.0 {
+        json!(value as i64)
+    } else {
+        json!(value)
+    }
 }

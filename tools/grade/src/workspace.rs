@@ -13,8 +13,16 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 /// What students get of the workspace, without its pages: the lab's crates, the tools, and the manifests. The first folder makes that of
 /// the copy.
-const COPIED: [&str; 8] =
-    ["labgob", "labrpc", "linearizability", "raft", "kvraft", "tools", "Cargo.toml", "Cargo.lock"];
+const COPIED: [&str; 8] = [
+    "labgob",
+    "labrpc",
+    "linearizability",
+    "raft",
+    "kvraft",
+    "tools",
+    "Cargo.toml",
+    "Cargo.lock",
+];
 
 /// Copies the workspace `from`, without the four files, and the starter, which the grader recognises. Of a student's workspace, copies the
 /// files that he was given, without his changes.
@@ -25,12 +33,20 @@ pub fn copy(from: &Path, to: &Path) -> Result<()> {
     let copied = || -> Result<()> {
         let time = Some(UNIX_EPOCH + Duration::from_secs(TIME));
         let given = tempfile::tempdir()?;
-        let from = if given::unpack(from, given.path())? { given.path() } else { from };
+        let from = if given::unpack(from, given.path())? {
+            given.path()
+        } else {
+            from
+        };
         // A student's workspace has no starter.
         let starter = Some(starter::FOLDER).filter(|folder| from.join(folder).exists());
         for part in COPIED.into_iter().chain(starter) {
             let (from, to) = (from.join(part), to.join(part));
-            if from.is_dir() { copy_folder(&from, &to, time)? } else { copy_file(&from, &to, time)? }
+            if from.is_dir() {
+                copy_folder(&from, &to, time)?
+            } else {
+                copy_file(&from, &to, time)?
+            }
         }
         for path in FILES.iter().map(|file| to.join(file.path)) {
             // The workspace inside autograde.tar has none of them.
@@ -44,13 +60,19 @@ pub fn copy(from: &Path, to: &Path) -> Result<()> {
         }
         Ok(())
     };
-    copied()
-        .with_context(|| format!("cannot copy {}; is it the lab's workspace (--workspace)?", from.display()))
+    copied().with_context(|| {
+        format!(
+            "cannot copy {}; is it the lab's workspace (--workspace)?",
+            from.display()
+        )
+    })
 }
 
 /// Puts four empty files in their places: cargo loads every member's manifest and looks for its sources.
 pub(crate) fn lay_empty_files(workspace: &Path) -> Result<()> {
-    FILES.iter().try_for_each(|file| handin::write(&workspace.join(file.path), ""))
+    FILES
+        .iter()
+        .try_for_each(|file| handin::write(&workspace.join(file.path), ""))
 }
 
 /// Makes cargo take the sources of all dependencies from the folder `vendor`. A relative path starts at the workspace.
@@ -129,11 +151,27 @@ mod tests {
         let to = folder.path();
         copy(&pristine(), to).unwrap();
         assert!(FILES.iter().all(|file| !to.join(file.path).exists()));
-        let files = FILES.iter().zip(["a", "b", "c", "d"].map(str::to_string)).collect();
-        handin::Solution { lab: lab::Lab::Three, files }.lay(to).unwrap();
-        assert_eq!(fs::read_to_string(to.join("kvraft/src/server.rs")).unwrap(), "b");
+        let files = FILES
+            .iter()
+            .zip(["a", "b", "c", "d"].map(str::to_string))
+            .collect();
+        handin::Solution {
+            lab: lab::Lab::Three,
+            files,
+        }
+        .lay(to)
+        .unwrap();
+        assert_eq!(
+            fs::read_to_string(to.join("kvraft/src/server.rs")).unwrap(),
+            "b"
+        );
         for root in ["raft/src/lib.rs", "kvraft/src/lib.rs"] {
-            assert!(fs::read_to_string(to.join(root)).unwrap().contains("#![forbid(unsafe_code)]"), "{root}");
+            assert!(
+                fs::read_to_string(to.join(root))
+                    .unwrap()
+                    .contains("#![forbid(unsafe_code)]"),
+                "{root}"
+            );
             let changed = fs::metadata(to.join(root)).unwrap().modified().unwrap();
             assert_eq!(changed, UNIX_EPOCH + Duration::from_secs(TIME));
         }
@@ -148,12 +186,21 @@ mod tests {
         let mut cargo = Command::new(env!("CARGO"));
         cargo.args(["metadata", "--no-deps", "--offline", "--format-version=1"]);
         let output = cargo.current_dir(folder.path()).output().unwrap();
-        assert!(String::from_utf8(output.stdout).unwrap().contains("/tools/grade/Cargo.toml\""));
-        let mut places: Vec<PathBuf> =
-            ["grade", "handin", "lab", "rules"].map(|tool| folder.path().join("tools").join(tool)).into();
+        assert!(
+            String::from_utf8(output.stdout)
+                .unwrap()
+                .contains("/tools/grade/Cargo.toml\"")
+        );
+        let mut places: Vec<PathBuf> = ["grade", "handin", "lab", "rules"]
+            .map(|tool| folder.path().join("tools").join(tool))
+            .into();
         while let Some(place) = places.pop() {
             if place.is_dir() {
-                places.extend(fs::read_dir(&place).unwrap().map(|entry| entry.unwrap().path()));
+                places.extend(
+                    fs::read_dir(&place)
+                        .unwrap()
+                        .map(|entry| entry.unwrap().path()),
+                );
                 continue;
             }
             let text = fs::read_to_string(&place).unwrap();

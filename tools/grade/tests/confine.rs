@@ -16,8 +16,12 @@ use std::time::SystemTime;
 fn confine(kind: &str, read: &[&Path], folder: &Path) -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_grade"));
     command.args(["confine", kind, "4000000000", "1000000"]);
-    read.iter().for_each(|path| _ = command.arg("--read").arg(path));
-    command.arg(if kind == "test" { "--read" } else { "--write" }).arg(folder).arg("--");
+    read.iter()
+        .for_each(|path| _ = command.arg("--read").arg(path));
+    command
+        .arg(if kind == "test" { "--read" } else { "--write" })
+        .arg(folder)
+        .arg("--");
     command
 }
 
@@ -29,12 +33,16 @@ fn text(output: &Output) -> String {
 /// A shell leaves two descriptors to the grader that it becomes.
 #[test]
 fn a_test_has_no_descriptor_of_the_caller_and_writes_no_byte_even_without_landlock() {
-    let start =
-        "exec 7</dev/null 9>/dev/null; exec \"$0\" confine test 1000000000 1000000 -- /bin/sh -c \"$1\"";
+    let start = "exec 7</dev/null 9>/dev/null; exec \"$0\" confine test 1000000000 1000000 -- /bin/sh -c \"$1\"";
     let script = "ls /proc/self/fd; grep '^Max file size' /proc/self/limits | tr -s ' '";
-    let output = Command::new("/bin/sh").args(["-c", start, env!("CARGO_BIN_EXE_grade"), script]).output();
+    let output = Command::new("/bin/sh")
+        .args(["-c", start, env!("CARGO_BIN_EXE_grade"), script])
+        .output();
     // The last descriptor is that of the folder that ls reads.
-    assert_eq!(text(&output.expect("there is a shell")), "0\n1\n2\n3\nMax file size 0 0 bytes \n");
+    assert_eq!(
+        text(&output.expect("there is a shell")),
+        "0\n1\n2\n3\nMax file size 0 0 bytes \n"
+    );
 }
 
 /// The variable that tells [`attempts`] its folder.
@@ -47,7 +55,13 @@ fn attempts_of(kind: &str) -> String {
     let this = std::env::current_exe().expect("this program has a file");
     let output = confine(kind, &[&this], folder.path())
         .arg(&this)
-        .args(["--exact", "attempts", "--ignored", "--nocapture", "--test-threads=1"])
+        .args([
+            "--exact",
+            "attempts",
+            "--ignored",
+            "--nocapture",
+            "--test-threads=1",
+        ])
         .env(FOLDER, folder.path())
         .output()
         .expect("it can be started");
@@ -69,26 +83,42 @@ fn attempts() {
     tell("udp", std::net::UdpSocket::bind("127.0.0.1:0").map(drop));
     tell("tcp", std::net::TcpStream::connect("127.0.0.1:9").map(drop));
     tell("unix socket", UnixListener::bind(&path).map(drop));
-    tell("unix connection", UnixStream::connect("/run/none").map(drop));
+    tell(
+        "unix connection",
+        UnixStream::connect("/run/none").map(drop),
+    );
     tell("unix datagrams", UnixDatagram::unbound().map(drop));
     tell("pair", UnixStream::pair().map(drop));
-    tell("mode", fs::set_permissions(&file, fs::Permissions::from_mode(0o600)));
+    tell(
+        "mode",
+        fs::set_permissions(&file, fs::Permissions::from_mode(0o600)),
+    );
     let own = getuid().as_raw();
     tell("owner", chown(&file, Some(own), None));
     tell(
         "times",
-        File::options().write(true).open(&file).and_then(|f| f.set_modified(SystemTime::UNIX_EPOCH)),
+        File::options()
+            .write(true)
+            .open(&file)
+            .and_then(|f| f.set_modified(SystemTime::UNIX_EPOCH)),
     );
     tell("thread", std::thread::Builder::new().spawn(|| ()).map(drop));
     tell("process", Command::new("/bin/true").status().map(drop));
     // The standard library forks for this one.
-    tell("process of a user", Command::new("/bin/true").uid(own).status().map(drop));
+    tell(
+        "process of a user",
+        Command::new("/bin/true").uid(own).status().map(drop),
+    );
     tell("write", fs::write(&file, "text"));
-    let without_name = fs::OpenOptions::new().write(true).custom_flags(libc::O_TMPFILE).open(&folder);
+    let without_name = fs::OpenOptions::new()
+        .write(true)
+        .custom_flags(libc::O_TMPFILE)
+        .open(&folder);
     tell("file without a name", without_name.map(drop));
     tell(
         "renaming",
-        fs::write(folder.join("a"), "").and_then(|()| fs::rename(folder.join("a"), folder.join("b"))),
+        fs::write(folder.join("a"), "")
+            .and_then(|()| fs::rename(folder.join("a"), folder.join("b"))),
     );
     tell("removing", fs::remove_file(&file));
     tell("link", symlink("file", folder.join("link")));
@@ -119,7 +149,11 @@ const CALLS: &[(&str, libc::c_long, usize)] = &[
 fn call(number: libc::c_long, argument: usize) -> io::Result<()> {
     // SAFETY: with these arguments the calls read and write no memory of this process, and change nothing in it.
     let result = unsafe { libc::syscall(number, argument, 0, 0, 0, 0, 0) };
-    if result == -1 { Err(io::Error::last_os_error()) } else { Ok(()) }
+    if result == -1 {
+        Err(io::Error::last_os_error())
+    } else {
+        Ok(())
+    }
 }
 
 /// Checks with which code each attempt has ended.
@@ -128,7 +162,10 @@ fn ended(kind: &str, expected: &[(i32, &[&str])]) {
     let lines = attempts_of(kind);
     for (code, attempts) in expected {
         for what in *attempts {
-            assert!(lines.lines().any(|line| line == format!("{what}: {code}")), "{what}: {code}?\n{lines}");
+            assert!(
+                lines.lines().any(|line| line == format!("{what}: {code}")),
+                "{what}: {code}?\n{lines}"
+            );
         }
     }
 }
@@ -137,16 +174,39 @@ fn ended(kind: &str, expected: &[(i32, &[&str])]) {
 #[test]
 fn a_test_does_only_what_it_needs() {
     const UNKNOWN: &[&str] = &["clone3", "openat2", "setxattrat"];
-    let calls: Vec<&str> =
-        CALLS.iter().map(|(name, ..)| *name).filter(|name| !UNKNOWN.contains(name)).collect();
+    let calls: Vec<&str> = CALLS
+        .iter()
+        .map(|(name, ..)| *name)
+        .filter(|name| !UNKNOWN.contains(name))
+        .collect();
     ended(
         "test",
         &[
-            (libc::EPERM, &["udp", "tcp", "unix socket", "unix connection", "unix datagrams", "pair"]),
+            (
+                libc::EPERM,
+                &[
+                    "udp",
+                    "tcp",
+                    "unix socket",
+                    "unix connection",
+                    "unix datagrams",
+                    "pair",
+                ],
+            ),
             (libc::EPERM, &["mode", "owner"]),
             (libc::EPERM, &calls),
             (libc::ENOSYS, UNKNOWN),
-            (libc::EACCES, &["times", "write", "file without a name", "renaming", "removing", "link"]),
+            (
+                libc::EACCES,
+                &[
+                    "times",
+                    "write",
+                    "file without a name",
+                    "renaming",
+                    "removing",
+                    "link",
+                ],
+            ),
             (0, &["thread", "process"]),
         ],
     );
@@ -157,16 +217,33 @@ fn a_compiler_changes_its_files_and_opens_no_socket() {
     ended(
         "compiler",
         &[
-            (0, &["mode", "owner", "times", "thread", "process", "process of a user", "pair"]),
+            (
+                0,
+                &[
+                    "mode",
+                    "owner",
+                    "times",
+                    "thread",
+                    "process",
+                    "process of a user",
+                    "pair",
+                ],
+            ),
             (0, &["file without a name", "renaming", "removing"]),
-            (libc::EPERM, &["udp", "tcp", "unix socket", "ptrace", "io_uring_setup"]),
+            (
+                libc::EPERM,
+                &["udp", "tcp", "unix socket", "ptrace", "io_uring_setup"],
+            ),
         ],
     );
 }
 
 /// What a confined compiler says of a file with this text. `folder` has the file's other files.
 fn compiled(folder: &Path, source: &str) -> (bool, String) {
-    let sysroot = Command::new("rustc").args(["--print", "sysroot"]).output().expect("there is a compiler");
+    let sysroot = Command::new("rustc")
+        .args(["--print", "sysroot"])
+        .output()
+        .expect("there is a compiler");
     let sysroot = PathBuf::from(text(&sysroot).trim());
     fs::write(folder.join("source.rs"), source).expect("a file");
     let output = confine("compiler", &[&sysroot], folder)
@@ -175,7 +252,10 @@ fn compiled(folder: &Path, source: &str) -> (bool, String) {
         .args([folder, &folder.join("source.rs")])
         .output()
         .expect("it can be started");
-    (output.status.success(), String::from_utf8_lossy(&output.stderr).into_owned())
+    (
+        output.status.success(),
+        String::from_utf8_lossy(&output.stderr).into_owned(),
+    )
 }
 
 /// The rules for hand-ins refuse such words. Here nobody looks at the rules.
@@ -184,13 +264,20 @@ fn a_compiler_cannot_be_made_to_read_other_files() {
     let [own, others] = [(); 2].map(|()| tempfile::tempdir().expect("a folder"));
     fs::write(own.path().join("own"), "text").expect("a file");
     fs::write(others.path().join("secret"), "text").expect("a file");
-    let includes =
-        |file: &Path| compiled(own.path(), &format!("pub const TEXT: &[u8] = include_bytes!({file:?});"));
+    let includes = |file: &Path| {
+        compiled(
+            own.path(),
+            &format!("pub const TEXT: &[u8] = include_bytes!({file:?});"),
+        )
+    };
     let (is_compiled, errors) = includes(&own.path().join("own"));
     assert!(is_compiled, "{errors}");
     for file in [&others.path().join("secret"), Path::new("/etc/shadow")] {
         let (is_compiled, errors) = includes(file);
-        assert!(!is_compiled && errors.contains("Permission denied"), "{file:?}: {errors}");
+        assert!(
+            !is_compiled && errors.contains("Permission denied"),
+            "{file:?}: {errors}"
+        );
     }
 }
 
@@ -203,7 +290,10 @@ fn roots_compilers_have_none_of_its_capabilities() {
         .expect("it can be started");
     let lines = text(&output);
     assert!(
-        lines.lines().count() == 2 && lines.lines().all(|line| line.ends_with("\t0000000000000000")),
+        lines.lines().count() == 2
+            && lines
+                .lines()
+                .all(|line| line.ends_with("\t0000000000000000")),
         "{lines}"
     );
 }

@@ -4,7 +4,8 @@
 #![cfg(target_os = "linux")]
 
 use landlock::{
-    ABI, Access, AccessFs, Ruleset, RulesetAttr, RulesetCreatedAttr, RulesetStatus, path_beneath_rules,
+    ABI, Access, AccessFs, Ruleset, RulesetAttr, RulesetCreatedAttr, RulesetStatus,
+    path_beneath_rules,
 };
 use rustix::process::{Pid, Signal, kill_process};
 use std::fs;
@@ -33,7 +34,10 @@ fn write(path: &Path, text: &str) {
 
 /// Writes the workspace. One crate uses another, and that one uses `dependency`, a line of a manifest.
 fn write_workspace(folder: &Path, dependency: &str) {
-    write(&folder.join("Cargo.toml"), &format!("[workspace]\nresolver = \"3\"\nmembers = {PACKAGES:?}\n"));
+    write(
+        &folder.join("Cargo.toml"),
+        &format!("[workspace]\nresolver = \"3\"\nmembers = {PACKAGES:?}\n"),
+    );
     write(&folder.join("Cargo.lock"), "version = 4\n");
     for path in PACKAGES {
         let name = path.rsplit('/').next().expect("a name");
@@ -53,13 +57,23 @@ fn write_workspace(folder: &Path, dependency: &str) {
 /// The grader's command to build the workspace. It works in a folder `work` beside it.
 fn prepare(outer: &TempDir) -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_grade"));
-    command.arg("prepare").arg("--workspace").arg(outer.path().join("lab"));
-    command.arg("--work").arg(outer.path().join("above/work")).current_dir(outer.path().join("lab"));
+    command
+        .arg("prepare")
+        .arg("--workspace")
+        .arg(outer.path().join("lab"));
+    command
+        .arg("--work")
+        .arg(outer.path().join("above/work"))
+        .current_dir(outer.path().join("lab"));
     command
 }
 
 fn assert_built(output: &Output) {
-    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+    assert!(
+        output.status.success(),
+        "{}",
+        String::from_utf8_lossy(&output.stderr)
+    );
 }
 
 /// Starts a command as on Linux from 5.13 to 5.18, whose version of Landlock lets no confined process move a file to another folder.
@@ -67,10 +81,18 @@ fn run_with_first_landlock(mut command: Command) -> Output {
     let all = AccessFs::from_all(ABI::V1);
     // Restricts a thread that ends at once, and what it starts.
     let thread = std::thread::spawn(move || {
-        let rules = Ruleset::default().handle_access(all).and_then(|rules| rules.create());
+        let rules = Ruleset::default()
+            .handle_access(all)
+            .and_then(|rules| rules.create());
         let rules = rules.and_then(|rules| rules.add_rules(path_beneath_rules(["/"], all)));
-        let status = rules.and_then(|rules| rules.restrict_self()).expect("Landlock");
-        assert_eq!(status.ruleset, RulesetStatus::FullyEnforced, "this kernel has no Landlock");
+        let status = rules
+            .and_then(|rules| rules.restrict_self())
+            .expect("Landlock");
+        assert_eq!(
+            status.ruleset,
+            RulesetStatus::FullyEnforced,
+            "this kernel has no Landlock"
+        );
         command.output()
     });
     thread.join().expect("no panic").expect("it can be started")
@@ -89,14 +111,24 @@ fn a_work_folder_in_which_no_program_can_be_run_is_named() {
     let outer = tempfile::tempdir().expect("a folder");
     let mount = "mount -t tmpfs -o noexec none \"$0\" || exit 77; TMPDIR=$0 exec \"$@\"";
     let mut command = Command::new("unshare");
-    command.args(["--map-root-user", "--mount", "sh", "-c", mount]).arg(outer.path());
-    let output = command.args([env!("CARGO_BIN_EXE_grade"), "prepare"]).output().expect("util-linux");
-    if output.status.code() == Some(77) || String::from_utf8_lossy(&output.stderr).starts_with("unshare: ") {
+    command
+        .args(["--map-root-user", "--mount", "sh", "-c", mount])
+        .arg(outer.path());
+    let output = command
+        .args([env!("CARGO_BIN_EXE_grade"), "prepare"])
+        .output()
+        .expect("util-linux");
+    if output.status.code() == Some(77)
+        || String::from_utf8_lossy(&output.stderr).starts_with("unshare: ")
+    {
         eprintln!("not tried: {}", String::from_utf8_lossy(&output.stderr));
         return;
     }
     let said = String::from_utf8_lossy(&output.stderr);
-    assert!(said.contains("does not allow programs to be run") && said.lines().count() == 1, "{said}");
+    assert!(
+        said.contains("does not allow programs to be run") && said.lines().count() == 1,
+        "{said}"
+    );
 }
 
 #[test]
@@ -117,17 +149,31 @@ fn a_grading_that_is_stopped_ends_soon_with_all_that_it_has_started() {
         .arg(path("lab"))
         .arg("--work")
         .arg(path("work"));
-    let grading = command.stdout(Stdio::null()).stderr(Stdio::piped()).spawn().expect("it can be started");
+    let grading = command
+        .stdout(Stdio::null())
+        .stderr(Stdio::piped())
+        .spawn()
+        .expect("it can be started");
     let asked = Instant::now();
     while !path("work/workspace/labgob/begun").exists() {
-        assert!(asked.elapsed() < Duration::from_secs(100), "the build has not begun");
+        assert!(
+            asked.elapsed() < Duration::from_secs(100),
+            "the build has not begun"
+        );
         std::thread::sleep(Duration::from_millis(10));
     }
     let stopped = Instant::now();
     kill_process(Pid::from_child(&grading), Signal::INT).expect("it runs");
     let output = grading.wait_with_output().expect("it ends");
-    assert!(String::from_utf8_lossy(&output.stderr).contains("it was stopped"), "{output:?}");
-    assert!(stopped.elapsed() < Duration::from_secs(8), "{:?}", stopped.elapsed());
+    assert!(
+        String::from_utf8_lossy(&output.stderr).contains("it was stopped"),
+        "{output:?}"
+    );
+    assert!(
+        stopped.elapsed() < Duration::from_secs(8),
+        "{:?}",
+        stopped.elapsed()
+    );
 }
 
 /// Of how the user builds for himself, only the places of crates hold: here a folder with a crate that is nowhere else.
@@ -136,9 +182,15 @@ fn the_users_own_settings_of_cargo_change_no_build() {
     let outer = tempfile::tempdir().expect("a folder");
     let path = |path: &str| outer.path().join(path);
     write_workspace(&path("lab"), "only-here = \"1\"");
-    write(&path("lab/crates/only-here/Cargo.toml"), "[package]\nname = \"only-here\"\nversion = \"1.0.0\"\n");
+    write(
+        &path("lab/crates/only-here/Cargo.toml"),
+        "[package]\nname = \"only-here\"\nversion = \"1.0.0\"\n",
+    );
     write(&path("lab/crates/only-here/src/lib.rs"), "");
-    write(&path("lab/crates/only-here/.cargo-checksum.json"), "{\"files\":{},\"package\":null}");
+    write(
+        &path("lab/crates/only-here/.cargo-checksum.json"),
+        "{\"files\":{},\"package\":null}",
+    );
     let wrapper = path("wrapper");
     write(&wrapper, "#!/bin/sh\necho the wrapper runs >&2\nexit 1\n");
     fs::set_permissions(&wrapper, fs::Permissions::from_mode(0o755)).expect("a mode");
@@ -147,20 +199,27 @@ fn the_users_own_settings_of_cargo_change_no_build() {
          [profile.dev.package.none]\nopt-level = 1\n\
          [target.'cfg(all())']\nlinker = {wrapper:?}\nrustflags = [\"--none\"]\n"
     );
-    let places = "[source.crates-io]\nreplace-with = \"here\"\n[source.here]\ndirectory = \"crates\"\n";
+    let places =
+        "[source.crates-io]\nreplace-with = \"here\"\n[source.here]\ndirectory = \"crates\"\n";
     write(&path("lab/.cargo/config.toml"), &format!("{own}{places}"));
     write(&path("above/.cargo/config.toml"), &own);
     write(&path("home/config"), &own);
     let mut command = prepare(&outer);
-    command.env("CARGO_HOME", path("home")).env("RUSTC_WRAPPER", &wrapper).env("CARGO_BUILD_TARGET", "none");
+    command
+        .env("CARGO_HOME", path("home"))
+        .env("RUSTC_WRAPPER", &wrapper)
+        .env("CARGO_BUILD_TARGET", "none");
     assert_built(&command.output().expect("it can be started"));
 }
 
 /// The files with this ending that cargo has built below this folder.
 fn built(target: &Path, end: &str) -> Vec<PathBuf> {
-    let built =
-        fs::read_dir(target.join("debug/deps")).expect("a folder").map(|entry| entry.expect("a file").path());
-    built.filter(|path| path.extension().is_some_and(|other| other == end)).collect()
+    let built = fs::read_dir(target.join("debug/deps"))
+        .expect("a folder")
+        .map(|entry| entry.expect("a file").path());
+    built
+        .filter(|path| path.extension().is_some_and(|other| other == end))
+        .collect()
 }
 
 #[test]
@@ -171,9 +230,18 @@ fn what_cargo_has_built_in_the_workspace_is_taken_unless_it_is_built_in_another_
     write_workspace(&lab, "");
     // The grader builds nothing in increments, as the lab does with its own crates.
     for (own, taken) in [("", PACKAGES.len() - 2), ("opt-level = 1", 0)] {
-        write(&lab.join(".cargo/config.toml"), &format!("[profile.dev]\nincremental = false\n{own}\n"));
+        write(
+            &lab.join(".cargo/config.toml"),
+            &format!("[profile.dev]\nincremental = false\n{own}\n"),
+        );
         let mut cargo = Command::new(env!("CARGO"));
-        assert_built(&cargo.args(["build", "--workspace"]).current_dir(&lab).output().expect("cargo"));
+        assert_built(
+            &cargo
+                .args(["build", "--workspace"])
+                .current_dir(&lab)
+                .output()
+                .expect("cargo"),
+        );
         for library in built(&lab.join("target"), "rlib") {
             let text = fs::read(&library).expect("a library");
             fs::write(&library, [&text, MARK].concat()).expect("it can be changed");
@@ -190,7 +258,11 @@ fn what_cargo_has_built_in_the_workspace_is_taken_unless_it_is_built_in_another_
         // Otherwise cargo would build all this again when the workspace's build has changed or is gone.
         let place = lab.join("target").display().to_string();
         for notes in built(&target, "d") {
-            assert!(!fs::read_to_string(&notes).expect("a text").contains(&place), "{}", notes.display());
+            assert!(
+                !fs::read_to_string(&notes).expect("a text").contains(&place),
+                "{}",
+                notes.display()
+            );
         }
         fs::remove_dir_all(lab.join("target")).expect("it was built");
     }

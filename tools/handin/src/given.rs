@@ -26,14 +26,20 @@ fn open(workspace: &Path) -> Result<Option<Archive<GzDecoder<File>>>> {
 
 /// Unpacks the given files into the folder `to`. Returns false if the workspace has no archive of them.
 pub fn unpack(workspace: &Path, to: &Path) -> Result<bool> {
-    let Some(mut archive) = open(workspace)? else { return Ok(false) };
-    archive.unpack(to).with_context(|| format!("cannot unpack {ARCHIVE}"))?;
+    let Some(mut archive) = open(workspace)? else {
+        return Ok(false);
+    };
+    archive
+        .unpack(to)
+        .with_context(|| format!("cannot unpack {ARCHIVE}"))?;
     Ok(true)
 }
 
 /// The files of a workspace that are not as they were given. Ends of lines do not count: git changes them on some systems.
 pub fn changed(workspace: &Path) -> Result<Vec<String>> {
-    let Some(mut archive) = open(workspace)? else { return Ok(Vec::new()) };
+    let Some(mut archive) = open(workspace)? else {
+        return Ok(Vec::new());
+    };
     let mut changed = Vec::new();
     for entry in archive.entries()? {
         let mut entry = entry.with_context(|| format!("{ARCHIVE} is damaged"))?;
@@ -44,7 +50,9 @@ pub fn changed(workspace: &Path) -> Result<Vec<String>> {
         let mut given = Vec::new();
         entry.read_to_end(&mut given)?;
         let is_same = fs::read(workspace.join(&path)).is_ok_and(|own| {
-            own.iter().filter(|byte| **byte != b'\r').eq(given.iter().filter(|byte| **byte != b'\r'))
+            own.iter()
+                .filter(|byte| **byte != b'\r')
+                .eq(given.iter().filter(|byte| **byte != b'\r'))
         });
         if !is_same {
             changed.push(path.display().to_string());

@@ -26,7 +26,10 @@ fn main() -> ExitCode {
     let (word, file) = (arguments.next().unwrap_or_default(), arguments.next());
     let (done, what) = match (&*word, file) {
         ("--check", _) => (read(Lab::Three).map(drop), ""),
-        ("--fold", Some(file)) => (modules::fold(Path::new(""), &file).map(|text| print!("{text}")), ""),
+        ("--fold", Some(file)) => (
+            modules::fold(Path::new(""), &file).map(|text| print!("{text}")),
+            "",
+        ),
         _ => (pack(&word), "; nothing was packed"),
     };
     if let Err(why) = done {
@@ -41,7 +44,9 @@ fn pack(word: &str) -> Result<()> {
     let solution = read(part.lab())?;
     compile(&solution)?;
 
-    let now = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH)?.as_secs();
+    let now = SystemTime::now()
+        .duration_since(SystemTime::UNIX_EPOCH)?
+        .as_secs();
     let mut archive = ustar::Archive::begin();
     for (file, text) in &solution.files {
         archive.file(Path::new(file.name), text.as_bytes(), now)?;
@@ -54,7 +59,11 @@ fn pack(word: &str) -> Result<()> {
         println!("  {:<10} {:>7} bytes", file.name, text.len());
     }
     threads::warn(part);
-    let graded = if word.is_empty() { String::new() } else { format!(" LAB={part}") };
+    let graded = if word.is_empty() {
+        String::new()
+    } else {
+        format!(" LAB={part}")
+    };
     println!("List what is in it:                    tar tvf {name}");
     println!("See the score before you upload it:    make grade{graded} HANDIN={name}");
     Ok(())
@@ -62,19 +71,28 @@ fn pack(word: &str) -> Result<()> {
 
 /// The solution in this workspace, if it breaks no rule.
 fn read(lab: Lab) -> Result<Solution> {
-    let mut solution = Solution { lab, files: Vec::new() };
+    let mut solution = Solution {
+        lab,
+        files: Vec::new(),
+    };
     for file in lab.files() {
         let path = Path::new(file.path);
         ensure!(path.exists(), "{} is missing", file.path);
         ensure!(
-            path.metadata().is_ok_and(|file| file.is_file() && file.len() > 0)
+            path.metadata()
+                .is_ok_and(|file| file.is_file() && file.len() > 0)
                 && fs::File::open(path).is_ok(),
             "{} is empty, or is not a readable file",
             file.path
         );
-        solution.files.push((file, modules::fold(Path::new(""), file.path)?));
+        solution
+            .files
+            .push((file, modules::fold(Path::new(""), file.path)?));
     }
-    let broken = solution.violations().inspect(|violation| eprintln!("rules: {violation}")).count();
+    let broken = solution
+        .violations()
+        .inspect(|violation| eprintln!("rules: {violation}"))
+        .count();
     ensure!(broken == 0, "a file breaks a rule for hand-ins (see above)");
     Ok(solution)
 }
@@ -93,7 +111,10 @@ fn compile(solution: &Solution) -> Result<()> {
     if changed.is_empty() {
         println!("Compiling the workspace with your files ...");
         let is_built = build("build").status()?.success();
-        ensure!(is_built, "the workspace does not compile with your files (see above)");
+        ensure!(
+            is_built,
+            "the workspace does not compile with your files (see above)"
+        );
         return Ok(());
     }
     println!(
@@ -103,7 +124,9 @@ fn compile(solution: &Solution) -> Result<()> {
     println!("Compiling your files with them ...");
     let copy = copy(solution)?;
     let mut check = build("check");
-    check.current_dir(&copy).env("CARGO_TARGET_DIR", copy.with_file_name("target"));
+    check
+        .current_dir(&copy)
+        .env("CARGO_TARGET_DIR", copy.with_file_name("target"));
     if !check.status()?.success() {
         let is_root = |path: &String| path.ends_with("/src/lib.rs");
         let advice = match changed.iter().find(|path| is_root(path)) {

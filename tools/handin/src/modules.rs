@@ -39,7 +39,8 @@ pub type Find<'a> = &'a dyn Fn(&Path) -> Option<Result<String>>;
 pub fn fold(workspace: &Path, path: &str) -> Result<String> {
     let find = |file: &Path| {
         let read = || {
-            let bytes = fs::read(file).with_context(|| format!("cannot read {}", file.display()))?;
+            let bytes =
+                fs::read(file).with_context(|| format!("cannot read {}", file.display()))?;
             rules::decode(bytes).map_err(|why| anyhow!("{} {why}", file.display()))
         };
         file.is_file().then(read)
@@ -62,21 +63,41 @@ fn fold_text(
     folder: &Path,
     depth: usize,
 ) -> Result<String> {
-    ensure!(depth < DEEPEST, "{} is one of more than {DEEPEST} modules in each other", file.display());
+    ensure!(
+        depth < DEEPEST,
+        "{} is one of more than {DEEPEST} modules in each other",
+        file.display()
+    );
     let mut folded = String::new();
     let mut done = 0;
-    for Declared { names, file: named, attribute, semicolon } in declared(text) {
+    for Declared {
+        names,
+        file: named,
+        attribute,
+        semicolon,
+    } in declared(text)
+    {
         // The folder for the module's own modules, if it is not the file's own folder.
-        let module = names.iter().fold(folder.to_path_buf(), |folder, name| folder.join(name));
+        let module = names
+            .iter()
+            .fold(folder.to_path_buf(), |folder, name| folder.join(name));
         let candidates = match named {
             Some(named) if names.len() == 1 => vec![file.with_file_name(named)],
             Some(named) => vec![module.with_file_name(named)],
             None => vec![module.with_extension("rs"), module.join("mod.rs")],
         };
-        let found = candidates.into_iter().find_map(|file| Some((find(&file)?, file)));
+        let found = candidates
+            .into_iter()
+            .find_map(|file| Some((find(&file)?, file)));
         // Without a file, the compiler says what is missing, if it is needed.
-        let Some((inside, found)) = found else { continue };
-        let folder = if attribute.is_empty() { module } else { found.with_file_name("") };
+        let Some((inside, found)) = found else {
+            continue;
+        };
+        let folder = if attribute.is_empty() {
+            module
+        } else {
+            found.with_file_name("")
+        };
         let path = format!("{}/{}.rs", path.trim_end_matches(".rs"), names.join("/"));
         let inside = fold_text(find, &inside?, &found, &path, &folder, depth + 1)?;
         folded += &text[done..attribute.start];
@@ -88,15 +109,24 @@ fn fold_text(
         folded += &format!("{END}{path}\n");
         done = semicolon + 1;
         // A few small files that declare each other could make a text without end.
-        ensure!(folded.len() as u64 <= LARGEST_FILE, too_large(file, folded.len()));
+        ensure!(
+            folded.len() as u64 <= LARGEST_FILE,
+            too_large(file, folded.len())
+        );
     }
     folded += &text[done..];
-    ensure!(folded.len() as u64 <= LARGEST_FILE, too_large(file, folded.len()));
+    ensure!(
+        folded.len() as u64 <= LARGEST_FILE,
+        too_large(file, folded.len())
+    );
     Ok(folded)
 }
 
 fn too_large(file: &Path, size: usize) -> String {
-    format!("{} has {size} bytes with its modules; the grader takes {LARGEST_FILE}", file.display())
+    format!(
+        "{} has {size} bytes with its modules; the grader takes {LARGEST_FILE}",
+        file.display()
+    )
 }
 
 /// The modules of a text that have files of their own, in the order of the text. None if it cannot be split into tokens: the compiler
@@ -128,7 +158,12 @@ fn find_declared(stream: TokenStream, around: &mut Vec<String>, found: &mut Vec<
                         let names = around.iter().cloned().chain([name]).collect();
                         let (file, attribute) = attribute.take().unzip();
                         let attribute = attribute.unwrap_or(semicolon..semicolon);
-                        found.push(Declared { names, file, attribute, semicolon });
+                        found.push(Declared {
+                            names,
+                            file,
+                            attribute,
+                            semicolon,
+                        });
                     }
                     TokenTree::Group(body)
                         if body.delimiter() == Delimiter::Brace && around.len() < DEEPEST =>
@@ -142,7 +177,9 @@ fn find_declared(stream: TokenStream, around: &mut Vec<String>, found: &mut Vec<
             }
             // The end of another item.
             [TokenTree::Punct(mark), ..] if mark.as_char() == ';' => attribute = None,
-            [TokenTree::Group(body), ..] if body.delimiter() == Delimiter::Brace => attribute = None,
+            [TokenTree::Group(body), ..] if body.delimiter() == Delimiter::Brace => {
+                attribute = None
+            }
             _ => {}
         }
     }
@@ -152,9 +189,11 @@ fn find_declared(stream: TokenStream, around: &mut Vec<String>, found: &mut Vec<
 fn path_in(attribute: TokenStream) -> Option<String> {
     let trees: Vec<TokenTree> = attribute.into_iter().collect();
     match &trees[..] {
-        [TokenTree::Ident(word), TokenTree::Punct(_), TokenTree::Literal(path)] if word == "path" => {
-            Some(path.to_string().trim_matches('"').to_string())
-        }
+        [
+            TokenTree::Ident(word),
+            TokenTree::Punct(_),
+            TokenTree::Literal(path),
+        ] if word == "path" => Some(path.to_string().trim_matches('"').to_string()),
         _ => None,
     }
 }
@@ -180,13 +219,19 @@ pub fn unfold(path: &str, text: &str) -> Vec<(String, String)> {
 fn first_module<'a>(path: &str, text: &'a str) -> Option<(&'a str, &'a str, &'a str, &'a str)> {
     text.match_indices(BEGIN).find_map(|(at, _)| {
         let (module, inside) = text[at + BEGIN.len()..].split_once('\n')?;
-        let below =
-            module.strip_prefix(path.trim_end_matches(".rs"))?.strip_prefix('/')?.strip_suffix(".rs")?;
-        let is_name = |name: &str| !name.is_empty() && name.chars().all(|c| c.is_alphanumeric() || c == '_');
+        let below = module
+            .strip_prefix(path.trim_end_matches(".rs"))?
+            .strip_prefix('/')?
+            .strip_suffix(".rs")?;
+        let is_name =
+            |name: &str| !name.is_empty() && name.chars().all(|c| c.is_alphanumeric() || c == '_');
         let end = format!("\n{END}{module}\n");
         let last = inside.find(&end)?;
         let (inside, after) = (&inside[..=last], &inside[last + end.len()..]);
-        below.split('/').all(is_name).then_some((&text[..at], module, inside, after))
+        below
+            .split('/')
+            .all(is_name)
+            .then_some((&text[..at], module, inside, after))
     })
 }
 
@@ -208,8 +253,14 @@ mod tests {
     #[test]
     fn modules_are_put_where_they_are_declared_and_come_back() {
         let files = [
-            (RAFT, "//! Raft\npub(crate) mod election; // votes\n\nmod log {\n    mod entry;\n}\nfn f() {}"),
-            ("raft/src/raft/election.rs", "//! Elections\nmod timer;\n\nfn vote() {}\n"),
+            (
+                RAFT,
+                "//! Raft\npub(crate) mod election; // votes\n\nmod log {\n    mod entry;\n}\nfn f() {}",
+            ),
+            (
+                "raft/src/raft/election.rs",
+                "//! Elections\nmod timer;\n\nfn vote() {}\n",
+            ),
             ("raft/src/raft/election/timer.rs", "fn tick() {}\n"),
             ("raft/src/raft/log/entry.rs", "struct Entry;\n"),
         ];
@@ -220,13 +271,19 @@ mod tests {
             assert_eq!(folded.matches(last).count(), 1, "{last} in {folded}");
         }
         let unfolded = unfold(RAFT, &folded);
-        assert_eq!(unfolded, files.map(|(path, text)| (path.to_string(), text.to_string())));
+        assert_eq!(
+            unfolded,
+            files.map(|(path, text)| (path.to_string(), text.to_string()))
+        );
     }
 
     #[test]
     fn a_module_lies_in_each_place_where_the_compiler_looks() {
         let files = [
-            (RAFT, "mod a;\n#[path = \"beside.rs\"]\nmod b;\nmod r#try;\n#[cfg(test)]\nmod none;\n"),
+            (
+                RAFT,
+                "mod a;\n#[path = \"beside.rs\"]\nmod b;\nmod r#try;\n#[cfg(test)]\nmod none;\n",
+            ),
             ("raft/src/raft/a/mod.rs", "mod below;"),
             ("raft/src/raft/a/below.rs", "const A: u8 = 1;\n"),
             ("raft/src/beside.rs", "\u{feff}mod other;\n"),
@@ -235,19 +292,30 @@ mod tests {
         ];
         let folded = fold(workspace(&files).path(), RAFT).unwrap();
         let expected = [
-            (RAFT, "mod a;\n\nmod b;\nmod r#try;\n#[cfg(test)]\nmod none;\n"),
+            (
+                RAFT,
+                "mod a;\n\nmod b;\nmod r#try;\n#[cfg(test)]\nmod none;\n",
+            ),
             ("raft/src/raft/a.rs", "mod below;"),
             ("raft/src/raft/a/below.rs", "const A: u8 = 1;\n"),
             ("raft/src/raft/b.rs", "mod other;\n"),
             ("raft/src/raft/b/other.rs", "const B: u8 = 2;\n"),
             ("raft/src/raft/try.rs", "\n"),
         ];
-        assert_eq!(unfold(RAFT, &folded), expected.map(|(path, text)| (path.to_string(), text.to_string())));
+        assert_eq!(
+            unfold(RAFT, &folded),
+            expected.map(|(path, text)| (path.to_string(), text.to_string()))
+        );
     }
 
     #[test]
     fn a_text_without_modules_is_packed_byte_for_byte() {
-        for text in ["", "fn f() {}\r\n", "' // cannot be split into tokens\nmod a;", "mod a { }\nmod b;"] {
+        for text in [
+            "",
+            "fn f() {}\r\n",
+            "' // cannot be split into tokens\nmod a;",
+            "mod a { }\nmod b;",
+        ] {
             let workspace = workspace(&[(RAFT, text)]);
             assert_eq!(fold(workspace.path(), RAFT).unwrap(), text);
             assert_eq!(unfold(RAFT, text), [(RAFT.to_string(), text.to_string())]);
@@ -258,7 +326,10 @@ mod tests {
     fn a_module_that_declares_itself_is_refused() {
         let files = [(RAFT, "#[path = \"raft.rs\"]\nmod a;\n")];
         assert!(
-            fold(workspace(&files).path(), RAFT).unwrap_err().to_string().contains("modules in each other")
+            fold(workspace(&files).path(), RAFT)
+                .unwrap_err()
+                .to_string()
+                .contains("modules in each other")
         );
     }
 

@@ -17,7 +17,9 @@ pub struct Solution {
 impl Solution {
     /// All source files as the student knows them, with their paths in the workspace. Each module has one.
     pub fn sources(&self) -> impl Iterator<Item = (String, String)> {
-        self.files.iter().flat_map(|(file, text)| unfold(file.path, text))
+        self.files
+            .iter()
+            .flat_map(|(file, text)| unfold(file.path, text))
     }
 
     /// What breaks a rule for hand-ins.
@@ -30,6 +32,7 @@ impl Solution {
 
     /// Writes the source files into a workspace.
     pub fn lay(&self, workspace: &Path) -> Result<()> {
-        self.sources().try_for_each(|(path, text)| crate::write(&workspace.join(path), text))
+        self.sources()
+            .try_for_each(|(path, text)| crate::write(&workspace.join(path), text))
     }
 }

@@ -19,7 +19,13 @@ impl Archive {
 
     /// Adds a folder.
     pub fn folder(&mut self, name: &str, changed: u64) -> io::Result<()> {
-        self.member(Path::new(&format!("{name}/")), EntryType::Directory, 0o755, &[], changed)
+        self.member(
+            Path::new(&format!("{name}/")),
+            EntryType::Directory,
+            0o755,
+            &[],
+            changed,
+        )
     }
 
     /// Adds a file.
@@ -94,9 +100,21 @@ mod tests {
         let mut read = tar::Archive::new(&bytes[..]);
         let members = read.entries().unwrap().map(|entry| {
             let entry = entry.unwrap();
-            (entry.path().unwrap().display().to_string(), entry.header().mtime().unwrap())
+            (
+                entry.path().unwrap().display().to_string(),
+                entry.header().mtime().unwrap(),
+            )
         });
-        let expected = [("lab3/", 7), (&long, 7), ("a", TIME), ("b/x", TIME), ("c", TIME)];
-        assert_eq!(members.collect::<Vec<_>>(), expected.map(|(name, time)| (name.to_string(), time)));
+        let expected = [
+            ("lab3/", 7),
+            (&long, 7),
+            ("a", TIME),
+            ("b/x", TIME),
+            ("c", TIME),
+        ];
+        assert_eq!(
+            members.collect::<Vec<_>>(),
+            expected.map(|(name, time)| (name.to_string(), time))
+        );
     }
 }

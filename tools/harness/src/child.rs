@@ -94,16 +94,24 @@ fn run_in_real_time(limit: Duration, (name, test): Test, start: &Start) -> Vec<S
     }
     logger::install(false, is_observed, false);
     let own = leftovers::Own::now();
-    crate::thread_limit::threads_of_the_pool().into_iter().for_each(labrpc::limit_threads);
+    crate::thread_limit::threads_of_the_pool()
+        .into_iter()
+        .for_each(labrpc::limit_threads);
 
     let (done, finished) = channel();
-    let thread = std::thread::Builder::new().name(name.to_string()).spawn(move || {
-        threads::as_test(test);
-        // Ignore the error: the receiver exists, because the main thread waits for this message.
-        let _ = done.send(());
-    });
+    let thread = std::thread::Builder::new()
+        .name(name.to_string())
+        .spawn(move || {
+            threads::as_test(test);
+            // Ignore the error: the receiver exists, because the main thread waits for this message.
+            let _ = done.send(());
+        });
     let thread = thread.unwrap_or_else(|e| watch::fail_to_start(&e));
-    let interval = if start.wishes.counts_threads { COUNT_INTERVAL } else { watch::INTERVAL };
+    let interval = if start.wishes.counts_threads {
+        COUNT_INTERVAL
+    } else {
+        watch::INTERVAL
+    };
     while finished.recv_timeout(interval) == Err(RecvTimeoutError::Timeout) {
         if start.wishes.counts_threads {
             peak::count();

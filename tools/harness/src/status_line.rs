@@ -27,8 +27,15 @@ impl StatusLine {
     pub fn new(prints_log: bool) -> StatusLine {
         let can_clear = variable("TERM").is_some_and(|terminal| terminal != "dumb");
         let can_change = std::io::stderr().is_terminal() && can_clear && !prints_log;
-        let interval = if can_change { TERMINAL_INTERVAL } else { LOG_INTERVAL };
-        StatusLine { can_change, state: Mutex::new((Instant::now() + interval, false)) }
+        let interval = if can_change {
+            TERMINAL_INTERVAL
+        } else {
+            LOG_INTERVAL
+        };
+        StatusLine {
+            can_change,
+            state: Mutex::new((Instant::now() + interval, false)),
+        }
     }
 
     /// Shows the text if it is time for another one. Call this at least twice a second.

@@ -14,8 +14,13 @@ pub fn fitted(text: &str, to: impl AsFd) -> String {
     let width = width(to);
     let lines = text.split_inclusive('\n').map(|line| wrapped(line, width));
     let text: String = lines.collect();
-    let has_colours = variable("NO_COLOR").is_none() && variable("TERM").is_some_and(|name| name != "dumb");
-    if has_colours { text.replace("... FAILED after", "... \x1b[31mFAILED\x1b[0m after") } else { text }
+    let has_colours =
+        variable("NO_COLOR").is_none() && variable("TERM").is_some_and(|name| name != "dumb");
+    if has_colours {
+        text.replace("... FAILED after", "... \x1b[31mFAILED\x1b[0m after")
+    } else {
+        text
+    }
 }
 
 /// How many columns a terminal has.
@@ -27,16 +32,26 @@ pub(crate) fn width(terminal: impl AsFd) -> usize {
 /// A line in parts that are no longer than `width`, if words allow it. Commands stay whole, to be copied.
 fn wrapped(line: &str, width: usize) -> String {
     if line.chars().count() <= width
-        || ["make ", "LAB_SIM=", "log: ", "picture: "].iter().any(|word| line.trim_start().starts_with(word))
+        || ["make ", "LAB_SIM=", "log: ", "picture: "]
+            .iter()
+            .any(|word| line.trim_start().starts_with(word))
     {
         return line.to_string();
     }
     let begin = line.len() - line.trim_start().len();
     // The text of an event stands behind its number and its time.
-    let is_event =
-        line.trim_start().split_once(". ").is_some_and(|(number, _)| number.parse::<u32>().is_ok());
-    let indent = " ".repeat(if is_event { line.find(" s  ").map_or(begin, |at| at + 4) } else { begin + 2 });
-    let options = Options::new(width).subsequent_indent(&indent).break_words(false);
+    let is_event = line
+        .trim_start()
+        .split_once(". ")
+        .is_some_and(|(number, _)| number.parse::<u32>().is_ok());
+    let indent = " ".repeat(if is_event {
+        line.find(" s  ").map_or(begin, |at| at + 4)
+    } else {
+        begin + 2
+    });
+    let options = Options::new(width)
+        .subsequent_indent(&indent)
+        .break_words(false);
     textwrap::fill(line, options.word_splitter(WordSplitter::NoHyphenation))
 }
 

@@ -41,28 +41,51 @@ impl Default for History {
 impl History {
     /// An empty history that begins now.
     pub fn new() -> History {
-        History { begun: Instant::now(), recorded: Mutex::default() }
+        History {
+            begun: Instant::now(),
+            recorded: Mutex::default(),
+        }
     }
 
     /// Runs an operation and records it. `run` returns a get's value, and the operation's id in the record.
     pub fn record(&self, input: KvInput, run: impl FnOnce(&KvInput) -> (String, u64)) {
         let call = self.now();
         let (value, name) = run(&input);
-        let operation = Operation { input, call, output: KvOutput { value }, ret: self.now() };
+        let operation = Operation {
+            input,
+            call,
+            output: KvOutput { value },
+            ret: self.now(),
+        };
         let mut recorded = self.recorded.lock();
         recorded.operations.push(operation);
         recorded.names.push(name);
     }
 
     /// As [`History::record`], if the history may be checked before the operation has returned. `client` has one operation at a time.
-    pub fn record_pending(&self, client: usize, input: KvInput, run: impl FnOnce(&KvInput) -> (String, u64)) {
+    pub fn record_pending(
+        &self,
+        client: usize,
+        input: KvInput,
+        run: impl FnOnce(&KvInput) -> (String, u64),
+    ) {
         if input.op != KvOp::Get {
-            let output = KvOutput { value: String::new() };
-            let write = Operation { input: input.clone(), call: self.now(), output, ret: i64::MAX };
+            let output = KvOutput {
+                value: String::new(),
+            };
+            let write = Operation {
+                input: input.clone(),
+                call: self.now(),
+                output,
+                ret: i64::MAX,
+            };
             self.recorded.lock().pending.push((client, write));
         }
         self.record(input, run);
-        self.recorded.lock().pending.retain(|(other, _)| *other != client);
+        self.recorded
+            .lock()
+            .pending
+            .retain(|(other, _)| *other != client);
     }
 
     /// The time since the history began, in nanoseconds.
@@ -74,7 +97,10 @@ impl History {
     /// longer than `limit`.
     pub fn check(&self, limit: Duration) -> (CheckResult, usize) {
         self.with_all(|operations, _| {
-            (check_operations_timeout(&KvModel, operations, limit), operations.len())
+            (
+                check_operations_timeout(&KvModel, operations, limit),
+                operations.len(),
+            )
         })
     }
 
@@ -100,7 +126,11 @@ impl History {
 
     /// Calls `f` with all operations, and their ids in the record. Those that are pending have none.
     fn with_all<T>(&self, f: impl FnOnce(&[Operation<KvInput, KvOutput>], &[u64]) -> T) -> T {
-        let Recorded { operations, names, pending } = &mut *self.recorded.lock();
+        let Recorded {
+            operations,
+            names,
+            pending,
+        } = &mut *self.recorded.lock();
         let returned = operations.len();
         operations.extend(pending.iter().map(|(_, write)| write.clone()));
         names.resize(operations.len(), u64::MAX);
@@ -118,7 +148,10 @@ fn explain(operations: &[Operation<KvInput, KvOutput>], names: &[u64], begun: In
     let parts = explain_operations(&KvModel, operations, EXPLANATION_LIMIT).parts;
     let began = harness::elapsed().saturating_sub(begun.elapsed());
     let named = |indexes: &[usize]| indexes.iter().map(|i| names[*i]).collect();
-    let mut broken: Vec<_> = parts.iter().filter(|part| part.result == CheckResult::Illegal).collect();
+    let mut broken: Vec<_> = parts
+        .iter()
+        .filter(|part| part.result == CheckResult::Illegal)
+        .collect();
     // Sort the parts by the time at which they broke.
     broken.sort_by_key(|part| part.prefixes[0].refused.first().map(|i| operations[*i].ret));
     let findings: Vec<Finding> = (broken.into_iter())
@@ -132,7 +165,10 @@ fn explain(operations: &[Operation<KvInput, KvOutput>], names: &[u64], begun: In
             }
         })
         .collect();
-    let text = findings.iter().map(|finding| format!("\n  {}", finding.note)).collect();
+    let text = findings
+        .iter()
+        .map(|finding| format!("\n  {}", finding.note))
+        .collect();
     harness::record::found(findings);
     text
 }
@@ -156,13 +192,19 @@ fn describe(
     let (done, all) = (prefix.order.len(), part.operations.len());
     let held = harness::excerpt(&value);
     let key = &operations[part.operations[0]].input.key;
-    let explained = format!("an order explains {done} of its {all} operations; then it holds {held}");
+    let explained =
+        format!("an order explains {done} of its {all} operations; then it holds {held}");
     let Some(broken) = prefix.refused.first().map(|i| &operations[*i]) else {
         return format!("key {key:?}: no order explains all results: {explained}");
     };
     let at = |time: i64| format!("{:.4} s", began.as_secs_f64() + time as f64 / 1e9);
-    let (call, ret, got) = (at(broken.call), at(broken.ret), harness::excerpt(&broken.output.value));
-    let part: Vec<&Operation<KvInput, KvOutput>> = part.operations.iter().map(|i| &operations[*i]).collect();
+    let (call, ret, got) = (
+        at(broken.call),
+        at(broken.ret),
+        harness::excerpt(&broken.output.value),
+    );
+    let part: Vec<&Operation<KvInput, KvOutput>> =
+        part.operations.iter().map(|i| &operations[*i]).collect();
     match reason(&part, broken) {
         Some(Reason::Unseen(write)) => {
             harness::record::about_text(&write.input.value);
@@ -205,7 +247,11 @@ pub fn reason<'a>(
     }
     let got = &get.output.value;
     let is_seen = |write: &Operation<KvInput, KvOutput>| got.contains(&write.input.value);
-    let writes = || part.iter().copied().filter(|operation| operation.input.op != KvOp::Get);
+    let writes = || {
+        part.iter()
+            .copied()
+            .filter(|operation| operation.input.op != KvOp::Get)
+    };
     // The last put between the write and the get, if there is one, or else the write itself: its value must be in what the
     // get got.
     let is_unseen = |write: &&Operation<KvInput, KvOutput>| {
@@ -218,14 +264,25 @@ pub fn reason<'a>(
         return Some(Reason::Unseen(write));
     }
     // Each value ends with the same letter, and has it nowhere else: there is one way to split what was got into values.
-    let values: Vec<&str> =
-        writes().map(|write| write.input.value.as_str()).filter(|value| !value.is_empty()).collect();
+    let values: Vec<&str> = writes()
+        .map(|write| write.input.value.as_str())
+        .filter(|value| !value.is_empty())
+        .collect();
     let end = values.first()?.chars().last()?;
-    if !values.iter().all(|value| value.ends_with(end) && value.matches(end).count() == 1) {
+    if !values
+        .iter()
+        .all(|value| value.ends_with(end) && value.matches(end).count() == 1)
+    {
         return None;
     }
-    let count = |value: &str| got.split_inclusive(end).filter(|other| *other == value).count();
+    let count = |value: &str| {
+        got.split_inclusive(end)
+            .filter(|other| *other == value)
+            .count()
+    };
     let written = |value: &str| values.iter().filter(|other| **other == value).count();
-    let repeated = got.split_inclusive(end).find(|value| count(value) > written(value).max(1));
+    let repeated = got
+        .split_inclusive(end)
+        .find(|value| count(value) > written(value).max(1));
     repeated.map(Reason::Repeated)
 }

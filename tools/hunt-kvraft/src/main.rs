@@ -21,8 +21,11 @@ use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 fn main() -> ExitCode {
-    static PREY: Prey =
-        Prey { test: ("hunt_kvraft", hunt_kvraft), lab: "LAB=3A", lab_with_snapshots: Some("LAB=3B") };
+    static PREY: Prey = Prey {
+        test: ("hunt_kvraft", hunt_kvraft),
+        lab: "LAB=3A",
+        lab_with_snapshots: Some("LAB=3B"),
+    };
     hunt::main(&PREY)
 }
 
@@ -39,7 +42,9 @@ const LAST_CLIENT: &str = "client after the faults";
 
 fn hunt_kvraft() {
     let scenario = hunt::scenario();
-    let host = KvServers { maxraftstate: scenario.snapshots_at };
+    let host = KvServers {
+        maxraftstate: scenario.snapshots_at,
+    };
     let run = Run::begin(host, scenario, "Hunt: key/value service");
     let over = Arc::new(AtomicBool::new(false));
     let history = Arc::new(History::new());
@@ -55,7 +60,11 @@ fn hunt_kvraft() {
                     }
                     client.work(&history);
                     // Now and then a client is idle, while others go on.
-                    let longest = if rand::rng().random_ratio(1, 16) { 500_000 } else { 30_000 };
+                    let longest = if rand::rng().random_ratio(1, 16) {
+                        500_000
+                    } else {
+                        30_000
+                    };
                     sleep(Duration::from_micros(rand::rng().random_range(0..longest)));
                 }
             })
@@ -67,8 +76,14 @@ fn hunt_kvraft() {
     // have seconds.
     let are_done = || clients.iter().all(|client| !client.result().is_empty());
     run.soon(are_done, || {
-        let busy = clients.iter().position(|client| client.result().is_empty()).unwrap_or_default();
-        about(&name(busy), "an operation that a client began has not ended")
+        let busy = clients
+            .iter()
+            .position(|client| client.result().is_empty())
+            .unwrap_or_default();
+        about(
+            &name(busy),
+            "an operation that a client began has not ended",
+        )
     });
 
     let client = Client::new(&run.cluster, LAST_CLIENT.to_string());
@@ -83,11 +98,18 @@ fn hunt_kvraft() {
                 })
             }
         });
-        run.soon(|| !operation.result().is_empty(), || about(LAST_CLIENT, "an operation does not end"));
+        run.soon(
+            || !operation.result().is_empty(),
+            || about(LAST_CLIENT, "an operation does not end"),
+        );
     };
     let get_all = || {
         for key in KEYS {
-            operate(KvInput { op: KvOp::Get, key: key.to_string(), value: String::new() });
+            operate(KvInput {
+                op: KvOp::Get,
+                key: key.to_string(),
+                value: String::new(),
+            });
         }
     };
     get_all();
@@ -96,7 +118,11 @@ fn hunt_kvraft() {
     history.judge(", since servers were cut off");
     run.check_speed(|| {
         let begun = Instant::now();
-        operate(KvInput { op: KvOp::Append, key: "speed".to_string(), value: "x".to_string() });
+        operate(KvInput {
+            op: KvOp::Append,
+            key: "speed".to_string(),
+            value: "x".to_string(),
+        });
         begun.elapsed()
     });
     run.end();
@@ -118,7 +144,10 @@ impl Client {
     fn new(cluster: &Cluster, name: String) -> Client {
         let (number, ends) = cluster.make_client();
         cluster.link_client(number, 0..cluster.n, true);
-        Client { name, clerk: make_clerk(ends) }
+        Client {
+            name,
+            clerk: make_clerk(ends),
+        }
     }
 
     /// Does one operation, any.

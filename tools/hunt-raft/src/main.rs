@@ -20,7 +20,11 @@ use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 fn main() -> ExitCode {
-    static PREY: Prey = Prey { test: ("hunt_raft", hunt_raft), lab: "LAB=2", lab_with_snapshots: None };
+    static PREY: Prey = Prey {
+        test: ("hunt_raft", hunt_raft),
+        lab: "LAB=2",
+        lab_with_snapshots: None,
+    };
     hunt::main(&PREY)
 }
 
@@ -36,10 +40,16 @@ struct Pace {
 }
 
 /// Now and then a leader gets many commands at once: its log becomes longer than the one of its successor.
-const BUSY: Pace = Pace { batches: &[(1..2, 11), (2..8, 4), (10..60, 1)], pause: Duration::from_millis(30) };
+const BUSY: Pace = Pace {
+    batches: &[(1..2, 11), (2..8, 4), (10..60, 1)],
+    pause: Duration::from_millis(30),
+};
 
 /// Such a run finds most bugs as often as a busy one, in two thirds of the processor time.
-const CALM: Pace = Pace { batches: &[(1..2, 11), (2..4, 5)], pause: Duration::from_millis(120) };
+const CALM: Pace = Pace {
+    batches: &[(1..2, 11), (2..4, 5)],
+    pause: Duration::from_millis(120),
+};
 
 fn hunt_raft() {
     let ledger = Arc::new(Ledger::default());
@@ -48,16 +58,32 @@ fn hunt_raft() {
         move |server, life| ledger.begin(server, life)
     });
     // A server that need not wait for the reader of its channel costs half of the time.
-    host.buffer = if rand::rng().random_ratio(3, 4) { 100 } else { 0 };
+    host.buffer = if rand::rng().random_ratio(3, 4) {
+        100
+    } else {
+        0
+    };
     let run = Run::begin(host, hunt::scenario(), "Hunt: Raft");
     let cluster = run.cluster.clone();
     let over = Arc::new(AtomicBool::new(false));
-    let pace = if rand::rng().random_ratio(1, 6) { &BUSY } else { &CALM };
+    let pace = if rand::rng().random_ratio(1, 6) {
+        &BUSY
+    } else {
+        &CALM
+    };
     let clients: Vec<Task<()>> = (0..cluster.scenario.clients)
         .map(|number| {
             let (cluster, ledger, over) = (cluster.clone(), ledger.clone(), over.clone());
             harness::spawn_client(format!("client {number}"), move || {
-                work(&Client { cluster: &cluster, ledger: &ledger, number }, pace, &over);
+                work(
+                    &Client {
+                        cluster: &cluster,
+                        ledger: &ledger,
+                        number,
+                    },
+                    pace,
+                    &over,
+                );
             })
         })
         .collect();
@@ -71,7 +97,11 @@ fn hunt_raft() {
         return;
     }
 
-    let client = Client { cluster: &cluster, ledger: &ledger, number: cluster.scenario.clients };
+    let client = Client {
+        cluster: &cluster,
+        ledger: &ledger,
+        number: cluster.scenario.clients,
+    };
     let mut count = 0;
     // Starts commands, some of them just before the last one, and waits until all servers have applied the last one.
     // Returns how long it takes until the leader has applied it.
@@ -90,18 +120,32 @@ fn hunt_raft() {
         let mut took = None;
         let agrees = || {
             // A leader that has lost its role may have lost the command. Start the command again then.
-            let is_lost = |started: &Started| cluster.state(started.server) != Some((started.term, true));
+            let is_lost =
+                |started: &Started| cluster.state(started.server) != Some((started.term, true));
             if attempt.as_ref().is_none_or(is_lost) {
                 attempt = client.start(command, None);
             }
-            let Some(Started { server, ref life, index, .. }) = attempt else { return false };
+            let Some(Started {
+                server,
+                ref life,
+                index,
+                ..
+            }) = attempt
+            else {
+                return false;
+            };
             if ledger.applied(server, life, index).is_some() {
                 took.get_or_insert(begun.elapsed());
             }
             is_applied_by_all(&ledger, index, command, cluster.n)
         };
         // A right solution passes, even if leaders step down now and then or followers are slow to apply: it has seconds.
-        run.soon(agrees, || format!("not all servers apply a new command: {}", describe(&ledger, cluster.n)));
+        run.soon(agrees, || {
+            format!(
+                "not all servers apply a new command: {}",
+                describe(&ledger, cluster.n)
+            )
+        });
         took.unwrap_or_else(|| begun.elapsed())
     };
     // A server may miss what comes while it is about to wait, and only the last command of several shows that: nothing comes
@@ -115,7 +159,8 @@ fn hunt_raft() {
 
 /// Whether every server has applied this command at `index`.
 fn is_applied_by_all(ledger: &Ledger, index: usize, command: Command, n: usize) -> bool {
-    ledger.decided(index) == Some(Some(command)) && (0..n).all(|server| ledger.last(server) >= index)
+    ledger.decided(index) == Some(Some(command))
+        && (0..n).all(|server| ledger.last(server) >= index)
 }
 
 fn describe(ledger: &Ledger, n: usize) -> String {
@@ -141,7 +186,9 @@ impl Client<'_> {
         let mut servers: Vec<usize> = (0..self.cluster.n).collect();
         servers.shuffle(&mut rand::rng());
         servers.sort_by_key(|server| first != Some(*server));
-        servers.into_iter().find_map(|server| self.ledger.start_on(self.cluster, server, command))
+        servers
+            .into_iter()
+            .find_map(|server| self.ledger.start_on(self.cluster, server, command))
     }
 
     /// Waits until the leader has applied a command, but not for long.
@@ -168,8 +215,13 @@ fn work(client: &Client<'_>, pace: &Pace, over: &AtomicBool) {
             }
             Demand::Rush { server, commands } => (Some(server), commands),
             Demand::Usual => {
-                let batch = pace.batches.choose_weighted(&mut rand::rng(), |(_, share)| *share);
-                (None, rand::rng().random_range(batch.expect("there are shares").0.clone()))
+                let batch = pace
+                    .batches
+                    .choose_weighted(&mut rand::rng(), |(_, share)| *share);
+                (
+                    None,
+                    rand::rng().random_range(batch.expect("there are shares").0.clone()),
+                )
             }
         };
         let mut last: Option<Started> = None;

@@ -28,9 +28,16 @@ impl Nest {
     /// Starts this program with this option as a nest, which calls [`serve`].
     pub(crate) fn start(program: &Path, option: &str) -> Result<Nest> {
         let mut command = Command::new(program);
-        let mut process = command.arg(option).stdin(Stdio::piped()).stdout(Stdio::piped()).spawn()?;
+        let mut process = command
+            .arg(option)
+            .stdin(Stdio::piped())
+            .stdout(Stdio::piped())
+            .spawn()?;
         let output = process.stdout.take().expect("it is a pipe");
-        Ok(Nest { process, output: BufReader::new(output) })
+        Ok(Nest {
+            process,
+            output: BufReader::new(output),
+        })
     }
 
     /// Makes one run.
@@ -52,7 +59,10 @@ pub(crate) fn serve(run: impl Fn(&Trial, bool) -> Outcome) -> Result<()> {
     for line in orders.lines() {
         let (seed, scenario, warns): Order = serde_json::from_str(&line?)?;
         let scenario = scenario.parse().map_err(std::io::Error::other)?;
-        println!("{}", serde_json::to_string(&run(&Trial { seed, scenario }, warns))?);
+        println!(
+            "{}",
+            serde_json::to_string(&run(&Trial { seed, scenario }, warns))?
+        );
     }
     Ok(())
 }

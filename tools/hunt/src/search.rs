@@ -99,7 +99,10 @@ impl Search {
         let warnings = Mutex::new(BTreeMap::new());
         let draw = |number| {
             let seed = self.first_seed.wrapping_add(number);
-            let scenario = self.scenario.clone().unwrap_or_else(|| Scenario::draw(seed, self.snapshots));
+            let scenario = self
+                .scenario
+                .clone()
+                .unwrap_or_else(|| Scenario::draw(seed, self.snapshots));
             Trial { seed, scenario }
         };
         let is_failure = |outcome: Outcome| {
@@ -108,17 +111,40 @@ impl Search {
             }
             outcome.failure
         };
-        let tell = |runs| progress(Progress { runs, is_shrinking: false });
-        let round = Round { workers: self.workers, most: u64::MAX, until: begun + self.time };
+        let tell = |runs| {
+            progress(Progress {
+                runs,
+                is_shrinking: false,
+            })
+        };
+        let round = Round {
+            workers: self.workers,
+            most: u64::MAX,
+            until: begun + self.time,
+        };
         let (runs, first) = round.run(&draw, &|trial| is_failure(run(trial)), &tell);
         let took = begun.elapsed();
         let failure = first.map(|(first, message)| {
             let smaller = first.scenario.smaller();
-            self.shrink(Failure { smallest: first.clone(), first, message }, smaller, run, progress)
+            self.shrink(
+                Failure {
+                    smallest: first.clone(),
+                    first,
+                    message,
+                },
+                smaller,
+                run,
+                progress,
+            )
         });
         let warnings: Vec<String> = warnings.into_inner().into_values().collect();
         let warning = (!warnings.is_empty()).then(|| warnings.join("\nwarning: "));
-        Found { runs, took, warning, failure }
+        Found {
+            runs,
+            took,
+            warning,
+            failure,
+        }
     }
 
     /// Tries these scenarios. If a run of one fails in the same way, takes away one thing after the other, for as long as a run does.
@@ -133,11 +159,18 @@ impl Search {
         let kind = kind(&failure.message);
         let runs = AtomicU64::new(0);
         let again = |trial: &Trial| {
-            let failure = run(trial).failure.filter(|message| self::kind(message) == kind);
+            let failure = run(trial)
+                .failure
+                .filter(|message| self::kind(message) == kind);
             runs.fetch_add(1, Ordering::Relaxed);
             failure
         };
-        let tell = |_| progress(Progress { runs: runs.load(Ordering::Relaxed), is_shrinking: true });
+        let tell = |_| {
+            progress(Progress {
+                runs: runs.load(Ordering::Relaxed),
+                is_shrinking: true,
+            })
+        };
         if self.shrinking.is_zero() {
             return failure;
         }
@@ -145,14 +178,29 @@ impl Search {
             for scenario in smaller {
                 // The same seed first: if what is taken away did not matter, it may fail in the same way.
                 let seed = failure.smallest.seed;
-                let draw = |number| Trial { seed: seed.wrapping_add(number), scenario: scenario.clone() };
-                let is_first =
-                    !scenario.steps.list().is_empty() && failure.smallest.scenario.steps.list().is_empty();
-                let most = if is_first { SEEDS_OF_STEPS } else { SEEDS_OF_SMALLER };
-                let round = Round { workers: self.workers, most, until };
+                let draw = |number| Trial {
+                    seed: seed.wrapping_add(number),
+                    scenario: scenario.clone(),
+                };
+                let is_first = !scenario.steps.list().is_empty()
+                    && failure.smallest.scenario.steps.list().is_empty();
+                let most = if is_first {
+                    SEEDS_OF_STEPS
+                } else {
+                    SEEDS_OF_SMALLER
+                };
+                let round = Round {
+                    workers: self.workers,
+                    most,
+                    until,
+                };
                 if let (_, Some((smallest, message))) = round.run(&draw, &again, &tell) {
                     smaller = smallest.scenario.smaller();
-                    failure = Failure { smallest, message, ..failure };
+                    failure = Failure {
+                        smallest,
+                        message,
+                        ..failure
+                    };
                     continue 'smaller;
                 }
                 if Instant::now() >= until {
@@ -216,7 +264,10 @@ fn kind(message: &str) -> String {
         .and_then(|rest| rest.split_once("\": "))
         .map_or(line, |(_, rest)| rest);
     let end = line.find(": ").unwrap_or(line.len());
-    line[..end].chars().filter(|c| !c.is_ascii_digit()).collect()
+    line[..end]
+        .chars()
+        .filter(|c| !c.is_ascii_digit())
+        .collect()
 }
 
 #[cfg(test)]
@@ -226,7 +277,14 @@ mod tests {
 
     fn search(time: Duration) -> Search {
         let shrinking = Duration::from_secs(60);
-        Search { first_seed: 1, time, shrinking, workers: 2, snapshots: true, scenario: None }
+        Search {
+            first_seed: 1,
+            time,
+            shrinking,
+            workers: 2,
+            snapshots: true,
+            scenario: None,
+        }
     }
 
     #[test]
@@ -243,12 +301,17 @@ mod tests {
             }
         };
         let found = search(Duration::from_secs(60)).search(&run, &|_| ());
-        let Failure { smallest, message, .. } = found.failure.expect("some scenario has both faults");
+        let Failure {
+            smallest, message, ..
+        } = found.failure.expect("some scenario has both faults");
         assert_eq!(
             smallest.scenario.to_string(),
             "3 servers, 1 client, 500 ms, uniform: partition, crash before a save"
         );
-        assert_eq!(message, format!("State Machine Safety: at index {}", smallest.seed));
+        assert_eq!(
+            message,
+            format!("State Machine Safety: at index {}", smallest.seed)
+        );
     }
 
     #[test]
@@ -258,20 +321,34 @@ mod tests {
                 0 => format!("{} threads are left", trial.seed),
                 _ => "a server waits equally long".to_string(),
             };
-            Outcome { warning: Some(warning), ..Outcome::default() }
+            Outcome {
+                warning: Some(warning),
+                ..Outcome::default()
+            }
         };
         let found = search(Duration::from_millis(50)).search(&warns, &|_| ());
         assert!(found.failure.is_none() && found.runs > 0);
         let warning = found.warning.unwrap();
         assert_eq!(warning.matches("threads are left").count(), 1, "{warning}");
-        assert!(warning.contains("\nwarning: a server waits equally long"), "{warning}");
+        assert!(
+            warning.contains("\nwarning: a server waits equally long"),
+            "{warning}"
+        );
     }
 
     #[test]
     fn a_kind_is_what_was_violated() {
         for (a, b, are_same) in [
-            ("Election Safety: server 1", "Election Safety: server 2", true),
-            ("Election Safety: server 1", "State Machine Safety: server 1", false),
+            (
+                "Election Safety: server 1",
+                "Election Safety: server 2",
+                true,
+            ),
+            (
+                "Election Safety: server 1",
+                "State Machine Safety: server 1",
+                false,
+            ),
             (
                 "thread \"server 2: raft main loop\": index 7 is too large\n  at x",
                 "thread \"server 1: applier\": index 8 is too large",

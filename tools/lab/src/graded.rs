@@ -38,7 +38,17 @@ const fn test(function: &'static str, name: &'static str, points: f64, seconds: 
     let [is_extra_credit, is_simulated, is_long] = [false; 3];
     // The table says which part it is.
     let (part, problem, limit) = (Part::Lab2A, name, LIMIT);
-    Test { part, function, problem, points, seconds, limit, is_extra_credit, is_simulated, is_long }
+    Test {
+        part,
+        function,
+        problem,
+        points,
+        seconds,
+        limit,
+        is_extra_credit,
+        is_simulated,
+        is_long,
+    }
 }
 
 /// An extra test, which earns no points, and runs only if the instructor wants it.
@@ -48,15 +58,24 @@ const fn extra(function: &'static str, name: &'static str, seconds: f64) -> Test
 
 impl Test {
     const fn long(self) -> Test {
-        Test { is_long: true, ..self }
+        Test {
+            is_long: true,
+            ..self
+        }
     }
 
     const fn extra_credit(self) -> Test {
-        Test { is_extra_credit: true, ..self }
+        Test {
+            is_extra_credit: true,
+            ..self
+        }
     }
 
     const fn simulated(self) -> Test {
-        Test { is_simulated: true, ..self }
+        Test {
+            is_simulated: true,
+            ..self
+        }
     }
 
     /// Whether it is an extra test.
@@ -143,13 +162,27 @@ static NUMBERED: LazyLock<[Vec<Test>; 2]> = LazyLock::new(|| {
     [false, true].map(|is_extra| {
         let numbered = |lab: Lab| {
             let parts = TABLE.iter().filter(move |(part, _)| part.lab() == lab);
-            let tests =
-                parts.flat_map(|(part, tests)| tests.iter().map(|test| Test { part: *part, ..*test }));
-            tests.filter(move |test| test.is_extra() == is_extra).zip(1..).map(move |(test, number)| {
-                let number = if is_extra { format!("x{number}") } else { format!("{number:02}") };
-                // The list stays as long as the program runs.
-                Test { problem: format!("{number} {}", test.problem).leak(), ..test }
-            })
+            let tests = parts.flat_map(|(part, tests)| {
+                tests.iter().map(|test| Test {
+                    part: *part,
+                    ..*test
+                })
+            });
+            tests
+                .filter(move |test| test.is_extra() == is_extra)
+                .zip(1..)
+                .map(move |(test, number)| {
+                    let number = if is_extra {
+                        format!("x{number}")
+                    } else {
+                        format!("{number:02}")
+                    };
+                    // The list stays as long as the program runs.
+                    Test {
+                        problem: format!("{number} {}", test.problem).leak(),
+                        ..test
+                    }
+                })
         };
         numbered(Lab::Two).chain(numbered(Lab::Three)).collect()
     })
@@ -157,7 +190,11 @@ static NUMBERED: LazyLock<[Vec<Test>; 2]> = LazyLock::new(|| {
 
 /// The time limit of a test that is in the table.
 pub fn limit(function: &str) -> Option<Duration> {
-    TABLE.iter().flat_map(|(_, tests)| *tests).find(|test| test.function == function).map(|test| test.limit)
+    TABLE
+        .iter()
+        .flat_map(|(_, tests)| *tests)
+        .find(|test| test.function == function)
+        .map(|test| test.limit)
 }
 
 impl Part {
@@ -175,7 +212,10 @@ impl Part {
     fn of(self, tests: &'static [Test]) -> &'static [Test] {
         let is_whole = [Part::Lab2, Part::Lab3].contains(&self);
         let belongs = |test: &Test| test.part == self || is_whole && test.part.lab() == self.lab();
-        tests.split(|test| !belongs(test)).find(|own| !own.is_empty()).unwrap_or_default()
+        tests
+            .split(|test| !belongs(test))
+            .find(|own| !own.is_empty())
+            .unwrap_or_default()
     }
 }
 
@@ -185,16 +225,23 @@ mod tests {
 
     #[test]
     fn the_name_of_a_test_has_its_number_and_ends_with_its_part() {
-        let problems = |tests: &[Test]| tests.iter().map(|test| test.problem).collect::<Vec<&str>>();
+        let problems =
+            |tests: &[Test]| tests.iter().map(|test| test.problem).collect::<Vec<&str>>();
         assert_eq!(
             problems(Part::Lab2A.tests()),
             ["01 initial election", "02 election after network failure"]
         );
         let extra = problems(Part::Lab3B.extra_tests());
-        assert_eq!(extra, ["x4 crash after any save", "x5 retry after snapshot"]);
+        assert_eq!(
+            extra,
+            ["x4 crash after any save", "x5 retry after snapshot"]
+        );
         for test in NUMBERED.iter().flatten() {
             let part = test.part.word().to_lowercase();
-            assert!(test.is_extra() || test.function.ends_with(&format!("_{part}")), "{test:?}");
+            assert!(
+                test.is_extra() || test.function.ends_with(&format!("_{part}")),
+                "{test:?}"
+            );
             let is_plain = |c: char| c.is_ascii_alphanumeric() || " _-".contains(c);
             assert!(test.problem.chars().all(is_plain), "{test:?}");
         }
@@ -207,7 +254,10 @@ mod tests {
             (Part::Lab3, &[Part::Lab3A, Part::Lab3B]),
         ] {
             let count = |tests: fn(Part) -> &'static [Test]| {
-                assert_eq!(tests(lab).len(), parts.iter().map(|part| tests(*part).len()).sum::<usize>());
+                assert_eq!(
+                    tests(lab).len(),
+                    parts.iter().map(|part| tests(*part).len()).sum::<usize>()
+                );
                 tests(lab).len()
             };
             assert!(count(Part::tests) > count(Part::extra_tests));
@@ -218,7 +268,12 @@ mod tests {
     #[test]
     fn each_test_has_a_time_limit() {
         assert!(limit("test_basic_3a").is_some() && limit("test_another").is_none());
-        assert!(NUMBERED.iter().flatten().all(|test| test.seconds < test.limit.as_secs_f64()));
+        assert!(
+            NUMBERED
+                .iter()
+                .flatten()
+                .all(|test| test.seconds < test.limit.as_secs_f64())
+        );
     }
 
     /// The lists in the test binaries are the originals.
@@ -226,18 +281,30 @@ mod tests {
     fn every_test_of_the_go_lab_is_graded_and_every_other_one_can_be() {
         for (source, part) in [
             (include_str!("../../../raft/tests/test_test.rs"), Part::Lab2),
-            (include_str!("../../../kvraft/tests/test_test.rs"), Part::Lab3),
+            (
+                include_str!("../../../kvraft/tests/test_test.rs"),
+                Part::Lab3,
+            ),
         ] {
             let (_, list) = source.split_once("\nconst TESTS: ").unwrap();
             let (list, _) = list.split_once("\n};\n").unwrap();
             let all = part.tests().iter().chain(part.extra_tests());
-            let (simulated, others): (Vec<&Test>, Vec<&Test>) = all.partition(|test| test.is_simulated);
+            let (simulated, others): (Vec<&Test>, Vec<&Test>) =
+                all.partition(|test| test.is_simulated);
             let others: Vec<&str> = others.iter().map(|test| test.function).collect();
-            let listed: Vec<&str> =
-                list.split_whitespace().filter(|word| word.starts_with("test_")).collect();
-            assert_eq!(others, listed, "the table, and the list of the tests of {part}");
+            let listed: Vec<&str> = list
+                .split_whitespace()
+                .filter(|word| word.starts_with("test_"))
+                .collect();
+            assert_eq!(
+                others, listed,
+                "the table, and the list of the tests of {part}"
+            );
             // They stand in another list.
-            assert!(simulated.iter().all(|test| source.contains(test.function)), "{part}");
+            assert!(
+                simulated.iter().all(|test| source.contains(test.function)),
+                "{part}"
+            );
         }
     }
 }

@@ -22,10 +22,22 @@ pub struct StudentFile {
 /// The four files, of both labs. Scripts read them from `tools/handin/files`. Do not include that file here: cargo would take this crate,
 /// and all that use it, for changed in each folder in which the grader works.
 pub static FILES: &[StudentFile; 4] = &[
-    StudentFile { name: "raft.rs", path: "raft/src/raft.rs" },
-    StudentFile { name: "server.rs", path: "kvraft/src/server.rs" },
-    StudentFile { name: "client.rs", path: "kvraft/src/client.rs" },
-    StudentFile { name: "common.rs", path: "kvraft/src/common.rs" },
+    StudentFile {
+        name: "raft.rs",
+        path: "raft/src/raft.rs",
+    },
+    StudentFile {
+        name: "server.rs",
+        path: "kvraft/src/server.rs",
+    },
+    StudentFile {
+        name: "client.rs",
+        path: "kvraft/src/client.rs",
+    },
+    StudentFile {
+        name: "common.rs",
+        path: "kvraft/src/common.rs",
+    },
 ];
 
 /// One of the two labs.
@@ -110,7 +122,9 @@ impl Part {
         if lab.is_empty() {
             return Ok(None);
         }
-        lab.parse().map(Some).map_err(|why| WrongLab(format!("LAB={lab}: {why}")))
+        lab.parse()
+            .map(Some)
+            .map_err(|why| WrongLab(format!("LAB={lab}: {why}")))
     }
 
     /// The lab that it is a part of.
@@ -123,12 +137,19 @@ impl Part {
 
     /// The value of `LAB`: "2B".
     pub fn word(self) -> &'static str {
-        PARTS.iter().find(|(_, part)| *part == self).map_or("", |(word, _)| word)
+        PARTS
+            .iter()
+            .find(|(_, part)| *part == self)
+            .map_or("", |(word, _)| word)
     }
 
     /// The name of a hand-in. The parts of Lab 2 are handed in one after the other; Lab 3 has one hand-in.
     pub fn handin(self) -> String {
-        let name = if self.lab() == Lab::Two { self.word() } else { "3" };
+        let name = if self.lab() == Lab::Two {
+            self.word()
+        } else {
+            "3"
+        };
         format!("lab{}-handin.tar", name.to_lowercase())
     }
 }
@@ -144,11 +165,21 @@ impl FromStr for Part {
     type Err = WrongLab;
 
     fn from_str(text: &str) -> Result<Part, WrongLab> {
-        let text = if text.eq_ignore_ascii_case("both") { "3" } else { text };
-        let part = PARTS.iter().find(|(word, _)| word.eq_ignore_ascii_case(text));
+        let text = if text.eq_ignore_ascii_case("both") {
+            "3"
+        } else {
+            text
+        };
+        let part = PARTS
+            .iter()
+            .find(|(word, _)| word.eq_ignore_ascii_case(text));
         part.map(|(_, part)| *part).ok_or_else(|| {
             let words = PARTS.map(|(word, _)| word);
-            WrongLab(format!("it must be {} or {}", words[..6].join(", "), words[6]))
+            WrongLab(format!(
+                "it must be {} or {}",
+                words[..6].join(", "),
+                words[6]
+            ))
         })
     }
 }
@@ -172,19 +203,35 @@ mod tests {
     #[test]
     fn the_four_files_are_those_that_scripts_read() {
         for file in FILES {
-            assert!(file.path.ends_with(&format!("/src/{}", file.name)), "{file:?}");
+            assert!(
+                file.path.ends_with(&format!("/src/{}", file.name)),
+                "{file:?}"
+            );
         }
-        assert!(include_str!("../../handin/files").lines().eq(FILES.iter().map(|file| file.path)));
+        assert!(
+            include_str!("../../handin/files")
+                .lines()
+                .eq(FILES.iter().map(|file| file.path))
+        );
     }
 
     #[test]
     fn lab_has_seven_values_and_one_sentence_for_all_others() {
         // Each part of Lab 2 has a hand-in of its own.
-        for ((word, part), lab) in PARTS.into_iter().zip(["2", "2a", "2b", "2c", "3", "3", "3"]) {
-            assert_eq!((part.word(), word.parse(), word.to_lowercase().parse()), (word, Ok(part), Ok(part)));
+        for ((word, part), lab) in PARTS
+            .into_iter()
+            .zip(["2", "2a", "2b", "2c", "3", "3", "3"])
+        {
+            assert_eq!(
+                (part.word(), word.parse(), word.to_lowercase().parse()),
+                (word, Ok(part), Ok(part))
+            );
             assert_eq!(part.handin(), format!("lab{lab}-handin.tar"));
         }
-        assert_eq!((Part::chosen(""), Part::chosen("both")), (Ok(None), Ok(Some(Part::Lab3))));
+        assert_eq!(
+            (Part::chosen(""), Part::chosen("both")),
+            (Ok(None), Ok(Some(Part::Lab3)))
+        );
         let error = Part::chosen("2D").unwrap_err().to_string();
         assert_eq!(error, "LAB=2D: it must be 2, 2A, 2B, 2C, 3, 3A or 3B");
     }

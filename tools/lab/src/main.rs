@@ -7,7 +7,10 @@ use std::process::ExitCode;
 
 fn main() -> ExitCode {
     let [question, lab] = [1, 2].map(|i| std::env::args().nth(i).unwrap_or_default());
-    match Part::chosen(&lab).map_err(Box::from).and_then(|part| answer(&question, part)) {
+    match Part::chosen(&lab)
+        .map_err(Box::from)
+        .and_then(|part| answer(&question, part))
+    {
         Ok(answer) => println!("{answer}"),
         Err(why) => {
             eprintln!("{why}");
@@ -26,7 +29,9 @@ fn answer(question: &str, part: Option<Part>) -> Result<String, Box<dyn Error>> 
         ("handin", _) => part.unwrap_or(Lab3).handin(),
         // Which tests cargo runs.
         ("tests", None) => "-p raft -p kvraft --test test_test --no-fail-fast".to_string(),
-        ("tests", Some(part @ (Lab2 | Lab3))) => format!("-p {} --test test_test", part.lab().package()),
+        ("tests", Some(part @ (Lab2 | Lab3))) => {
+            format!("-p {} --test test_test", part.lab().package())
+        }
         ("tests", Some(part)) => {
             format!("-p {} --test test_test {part}", part.lab().package()).to_lowercase()
         }
@@ -39,9 +44,9 @@ fn answer(question: &str, part: Option<Part>) -> Result<String, Box<dyn Error>> 
         ("hunts", Some(Lab3A)) => "kvraft".to_string(),
         ("hunts", Some(Lab3 | Lab3B)) => "kvraft --snapshots".to_string(),
         // Whose cost is measured.
-        ("costs", Some(Lab2A)) => {
-            Err("a server of 2A has no log that costs anything: when 2B is done, type make cost LAB=2")?
-        }
+        ("costs", Some(Lab2A)) => Err(
+            "a server of 2A has no log that costs anything: when 2B is done, type make cost LAB=2",
+        )?,
         ("costs", Some(Lab2 | Lab2B | Lab2C)) => "cost-raft --".to_string(),
         ("costs", Some(Lab3A)) => "cost-kvraft --".to_string(),
         ("costs", _) => "cost-kvraft -- --snapshots".to_string(),

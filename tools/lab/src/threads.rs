@@ -28,13 +28,24 @@ impl Threads {
     /// Finds the two lines in what a test has printed.
     pub fn read(output: &str) -> Option<Threads> {
         let line = |begin| output.lines().find_map(|line| line.strip_prefix(begin));
-        let busy = line(BUSY)?.split(", ").filter(|task| !task.is_empty()).map(str::to_string);
-        Some(Threads { peak: line(PEAK)?.split(' ').next()?.parse().ok()?, busy: busy.collect() })
+        let busy = line(BUSY)?
+            .split(", ")
+            .filter(|task| !task.is_empty())
+            .map(str::to_string);
+        Some(Threads {
+            peak: line(PEAK)?.split(' ').next()?.parse().ok()?,
+            busy: busy.collect(),
+        })
     }
 }
 
 impl fmt::Display for Threads {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{PEAK}{} threads\n{BUSY}{}", self.peak, self.busy.join(", "))
+        write!(
+            f,
+            "{PEAK}{} threads\n{BUSY}{}",
+            self.peak,
+            self.busy.join(", ")
+        )
     }
 }

@@ -68,8 +68,14 @@ impl LogLine {
             word
         };
         let [at, who, state, topic] = [word(), word(), word(), word()];
-        let has_decimals = at.split_once('.').is_some_and(|(_, decimals)| decimals.len() == 3);
-        let seconds = at.parse::<f64>().ok().filter(|_| has_decimals && !topic.is_empty())? / 1e3;
+        let has_decimals = at
+            .split_once('.')
+            .is_some_and(|(_, decimals)| decimals.len() == 3);
+        let seconds = at
+            .parse::<f64>()
+            .ok()
+            .filter(|_| has_decimals && !topic.is_empty())?
+            / 1e3;
         Some(LogLine {
             at: Duration::try_from_secs_f64(seconds).ok()?,
             who: match who {
@@ -79,9 +85,10 @@ impl LogLine {
             },
             state: match state.split_at_checked(1)? {
                 ("-", "") => None,
-                (role @ ("L" | "F"), term) => {
-                    Some(State { term: term.parse().ok()?, is_leader: role == "L" })
-                }
+                (role @ ("L" | "F"), term) => Some(State {
+                    term: term.parse().ok()?,
+                    is_leader: role == "L",
+                }),
                 _ => return None,
             },
             topic: topic.to_string(),
@@ -103,7 +110,11 @@ impl fmt::Display for Who {
 
 impl fmt::Display for State {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.pad(&format!("{}{}", if self.is_leader { 'L' } else { 'F' }, self.term))
+        f.pad(&format!(
+            "{}{}",
+            if self.is_leader { 'L' } else { 'F' },
+            self.term
+        ))
     }
 }
 
@@ -118,7 +129,14 @@ impl fmt::Display for Level {
 
 impl fmt::Display for LogLine {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let LogLine { at, who, state, topic, level, text } = self;
+        let LogLine {
+            at,
+            who,
+            state,
+            topic,
+            level,
+            text,
+        } = self;
         write!(f, "{:10.3} {who:<3} ", at.as_secs_f64() * 1e3)?;
         match state {
             Some(state) => write!(f, "{state:<4} ")?,
@@ -141,27 +159,72 @@ mod tests {
     #[test]
     fn columns_are_aligned() {
         let at = Duration::from_micros(1_234_567);
-        let state = Some(State { term: 5, is_leader: true });
+        let state = Some(State {
+            term: 5,
+            is_leader: true,
+        });
         let [topic, text] = ["AppendEntries", "one\ntwo\n"].map(str::to_string);
-        let line = LogLine { at, who: Who::Server(2), state, topic, level: None, text };
-        assert_eq!(line.to_string(), "  1234.567 S2  L5   AppendEntries  one\n             | two");
-        let warning = LogLine { who: Who::Other, state: None, level: Some(Level::Warn), ..line };
-        assert!(warning.to_string().starts_with("  1234.567 -   -    AppendEntries  WARN: one\n"));
-        assert_eq!((continuation("             | two"), continuation("two")), (Some("two"), None));
+        let line = LogLine {
+            at,
+            who: Who::Server(2),
+            state,
+            topic,
+            level: None,
+            text,
+        };
+        assert_eq!(
+            line.to_string(),
+            "  1234.567 S2  L5   AppendEntries  one\n             | two"
+        );
+        let warning = LogLine {
+            who: Who::Other,
+            state: None,
+            level: Some(Level::Warn),
+            ..line
+        };
+        assert!(
+            warning
+                .to_string()
+                .starts_with("  1234.567 -   -    AppendEntries  WARN: one\n")
+        );
+        assert_eq!(
+            (continuation("             | two"), continuation("two")),
+            (Some("two"), None)
+        );
     }
 
     #[test]
     fn a_printed_line_is_read_again_and_others_are_told_apart() {
         let [topic, text] = ["AppendEntries", "has all up to 7"].map(str::to_string);
-        let state = Some(State { term: 15, is_leader: true });
+        let state = Some(State {
+            term: 15,
+            is_leader: true,
+        });
         let at = Duration::from_micros(1_234_567);
-        let line = LogLine { at, who: Who::Server(12), state, topic, level: None, text };
+        let line = LogLine {
+            at,
+            who: Who::Server(12),
+            state,
+            topic,
+            level: None,
+            text,
+        };
         assert_eq!(LogLine::parse(&line.to_string()), Some(line.clone()));
-        let warning = LogLine { level: Some(Level::Warn), ..line.clone() };
-        let read = LogLine { text: "WARN: has all up to 7".to_string(), ..line.clone() };
+        let warning = LogLine {
+            level: Some(Level::Warn),
+            ..line.clone()
+        };
+        let read = LogLine {
+            text: "WARN: has all up to 7".to_string(),
+            ..line.clone()
+        };
         assert_eq!(LogLine::parse(&warning.to_string()), Some(read));
         for who in [Who::Client(String::new()), Who::Other] {
-            let line = LogLine { who, state: None, ..line.clone() };
+            let line = LogLine {
+                who,
+                state: None,
+                ..line.clone()
+            };
             assert_eq!(LogLine::parse(&line.to_string()), Some(line));
         }
         for other in [

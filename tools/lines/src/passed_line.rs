@@ -27,8 +27,17 @@ pub struct PassedLine {
 
 impl fmt::Display for PassedLine {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let PassedLine { seconds, servers, rpcs, rpc_width, operations } = self;
-        write!(f, "  ... Passed --  {seconds:4.1}  {servers} {rpcs:rpc_width$} {operations:4}")
+        let PassedLine {
+            seconds,
+            servers,
+            rpcs,
+            rpc_width,
+            operations,
+        } = self;
+        write!(
+            f,
+            "  ... Passed --  {seconds:4.1}  {servers} {rpcs:rpc_width$} {operations:4}"
+        )
     }
 }
 
@@ -38,9 +47,21 @@ mod tests {
 
     #[test]
     fn columns_are_those_of_the_go_lab() {
-        let line = PassedLine { seconds: 3.04, servers: 3, rpcs: 58, rpc_width: 4, operations: 0 };
+        let line = PassedLine {
+            seconds: 3.04,
+            servers: 3,
+            rpcs: 58,
+            rpc_width: 4,
+            operations: 0,
+        };
         assert_eq!(line.to_string(), "  ... Passed --   3.0  3   58    0");
-        let line = PassedLine { seconds: 0.61, servers: 5, rpcs: 53, rpc_width: 5, operations: 2 };
+        let line = PassedLine {
+            seconds: 0.61,
+            servers: 5,
+            rpcs: 53,
+            rpc_width: 5,
+            operations: 2,
+        };
         assert_eq!(line.to_string(), "  ... Passed --   0.6  5    53    2");
     }
 }

@@ -81,7 +81,10 @@ fn run(arguments: &Arguments) -> anyhow::Result<()> {
             eprintln!("logview: waits for a log on standard input (Ctrl-C ends this). {SAVED}");
         }
         let mut input = std::io::stdin().lock();
-        ensure!(!input.fill_buf()?.is_empty(), "there is no log on standard input. {SAVED}");
+        ensure!(
+            !input.fill_buf()?.is_empty(),
+            "there is no log on standard input. {SAVED}"
+        );
         return show(input, FEWEST, arguments);
     };
     let of_file = || path.display().to_string();
@@ -110,11 +113,15 @@ fn lines(mut input: impl BufRead) -> impl Iterator<Item = std::io::Result<Line>>
             Some(unit) => utf16_line(&mut input, unit),
             None => {
                 let mut line = Vec::new();
-                input.read_until(b'\n', &mut line).map(|_| String::from_utf8_lossy(&line).into_owned())
+                input
+                    .read_until(b'\n', &mut line)
+                    .map(|_| String::from_utf8_lossy(&line).into_owned())
             }
         };
-        let parse = |line: String| Line::parse(line.trim_start_matches('\u{feff}').trim_end_matches('\n'));
-        line.map(|line| (!line.is_empty()).then(|| parse(line))).transpose()
+        let parse =
+            |line: String| Line::parse(line.trim_start_matches('\u{feff}').trim_end_matches('\n'));
+        line.map(|line| (!line.is_empty()).then(|| parse(line)))
+            .transpose()
     })
 }
 
@@ -137,9 +144,14 @@ fn show(input: impl BufRead, columns: usize, arguments: &Arguments) -> anyhow::R
     }
     let stdout = std::io::stdout();
     let colours = arguments.color || stdout.is_terminal() && std::env::var_os("NO_COLOR").is_none();
-    let terminal = rustix::termios::tcgetwinsize(&stdout).ok().map(|size| usize::from(size.ws_col));
+    let terminal = rustix::termios::tcgetwinsize(&stdout)
+        .ok()
+        .map(|size| usize::from(size.ws_col));
     let terminal = terminal.filter(|width| *width > 0);
-    let style = Style { width: arguments.width.or(terminal).unwrap_or(USUAL_WIDTH), colours };
+    let style = Style {
+        width: arguments.width.or(terminal).unwrap_or(USUAL_WIDTH),
+        colours,
+    };
     let mut view = View::new(style, &arguments.servers, columns);
     // Whether the last line is shown; a continuation is shown if the line that it continues is.
     let mut shown = true;
@@ -167,7 +179,11 @@ fn show(input: impl BufRead, columns: usize, arguments: &Arguments) -> anyhow::R
 
 fn is_wanted(topic: &str, arguments: &Arguments) -> bool {
     let topic = topic.to_lowercase();
-    let has = |parts: &[String]| parts.iter().any(|part| topic.contains(&part.to_lowercase()));
+    let has = |parts: &[String]| {
+        parts
+            .iter()
+            .any(|part| topic.contains(&part.to_lowercase()))
+    };
     (arguments.topics.is_empty() || has(&arguments.topics)) && !has(&arguments.without)
 }
 
@@ -182,6 +198,8 @@ fn list(input: impl BufRead) -> anyhow::Result<()> {
     let mut counts: Vec<(String, usize)> = counts.into_iter().collect();
     counts.sort_by_key(|(_, count)| std::cmp::Reverse(*count));
     let mut out = std::io::stdout().lock();
-    counts.iter().try_for_each(|(topic, count)| writeln!(out, "{count:8} {topic}"))?;
+    counts
+        .iter()
+        .try_for_each(|(topic, count)| writeln!(out, "{count:8} {topic}"))?;
     Ok(())
 }

@@ -19,9 +19,11 @@ impl Line {
         match lines::continuation(line) {
             Some(text) => Line::Continued(text.to_string()),
             None => match LogLine::parse(line) {
-                Some(LogLine { who: Who::Server(MOST_SERVERS..), .. }) | None => {
-                    Line::Other(line.to_string())
-                }
+                Some(LogLine {
+                    who: Who::Server(MOST_SERVERS..),
+                    ..
+                })
+                | None => Line::Other(line.to_string()),
                 Some(line) => Line::Log(line),
             },
         }
@@ -65,8 +67,18 @@ impl View {
     /// Shows the servers in `wanted`. If it is empty, shows all servers, at first in `columns` columns.
     pub fn new(style: Style, wanted: &[usize], columns: usize) -> View {
         let all = wanted.is_empty();
-        let columns = if all { (0..columns).collect() } else { wanted.to_vec() };
-        View { style, columns, all, unnamed: true, last: None }
+        let columns = if all {
+            (0..columns).collect()
+        } else {
+            wanted.to_vec()
+        };
+        View {
+            style,
+            columns,
+            all,
+            unnamed: true,
+            last: None,
+        }
     }
 
     /// The rows of a line. Empty if its server is not wanted.
@@ -81,7 +93,17 @@ impl View {
         }
     }
 
-    fn log(&mut self, LogLine { at, who, state, topic, text, .. }: &LogLine) -> String {
+    fn log(
+        &mut self,
+        LogLine {
+            at,
+            who,
+            state,
+            topic,
+            text,
+            ..
+        }: &LogLine,
+    ) -> String {
         let at = format!("{:.3}", at.as_secs_f64() * 1e3);
         let Who::Server(server) = *who else {
             self.last = None;
@@ -92,8 +114,14 @@ impl View {
             self.columns = (0..=server).collect();
             self.unnamed = true;
         }
-        let Some(column) = self.columns.iter().position(|one| *one == server) else { return String::new() };
-        let mut rows = if std::mem::take(&mut self.unnamed) { self.names() } else { String::new() };
+        let Some(column) = self.columns.iter().position(|one| *one == server) else {
+            return String::new();
+        };
+        let mut rows = if std::mem::take(&mut self.unnamed) {
+            self.names()
+        } else {
+            String::new()
+        };
         self.last = Some(column);
         let text = without_name(text, server);
         let state = state.map_or(String::new(), |state: State| format!("{state} "));
@@ -103,7 +131,9 @@ impl View {
 
     fn names(&self) -> String {
         let Some(wide) = self.wide() else {
-            let digits: String = (0..self.columns.len()).map(|column| self.digit(column)).collect();
+            let digits: String = (0..self.columns.len())
+                .map(|column| self.digit(column))
+                .collect();
             return format!("{:>TIME$}{GAP}{digits}\n", "ms");
         };
         let names = self.columns.iter().enumerate();
@@ -119,16 +149,25 @@ impl View {
         let (wide, indent) = match self.wide() {
             Some(wide) => (wide, " ".repeat(column * (wide + GAP.len()))),
             None => {
-                let room = self.style.width.saturating_sub(TIME + 2 * GAP.len() + columns);
+                let room = self
+                    .style
+                    .width
+                    .saturating_sub(TIME + 2 * GAP.len() + columns);
                 let [before, after] = [column, columns - column - 1].map(|count| " ".repeat(count));
-                (room.max(NARROWEST), format!("{before}{}{after}{GAP}", self.digit(column)))
+                (
+                    room.max(NARROWEST),
+                    format!("{before}{}{after}{GAP}", self.digit(column)),
+                )
             }
         };
         let room = Options::new(wide).word_splitter(WordSplitter::NoHyphenation);
         let mut rows = String::new();
         for (i, piece) in textwrap::wrap(text, room).iter().enumerate() {
             let at = if i == 0 { at } else { "" };
-            rows += &format!("{at:>TIME$}{GAP}{indent}{}\n", self.painted(piece, self.colour(column)));
+            rows += &format!(
+                "{at:>TIME$}{GAP}{indent}{}\n",
+                self.painted(piece, self.colour(column))
+            );
         }
         rows
     }
@@ -142,7 +181,10 @@ impl View {
 
     /// The last digit of a column's server.
     fn digit(&self, column: usize) -> String {
-        self.painted(&(self.columns[column] % 10).to_string(), self.colour(column))
+        self.painted(
+            &(self.columns[column] % 10).to_string(),
+            self.colour(column),
+        )
     }
 
     fn colour(&self, column: usize) -> u8 {
@@ -161,9 +203,15 @@ impl View {
 /// The text of a line without a "server 2: " at its beginning, behind its level: its column names the server already.
 fn without_name(text: &str, server: usize) -> String {
     let name = format!("server {server}");
-    let rest = |level: &&str| text.strip_prefix(level)?.strip_prefix(&name)?.strip_prefix([':', ',']);
+    let rest = |level: &&str| {
+        text.strip_prefix(level)?
+            .strip_prefix(&name)?
+            .strip_prefix([':', ','])
+    };
     let levels = ["", "WARN: ", "ERROR: "].into_iter();
-    let shortened = levels.filter_map(|level| Some(format!("{level}{}", rest(&level)?.trim_start()))).next();
+    let shortened = levels
+        .filter_map(|level| Some(format!("{level}{}", rest(&level)?.trim_start())))
+        .next();
     shortened.unwrap_or(text.to_string())
 }
 
@@ -173,10 +221,15 @@ mod tests {
 
     fn shown(style: Style, servers: &[usize], columns: usize, log: &str) -> String {
         let mut view = View::new(style, servers, columns);
-        log.lines().map(|line| view.show(&Line::parse(line))).collect()
+        log.lines()
+            .map(|line| view.show(&Line::parse(line)))
+            .collect()
     }
 
-    const PLAIN: Style = Style { width: 75, colours: false };
+    const PLAIN: Style = Style {
+        width: 75,
+        colours: false,
+    };
 
     const LOG: &str = "\
 Test (2A): initial election ...
@@ -210,7 +263,15 @@ Test (2A): initial election ...
         let text = shown(PLAIN, &[], 1, LOG);
         assert_eq!(text.matches("server 0").count(), 1, "{text}");
         let late = "     1.000 S0  -    a b\n     2.000 S4  -    a b\n";
-        let text = shown(Style { width: 120, ..PLAIN }, &[], 1, late);
+        let text = shown(
+            Style {
+                width: 120,
+                ..PLAIN
+            },
+            &[],
+            1,
+            late,
+        );
         assert_eq!(text.matches("server 0").count(), 2, "{text}");
         assert!(text.contains("server 4"), "{text}");
         let next = "     1.000 S0  -    a b\n     2.000 S1  -    a b\n";
@@ -233,7 +294,15 @@ Test (2A): initial election ...
      1.500 S6  F0   RequestVote    server 6, term 1: votes for server 0, which has all that this server has
      2.000 S0  L1   ticker         leads
 ";
-        let text = shown(Style { width: 80, colours: false }, &[], 7, log);
+        let text = shown(
+            Style {
+                width: 80,
+                colours: false,
+            },
+            &[],
+            7,
+            log,
+        );
         let rows = [
             "         ms 0123456",
             "      1.500       6 F0 RequestVote: term 1: votes for server 0, which has all",

@@ -24,7 +24,12 @@ pub struct Run {
 impl Run {
     /// The run as a query of an address. Steps have no character in them that needs more than this.
     pub fn query(&self) -> String {
-        let steps = self.steps.to_string().replace("; ", ";").replace(' ', "+").replace('|', "%7C");
+        let steps = self
+            .steps
+            .to_string()
+            .replace("; ", ";")
+            .replace(' ', "+")
+            .replace('|', "%7C");
         format!("?seed={}&steps={steps}", self.seed)
     }
 }
@@ -42,19 +47,35 @@ pub struct Game {
 
 impl Game {
     pub fn new(package: &'static str, binary: &'static str, test: &str) -> Game {
-        Game { package, binary, test: test.to_string(), hunted: None, built: Mutex::default() }
+        Game {
+            package,
+            binary,
+            test: test.to_string(),
+            hunted: None,
+            built: Mutex::default(),
+        }
     }
 
     /// A run of `make hunt`.
     pub fn of_hunt(package: &'static str, lab: String, scenario: Scenario) -> Game {
-        Game { hunted: Some((lab, scenario)), ..Game::new(package, "hunt", &format!("hunt_{package}")) }
+        Game {
+            hunted: Some((lab, scenario)),
+            ..Game::new(package, "hunt", &format!("hunt_{package}"))
+        }
     }
 
     /// A test of the lab, by the name of its function.
     pub fn of_test(test: &str) -> Result<Game> {
-        let is_in =
-            |part: Part| part.tests().iter().chain(part.extra_tests()).any(|one| one.function == test);
-        match [Part::Lab2, Part::Lab3].into_iter().find(|part| is_in(*part)) {
+        let is_in = |part: Part| {
+            part.tests()
+                .iter()
+                .chain(part.extra_tests())
+                .any(|one| one.function == test)
+        };
+        match [Part::Lab2, Part::Lab3]
+            .into_iter()
+            .find(|part| is_in(*part))
+        {
             Some(part) => Ok(Game::new(part.lab().package(), "test_test", test)),
             None => bail!(
                 "TEST={test}: no test has this whole name; `cargo test -p raft -- --list` and `-p kvraft` list them"
@@ -64,7 +85,11 @@ impl Game {
 
     /// The package that the program belongs to.
     fn owner(&self) -> String {
-        if self.binary == "play" { format!("hunt-{}", self.package) } else { self.package.to_string() }
+        if self.binary == "play" {
+            format!("hunt-{}", self.package)
+        } else {
+            self.package.to_string()
+        }
     }
 
     /// Builds the program, if that is needed, and prints what the compiler says.
@@ -80,7 +105,9 @@ impl Game {
     /// Whether the program is that of the present code.
     pub fn is_built(&self) -> bool {
         // Locked: it is being built.
-        self.built.try_lock().is_ok_and(|built| built.as_ref().is_some_and(|(_, then)| *then == changed()))
+        self.built
+            .try_lock()
+            .is_ok_and(|built| built.as_ref().is_some_and(|(_, then)| *then == changed()))
     }
 
     fn lock(&self) -> std::sync::MutexGuard<'_, Option<(PathBuf, SystemTime)>> {
@@ -97,15 +124,34 @@ impl Game {
         }
         if self.hunted.is_some() {
             let mut build = Command::new(workspace().join("tools/hunt/build"));
-            let output = build.arg(self.package).stdin(Stdio::null()).stderr(errors).output()?;
+            let output = build
+                .arg(self.package)
+                .stdin(Stdio::null())
+                .stderr(errors)
+                .output()?;
             let program = PathBuf::from(String::from_utf8_lossy(&output.stdout).trim());
-            ensure!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr).trim_end());
+            ensure!(
+                output.status.success(),
+                "{}",
+                String::from_utf8_lossy(&output.stderr).trim_end()
+            );
             *built = Some((program.clone(), changed));
             return Ok(program);
         }
         let mut cargo = Command::new(std::env::var_os("CARGO").unwrap_or("cargo".into()));
-        cargo.args(["test", "--quiet", "--package", &self.owner(), "--test", self.binary, "--no-run"]);
-        cargo.arg("--message-format=json-render-diagnostics").current_dir(workspace()).stderr(errors);
+        cargo.args([
+            "test",
+            "--quiet",
+            "--package",
+            &self.owner(),
+            "--test",
+            self.binary,
+            "--no-run",
+        ]);
+        cargo
+            .arg("--message-format=json-render-diagnostics")
+            .current_dir(workspace())
+            .stderr(errors);
         let output = cargo
             .stdin(Stdio::null())
             .stdout(Stdio::piped())
@@ -125,7 +171,10 @@ impl Game {
                 Ok(program)
             }
             None => {
-                bail!("your code does not compile\n{}", String::from_utf8_lossy(&output.stderr).trim_end())
+                bail!(
+                    "your code does not compile\n{}",
+                    String::from_utf8_lossy(&output.stderr).trim_end()
+                )
             }
         }
     }
@@ -137,8 +186,15 @@ impl Game {
         let (Run { seed, steps }, is_free) = (run, self.binary == "play");
         let simulation = match &self.hunted {
             Some((lab, scenario)) => {
-                let scenario = Scenario { steps: steps.clone(), ..scenario.clone() };
-                Trial { seed: *seed, scenario }.simulated(lab)
+                let scenario = Scenario {
+                    steps: steps.clone(),
+                    ..scenario.clone()
+                };
+                Trial {
+                    seed: *seed,
+                    scenario,
+                }
+                .simulated(lab)
             }
             None => SimulatedRun {
                 seed: *seed,
@@ -148,7 +204,11 @@ impl Game {
             },
         };
         let folder_of_page = Some(folder.path().to_path_buf());
-        let simulation = SimulatedRun { is_shown: true, folder: folder_of_page, ..simulation };
+        let simulation = SimulatedRun {
+            is_shown: true,
+            folder: folder_of_page,
+            ..simulation
+        };
         // As if cargo had started it: the page has the command.
         let mut launch = Command::new(program);
         launch.env("CARGO_PKG_NAME", self.owner());
@@ -167,8 +227,15 @@ impl Game {
             .flatten()
             .find(|file| file.path().extension().is_some_and(|end| end == "html"));
         let Some(page) = page else {
-            let why = result.err().map_or("its page could not be written".to_string(), |why| why.to_string());
-            bail!("the run has no page: {why}\n{}", String::from_utf8_lossy(&output));
+            let why = result
+                .err()
+                .map_or("its page could not be written".to_string(), |why| {
+                    why.to_string()
+                });
+            bail!(
+                "the run has no page: {why}\n{}",
+                String::from_utf8_lossy(&output)
+            );
         };
         let data = json!({
             "seed": seed,
@@ -192,7 +259,10 @@ impl Game {
 }
 
 fn workspace() -> &'static Path {
-    Path::new(env!("CARGO_MANIFEST_DIR")).ancestors().nth(2).unwrap_or(Path::new("/"))
+    Path::new(env!("CARGO_MANIFEST_DIR"))
+        .ancestors()
+        .nth(2)
+        .unwrap_or(Path::new("/"))
 }
 
 /// When a student's file was changed last.
@@ -205,7 +275,9 @@ fn newest(folder: &Path) -> SystemTime {
     let entries = std::fs::read_dir(folder).into_iter().flatten().flatten();
     let times = entries.map(|entry| match entry.metadata() {
         Ok(about) if about.is_dir() => newest(&entry.path()),
-        about => about.and_then(|about| about.modified()).unwrap_or(SystemTime::UNIX_EPOCH),
+        about => about
+            .and_then(|about| about.modified())
+            .unwrap_or(SystemTime::UNIX_EPOCH),
     });
     times.max().unwrap_or(SystemTime::UNIX_EPOCH)
 }

@@ -56,14 +56,30 @@ fn main() {
 }
 
 fn play(arguments: Arguments) -> Result<()> {
-    ensure!(harness::CAN_SIMULATE, "simulation works only on x86-64 and aarch64 Linux with glibc");
-    let Arguments { lab, test, seed, scenario, servers, steps, port } = arguments;
-    ensure!(test.is_none() || scenario.is_none(), "SCENARIO: name a scenario or a TEST, not both");
+    ensure!(
+        harness::CAN_SIMULATE,
+        "simulation works only on x86-64 and aarch64 Linux with glibc"
+    );
+    let Arguments {
+        lab,
+        test,
+        seed,
+        scenario,
+        servers,
+        steps,
+        port,
+    } = arguments;
+    ensure!(
+        test.is_none() || scenario.is_none(),
+        "SCENARIO: name a scenario or a TEST, not both"
+    );
     ensure!(
         servers.is_none() || test.is_none() && scenario.is_none(),
         "SERVERS: a test has the servers that it wants, and a scenario says how many there are"
     );
-    let own = scenario.as_ref().map_or(String::new(), |scenario| scenario.steps.to_string());
+    let own = scenario
+        .as_ref()
+        .map_or(String::new(), |scenario| scenario.steps.to_string());
     let servers = servers.map_or(String::new(), |servers| format!("0 servers {servers}"));
     let steps: Steps = [servers, own, steps].join(";").parse()?;
     let game = match test {
@@ -83,15 +99,17 @@ fn play(arguments: Arguments) -> Result<()> {
     };
     game.build()?;
     let listener = match port {
-        Some(port) => {
-            TcpListener::bind((Ipv4Addr::LOCALHOST, port)).with_context(|| format!("PORT={port}"))?
-        }
+        Some(port) => TcpListener::bind((Ipv4Addr::LOCALHOST, port))
+            .with_context(|| format!("PORT={port}"))?,
         None => TcpListener::bind((Ipv4Addr::LOCALHOST, PORT))
             .or_else(|_| TcpListener::bind((Ipv4Addr::LOCALHOST, 0)))?,
     };
     let port = listener.local_addr()?.port();
     let secret = format!("{:032x}", rand::random::<u128>());
-    let run = Run { seed: seed.unwrap_or_else(harness::fresh_seed), steps };
+    let run = Run {
+        seed: seed.unwrap_or_else(harness::fresh_seed),
+        steps,
+    };
     let address = format!("http://127.0.0.1:{port}/{secret}/{}", run.query());
     let mut text = format!("Your servers run at\n  {address}\n");
     if std::env::var_os("SSH_CONNECTION").is_some() {
@@ -108,7 +126,10 @@ fn play(arguments: Arguments) -> Result<()> {
 /// Opens the browser, where there is one. Ignores errors: the address is printed.
 fn open(address: &str) {
     // Without a screen, xdg-open would start a browser in this terminal.
-    if ["DISPLAY", "WAYLAND_DISPLAY"].iter().any(|name| std::env::var_os(name).is_some()) {
+    if ["DISPLAY", "WAYLAND_DISPLAY"]
+        .iter()
+        .any(|name| std::env::var_os(name).is_some())
+    {
         let _ = Command::new("xdg-open")
             .arg(address)
             .stdin(Stdio::null())

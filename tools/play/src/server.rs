@@ -45,7 +45,11 @@ fn answer(mut stream: TcpStream, port: u16, secret: &str, game: &Game) -> Result
         },
         Err(why) => ("400 Bad Request", message(&format!("{why:#}"))),
     };
-    begin(&mut stream, status, &format!("Content-Length: {}\r\n", body.len()))?;
+    begin(
+        &mut stream,
+        status,
+        &format!("Content-Length: {}\r\n", body.len()),
+    )?;
     stream.write_all(body.as_bytes())?;
     Ok(())
 }
@@ -91,30 +95,45 @@ fn message(text: &str) -> String {
 /// When somebody else asks, or for something else.
 fn run(request: &httparse::Request<'_, '_>, port: u16, secret: &str) -> Result<Run> {
     let header = |name: &str| {
-        let header = request.headers.iter().find(|header| header.name.eq_ignore_ascii_case(name))?;
+        let header = request
+            .headers
+            .iter()
+            .find(|header| header.name.eq_ignore_ascii_case(name))?;
         Some(std::str::from_utf8(header.value).unwrap_or_default())
     };
     let hosts = [format!("127.0.0.1:{port}"), format!("localhost:{port}")];
     let host = header("host").unwrap_or_default();
-    ensure!(hosts.iter().any(|own| own == host), "this server is at 127.0.0.1:{port} only");
+    ensure!(
+        hosts.iter().any(|own| own == host),
+        "this server is at 127.0.0.1:{port} only"
+    );
     let is_own = header("origin").is_none_or(|origin| origin == format!("http://{host}"));
     // A link in another page may lead here, but no page may load a run into itself.
-    let is_led_here = header("sec-fetch-site").is_none_or(|from| ["none", "same-origin"].contains(&from))
+    let is_led_here = header("sec-fetch-site")
+        .is_none_or(|from| ["none", "same-origin"].contains(&from))
         || header("sec-fetch-dest") == Some("document");
     ensure!(is_own && is_led_here, "another page has asked for this");
-    let query = request.path.unwrap_or_default().strip_prefix(&format!("/{secret}/"));
+    let query = request
+        .path
+        .unwrap_or_default()
+        .strip_prefix(&format!("/{secret}/"));
     let query = query.context("the address is not the one that `make play` has printed")?;
     let method = request.method.unwrap_or_default();
     ensure!(method == "GET", "{method}: runs are only looked at");
     let value = |name: &str| {
-        let mut pairs = query.trim_start_matches('?').split('&').filter_map(|pair| pair.split_once('='));
-        pairs.find(|(one, _)| *one == name).map_or(String::new(), |(_, value)| decoded(value))
+        let mut pairs = query
+            .trim_start_matches('?')
+            .split('&')
+            .filter_map(|pair| pair.split_once('='));
+        pairs
+            .find(|(one, _)| *one == name)
+            .map_or(String::new(), |(_, value)| decoded(value))
     };
     let seed = value("seed");
     Ok(Run {
-        seed: seed
-            .parse()
-            .with_context(|| format!("the seed {seed:?} is not possible: it must be a whole number"))?,
+        seed: seed.parse().with_context(|| {
+            format!("the seed {seed:?} is not possible: it must be a whole number")
+        })?,
         steps: value("steps").parse()?,
     })
 }
@@ -124,26 +143,41 @@ fn asked(stream: &mut TcpStream, port: u16, secret: &str) -> Result<Run> {
     let mut text = Vec::new();
     let end = Instant::now() + PATIENCE;
     loop {
-        let left = end.checked_duration_since(Instant::now()).context("the request takes too long")?;
+        let left = end
+            .checked_duration_since(Instant::now())
+            .context("the request takes too long")?;
         stream.set_read_timeout(Some(left))?;
         let mut more = [0; 4096];
         let n = stream.read(&mut more)?;
         text.extend_from_slice(&more[..n]);
         let mut headers = [httparse::EMPTY_HEADER; 64];
         let mut request = httparse::Request::new(&mut headers);
-        if request.parse(&text).context("this is no request")?.is_complete() {
+        if request
+            .parse(&text)
+            .context("this is no request")?
+            .is_complete()
+        {
             return run(&request, port, secret);
         }
-        ensure!(n > 0 && text.len() <= LONGEST, "the request is too long, or has no end");
+        ensure!(
+            n > 0 && text.len() <= LONGEST,
+            "the request is too long, or has no end"
+        );
     }
 }
 
 /// A value of a query: `+` is a space, and `%7C` a character.
 fn decoded(text: &str) -> String {
     let mut parts = text.split('%');
-    let mut bytes = parts.next().unwrap_or_default().replace('+', " ").into_bytes();
+    let mut bytes = parts
+        .next()
+        .unwrap_or_default()
+        .replace('+', " ")
+        .into_bytes();
     for part in parts {
-        let code = part.get(..2).and_then(|code| u8::from_str_radix(code, 16).ok());
+        let code = part
+            .get(..2)
+            .and_then(|code| u8::from_str_radix(code, 16).ok());
         bytes.push(code.unwrap_or(b'%'));
         let rest = if code.is_some() { &part[2..] } else { part };
         bytes.extend(rest.replace('+', " ").bytes());
@@ -159,16 +193,25 @@ mod tests {
     fn while_code_is_built_the_page_says_so() {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let port = listener.local_addr().unwrap().port();
-        std::thread::spawn(move || serve(&listener, "secret", &Game::new("raft", "play", "play_2")));
+        std::thread::spawn(move || {
+            serve(&listener, "secret", &Game::new("raft", "play", "play_2"))
+        });
         let page = || {
             let mut stream = TcpStream::connect(("127.0.0.1", port)).unwrap();
-            write!(stream, "GET /secret/?seed=7&steps= HTTP/1.1\r\nHost: localhost:{port}\r\n\r\n").unwrap();
+            write!(
+                stream,
+                "GET /secret/?seed=7&steps= HTTP/1.1\r\nHost: localhost:{port}\r\n\r\n"
+            )
+            .unwrap();
             let mut page = String::new();
             stream.read_to_string(&mut page).unwrap();
             page
         };
         let first = page();
-        assert!(first.contains("is being built") && first.contains("location.reload()"), "{first}");
+        assert!(
+            first.contains("is being built") && first.contains("location.reload()"),
+            "{first}"
+        );
         assert!(page().contains("id=\"play\""), "then comes the run");
     }
 }

@@ -111,12 +111,18 @@ pub enum Moment {
 }
 
 impl Moment {
-    const ALL: [Moment; 4] =
-        [Moment::BeforeSave, Moment::AfterSave, Moment::AfterReply, Moment::AfterRequest];
+    const ALL: [Moment; 4] = [
+        Moment::BeforeSave,
+        Moment::AfterSave,
+        Moment::AfterReply,
+        Moment::AfterRequest,
+    ];
 
     /// The moment that is written like this.
     pub fn named(text: &str) -> Option<Moment> {
-        Moment::ALL.into_iter().find(|moment| moment.words().0 == text)
+        Moment::ALL
+            .into_iter()
+            .find(|moment| moment.words().0 == text)
     }
 
     /// As a step has it, and as the story of a failure tells it.
@@ -181,13 +187,20 @@ impl Steps {
 
     /// Adds an act, and returns its place. Its time is rounded down: the step must come before what happens at this moment.
     pub(crate) fn add(&mut self, now: Duration, act: Act) -> usize {
-        self.0.push(Step { at: rounded(now), act });
+        self.0.push(Step {
+            at: rounded(now),
+            act,
+        });
         self.0.len() - 1
     }
 
     /// Sets how long the pause at this place lasts.
     pub(crate) fn set_time(&mut self, place: usize, time: Duration) {
-        if let Some(Step { act: Act::Pause(_, lasts) | Act::Stall(_, lasts), .. }) = self.0.get_mut(place) {
+        if let Some(Step {
+            act: Act::Pause(_, lasts) | Act::Stall(_, lasts),
+            ..
+        }) = self.0.get_mut(place)
+        {
             *lasts = rounded(time);
         }
     }
@@ -200,7 +213,11 @@ impl Steps {
 
     /// These steps, but for some places in the list.
     pub fn without(&self, places: &Range<usize>) -> Steps {
-        let others = self.0.iter().enumerate().filter(|(i, _)| !places.contains(i));
+        let others = self
+            .0
+            .iter()
+            .enumerate()
+            .filter(|(i, _)| !places.contains(i));
         Steps(others.map(|(_, step)| step.clone()).collect())
     }
 
@@ -211,7 +228,10 @@ impl Steps {
     pub fn check(&self, servers: usize) -> Result<(), NotAStep> {
         let is_missing = |step: &&Step| step.act.servers().into_iter().any(|i| i >= servers);
         self.0.iter().find(is_missing).map_or(Ok(()), |step| {
-            Err(NotAStep { step: step.to_string(), why: format!("the servers are 0 to {}", servers - 1) })
+            Err(NotAStep {
+                step: step.to_string(),
+                why: format!("the servers are 0 to {}", servers - 1),
+            })
         })
     }
 }
@@ -226,7 +246,10 @@ impl Act {
         Some(match self {
             Act::CrashAt(i, moment) => format!("server {i} crashes {}", moment.words().1),
             Act::Pause(i, time) => format!("server {i} stands still for {} s", seconds(*time)),
-            Act::Stall(i, time) => format!("a thread of server {i} stands still for {} s", seconds(*time)),
+            Act::Stall(i, time) => format!(
+                "a thread of server {i} stands still for {} s",
+                seconds(*time)
+            ),
             Act::Slow(from, to, time) if time.is_zero() => {
                 format!("messages between server {from} and server {to} are fast again")
             }
@@ -241,14 +264,19 @@ impl Act {
                 match fate {
                     Fate::Late(time) => format!("{message} takes {} s longer", seconds(*time)),
                     Fate::GivenUp(time) => {
-                        format!("{message} takes {} s longer, and is given up", seconds(*time))
+                        format!(
+                            "{message} takes {} s longer, and is given up",
+                            seconds(*time)
+                        )
                     }
                     Fate::Lost | Fate::Usual => format!("{message} is lost"),
                 }
             }
             Act::Block(pairs) => {
-                let pairs: Vec<String> =
-                    pairs.iter().map(|(from, to)| format!("from server {from} to {to}")).collect();
+                let pairs: Vec<String> = pairs
+                    .iter()
+                    .map(|(from, to)| format!("from server {from} to {to}"))
+                    .collect();
                 format!("requests do not arrive {}", pairs.join(", "))
             }
             Act::CutClient(client, servers) if servers.is_empty() => {
@@ -274,7 +302,9 @@ impl Act {
     /// How late a message can still be when the faults of a run have ended. Who stands still goes on at that moment.
     pub fn late(&self) -> Duration {
         match self {
-            Act::Decide(_, _, Fate::Late(time) | Fate::GivenUp(time)) | Act::Slow(_, _, time) => *time,
+            Act::Decide(_, _, Fate::Late(time) | Fate::GivenUp(time)) | Act::Slow(_, _, time) => {
+                *time
+            }
             Act::Decide(_, _, Fate::Usual | Fate::Lost)
             | Act::Crash(_)
             | Act::CrashAt(..)
@@ -297,7 +327,13 @@ impl Act {
 
     /// The servers that it names.
     pub fn servers(&self) -> Vec<usize> {
-        let of = |party: &Party| if let Party::Server(i) = party { Some(*i) } else { None };
+        let of = |party: &Party| {
+            if let Party::Server(i) = party {
+                Some(*i)
+            } else {
+                None
+            }
+        };
         match self {
             Act::Crash(i)
             | Act::CrashAt(i, _)
@@ -337,10 +373,16 @@ impl FromStr for Steps {
     type Err = NotAStep;
 
     fn from_str(text: &str) -> Result<Steps, NotAStep> {
-        let texts = text.split([';', '\n']).map(str::trim).filter(|text| !text.is_empty());
+        let texts = text
+            .split([';', '\n'])
+            .map(str::trim)
+            .filter(|text| !text.is_empty());
         let mut steps = texts.map(str::parse).collect::<Result<Vec<Step>, _>>()?;
         if let Some(step) = steps.get(MOST) {
-            return Err(NotAStep { step: step.to_string(), why: format!("a run has at most {MOST} steps") });
+            return Err(NotAStep {
+                step: step.to_string(),
+                why: format!("a run has at most {MOST} steps"),
+            });
         }
         steps.sort_by_key(|step| step.at);
         Ok(Steps(steps))
@@ -352,7 +394,12 @@ impl FromStr for Step {
 
     fn from_str(text: &str) -> Result<Step, NotAStep> {
         let words: Vec<&str> = text.split_whitespace().collect();
-        let step = words.split_first().and_then(|(at, act)| Some(Step { at: time(at)?, act: act_of(act)? }));
+        let step = words.split_first().and_then(|(at, act)| {
+            Some(Step {
+                at: time(at)?,
+                act: act_of(act)?,
+            })
+        });
         step.ok_or_else(|| {
             // What a person typed may be long.
             let step = text.chars().take(80).collect();
@@ -373,7 +420,9 @@ fn rounded(time: Duration) -> Duration {
 }
 
 fn time(text: &str) -> Option<Duration> {
-    Duration::try_from_secs_f64(text.parse().ok()?).ok().filter(|time| *time <= LATEST)
+    Duration::try_from_secs_f64(text.parse().ok()?)
+        .ok()
+        .filter(|time| *time <= LATEST)
 }
 
 /// A time as a step has it. `as_secs_f64` would write 2.2983 s as 2.2983000000000002.
@@ -398,21 +447,31 @@ fn act_of(words: &[&str]) -> Option<Act> {
     };
     // Such a word needs no quotes, in a shell or elsewhere.
     let word = |text: &str| {
-        let is_plain = text.chars().all(|c| c.is_ascii_alphanumeric() || "-_.".contains(c));
+        let is_plain = text
+            .chars()
+            .all(|c| c.is_ascii_alphanumeric() || "-_.".contains(c));
         (is_plain && text.len() <= LONGEST_WORD).then(|| text.to_string())
     };
     Some(match *words {
         ["crash", i] => Act::Crash(number(i)?),
-        ["crash", i, ref moment @ ..] => Act::CrashAt(number(i)?, Moment::named(&moment.join(" "))?),
+        ["crash", i, ref moment @ ..] => {
+            Act::CrashAt(number(i)?, Moment::named(&moment.join(" "))?)
+        }
         ["restart", i] => Act::Restart(number(i)?),
         ["cut", i] => Act::Cut(number(i)?),
         ["join", i] => Act::Join(number(i)?),
-        ["split", ref groups @ ..] => {
-            Act::Split(groups.split(|word| *word == "|").map(numbers).collect::<Option<_>>()?)
-        }
-        ["block", ref pairs @ ..] => {
-            Act::Block(pairs.split(|word| *word == "|").map(pair).collect::<Option<_>>()?)
-        }
+        ["split", ref groups @ ..] => Act::Split(
+            groups
+                .split(|word| *word == "|")
+                .map(numbers)
+                .collect::<Option<_>>()?,
+        ),
+        ["block", ref pairs @ ..] => Act::Block(
+            pairs
+                .split(|word| *word == "|")
+                .map(pair)
+                .collect::<Option<_>>()?,
+        ),
         ["heal"] => Act::Heal,
         ["cut", "client", client, "from", ref servers @ ..] => {
             Act::CutClient(number(client)?, numbers(servers)?)
@@ -423,12 +482,16 @@ fn act_of(words: &[&str]) -> Option<Act> {
         ["stall", i, seconds] => Act::Stall(number(i)?, time(seconds)?),
         ["slow", from, to, seconds] => Act::Slow(number(from)?, number(to)?, time(seconds)?),
         ["lose", from, to] => Act::Decide(party(from)?, party(to)?, Fate::Lost),
-        ["hold", from, to, seconds] => Act::Decide(party(from)?, party(to)?, Fate::Late(time(seconds)?)),
+        ["hold", from, to, seconds] => {
+            Act::Decide(party(from)?, party(to)?, Fate::Late(time(seconds)?))
+        }
         ["hold", from, to, seconds, "given", "up"] => {
             Act::Decide(party(from)?, party(to)?, Fate::GivenUp(time(seconds)?))
         }
         ["start", i, command] => Act::Start(number(i)?, command.parse().ok()?),
-        ["put", client, key, value] => Act::Operate(number(client)?, Verb::Put, word(key)?, word(value)?),
+        ["put", client, key, value] => {
+            Act::Operate(number(client)?, Verb::Put, word(key)?, word(value)?)
+        }
         ["append", client, key, value] => {
             Act::Operate(number(client)?, Verb::Append, word(key)?, word(value)?)
         }
@@ -441,7 +504,11 @@ fn act_of(words: &[&str]) -> Option<Act> {
 
 /// Numbers of servers, as a step has them: "0 1 2".
 fn spaced(servers: &[usize]) -> String {
-    servers.iter().map(ToString::to_string).collect::<Vec<_>>().join(" ")
+    servers
+        .iter()
+        .map(ToString::to_string)
+        .collect::<Vec<_>>()
+        .join(" ")
 }
 
 impl fmt::Display for Steps {
@@ -470,24 +537,35 @@ impl fmt::Display for Act {
                 write!(f, "split {}", groups.join(" | "))
             }
             Act::Block(pairs) => {
-                let pairs: Vec<String> = pairs.iter().map(|(from, to)| format!("{from} {to}")).collect();
+                let pairs: Vec<String> = pairs
+                    .iter()
+                    .map(|(from, to)| format!("{from} {to}"))
+                    .collect();
                 write!(f, "block {}", pairs.join(" | "))
             }
             Act::Heal => f.write_str("heal"),
-            Act::CutClient(client, servers) if servers.is_empty() => write!(f, "join client {client}"),
-            Act::CutClient(client, servers) => write!(f, "cut client {client} from {}", spaced(servers)),
+            Act::CutClient(client, servers) if servers.is_empty() => {
+                write!(f, "join client {client}")
+            }
+            Act::CutClient(client, servers) => {
+                write!(f, "cut client {client} from {}", spaced(servers))
+            }
             Act::Elect(i) => write!(f, "elect {i}"),
             Act::Pause(i, time) => write!(f, "pause {i} {}", seconds(*time)),
             Act::Stall(i, time) => write!(f, "stall {i} {}", seconds(*time)),
             Act::Slow(from, to, time) => write!(f, "slow {from} {to} {}", seconds(*time)),
-            Act::Decide(from, to, Fate::Late(time)) => write!(f, "hold {from} {to} {}", seconds(*time)),
+            Act::Decide(from, to, Fate::Late(time)) => {
+                write!(f, "hold {from} {to} {}", seconds(*time))
+            }
             Act::Decide(from, to, Fate::GivenUp(time)) => {
                 write!(f, "hold {from} {to} {} given up", seconds(*time))
             }
             Act::Decide(from, to, Fate::Lost | Fate::Usual) => write!(f, "lose {from} {to}"),
             Act::Start(i, command) => write!(f, "start {i} {command}"),
             Act::Operate(client, Verb::Put, key, value) => write!(f, "put {client} {key} {value}"),
-            Act::Operate(client, Verb::Append, key, value) => write!(f, "append {client} {key} {value}"),
+            Act::Operate(client, Verb::Append, key, value) => {
+                write!(f, "append {client} {key} {value}")
+            }
             Act::Operate(client, Verb::Get, key, _) => write!(f, "get {client} {key}"),
             Act::Servers(n) => write!(f, "servers {n}"),
             Act::Wait => f.write_str("wait"),
@@ -519,21 +597,32 @@ mod tests {
                     2.2 heal; 2.2 elect 2; 2.2 block 0 1 | 1 0 | 2 0; 2.2 cut client 1 from 0 2; 2.2 join client 1; 2.25 pause 3 1; 2.25 stall 3 0.3; 2.26 slow 0 1 0.2; 2.3 lose 0 client; 2.4 hold 1 0 0.3; 3 put 0 x a-1; 3 append 1 x b; 3 get 0 x; 4.2983 heal; 9 wait";
         let steps: Steps = text.parse().unwrap();
         assert_eq!(steps.to_string(), text);
-        assert_eq!(" 2 wait;\n; 1 heal ".parse::<Steps>().unwrap().to_string(), "1 heal; 2 wait");
+        assert_eq!(
+            " 2 wait;\n; 1 heal ".parse::<Steps>().unwrap().to_string(),
+            "1 heal; 2 wait"
+        );
         assert_eq!("".parse(), Ok(Steps::default()));
         assert_eq!(steps.check(5), Ok(()));
         let error = steps.check(4).unwrap_err().to_string();
-        assert_eq!(error, "the step \"2.1 split 0 1 | 2 3 4\" is not possible: the servers are 0 to 3");
+        assert_eq!(
+            error,
+            "the step \"2.1 split 0 1 | 2 3 4\" is not possible: the servers are 0 to 3"
+        );
     }
 
     #[test]
     fn each_form_is_a_step() {
         for form in FORMS {
             let is_number = |word: &str| word.chars().all(|c| c.is_ascii_uppercase());
-            let words: Vec<&str> =
-                form.split(' ').map(|word| if is_number(word) { "2" } else { word }).collect();
+            let words: Vec<&str> = form
+                .split(' ')
+                .map(|word| if is_number(word) { "2" } else { word })
+                .collect();
             let step = format!("1 {}", words.join(" "));
-            assert_eq!(step.parse::<Steps>().map(|steps| steps.to_string()), Ok(step));
+            assert_eq!(
+                step.parse::<Steps>().map(|steps| steps.to_string()),
+                Ok(step)
+            );
         }
     }
 
@@ -563,12 +652,25 @@ mod tests {
             "1 jump",
             "1 crash 1, 2 restart 1",
         ] {
-            let error = format!("0 heal; {wrong}").parse::<Steps>().unwrap_err().to_string();
-            assert!(error.starts_with(&format!("the step {wrong:?} is not possible: ")), "{error}");
-            assert!(error.contains("`;` separates steps") && error.lines().count() == 1, "{error}");
+            let error = format!("0 heal; {wrong}")
+                .parse::<Steps>()
+                .unwrap_err()
+                .to_string();
+            assert!(
+                error.starts_with(&format!("the step {wrong:?} is not possible: ")),
+                "{error}"
+            );
+            assert!(
+                error.contains("`;` separates steps") && error.lines().count() == 1,
+                "{error}"
+            );
         }
         assert!("1 heal;".repeat(MOST).parse::<Steps>().is_ok());
-        let error = "1 heal;".repeat(MOST + 1).parse::<Steps>().unwrap_err().to_string();
+        let error = "1 heal;"
+            .repeat(MOST + 1)
+            .parse::<Steps>()
+            .unwrap_err()
+            .to_string();
         assert!(error.ends_with("at most 200 steps"), "{error}");
     }
 }

@@ -50,6 +50,9 @@ mod tests {
             assert_eq!(excerpt(&text), format!("{text:?}"));
         }
         let (head, tail) = ("h".repeat(HEAD), "\n".repeat(TAIL));
-        assert_eq!(excerpt(&format!("{head}left out{tail}")), format!("{head:?} ... {tail:?} (88 bytes)"));
+        assert_eq!(
+            excerpt(&format!("{head}left out{tail}")),
+            format!("{head:?} ... {tail:?} (88 bytes)")
+        );
     }
 }

@@ -40,14 +40,24 @@ pub struct Log {
 
 impl Log {
     pub(crate) const fn new() -> Log {
-        Log { lines: VecDeque::new(), bytes: 0, dropped: 0, passed_over: 0, window: 0, spent: Duration::ZERO }
+        Log {
+            lines: VecDeque::new(),
+            bytes: 0,
+            dropped: 0,
+            passed_over: 0,
+            window: 0,
+            spent: Duration::ZERO,
+        }
     }
 
     pub(crate) fn push(&mut self, line: LogLine) {
         self.bytes += line.text.len() + LINE_OVERHEAD;
-        self.lines.push_back((line, std::mem::take(&mut self.passed_over)));
+        self.lines
+            .push_back((line, std::mem::take(&mut self.passed_over)));
         while self.bytes > KEPT {
-            let Some((oldest, _)) = self.lines.pop_front() else { return };
+            let Some((oldest, _)) = self.lines.pop_front() else {
+                return;
+            };
             self.bytes -= oldest.text.len() + LINE_OVERHEAD;
             self.dropped += 1;
         }

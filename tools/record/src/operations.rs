@@ -100,7 +100,12 @@ impl Seen {
 
 impl Operations {
     pub(crate) const fn new() -> Operations {
-        Operations { next: 0, pending: BTreeMap::new(), lone_writes: 0, ended: Ring::new(REPORTED) }
+        Operations {
+            next: 0,
+            pending: BTreeMap::new(),
+            lone_writes: 0,
+            ended: Ring::new(REPORTED),
+        }
     }
 
     /// From now on, keeps as many ended operations as a picture needs.
@@ -119,8 +124,13 @@ impl Operations {
     /// Notes that an operation ends, and returns its beginning.
     pub(crate) fn end(&mut self, id: u64, result: String, at: Duration) -> Option<&Call> {
         let (call, began_alone) = self.pending.remove(&id)?;
-        self.lone_writes += usize::from(began_alone && self.next == id + 1 && call.what.written().is_some());
-        self.ended.push(Seen { id, call, ret: Some((result, at)) });
+        self.lone_writes +=
+            usize::from(began_alone && self.next == id + 1 && call.what.written().is_some());
+        self.ended.push(Seen {
+            id,
+            call,
+            ret: Some((result, at)),
+        });
         self.ended.iter().last().map(|ended| &ended.call)
     }
 
@@ -130,13 +140,30 @@ impl Operations {
 
     /// The last operation of a client: one that is pending, or the last that ended.
     pub(crate) fn last_of(&self, who: &str) -> Option<u64> {
-        let pending = self.pending.iter().rev().find(|(_, (call, _))| call.who == who).map(|(id, _)| *id);
-        pending.or_else(|| self.ended.iter().rev().find(|ended| ended.call.who == who).map(|ended| ended.id))
+        let pending = self
+            .pending
+            .iter()
+            .rev()
+            .find(|(_, (call, _))| call.who == who)
+            .map(|(id, _)| *id);
+        pending.or_else(|| {
+            self.ended
+                .iter()
+                .rev()
+                .find(|ended| ended.call.who == who)
+                .map(|ended| ended.id)
+        })
     }
 
     /// When an operation ended. None: it has not, or is no longer kept.
     pub fn ended_at(&self, id: u64) -> Option<Duration> {
-        self.ended.iter().rev().find(|ended| ended.id == id)?.ret.as_ref().map(|(_, at)| *at)
+        self.ended
+            .iter()
+            .rev()
+            .find(|ended| ended.id == id)?
+            .ret
+            .as_ref()
+            .map(|(_, at)| *at)
     }
 
     /// The operation that has been pending for the longest time.
@@ -157,8 +184,11 @@ impl Operations {
 
     /// All operations that are kept or pending, in the order of their calls.
     pub fn seen(&self) -> Vec<Seen> {
-        let pending =
-            self.pending.iter().map(|(id, (call, _))| Seen { id: *id, call: call.clone(), ret: None });
+        let pending = self.pending.iter().map(|(id, (call, _))| Seen {
+            id: *id,
+            call: call.clone(),
+            ret: None,
+        });
         let mut seen: Vec<Seen> = self.ended.iter().cloned().chain(pending).collect();
         seen.sort_by_key(|operation| operation.id);
         seen
@@ -183,12 +213,22 @@ mod tests {
     fn a_write_is_lone_if_no_other_operation_overlaps_it() {
         let mut operations = Operations::new();
         let begin = |operations: &mut Operations, what: Deed| {
-            operations.begin(Call { who: "client 0".to_string(), what, at: Duration::ZERO })
+            operations.begin(Call {
+                who: "client 0".to_string(),
+                what,
+                at: Duration::ZERO,
+            })
         };
         let write = || Deed::Put("k".to_string(), "v".to_string());
-        let end = |operations: &mut Operations, id| _ = operations.end(id, String::new(), Duration::ZERO);
-        let (first, second) = (begin(&mut operations, write()), begin(&mut operations, write()));
-        [first, second].into_iter().for_each(|id| end(&mut operations, id));
+        let end =
+            |operations: &mut Operations, id| _ = operations.end(id, String::new(), Duration::ZERO);
+        let (first, second) = (
+            begin(&mut operations, write()),
+            begin(&mut operations, write()),
+        );
+        [first, second]
+            .into_iter()
+            .for_each(|id| end(&mut operations, id));
         let read = begin(&mut operations, Deed::Get("k".to_string()));
         end(&mut operations, read);
         assert_eq!(operations.lone_writes, 0);

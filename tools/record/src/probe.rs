@@ -23,10 +23,14 @@ pub fn observe(probe: impl Fn(usize) -> Option<(u64, bool)> + Send + Sync + 'sta
 
 /// Asks each server for its state, and notes what it answers. If the probe panics, the server has not answered.
 pub fn ask() {
-    let Some(probe) = sim::outside(|| lock(&PROBE).clone()) else { return };
+    let Some(probe) = sim::outside(|| lock(&PROBE).clone()) else {
+        return;
+    };
     let mut said = None;
     while let Some(server) = next(said) {
-        said = catch_unwind(AssertUnwindSafe(|| probe(server))).ok().flatten();
+        said = catch_unwind(AssertUnwindSafe(|| probe(server)))
+            .ok()
+            .flatten();
     }
 }
 
@@ -37,7 +41,8 @@ fn next(said: Option<(u64, bool)>) -> Option<usize> {
         if let Some(((server, asked), (term, is_leader))) = last.zip(said) {
             servers.see(asked, now, server, State { term, is_leader });
         }
-        let next = Some(last.map_or(0, |(server, _)| server + 1)).filter(|next| *next < servers.count);
+        let next =
+            Some(last.map_or(0, |(server, _)| server + 1)).filter(|next| *next < servers.count);
         servers.asked = next.map(|next| (next, now));
         next
     })

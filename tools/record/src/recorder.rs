@@ -18,8 +18,19 @@ impl Observer for Recorder {
         crate::messages(|messages, _| messages.method(svc_meth).fields = Some(fields));
     }
 
-    fn sends(&self, Request { end, server, svc_meth, args }: Request<'_>) -> u64 {
-        let (server, client) = (server.and_then(|name| name.parse().ok()), sim::outside(client));
+    fn sends(
+        &self,
+        Request {
+            end,
+            server,
+            svc_meth,
+            args,
+        }: Request<'_>,
+    ) -> u64 {
+        let (server, client) = (
+            server.and_then(|name| name.parse().ok()),
+            sim::outside(client),
+        );
         crate::messages(|messages, at| messages.send(at, end, server, svc_meth, args, client))
     }
 
@@ -30,5 +41,7 @@ impl Observer for Recorder {
 
 /// The client whose thread this is.
 fn client() -> Option<String> {
-    labrpc::current_task().filter(|task| matches!(task, TaskName::Other(_))).map(String::from)
+    labrpc::current_task()
+        .filter(|task| matches!(task, TaskName::Other(_)))
+        .map(String::from)
 }

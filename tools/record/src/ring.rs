@@ -13,7 +13,11 @@ pub struct Ring<T> {
 impl<T> Ring<T> {
     /// Keeps at most `limit` items.
     pub(crate) const fn new(limit: usize) -> Ring<T> {
-        Ring { items: VecDeque::new(), limit, dropped: 0 }
+        Ring {
+            items: VecDeque::new(),
+            limit,
+            dropped: 0,
+        }
     }
 
     pub(crate) fn push(&mut self, item: T) {

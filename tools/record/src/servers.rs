@@ -136,7 +136,12 @@ impl Mark {
 
 impl fmt::Display for Mark {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Mark { step, index, command, .. } = self;
+        let Mark {
+            step,
+            index,
+            command,
+            ..
+        } = self;
         match step {
             Step::Started(term) => write!(f, "start({command}) = index {index}, term {term}"),
             Step::Applied => write!(f, "apply index {index}: {command}"),
@@ -177,7 +182,10 @@ impl Servers {
             pauses: Ring::new(KEPT),
             links: [[false; MOST_SERVERS]; MOST_SERVERS],
             groups: Ring::new(KEPT),
-            network: Network { is_unreliable: false, reorders: false },
+            network: Network {
+                is_unreliable: false,
+                reorders: false,
+            },
             networks: Ring::new(KEPT),
             marks: Ring::new(KEPT),
             notes: Vec::new(),
@@ -191,7 +199,13 @@ impl Servers {
         let last = self.states.iter().rev().find(|last| last.server == server);
         let was_asked = !asked.is_zero() && last.is_some_and(|last| last.asked.is_zero());
         if self.latest[server].replace(state) != Some(state) || was_asked {
-            self.states.push(SeenState { asked, at, server, term: state.term, is_leader: state.is_leader });
+            self.states.push(SeenState {
+                asked,
+                at,
+                server,
+                term: state.term,
+                is_leader: state.is_leader,
+            });
         }
     }
 
@@ -205,7 +219,11 @@ impl Servers {
     }
 
     fn is_up(&self, server: usize) -> bool {
-        self.lives.iter().rev().find(|life| life.server == server).is_some_and(|life| life.is_up)
+        self.lives
+            .iter()
+            .rev()
+            .find(|life| life.server == server)
+            .is_some_and(|life| life.is_up)
     }
 
     /// Notes that a server stands still, for so long at least. Does nothing if it is down: what is left of its threads counts for nothing.
@@ -215,18 +233,28 @@ impl Servers {
         }
         match self.pause_at(at, server) {
             Some(pause) => pause.until = pause.until.max(at + time),
-            None => self.pauses.push(Pause { server, from: at, until: at + time }),
+            None => self.pauses.push(Pause {
+                server,
+                from: at,
+                until: at + time,
+            }),
         }
     }
 
     /// Notes that a server goes on, if it stands still.
     pub fn end_pause(&mut self, at: Duration, server: usize) {
-        self.pause_at(at, server).into_iter().for_each(|pause| pause.until = at);
+        self.pause_at(at, server)
+            .into_iter()
+            .for_each(|pause| pause.until = at);
     }
 
     /// The pause in which a server is.
     fn pause_at(&mut self, at: Duration, server: usize) -> Option<&mut Pause> {
-        self.pauses.iter_mut().rev().find(|pause| pause.server == server).filter(|pause| pause.until > at)
+        self.pauses
+            .iter_mut()
+            .rev()
+            .find(|pause| pause.server == server)
+            .filter(|pause| pause.until > at)
     }
 
     /// Notes that two servers are connected or disconnected. Does nothing if they are so already.
@@ -265,9 +293,24 @@ impl Servers {
     }
 
     /// Notes what a server did, and returns the mark's id.
-    pub fn mark(&mut self, at: Duration, server: usize, step: Step, index: u64, command: String) -> u64 {
+    pub fn mark(
+        &mut self,
+        at: Duration,
+        server: usize,
+        step: Step,
+        index: u64,
+        command: String,
+    ) -> u64 {
         let id = self.marks.count();
-        self.marks.push(Mark { id, since: at, at, server, step, index, command });
+        self.marks.push(Mark {
+            id,
+            since: at,
+            at,
+            server,
+            step,
+            index,
+            command,
+        });
         id
     }
 }
@@ -284,7 +327,11 @@ mod tests {
         servers.live(s(2), 0, false);
         // Threads of a server that has crashed may still be there, and be stopped.
         servers.pause(s(3), 0, s(5));
-        let pauses: Vec<_> = servers.pauses.iter().map(|pause| pause.from..pause.until).collect();
+        let pauses: Vec<_> = servers
+            .pauses
+            .iter()
+            .map(|pause| pause.from..pause.until)
+            .collect();
         assert_eq!(pauses, [s(1)..s(2)]);
     }
 }

@@ -96,27 +96,59 @@ impl<'a> Case<'a> {
     /// What follows from a trace.
     pub fn of(trace: &'a Trace) -> Case<'a> {
         let lives = &trace.lives;
-        let mut facts: Vec<Fact<'a>> =
-            trace.exchanges.iter().flat_map(|one| [asked(one, lives), answered(one)]).flatten().collect();
+        let mut facts: Vec<Fact<'a>> = trace
+            .exchanges
+            .iter()
+            .flat_map(|one| [asked(one, lives), answered(one)])
+            .flatten()
+            .collect();
         facts.extend(trace.servers.states.iter().filter_map(|state| {
-            let (server, at, term, told, is_saved) = (state.server, state.at, state.term, None, false);
-            let role = if state.is_leader { Role::Leader } else { Role::Other };
+            let (server, at, term, told, is_saved) =
+                (state.server, state.at, state.term, None, false);
+            let role = if state.is_leader {
+                Role::Leader
+            } else {
+                Role::Other
+            };
             // An answer can come from the server of before a crash.
             let life = lives.at(server, at)?;
             let is_sure = lives.at(server, state.asked) == Some(life);
-            let from = state.asked.saturating_sub(PUBLISHED).max(lives.start(server, life));
-            Some(Fact { server, life, from, at, term, role, told, is_saved, is_sure })
+            let from = state
+                .asked
+                .saturating_sub(PUBLISHED)
+                .max(lives.start(server, life));
+            Some(Fact {
+                server,
+                life,
+                from,
+                at,
+                term,
+                role,
+                told,
+                is_saved,
+                is_sure,
+            })
         }));
         facts.sort_by_key(|fact| fact.at);
         let mut logs: Sorted<(u64, usize), Told<'_>> = Sorted::default();
         for one in leaders_news(trace) {
             let Some(term) = one.term else { continue };
             let log = logs.at((term, one.from), Told::default);
-            one.known().for_each(|(index, of)| _ = log.at(index, || (of, one)));
+            one.known()
+                .for_each(|(index, of)| _ = log.at(index, || (of, one)));
         }
         let (about, refused) = about(trace);
         let (news, roles, terms) = Default::default();
-        Case { trace, facts, logs, about, refused, news, roles, terms }
+        Case {
+            trace,
+            facts,
+            logs,
+            about,
+            refused,
+            news,
+            roles,
+            terms,
+        }
     }
 
     /// The exchanges between servers, if they are all of the test.
@@ -135,9 +167,18 @@ impl<'a> Case<'a> {
     }
 
     fn order_news(&self) -> Vec<(Duration, usize, News<'a>)> {
-        let lives =
-            self.trace.servers.lives.iter().map(|life| (life.at, life.server, News::Lives(life.is_up)));
-        let marks = self.trace.servers.marks.iter().map(|mark| (mark.at, mark.server, News::Did(mark)));
+        let lives = self
+            .trace
+            .servers
+            .lives
+            .iter()
+            .map(|life| (life.at, life.server, News::Lives(life.is_up)));
+        let marks = self
+            .trace
+            .servers
+            .marks
+            .iter()
+            .map(|mark| (mark.at, mark.server, News::Did(mark)));
         let messages = self.trace.exchanges.iter().flat_map(|one| {
             let sent = one.life.map(|_| (one.sent, one.from, News::Sent(one)));
             let got = one.arrived.map(|at| (at, one.to, News::Got(one)));
@@ -162,7 +203,8 @@ impl<'a> Case<'a> {
         self.servers.marks.iter().all(|mark| match mark.step {
             Step::Started(term) => {
                 let log = self.logs.get(&(term, mark.server));
-                log.and_then(|log| log.get(&mark.index)).is_none_or(|(known, _)| *known == term)
+                log.and_then(|log| log.get(&mark.index))
+                    .is_none_or(|(known, _)| *known == term)
             }
             Step::Applied => true,
         })
@@ -177,8 +219,15 @@ impl<'a> Case<'a> {
 /// The requests of leaders, but for those that tell nothing new: most go to several servers.
 pub(super) fn leaders_news(trace: &Trace) -> impl Iterator<Item = &Exchange> {
     let mut last: Option<&Exchange> = None;
-    let requests = trace.exchanges.iter().filter(|one| one.is_leaders() && one.life.is_some());
-    requests.filter(move |one| !last.replace(one).is_some_and(|last| last.is_same_request(one)))
+    let requests = trace
+        .exchanges
+        .iter()
+        .filter(|one| one.is_leaders() && one.life.is_some());
+    requests.filter(move |one| {
+        !last
+            .replace(one)
+            .is_some_and(|last| last.is_same_request(one))
+    })
 }
 
 /// What was known of the servers' roles, in the order of time.
@@ -192,19 +241,33 @@ fn roles(trace: &Trace, facts: &[Fact<'_>]) -> Vec<Known> {
             (server.was_silent, server.is_unknown) = (true, true);
         }
         let role = server.hear(fact);
-        roles.extend(role.map(|role| Known { at: fact.at, server: fact.server, term: fact.term, role }));
+        roles.extend(role.map(|role| Known {
+            at: fact.at,
+            server: fact.server,
+            term: fact.term,
+            role,
+        }));
     }
     roles
 }
 
 /// The operations that the failure is about, as places in the list, and the ids of those whose results are wrong.
 fn about(trace: &Trace) -> (Vec<usize>, Vec<u64>) {
-    let Trace { ref operations, focus, ref test, ref servers, .. } = *trace;
-    let of_focus = operations.iter().find(|seen| focus == Some(Focus::Operation(seen.id)));
+    let Trace {
+        ref operations,
+        focus,
+        ref test,
+        ref servers,
+        ..
+    } = *trace;
+    let of_focus = operations
+        .iter()
+        .find(|seen| focus == Some(Focus::Operation(seen.id)));
     // A wrong get may come from any of the last writes to its key.
     let may_explain = |seen: &&Seen| {
         let (write, read) = (&seen.call, of_focus.map(|read| &read.call));
-        let is_before = read.is_some_and(|read| write.at <= read.at && write.what.key() == read.what.key());
+        let is_before =
+            read.is_some_and(|read| write.at <= read.at && write.what.key() == read.what.key());
         is_before && write.what.key().is_some() && write.what.written().is_some()
     };
     let written = operations.iter().rev().filter(may_explain).take(WRITES);
@@ -212,10 +275,19 @@ fn about(trace: &Trace) -> (Vec<usize>, Vec<u64>) {
     let is_about = |seen: &Seen| {
         written.contains(&seen.id)
             || !test.sought.is_empty() && seen.call.what.written() == Some(&*test.sought)
-            || servers.findings.iter().any(|finding| finding.part.contains(&seen.id))
+            || servers
+                .findings
+                .iter()
+                .any(|finding| finding.part.contains(&seen.id))
     };
-    let refused = servers.findings.iter().flat_map(|finding| &finding.refused).copied();
-    let about = (0..operations.len()).filter(|i| is_about(&operations[*i])).collect();
+    let refused = servers
+        .findings
+        .iter()
+        .flat_map(|finding| &finding.refused)
+        .copied();
+    let about = (0..operations.len())
+        .filter(|i| is_about(&operations[*i]))
+        .collect();
     (about, refused.chain(of_focus.map(|seen| seen.id)).collect())
 }
 
@@ -249,10 +321,24 @@ impl Server {
     /// Returns the server's role, if a fact is news. If not, it says less than what is known, or a thread sends late what it prepared in an
     /// earlier term, or before the server's role has changed. In a term, a server can become a leader or a follower, but not a candidate
     /// again.
-    fn hear(&mut self, &Fact { life, term, role, told, .. }: &Fact<'_>) -> Option<Role> {
-        let before = self.last.filter(|last| (last.0, last.1) == (life, term)).map(|last| last.2);
+    fn hear(
+        &mut self,
+        &Fact {
+            life,
+            term,
+            role,
+            told,
+            ..
+        }: &Fact<'_>,
+    ) -> Option<Role> {
+        let before = self
+            .last
+            .filter(|last| (last.0, last.1) == (life, term))
+            .map(|last| last.2);
         let is_news = match (before, role) {
-            (None, _) => term > self.highest || told.is_none() || term == self.highest && role != Role::Other,
+            (None, _) => {
+                term > self.highest || told.is_none() || term == self.highest && role != Role::Other
+            }
             (Some(before), Role::Leader) => before != Role::Leader,
             (Some(before), Role::Candidate) => before == Role::Other,
             (Some(before), Role::Follower) => matches!(before, Role::Other | Role::Candidate),
@@ -263,7 +349,11 @@ impl Server {
             self.highest = self.highest.max(term);
         }
         let is_same = self.is_unknown && (role == Role::Other || before == Some(role));
-        let news = if is_news { Some(role) } else { before.filter(|_| is_same) };
+        let news = if is_news {
+            Some(role)
+        } else {
+            before.filter(|_| is_same)
+        };
         self.is_unknown &= news.is_none();
         news
     }
@@ -278,7 +368,17 @@ fn asked<'a>(one: &'a Exchange, lives: &Lives) -> Option<Fact<'a>> {
     };
     let (server, life, term, told) = (one.from, one.life?, one.term?, Some(one));
     let (from, is_saved, is_sure) = (lives.start(server, life), false, true);
-    Some(Fact { server, life, from, at: one.sent, term, role, told, is_saved, is_sure })
+    Some(Fact {
+        server,
+        life,
+        from,
+        at: one.sent,
+        term,
+        role,
+        told,
+        is_saved,
+        is_sure,
+    })
 }
 
 /// What a reply tells of its sender.
@@ -288,9 +388,29 @@ fn answered(one: &Exchange) -> Option<Fact<'_>> {
     }
     let is_saved = one.is_accepted() && one.asks != Asks::Snapshot;
     let term = if is_saved { one.term? } else { one.reply_term? };
-    let role = if is_saved && one.asks == Asks::Append { Role::Follower } else { Role::Other };
-    let (server, life, from, at, told) = (one.to, one.answer_life?, one.arrived?, one.answered?, Some(one));
+    let role = if is_saved && one.asks == Asks::Append {
+        Role::Follower
+    } else {
+        Role::Other
+    };
+    let (server, life, from, at, told) = (
+        one.to,
+        one.answer_life?,
+        one.arrived?,
+        one.answered?,
+        Some(one),
+    );
     // A refusal may repeat the term of the request.
     let is_sure = is_saved || one.term.is_some() && one.reply_term != one.term;
-    Some(Fact { server, life, from, at, term, role, told, is_saved, is_sure })
+    Some(Fact {
+        server,
+        life,
+        from,
+        at,
+        term,
+        role,
+        told,
+        is_saved,
+        is_sure,
+    })
 }

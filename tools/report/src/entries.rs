@@ -8,7 +8,9 @@ use std::mem::discriminant;
 /// term. Without `has_commands`, all commands are "".
 pub(super) fn entries(fields: &[Field], has_commands: bool) -> Vec<(Option<u64>, String)> {
     let is_list = |field: &Field| field.depth == 1 && matches!(field.value, Scalar::Length(_));
-    let Some(list) = fields.iter().position(is_list) else { return Vec::new() };
+    let Some(list) = fields.iter().position(is_list) else {
+        return Vec::new();
+    };
     let entries = &fields[list + 1..];
     let entries = &entries[..entries.iter().take_while(|field| field.depth > 1).count()];
     // An entry begins where the first field of the first one comes again.
@@ -16,7 +18,11 @@ pub(super) fn entries(fields: &[Field], has_commands: bool) -> Vec<(Option<u64>,
     entries
         .chunk_by(|_, next| place(next) != place(&entries[0]))
         .map(|entry| {
-            let command = if has_commands { command(entry) } else { String::new() };
+            let command = if has_commands {
+                command(entry)
+            } else {
+                String::new()
+            };
             (term(entry, fields[list].name), command)
         })
         .collect()
@@ -34,9 +40,17 @@ fn term(entry: &[Field], list: &str) -> Option<u64> {
         Scalar::Number(number) if Some(field.depth) == depth => Some((field.name, number)),
         _ => None,
     });
-    let is_term = |name: &str| name.as_bytes().windows(4).any(|part| part.eq_ignore_ascii_case(b"term"));
+    let is_term = |name: &str| {
+        name.as_bytes()
+            .windows(4)
+            .any(|part| part.eq_ignore_ascii_case(b"term"))
+    };
     let named = numbers.clone().find(|(name, _)| is_term(name));
-    let term = named.or_else(|| numbers.next().filter(|(name, _)| *name == list && numbers.next().is_none()));
+    let term = named.or_else(|| {
+        numbers
+            .next()
+            .filter(|(name, _)| *name == list && numbers.next().is_none())
+    });
     term.and_then(|(_, term)| u64::try_from(term).ok())
 }
 
@@ -65,7 +79,9 @@ fn texts(mut bytes: &[u8]) -> Vec<String> {
         let long = usize::from(*first);
         // The number of an enum's variant is no length, if a longer text follows it.
         let text = text_of(rest, long).filter(|text| match text.first() {
-            Some(next) if usize::from(*next) > long => text_of(&rest[1..], usize::from(*next)).is_none(),
+            Some(next) if usize::from(*next) > long => {
+                text_of(&rest[1..], usize::from(*next)).is_none()
+            }
             _ => true,
         });
         let skipped = match (first, text) {
@@ -83,7 +99,9 @@ fn texts(mut bytes: &[u8]) -> Vec<String> {
 
 /// The first `long` bytes, if they are a text.
 fn text_of(bytes: &[u8], long: usize) -> Option<&[u8]> {
-    bytes.get(..long).filter(|text| text.iter().all(|byte| matches!(byte, b' '..=b'~')))
+    bytes
+        .get(..long)
+        .filter(|text| text.iter().all(|byte| matches!(byte, b' '..=b'~')))
 }
 
 #[cfg(test)]
@@ -119,16 +137,35 @@ mod tests {
         fn read<E: Serialize + Deserialize<'static>>(entry: fn(u64, Vec<u8>) -> E) {
             let command = |value| labgob::encode(&(u64::MAX - 1, 300, "x", 7, value)).unwrap();
             let log = vec![entry(2, command("a \"b\"")), entry(300, command("y"))];
-            let bytes = labgob::encode(&Args { term: 300, log, leader_commit: 1 }).unwrap();
-            let expected = [(Some(2), "x a \"b\"".to_string()), (Some(300), "x y".to_string())];
+            let bytes = labgob::encode(&Args {
+                term: 300,
+                log,
+                leader_commit: 1,
+            })
+            .unwrap();
+            let expected = [
+                (Some(2), "x a \"b\"".to_string()),
+                (Some(300), "x y".to_string()),
+            ];
             assert_eq!(entries(&labgob::fields::<Args<E>>(&bytes), true), expected);
         }
-        read(|term, command| Entry { command: command.into(), index: 9, term });
+        read(|term, command| Entry {
+            command: command.into(),
+            index: 9,
+            term,
+        });
         read(|term, command| (term, labgob::Bytes::from(command)));
         read(|term, command| (command, term));
         // The only number has a name, and may be anything.
-        let bytes =
-            labgob::encode(&Args { term: 3, log: vec![Indexed { index: 9 }], leader_commit: 1 }).unwrap();
-        assert_eq!(entries(&labgob::fields::<Args<Indexed>>(&bytes), true), [(None, String::new())]);
+        let bytes = labgob::encode(&Args {
+            term: 3,
+            log: vec![Indexed { index: 9 }],
+            leader_commit: 1,
+        })
+        .unwrap();
+        assert_eq!(
+            entries(&labgob::fields::<Args<Indexed>>(&bytes), true),
+            [(None, String::new())]
+        );
     }
 }

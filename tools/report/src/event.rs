@@ -59,19 +59,33 @@ impl Exchange {
 
     /// What its receiver does with the reply.
     pub(super) fn reply(&self, what: impl Into<String>) -> Event {
-        Event::new(self.answered.unwrap_or(self.sent), Place::Rpc(self.to, self.number, true), what)
+        Event::new(
+            self.answered.unwrap_or(self.sent),
+            Place::Rpc(self.to, self.number, true),
+            what,
+        )
     }
 }
 
 impl Event {
     /// An event that matters until the end of the test.
     pub(super) fn new(at: Duration, place: Place, what: impl Into<String>) -> Event {
-        Event { at, until: Duration::MAX, what: what.into(), place, index: None, is_cause: false }
+        Event {
+            at,
+            until: Duration::MAX,
+            what: what.into(),
+            place,
+            index: None,
+            is_cause: false,
+        }
     }
 
     /// The same event, about an index in the logs.
     pub(super) fn about(self, index: u64) -> Event {
-        Event { index: Some(index), ..self }
+        Event {
+            index: Some(index),
+            ..self
+        }
     }
 
     /// The server that does it, if one does.
@@ -83,10 +97,14 @@ impl Event {
             | Place::Silence(server)
             | Place::Message(server)
             | Place::Rpc(server, ..) => Some(server),
-            Place::Of(Focus::Mark(id)) => {
-                servers.marks.iter().find(|mark| mark.id == id).map(|mark| mark.server)
+            Place::Of(Focus::Mark(id)) => servers
+                .marks
+                .iter()
+                .find(|mark| mark.id == id)
+                .map(|mark| mark.server),
+            Place::Of(Focus::Operation(_)) | Place::Crash(_) | Place::Groups | Place::Network => {
+                None
             }
-            Place::Of(Focus::Operation(_)) | Place::Crash(_) | Place::Groups | Place::Network => None,
         }
     }
 }

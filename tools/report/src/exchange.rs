@@ -78,23 +78,44 @@ impl Exchange {
 
     /// The index of the last entry that an append brings, or of the entry before them if there are none.
     pub(super) fn last(&self) -> Option<u64> {
-        Some(self.index? + if self.asks == Asks::Append { self.count? } else { 0 })
+        Some(
+            self.index?
+                + if self.asks == Asks::Append {
+                    self.count?
+                } else {
+                    0
+                },
+        )
     }
 
     /// The latest term that the last of these entries can have.
     pub(super) fn last_term(&self) -> Option<u64> {
         let all = self.count == Some(self.entries.len() as u64);
-        let last = self.entries.last().map_or(self.index_term, |(term, _)| *term);
-        last.filter(|_| all || self.asks == Asks::Snapshot).or(self.term)
+        let last = self
+            .entries
+            .last()
+            .map_or(self.index_term, |(term, _)| *term);
+        last.filter(|_| all || self.asks == Asks::Snapshot)
+            .or(self.term)
     }
 
     /// The indexes and terms of the sender's entries that it tells of, as far as they are known. Of an entry in its snapshot, a leader may
     /// say that it is of term 0.
     pub(super) fn known(&self) -> impl Iterator<Item = (u64, u64)> {
-        let entries = self.entries.iter().map(|(term, _)| *term).take_while(Option::is_some);
+        let entries = self
+            .entries
+            .iter()
+            .map(|(term, _)| *term)
+            .take_while(Option::is_some);
         let terms = std::iter::once(self.index_term).chain(entries);
-        let known = self.index.map(|index| (index..).zip(terms)).into_iter().flatten();
-        known.filter_map(|(index, term)| Some((index, term?))).filter(|(index, term)| *index > 0 && *term > 0)
+        let known = self
+            .index
+            .map(|index| (index..).zip(terms))
+            .into_iter()
+            .flatten();
+        known
+            .filter_map(|(index, term)| Some((index, term?)))
+            .filter(|(index, term)| *index > 0 && *term > 0)
     }
 
     /// Whether this request of a leader is the same as another one, as far as it was compared when both were read.
@@ -114,7 +135,9 @@ impl Exchange {
     /// sender does not count the answer.
     pub(super) fn confirmed(&self) -> Option<u64> {
         let is_compared = self.asks == Asks::Append && self.count > Some(0) && self.is_accepted();
-        self.last().filter(|_| is_compared).map(|last| self.taken.map_or(last, |taken| taken.min(last)))
+        self.last()
+            .filter(|_| is_compared)
+            .map(|last| self.taken.map_or(last, |taken| taken.min(last)))
     }
 
     /// Whether the receiver has said no, in the sender's term.
@@ -133,16 +156,22 @@ impl Exchange {
 /// `has_commands`: whether the commands of entries are wanted too.
 pub(super) fn exchanges(messages: &Messages, has_commands: bool) -> (Vec<Exchange>, bool) {
     let methods = methods(messages);
-    let between = || messages.iter().enumerate().filter(|(_, rpc)| is_between_servers(rpc));
+    let between = || {
+        messages
+            .iter()
+            .enumerate()
+            .filter(|(_, rpc)| is_between_servers(rpc))
+    };
     let old = between().count().saturating_sub(MOST_READ);
     let mut decoded = Decoded::default();
     let mut exchanges = Vec::with_capacity(MOST_READ.min(messages.iter().len()));
-    exchanges.extend(
-        between().skip(old).filter_map(|(number, rpc)| {
-            exchange(messages, number, rpc, &methods, has_commands, &mut decoded)
-        }),
-    );
-    (exchanges, old == 0 && messages.dropped() == 0 && messages.are_all_described())
+    exchanges.extend(between().skip(old).filter_map(|(number, rpc)| {
+        exchange(messages, number, rpc, &methods, has_commands, &mut decoded)
+    }));
+    (
+        exchanges,
+        old == 0 && messages.dropped() == 0 && messages.are_all_described(),
+    )
 }
 
 fn is_between_servers(rpc: &Rpc) -> bool {
@@ -157,18 +186,28 @@ fn has(name: &str, words: &[&str]) -> bool {
 /// What each method between servers is for, as far as its name tells. `Raft.WouldVote` beside `Raft.RequestVote` asks for no vote, and the same
 /// name beside one that nobody knows may ask for none either.
 pub(super) fn methods(messages: &Messages) -> Vec<Asks> {
-    let names: Vec<String> = messages.methods.iter().map(|method| plain(&method.name)).collect();
+    let names: Vec<String> = messages
+        .methods
+        .iter()
+        .map(|method| plain(&method.name))
+        .collect();
     let is_called = |name: &String| {
-        messages.iter().any(|rpc| is_between_servers(rpc) && names[usize::from(rpc.method)] == *name)
+        messages
+            .iter()
+            .any(|rpc| is_between_servers(rpc) && names[usize::from(rpc.method)] == *name)
     };
     // A server may pass a client's request on to the leader.
     let is_clients = |method: usize| {
-        let is_one = |rpc: &Rpc| matches!(rpc.sender, Sender::Client(_)) && usize::from(rpc.method) == method;
+        let is_one = |rpc: &Rpc| {
+            matches!(rpc.sender, Sender::Client(_)) && usize::from(rpc.method) == method
+        };
         messages.iter().any(is_one)
     };
     let is_vote = |name: &String| name.contains("vote");
     let is_sole = names.iter().filter(|name| is_vote(name)).count() == 1
-        && names.iter().all(|name| is_vote(name) || is_leaders(name) || !is_called(name));
+        && names
+            .iter()
+            .all(|name| is_vote(name) || is_leaders(name) || !is_called(name));
     let asks = |(method, name): (usize, &String)| match () {
         () if name == "requestvote" => Asks::Vote,
         () if is_vote(name) && has(name, &TRIALS) => Asks::Trial,
@@ -182,7 +221,11 @@ pub(super) fn methods(messages: &Messages) -> Vec<Asks> {
 
 /// The name of a field, or of a method without that of its service, in small letters.
 fn plain(name: &str) -> String {
-    name.rsplit('.').next().unwrap_or_default().to_lowercase().replace('_', "")
+    name.rsplit('.')
+        .next()
+        .unwrap_or_default()
+        .to_lowercase()
+        .replace('_', "")
 }
 
 /// How many entries an append brings, and the index of the last one; each 0 if it is no append by its name, or if its fields do not tell.
@@ -192,21 +235,30 @@ pub fn appended(method: &str, args: Vec<Field>) -> (usize, usize) {
         return (0, 0);
     }
     let append = request(Asks::Append, args, false);
-    (append.count.unwrap_or(0) as usize, append.last().unwrap_or(0) as usize)
+    (
+        append.count.unwrap_or(0) as usize,
+        append.last().unwrap_or(0) as usize,
+    )
 }
 
 /// Whether only leaders send an RPC with this name. `AppendReply` and `RequestSnapshot` may come from followers.
 fn is_leaders(name: &str) -> bool {
     let what = ["append", "heartbeat", "snapshot"];
     let more = [
-        "entries", "entry", "install", "request", "handle", "chunk", "send", "logs", "log", "rpc", "on", "s",
+        "entries", "entry", "install", "request", "handle", "chunk", "send", "logs", "log", "rpc",
+        "on", "s",
     ];
-    let rest = what.iter().chain(&more).fold(name.to_string(), |rest, word| rest.replace(word, ""));
+    let rest = what
+        .iter()
+        .chain(&more)
+        .fold(name.to_string(), |rest, word| rest.replace(word, ""));
     rest.is_empty() && has(name, &what) && !(name.contains("snapshot") && name.contains("request"))
 }
 
 /// Words that say that a request for votes only asks who would vote.
-const TRIALS: [&str; 7] = ["prevote", "would", "probe", "trial", "poll", "dry", "canvass"];
+const TRIALS: [&str; 7] = [
+    "prevote", "would", "probe", "trial", "poll", "dry", "canvass",
+];
 
 /// What was read already: a leader sends most requests to several servers, or again and again, and most replies say the same.
 #[derive(Default)]
@@ -231,11 +283,15 @@ impl<K, V> Recent<K, V> {
 
     /// The value of the newest key that `is_key`; if there is none, the one that `make` returns.
     fn get(&mut self, is_key: impl Fn(&K) -> bool, make: impl FnOnce() -> (K, V)) -> &V {
-        let place = self.0.iter().position(|(key, _)| is_key(key)).unwrap_or_else(|| {
-            self.0.truncate(Self::KEPT - 1);
-            self.0.push_front(make());
-            0
-        });
+        let place = self
+            .0
+            .iter()
+            .position(|(key, _)| is_key(key))
+            .unwrap_or_else(|| {
+                self.0.truncate(Self::KEPT - 1);
+                self.0.push_front(make());
+                0
+            });
         &self.0[place].1
     }
 }
@@ -257,10 +313,16 @@ impl Reply {
         let taken = taken(&fields);
         let said = Said::new(fields);
         let terms = [
-            said.number(|name| ["term", "currentterm"].contains(&name)).filter(|term| *term > 0),
+            said.number(|name| ["term", "currentterm"].contains(&name))
+                .filter(|term| *term > 0),
             said.number(|name| name.contains("term")),
         ];
-        Reply { terms, commit: said.number(is_commit), taken, is_granted: said.says_yes() }
+        Reply {
+            terms,
+            commit: said.number(is_commit),
+            taken,
+            is_granted: said.says_yes(),
+        }
     }
 
     /// The term in which the sender was. Replies may hold terms of entries too, with longer names; but no entry is of a later term.
@@ -282,25 +344,42 @@ fn exchange<'a>(
         Sender::Crashed(server) => (server, None),
         Sender::Client(_) => return None,
     };
-    let Decoded { requests, replies, forms } = decoded;
+    let Decoded {
+        requests,
+        replies,
+        forms,
+    } = decoded;
     let mut read_request = || {
         let asks = methods[usize::from(rpc.method)];
         let numbers = |args: &Said| {
-            let form = || args.own.iter().map(|field| (field.name, discriminant(&field.value)));
-            let is_same =
-                |(method, last): &(u8, Vec<Form>)| *method == rpc.method && last.iter().copied().eq(form());
-            *forms.get(is_same, || ((rpc.method, form().collect()), Numbers::of(asks, args)))
+            let form = || {
+                args.own
+                    .iter()
+                    .map(|field| (field.name, discriminant(&field.value)))
+            };
+            let is_same = |(method, last): &(u8, Vec<Form>)| {
+                *method == rpc.method && last.iter().copied().eq(form())
+            };
+            *forms.get(is_same, || {
+                ((rpc.method, form().collect()), Numbers::of(asks, args))
+            })
         };
         let mut request = read(asks, messages.args_fields(rpc), has_commands, numbers);
         // The record has the beginning of a long request: the last entry there may be a part of one.
         if !rpc.has_all_args() {
-            request.entries = request.entries.split_last().map_or([].into(), |(_, whole)| whole.into());
+            request.entries = request
+                .entries
+                .split_last()
+                .map_or([].into(), |(_, whole)| whole.into());
         }
         request
     };
     let (asked, answered) = ((rpc.method, rpc.raw_args()), (rpc.method, rpc.raw_reply()));
     let request = requests.get(|key| *key == asked, || (asked, read_request()));
-    let reply = replies.get(|key| *key == answered, || (answered, Reply::read(messages.reply_fields(rpc))));
+    let reply = replies.get(
+        |key| *key == answered,
+        || (answered, Reply::read(messages.reply_fields(rpc))),
+    );
     Some(Exchange {
         number,
         from,
@@ -335,13 +414,18 @@ impl Numbers {
             Asks::Snapshot => "",
             _ => "last",
         };
-        let others = ["term", "chunk", "part", "offset", "count", "len", "next", "first"];
-        let is_index =
-            |name: &str| name.contains(place) && has(name, &["index", "idx", "prev"]) && !has(name, &others);
+        let others = [
+            "term", "chunk", "part", "offset", "count", "len", "next", "first",
+        ];
+        let is_index = |name: &str| {
+            name.contains(place) && has(name, &["index", "idx", "prev"]) && !has(name, &others)
+        };
         let is_term_of_index = |name: &str| name.contains("term") && has(name, &["last", "prev"]);
         let may_be_term = |name: &str| name.ends_with("term") && !is_term_of_index(name);
         Numbers {
-            term: args.place(|name| name == "term").or_else(|| args.place(may_be_term)),
+            term: args
+                .place(|name| name == "term")
+                .or_else(|| args.place(may_be_term)),
             index: args.place(is_index),
             index_term: args.place(is_term_of_index),
             commit: args.place(is_commit),
@@ -362,20 +446,39 @@ fn read(
 ) -> Exchange {
     // Entries may be encoded, as a list of bytes.
     let is_encoded = args.windows(2).any(|two| {
-        matches!((&two[0].value, &two[1].value), (Scalar::Length(_), Scalar::Number(_)))
-            && [two[0].depth, two[1].depth] == [1, 2]
+        matches!(
+            (&two[0].value, &two[1].value),
+            (Scalar::Length(_), Scalar::Number(_))
+        ) && [two[0].depth, two[1].depth] == [1, 2]
     });
     let is_append = asks == Asks::Append && !is_encoded;
-    let entries = if is_append { entries(&args, has_commands) } else { Vec::new() };
+    let entries = if is_append {
+        entries(&args, has_commands)
+    } else {
+        Vec::new()
+    };
     let is_number = |field: &Field| matches!(field.value, Scalar::Number(_));
     let count = args.iter().all(is_number).then_some(args.len());
     let args = Said::new(args);
-    let Numbers { term, index, index_term, commit } = numbers(&args);
+    let Numbers {
+        term,
+        index,
+        index_term,
+        commit,
+    } = numbers(&args);
     // A heartbeat with a mark of its own may be accepted by a follower that does not compare logs.
-    let is_marked = asks == Asks::Append && args.own.iter().any(|field| field.value == Scalar::Bool(true));
+    let is_marked = asks == Asks::Append
+        && args
+            .own
+            .iter()
+            .any(|field| field.value == Scalar::Bool(true));
     Exchange {
         numbers: count,
-        asks: if asks == Asks::Vote { args.asks_for_vote() } else { asks },
+        asks: if asks == Asks::Vote {
+            args.asks_for_vote()
+        } else {
+            asks
+        },
         term: args.at(term),
         index: args.at(index).filter(|_| !is_marked),
         index_term: args.at(index_term),
@@ -420,12 +523,15 @@ impl Said {
 
     /// The fields with their names in small letters.
     fn named(&self) -> impl Iterator<Item = (String, &Scalar)> {
-        self.own.iter().map(|field| (plain(field.name), &field.value))
+        self.own
+            .iter()
+            .map(|field| (plain(field.name), &field.value))
     }
 
     /// The place of the first number whose name is such a one.
     fn place(&self, is_name: impl Fn(&str) -> bool) -> Option<usize> {
-        self.named().position(|(name, value)| matches!(value, Scalar::Number(_)) && is_name(&name))
+        self.named()
+            .position(|(name, value)| matches!(value, Scalar::Number(_)) && is_name(&name))
     }
 
     /// The number at a place. None: there is none, or it is greater than any test reaches, as -1 is, which may stand for the end of an empty log.
@@ -442,7 +548,18 @@ impl Said {
 
     /// What a request for votes is for: a field that Figure 2 lacks may say that it asks for none.
     fn asks_for_vote(&self) -> Asks {
-        let paper = ["term", "candidate", "id", "last", "index", "server", "from", "node", "peer", "commit"];
+        let paper = [
+            "term",
+            "candidate",
+            "id",
+            "last",
+            "index",
+            "server",
+            "from",
+            "node",
+            "peer",
+            "commit",
+        ];
         let of = |(name, value): (String, &Scalar)| match value {
             Scalar::Bool(true) if has(&name, &TRIALS) || name.contains("pre") => Asks::Trial,
             Scalar::Bool(false) if has(&name, &TRIALS) || name.contains("pre") => Asks::Vote,
@@ -450,15 +567,28 @@ impl Said {
             _ => Asks::Unknown,
         };
         let all: Vec<Asks> = self.named().map(of).collect();
-        [Asks::Trial, Asks::Unknown].into_iter().find(|asks| all.contains(asks)).unwrap_or(Asks::Vote)
+        [Asks::Trial, Asks::Unknown]
+            .into_iter()
+            .find(|asks| all.contains(asks))
+            .unwrap_or(Asks::Vote)
     }
 
     /// Whether a reply says yes. None: no field is known to say it, or one says yes and another one no.
     fn says_yes(&self) -> Option<bool> {
         let mut said = self.named().filter_map(|(name, value)| match value {
-            Scalar::Bool(_) if has(&name, &["not", "den", "refus", "reject", "dis", "un", "already"]) => None,
+            Scalar::Bool(_)
+                if has(
+                    &name,
+                    &["not", "den", "refus", "reject", "dis", "un", "already"],
+                ) =>
+            {
+                None
+            }
             Scalar::Bool(yes)
-                if has(&name, &["grant", "vote", "success", "accept", "ok", "yes", "agree"]) =>
+                if has(
+                    &name,
+                    &["grant", "vote", "success", "accept", "ok", "yes", "agree"],
+                ) =>
             {
                 Some(*yes)
             }
@@ -476,7 +606,11 @@ mod tests {
     use serde::de::DeserializeOwned;
 
     fn read<T: Serialize + DeserializeOwned>(asks: Asks, args: &T) -> Exchange {
-        request(asks, labgob::fields::<T>(&labgob::encode(args).unwrap()), true)
+        request(
+            asks,
+            labgob::fields::<T>(&labgob::encode(args).unwrap()),
+            true,
+        )
     }
 
     macro_rules! message {
@@ -492,7 +626,10 @@ mod tests {
         // Entries that the student has encoded are no list of terms.
         let args = message!(term: u64 = 3, prev_log_index: u64 = 7, prev_log_term: u64 = 2, entries: Vec<u8> = vec![9, 8, 7]);
         let one = read(Asks::Append, &args);
-        assert_eq!((one.term, one.last(), one.known().collect()), (Some(3), None, vec![(7, 2)]));
+        assert_eq!(
+            (one.term, one.last(), one.known().collect()),
+            (Some(3), None, vec![(7, 2)])
+        );
         let args = message!(term: u64 = 3, prev_log_index: u64 = 7, entries: Vec<(u64, String)> = vec![(3, "x".to_string())]);
         let one = read(Asks::Append, &args);
         assert_eq!((one.last(), one.known().collect()), (Some(8), vec![(8, 3)]));
@@ -522,9 +659,18 @@ mod tests {
         fn says<T: Serialize + DeserializeOwned>(reply: &T) -> Option<bool> {
             Said::new(labgob::fields::<T>(&labgob::encode(reply).unwrap())).says_yes()
         }
-        assert_eq!(says(&message!(term: u64 = 3, vote_granted: bool = true)), Some(true));
-        assert_eq!(says(&message!(ok: bool = true, vote_granted: bool = false)), None);
-        assert_eq!(says(&message!(disagrees: bool = true, success: bool = false)), Some(false));
+        assert_eq!(
+            says(&message!(term: u64 = 3, vote_granted: bool = true)),
+            Some(true)
+        );
+        assert_eq!(
+            says(&message!(ok: bool = true, vote_granted: bool = false)),
+            None
+        );
+        assert_eq!(
+            says(&message!(disagrees: bool = true, success: bool = false)),
+            Some(false)
+        );
     }
 
     #[test]
@@ -532,17 +678,34 @@ mod tests {
         fn term<T: Serialize + DeserializeOwned>(reply: &T) -> Option<u64> {
             Reply::read(labgob::fields::<T>(&labgob::encode(reply).unwrap())).term(Some(4))
         }
-        assert_eq!(term(&message!(conflict_term: u64 = 3, term: u64 = 4)), Some(4));
-        assert_eq!(term(&message!(my_term: u64 = 5, done: bool = true)), Some(5));
+        assert_eq!(
+            term(&message!(conflict_term: u64 = 3, term: u64 = 4)),
+            Some(4)
+        );
+        assert_eq!(
+            term(&message!(my_term: u64 = 5, done: bool = true)),
+            Some(5)
+        );
         assert_eq!(term(&message!(conflict_term: u64 = 3)), None);
     }
 
     #[test]
     fn a_name_says_what_only_leaders_send() {
-        for name in ["appendentries", "heartbeat", "installsnapshot", "requestappend"] {
+        for name in [
+            "appendentries",
+            "heartbeat",
+            "installsnapshot",
+            "requestappend",
+        ] {
             assert!(is_leaders(name), "{name}");
         }
-        for name in ["putappend", "appendentriesreply", "requestsnapshot", "appendack", "install"] {
+        for name in [
+            "putappend",
+            "appendentriesreply",
+            "requestsnapshot",
+            "appendack",
+            "install",
+        ] {
             assert!(!is_leaders(name), "{name}");
         }
     }

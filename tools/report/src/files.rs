@@ -41,7 +41,9 @@ impl fmt::Display for Drawing {
 
 /// Writes the log and the picture.
 pub fn draw(case: &Case<'_>, outcome: &Outcome<'_>) -> Drawing {
-    save(case, outcome).unwrap_or_else(|e| Drawing::NotDrawn { why: format!("{e:#}") })
+    save(case, outcome).unwrap_or_else(|e| Drawing::NotDrawn {
+        why: format!("{e:#}"),
+    })
 }
 
 fn save(case: &Case<'_>, outcome: &Outcome<'_>) -> Result<Drawing> {
@@ -79,8 +81,13 @@ fn cannot_write(path: &Path) -> String {
 /// `target/pictures`, found from the test binary: cargo marks its target folder with CACHEDIR.TAG.
 fn folder() -> Result<PathBuf> {
     let program = std::env::current_exe().unwrap_or_default();
-    let marked = program.ancestors().find(|folder| folder.join("CACHEDIR.TAG").exists());
-    let folder = marked.or(program.parent()).unwrap_or(Path::new(".")).join("pictures");
+    let marked = program
+        .ancestors()
+        .find(|folder| folder.join("CACHEDIR.TAG").exists());
+    let folder = marked
+        .or(program.parent())
+        .unwrap_or(Path::new("."))
+        .join("pictures");
     std::fs::create_dir_all(&folder).with_context(|| cannot_write(&folder))?;
     Ok(folder)
 }
@@ -93,11 +100,22 @@ fn remove_oldest(folder: &Path, of_test: &str, new: &str) {
         let is_one = name.to_string_lossy().starts_with(of_test)
             && log.extension()? == "log"
             && log.file_stem()? != new;
-        Some((entry.metadata().and_then(|metadata| metadata.modified()).ok()?, log)).filter(|_| is_one)
+        Some((
+            entry
+                .metadata()
+                .and_then(|metadata| metadata.modified())
+                .ok()?,
+            log,
+        ))
+        .filter(|_| is_one)
     };
     // The log is written first: there is no picture without one.
-    let mut logs: Vec<(SystemTime, PathBuf)> =
-        std::fs::read_dir(folder).into_iter().flatten().flatten().filter_map(written).collect();
+    let mut logs: Vec<(SystemTime, PathBuf)> = std::fs::read_dir(folder)
+        .into_iter()
+        .flatten()
+        .flatten()
+        .filter_map(written)
+        .collect();
     logs.sort();
     let surplus = (logs.len() + 1).saturating_sub(SEEDS_KEPT);
     for (_, log) in logs.into_iter().take(surplus) {
@@ -114,8 +132,9 @@ mod tests {
     fn a_seed_that_is_drawn_again_removes_no_other() {
         let folder = tempfile::tempdir().unwrap();
         let count = || std::fs::read_dir(folder.path()).unwrap().count();
-        (0..SEEDS_KEPT)
-            .for_each(|seed| std::fs::write(folder.path().join(format!("a-seed-{seed}.log")), "").unwrap());
+        (0..SEEDS_KEPT).for_each(|seed| {
+            std::fs::write(folder.path().join(format!("a-seed-{seed}.log")), "").unwrap()
+        });
         remove_oldest(folder.path(), "a-seed-", "a-seed-3");
         assert_eq!(count(), SEEDS_KEPT);
         remove_oldest(folder.path(), "a-seed-", "a-seed-9");

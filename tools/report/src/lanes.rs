@@ -40,7 +40,12 @@ type Key = (Whose, String, u64, String);
 
 fn key(whose: Whose, name: &str) -> Key {
     let text = name.trim_end_matches(|c: char| c.is_ascii_digit());
-    (whose, text.to_string(), name[text.len()..].parse().unwrap_or(0), name.to_string())
+    (
+        whose,
+        text.to_string(),
+        name[text.len()..].parse().unwrap_or(0),
+        name.to_string(),
+    )
 }
 
 /// Something that happened. Times are microseconds.
@@ -113,11 +118,20 @@ enum Kind {
 
 impl Item {
     fn new(at: Duration, what: impl Into<String>, kind: Kind) -> Item {
-        Item { t: micros(at), end: None, until: None, what: what.into(), kind }
+        Item {
+            t: micros(at),
+            end: None,
+            until: None,
+            what: what.into(),
+            kind,
+        }
     }
 
     fn lasting(self, end: Duration) -> Item {
-        Item { end: Some(micros(end)), ..self }
+        Item {
+            end: Some(micros(end)),
+            ..self
+        }
     }
 }
 
@@ -137,23 +151,41 @@ impl Lanes {
         if case.servers.count > 0 {
             add(key(Whose::Network, "network"), network(case));
         }
-        let senders: BTreeSet<&str> = messages.iter().filter_map(|rpc| rpc.sender.client_name()).collect();
+        let senders: BTreeSet<&str> = messages
+            .iter()
+            .filter_map(|rpc| rpc.sender.client_name())
+            .collect();
         if !senders.is_empty() || !case.exchanges.is_empty() {
             add(key(Whose::Messages, "messages"), Vec::new());
         }
-        senders.iter().for_each(|name| add(key(Whose::Client, name), Vec::new()));
+        senders
+            .iter()
+            .for_each(|name| add(key(Whose::Client, name), Vec::new()));
         operations(case).for_each(|(who, item)| add(key(Whose::Client, who), vec![item]));
-        let servers: Vec<Key> = (0..case.servers.count).map(|i| key(Whose::Server, &server(i))).collect();
+        let servers: Vec<Key> = (0..case.servers.count)
+            .map(|i| key(Whose::Server, &server(i)))
+            .collect();
         for (server, own) in servers.iter().enumerate() {
             add(own.clone(), of_server(case, server));
         }
-        for LogLine { at, who, topic, level, text, .. } in lines {
+        for LogLine {
+            at,
+            who,
+            topic,
+            level,
+            text,
+            ..
+        } in lines
+        {
             let known = match who {
                 Who::Server(server) => servers.get(*server).cloned(),
                 Who::Client(name) => Some(key(Whose::Client, name)),
                 Who::Other => None,
             };
-            let kind = Kind::Line { topic: topic.clone(), level: level.map(|level| level.to_string()) };
+            let kind = Kind::Line {
+                topic: topic.clone(),
+                level: level.map(|level| level.to_string()),
+            };
             let place = known.unwrap_or_else(|| key(Whose::Other, "other log"));
             add(place, vec![Item::new(*at, text, kind)]);
         }
@@ -184,47 +216,88 @@ pub(super) fn server(server: usize) -> String {
 /// The operations, each with the name of its client.
 fn operations<'a>(case: &'a Case<'_>) -> impl Iterator<Item = (&'a str, Item)> {
     let mut requests = vec![Vec::new(); case.operations.len()];
-    case.requests.iter().for_each(|request| requests[request.operation].push(request));
-    case.operations.iter().zip(requests).map(move |(seen, requests)| {
-        let Seen { id, call: Call { who, what, at }, ret } = seen;
-        let (result, returned) = ret.clone().unwrap_or((String::new(), case.end));
-        let kind = Kind::Operation {
-            id: *id,
-            result,
-            pending: ret.is_none(),
-            answer: ret.as_ref().and_then(|_| clients::answer(&requests, returned)).map(|one| one.number),
-            rpcs: requests.iter().map(|request| request.number).collect(),
-        };
-        (&**who, Item::new(*at, what.to_string(), kind).lasting(returned))
-    })
+    case.requests
+        .iter()
+        .for_each(|request| requests[request.operation].push(request));
+    case.operations
+        .iter()
+        .zip(requests)
+        .map(move |(seen, requests)| {
+            let Seen {
+                id,
+                call: Call { who, what, at },
+                ret,
+            } = seen;
+            let (result, returned) = ret.clone().unwrap_or((String::new(), case.end));
+            let kind = Kind::Operation {
+                id: *id,
+                result,
+                pending: ret.is_none(),
+                answer: ret
+                    .as_ref()
+                    .and_then(|_| clients::answer(&requests, returned))
+                    .map(|one| one.number),
+                rpcs: requests.iter().map(|request| request.number).collect(),
+            };
+            (
+                &**who,
+                Item::new(*at, what.to_string(), kind).lasting(returned),
+            )
+        })
 }
 
 /// What happened to a server.
 fn of_server(case: &Case<'_>, server: usize) -> Vec<Item> {
     let (servers, silent) = (&case.servers, case.silent);
-    let marks = servers.marks.iter().filter(|mark| mark.server == server).map(|mark| {
-        let (id, index) = (mark.id, mark.index);
-        let kind = match mark.step {
-            Step::Started(_) => Kind::Start { id, index },
-            Step::Applied => Kind::Apply { id, index },
-        };
-        Item::new(mark.since, mark.to_string(), kind).lasting(mark.at)
-    });
-    let lives = servers.lives.iter().filter(|life| life.server == server).map(|life| {
-        let (what, kind) = if life.is_up { ("starts", Kind::Up) } else { ("crashes", Kind::Down) };
-        Item::new(life.at, what, kind)
-    });
-    let states = case.roles().iter().filter(|known| known.server == server).map(|known| {
-        let hearsay = silent.is_some_and(|(_, since)| known.at >= since);
-        let kind = Kind::State { term: known.term, leads: known.leads(), hearsay };
-        Item::new(known.at, operation::noun(known), kind)
-    });
+    let marks = servers
+        .marks
+        .iter()
+        .filter(|mark| mark.server == server)
+        .map(|mark| {
+            let (id, index) = (mark.id, mark.index);
+            let kind = match mark.step {
+                Step::Started(_) => Kind::Start { id, index },
+                Step::Applied => Kind::Apply { id, index },
+            };
+            Item::new(mark.since, mark.to_string(), kind).lasting(mark.at)
+        });
+    let lives = servers
+        .lives
+        .iter()
+        .filter(|life| life.server == server)
+        .map(|life| {
+            let (what, kind) = if life.is_up {
+                ("starts", Kind::Up)
+            } else {
+                ("crashes", Kind::Down)
+            };
+            Item::new(life.at, what, kind)
+        });
+    let states = case
+        .roles()
+        .iter()
+        .filter(|known| known.server == server)
+        .map(|known| {
+            let hearsay = silent.is_some_and(|(_, since)| known.at >= since);
+            let kind = Kind::State {
+                term: known.term,
+                leads: known.leads(),
+                hearsay,
+            };
+            Item::new(known.at, operation::noun(known), kind)
+        });
     let is_mute = silent.is_some_and(|(silent, _)| silent == server);
     let silence = silent.map(|(silent, since)| {
         let (what, unknown) = if is_mute {
-            ("does not answer from here on".to_string(), "unknown: does not answer")
+            (
+                "does not answer from here on".to_string(),
+                "unknown: does not answer",
+            )
         } else {
-            (format!("is not asked from here on: server {silent} does not answer"), "unknown: not asked")
+            (
+                format!("is not asked from here on: server {silent} does not answer"),
+                "unknown: not asked",
+            )
         };
         Item::new(since, what, Kind::Silent { unknown })
     });
@@ -239,11 +312,9 @@ fn of_server(case: &Case<'_>, server: usize) -> Vec<Item> {
     }
     items.extend(marks);
     let pauses = servers.pauses.iter().filter(|pause| pause.server == server);
-    items.extend(
-        pauses.map(|pause| {
-            Item::new(pause.from, "stands still", Kind::Pause).lasting(pause.until.min(case.end))
-        }),
-    );
+    items.extend(pauses.map(|pause| {
+        Item::new(pause.from, "stands still", Kind::Pause).lasting(pause.until.min(case.end))
+    }));
     items
 }
 
@@ -251,24 +322,49 @@ fn of_server(case: &Case<'_>, server: usize) -> Vec<Item> {
 fn network(case: &Case<'_>) -> Vec<Item> {
     let servers = &case.servers;
     let modes = servers.networks.iter().map(|(at, network)| {
-        let mode = if network.is_unreliable { "unreliable" } else { "reliable" };
-        let what = if network.reorders { format!("{mode}, long reordering") } else { mode.to_string() };
-        Item::new(*at, what, Kind::Mode { bad: network.is_unreliable || network.reorders })
+        let mode = if network.is_unreliable {
+            "unreliable"
+        } else {
+            "reliable"
+        };
+        let what = if network.reorders {
+            format!("{mode}, long reordering")
+        } else {
+            mode.to_string()
+        };
+        Item::new(
+            *at,
+            what,
+            Kind::Mode {
+                bad: network.is_unreliable || network.reorders,
+            },
+        )
     });
     let groups = story::groups(servers).into_iter().map(|(at, groups)| {
         let letter = |server: usize| {
             let group = groups.iter().position(|group| group.contains(&server))?;
             let is_alone = groups[group].len() == 1;
-            Some(if is_alone { "alone".to_string() } else { char::from(b'A' + group as u8).to_string() })
+            Some(if is_alone {
+                "alone".to_string()
+            } else {
+                char::from(b'A' + group as u8).to_string()
+            })
         };
         let letters = (!groups.is_empty()).then(|| (0..servers.count).map(letter).collect());
-        let what = if groups.is_empty() { "all connected".to_string() } else { story::divided(&groups) };
+        let what = if groups.is_empty() {
+            "all connected".to_string()
+        } else {
+            story::divided(&groups)
+        };
         Item::new(at, what, Kind::Groups { letters })
     });
     let mut all = [modes.collect::<Vec<_>>(), groups.collect()];
     for items in &mut all {
         let mut until = micros(case.end);
-        items.iter_mut().rev().for_each(|item| item.end = Some(replace(&mut until, item.t)));
+        items
+            .iter_mut()
+            .rev()
+            .for_each(|item| item.end = Some(replace(&mut until, item.t)));
     }
     all.into_iter().flatten().collect()
 }

@@ -11,12 +11,20 @@ use std::time::Duration;
 pub(super) fn text(
     case: &Case<'_>,
     outcome: &Outcome<'_>,
-    Log { lines, dropped, passed_over, .. }: &Log,
+    Log {
+        lines,
+        dropped,
+        passed_over,
+        ..
+    }: &Log,
 ) -> String {
     let mut text = format!("# {} ({})\n", case.test.title, outcome.test);
     if let Some(run) = outcome.run {
         let command = run.replay(outcome.test);
-        text += &format!("# simulation, seed {}; this replays it:\n#   {command}\n", run.seed);
+        text += &format!(
+            "# simulation, seed {}; this replays it:\n#   {command}\n",
+            run.seed
+        );
     }
     let missing = |count: u64, place: &str| match count {
         0 => String::new(),
@@ -32,8 +40,15 @@ pub(super) fn text(
     }
     events.for_each(|event| text += &format!("{event}\n"));
     text += &missing(*passed_over, "here");
-    let (at, message) = (case.end.as_secs_f64() * 1e3, outcome.message.trim().replace('\n', "\n# "));
-    let how = if outcome.has_failed { "failed" } else { "passed" };
+    let (at, message) = (
+        case.end.as_secs_f64() * 1e3,
+        outcome.message.trim().replace('\n', "\n# "),
+    );
+    let how = if outcome.has_failed {
+        "failed"
+    } else {
+        "passed"
+    };
     text + &format!("# {at:.3} {how}: {message}\n")
 }
 
@@ -46,12 +61,27 @@ fn events(case: &Case<'_>) -> Vec<LogLine> {
     let groups = partitions(&case.servers).into_iter();
     let groups = groups.map(|groups| event(groups.at, Who::Other, "network", groups.what));
     let mut events: Vec<LogLine> = case.servers.lives.iter().map(life).chain(groups).collect();
-    for Seen { call: Call { who, what, at }, ret, .. } in &case.operations {
+    for Seen {
+        call: Call { who, what, at },
+        ret,
+        ..
+    } in &case.operations
+    {
         let client = || Who::Client(who.clone());
-        events.push(event(*at, client(), "operation", format!("{who} calls {what}")));
+        events.push(event(
+            *at,
+            client(),
+            "operation",
+            format!("{who} calls {what}"),
+        ));
         if let Some((result, ret)) = ret {
             let result = if result.is_empty() { "returns" } else { result };
-            events.push(event(*ret, client(), "operation", format!("{who}: {what} {result}")));
+            events.push(event(
+                *ret,
+                client(),
+                "operation",
+                format!("{who}: {what} {result}"),
+            ));
         }
     }
     events.sort_by_key(|event| event.at);
@@ -59,5 +89,12 @@ fn events(case: &Case<'_>) -> Vec<LogLine> {
 }
 
 fn event(at: Duration, who: Who, topic: &str, text: String) -> LogLine {
-    LogLine { at, who, state: None, topic: topic.to_string(), level: None, text }
+    LogLine {
+        at,
+        who,
+        state: None,
+        topic: topic.to_string(),
+        level: None,
+        text,
+    }
 }

@@ -59,16 +59,25 @@ struct Known<'a> {
 }
 
 pub(super) fn replay(case: &Case<'_>) -> Logs {
-    let mut known = Known { list: vec![(None, "")], at: HashMap::new() };
+    let mut known = Known {
+        list: vec![(None, "")],
+        at: HashMap::new(),
+    };
     let mut logs: Vec<Log> = (0..case.servers.count).map(|_| Log::default()).collect();
     // The entries in the requests that are on their way. When the answers come, their leaders can have others.
     let mut brought: HashMap<usize, Vec<Entry>> = HashMap::new();
     let mut changes = Vec::new();
     // Of indexes that are not those of the tests, nobody knows which entries they mean.
     let has_indexes = case.counts_as_tests();
-    let has_starts = case.servers.marks.iter().any(|mark| matches!(mark.step, Step::Started(_)));
+    let has_starts = case
+        .servers
+        .marks
+        .iter()
+        .any(|mark| matches!(mark.step, Step::Started(_)));
     let place = |one: &Exchange| {
-        one.index.filter(|before| has_indexes && one.is_leaders() && before + one.count.unwrap_or(0) <= MOST)
+        one.index.filter(|before| {
+            has_indexes && one.is_leaders() && before + one.count.unwrap_or(0) <= MOST
+        })
     };
     for &(at, server, news) in case.news() {
         let mut log = std::mem::take(&mut logs[server]);
@@ -91,11 +100,16 @@ pub(super) fn replay(case: &Case<'_>) -> Logs {
             }
             News::Heard(one) => log.count(one, &logs, &known),
             News::Got(one) if one.answer_life.is_some() => {}
-            News::Got(one) | News::Answered(one) if place(one).is_some() || case.names.may_bring(one) => {
+            News::Got(one) | News::Answered(one)
+                if place(one).is_some() || case.names.may_bring(one) =>
+            {
                 let entries = place(one).map(|before| {
                     // Nobody was left to know what a server that had crashed still sent.
                     let sent = brought.remove(&one.number);
-                    (before, sent.unwrap_or_else(|| Log::default().send(one, before, &mut known)))
+                    (
+                        before,
+                        sent.unwrap_or_else(|| Log::default().send(one, before, &mut known)),
+                    )
                 });
                 log.answer(one, entries, &logs[one.from], &mut known);
             }
@@ -105,7 +119,16 @@ pub(super) fn replay(case: &Case<'_>) -> Logs {
         if after != before || log.same < log.entries.len() {
             let (_, [snapshot, commit, applied], is_open) = after;
             let (at, new) = (at.as_micros() as u64, &log.entries[log.same..]);
-            changes.push(json!([at, server, log.same, new, snapshot, commit, applied, u8::from(is_open)]));
+            changes.push(json!([
+                at,
+                server,
+                log.same,
+                new,
+                snapshot,
+                commit,
+                applied,
+                u8::from(is_open)
+            ]));
         }
         logs[server] = log;
     }
@@ -113,7 +136,11 @@ pub(super) fn replay(case: &Case<'_>) -> Logs {
     if !has_indexes {
         unclear.push("Leaders send other indexes than start() has returned".to_string());
     }
-    Logs { entries: known.list.iter().map(|entry| json!(entry)).collect(), changes, unclear }
+    Logs {
+        entries: known.list.iter().map(|entry| json!(entry)).collect(),
+        changes,
+        unclear,
+    }
 }
 
 impl<'a> Known<'a> {
@@ -124,7 +151,11 @@ impl<'a> Known<'a> {
         let fits = |entry: &&Entry| {
             let (own_term, own) = self.list[**entry as usize];
             let may_be = own.is_empty() || command.is_empty() || own == command;
-            if term.is_some() { own_term == term && may_be } else { !command.is_empty() && own == command }
+            if term.is_some() {
+                own_term == term && may_be
+            } else {
+                !command.is_empty() && own == command
+            }
         };
         let mut fitting = at.iter().filter(fits);
         if let (Some(&entry), None) = (fitting.next(), fitting.next().filter(|_| term.is_none())) {
@@ -147,20 +178,32 @@ impl<'a> Known<'a> {
     fn is(&self, entry: Entry, term: Option<u64>, command: &str) -> Option<bool> {
         let (own_term, own) = self.list[entry as usize];
         let has_other = !own.is_empty() && !command.is_empty() && own != command;
-        if has_other { Some(false) } else { own_term.zip(term).map(|(own, other)| own == other) }
+        if has_other {
+            Some(false)
+        } else {
+            own_term.zip(term).map(|(own, other)| own == other)
+        }
     }
 
     /// Whether two entries at an index are the same. None: that is not known.
     fn are_same(&self, one: Entry, other: Entry) -> Option<bool> {
         let (term, command) = self.list[other as usize];
-        if one == other && one != UNKNOWN { Some(true) } else { self.is(one, term, command) }
+        if one == other && one != UNKNOWN {
+            Some(true)
+        } else {
+            self.is(one, term, command)
+        }
     }
 }
 
 impl Log {
     /// What can change, but for the entries themselves.
     fn state(&self) -> (usize, [u64; 3], bool) {
-        (self.entries.len(), [self.snapshot, self.commit, self.applied], self.open > self.last())
+        (
+            self.entries.len(),
+            [self.snapshot, self.commit, self.applied],
+            self.open > self.last(),
+        )
     }
 
     fn last(&self) -> u64 {
@@ -168,12 +211,20 @@ impl Log {
     }
 
     fn get(&self, index: u64) -> Entry {
-        let place = index.checked_sub(1).and_then(|place| usize::try_from(place).ok());
-        place.and_then(|place| self.entries.get(place).copied()).unwrap_or(UNKNOWN)
+        let place = index
+            .checked_sub(1)
+            .and_then(|place| usize::try_from(place).ok());
+        place
+            .and_then(|place| self.entries.get(place).copied())
+            .unwrap_or(UNKNOWN)
     }
 
     fn set(&mut self, index: u64, entry: Entry) {
-        let Some(place) = index.checked_sub(1).filter(|_| index <= MOST).map(|place| place as usize) else {
+        let Some(place) = index
+            .checked_sub(1)
+            .filter(|_| index <= MOST)
+            .map(|place| place as usize)
+        else {
             return;
         };
         if self.entries.len() <= place {
@@ -207,7 +258,13 @@ impl Log {
     }
 
     /// The server leads, and has this entry at an index.
-    fn lead<'a>(&mut self, index: u64, term: Option<u64>, command: &'a str, known: &mut Known<'a>) -> Entry {
+    fn lead<'a>(
+        &mut self,
+        index: u64,
+        term: Option<u64>,
+        command: &'a str,
+        known: &mut Known<'a>,
+    ) -> Entry {
         let old = self.get(index);
         if old != UNKNOWN && known.is(old, term, command) != Some(false) {
             known.learn(old, term, command);
@@ -237,7 +294,10 @@ impl Log {
     fn send<'a>(&mut self, one: &'a Exchange, before: u64, known: &mut Known<'a>) -> Vec<Entry> {
         self.term = self.term.max(one.term);
         // Of an entry in its snapshot, a leader may say that it is of term 0.
-        if let Some(term) = one.index_term.filter(|term| *term > 0 && before > self.snapshot) {
+        if let Some(term) = one
+            .index_term
+            .filter(|term| *term > 0 && before > self.snapshot)
+        {
             self.lead(before, Some(term), "", known);
         }
         if one.asks == Asks::Snapshot {
@@ -246,10 +306,15 @@ impl Log {
         }
         self.commit = self.commit.max(one.commit.unwrap_or(0));
         // The record has only the beginning of a long message.
-        let entry =
-            |i: u64| one.entries.get(i as usize).map_or((None, ""), |(term, command)| (*term, &**command));
+        let entry = |i: u64| {
+            one.entries
+                .get(i as usize)
+                .map_or((None, ""), |(term, command)| (*term, &**command))
+        };
         let entries = (0..one.count.unwrap_or(0)).map(|i| (before + 1 + i, entry(i)));
-        entries.map(|(index, (term, command))| self.lead(index, term, command, known)).collect()
+        entries
+            .map(|(index, (term, command))| self.lead(index, term, command, known))
+            .collect()
     }
 
     /// The log up to an index is in a snapshot.
@@ -260,10 +325,18 @@ impl Log {
 
     /// Commits what a majority has confirmed of the leader's own term.
     fn count(&mut self, one: &Exchange, logs: &[Log], known: &Known<'_>) {
-        let Some(last) = one.last().filter(|_| one.asks == Asks::Append && one.is_accepted()) else { return };
+        let Some(last) = one
+            .last()
+            .filter(|_| one.asks == Asks::Append && one.is_accepted())
+        else {
+            return;
+        };
         let entry = self.get(last);
         let others = logs.iter().filter(|log| log.get(last) == entry).count();
-        if entry != UNKNOWN && known.list[entry as usize].0 == one.term && 2 * (others + 1) > logs.len() {
+        if entry != UNKNOWN
+            && known.list[entry as usize].0 == one.term
+            && 2 * (others + 1) > logs.len()
+        {
             self.commit = self.commit.max(last);
         }
     }
@@ -292,13 +365,16 @@ impl Log {
                     self.forget(before, 0);
                 }
             }
-            Some((before, entries)) if one.answer_life.is_some() && one.term.is_some() && is_accepted => {
+            Some((before, entries))
+                if one.answer_life.is_some() && one.term.is_some() && is_accepted =>
+            {
                 self.accept(one, before, &entries, leader, known);
             }
             Some((before, entries)) if one.asks == Asks::Append => {
                 let last = before + entries.len() as u64;
-                let is_new =
-                    |(index, entry): &(u64, Entry)| known.are_same(self.get(*index), *entry) != Some(true);
+                let is_new = |(index, entry): &(u64, Entry)| {
+                    known.are_same(self.get(*index), *entry) != Some(true)
+                };
                 let first = (before + 1..).zip(entries).find(is_new);
                 if let Some((index, _)) = first {
                     self.forget(index, last);
@@ -334,17 +410,33 @@ impl Log {
         // A follower need not compare its log with an append that brings nothing.
         if !entries.is_empty() {
             // Up to there, both logs are the same.
-            for index in (self.snapshot + 1..=before).rev().filter(|_| leader.term == one.term) {
+            for index in (self.snapshot + 1..=before)
+                .rev()
+                .filter(|_| leader.term == one.term)
+            {
                 let entry = leader.get(index);
                 if entry == self.get(index) && index <= self.last() {
                     break;
                 }
-                self.set(index, if entry == UNKNOWN { self.get(index) } else { entry });
+                self.set(
+                    index,
+                    if entry == UNKNOWN {
+                        self.get(index)
+                    } else {
+                        entry
+                    },
+                );
             }
             let (mut is_end_known, snapshot) = (true, self.snapshot);
-            for (index, entry) in (before + 1..).zip(entries).filter(|(index, _)| *index > snapshot) {
-                let is_same =
-                    if index > self.last() { None } else { known.are_same(self.get(index), *entry) };
+            for (index, entry) in (before + 1..)
+                .zip(entries)
+                .filter(|(index, _)| *index > snapshot)
+            {
+                let is_same = if index > self.last() {
+                    None
+                } else {
+                    known.are_same(self.get(index), *entry)
+                };
                 match is_same {
                     Some(true) => {}
                     Some(false) => {
@@ -370,11 +462,13 @@ mod tests {
 
     #[test]
     fn a_late_answer_brings_no_replaced_entry_back() {
-        let script =
-            "10 0>1 append 3 1/1 [3,3] yes; 20 0>1 append 3 3/3 yes ~20; 30 2>1 append 6 1/1 [2] yes";
+        let script = "10 0>1 append 3 1/1 [3,3] yes; 20 0>1 append 3 3/3 yes ~20; 30 2>1 append 6 1/1 [2] yes";
         let changes = replay(&Case::of(&sample(script))).changes;
         let last = changes.iter().rfind(|change| change[1] == 1).unwrap();
-        assert_eq!((&last[0], &last[2], last[3].as_array().unwrap().len()), (&json!(31000), &json!(1), 1));
+        assert_eq!(
+            (&last[0], &last[2], last[3].as_array().unwrap().len()),
+            (&json!(31000), &json!(1), 1)
+        );
     }
 
     #[test]
@@ -382,8 +476,11 @@ mod tests {
         let mut trace = sample("10 0>1 append 1 0/0 [1] yes");
         trace.exchanges[0].index = None;
         let changes = replay(&Case::of(&trace)).changes;
-        let open: Vec<Value> =
-            changes.iter().filter(|change| change[7] == 1).map(|change| change[1].clone()).collect();
+        let open: Vec<Value> = changes
+            .iter()
+            .filter(|change| change[7] == 1)
+            .map(|change| change[1].clone())
+            .collect();
         assert_eq!(open, [0, 1]);
     }
 
@@ -396,7 +493,11 @@ mod tests {
                       45 down 2; 50 up 2; 60 1>2 append 0 3/2 c2 no; 70 1>2 snapshot 0 6/2 yes; \
                       80 1>2 append 0 6/2 [2] c7 yes";
         let logs = replay(&Case::of(&sample(script)));
-        let of_2: Vec<Value> = logs.changes.into_iter().filter(|change| change[1] == 2).collect();
+        let of_2: Vec<Value> = logs
+            .changes
+            .into_iter()
+            .filter(|change| change[1] == 2)
+            .collect();
         // Entries have numbers in the order in which they are first heard of: 1 to 3 are of term 1, the others of term 2.
         let expected = json!([
             [11000, 2, 0, [1, 2, 3], 0, 1, 0, 0],

@@ -37,12 +37,25 @@ impl Names {
     pub(super) fn of(messages: &Messages, exchanges: &[Exchange]) -> Names {
         let rpcs: Vec<&Rpc> = messages.iter().collect();
         let is_clients = |rpc: &&Rpc| matches!(rpc.sender, Sender::Client(_));
-        let of_clients: HashSet<u8> = messages.iter().filter(is_clients).map(|rpc| rpc.method).collect();
+        let of_clients: HashSet<u8> = messages
+            .iter()
+            .filter(is_clients)
+            .map(|rpc| rpc.method)
+            .collect();
         let is_unclear = |one: &&Exchange| {
-            one.asks == Asks::Unknown && !holds_numbers(one) && !of_clients.contains(&rpcs[one.number].method)
+            one.asks == Asks::Unknown
+                && !holds_numbers(one)
+                && !of_clients.contains(&rpcs[one.number].method)
         };
-        let unclear = exchanges.iter().filter(is_unclear).map(|one| one.number).collect();
-        let mut names = Names { unclear, cures: Vec::new() };
+        let unclear = exchanges
+            .iter()
+            .filter(is_unclear)
+            .map(|one| one.number)
+            .collect();
+        let mut names = Names {
+            unclear,
+            cures: Vec::new(),
+        };
         // Of each method, the newest requests that may bring something and are kept whole.
         let mut methods: BTreeMap<u8, Vec<&Exchange>> = BTreeMap::new();
         for one in exchanges.iter().rev().filter(|one| names.may_bring(one)) {
@@ -55,7 +68,12 @@ impl Names {
         for (method, own) in methods.iter().filter(|(_, own)| !own.is_empty()) {
             let fields = |one: &Exchange| messages.args_fields(rpcs[one.number]);
             let reply = |one: &Exchange| messages.reply_fields(rpcs[one.number]);
-            names.cures.extend(cures(&messages.methods[usize::from(*method)].name, own, fields, reply));
+            names.cures.extend(cures(
+                &messages.methods[usize::from(*method)].name,
+                own,
+                fields,
+                reply,
+            ));
         }
         names
     }
@@ -85,29 +103,51 @@ fn cures(
         let all: Vec<Vec<Field>> = own.iter().map(|one| args(one)).collect();
         let is_senders = |name: &str| {
             let says = |(one, fields): (&&Exchange, &Vec<Field>)| {
-                fields
-                    .iter()
-                    .any(|field| field.name == name && field.value == Scalar::Number(one.from as u128))
+                fields.iter().any(|field| {
+                    field.name == name && field.value == Scalar::Number(one.from as u128)
+                })
             };
             // A single sender can have the number of an entry.
             let several = own.iter().any(|one| one.from != own[0].from);
-            let is_named = ["leader", "sender", "from", "id", "me"].iter().any(|word| name.contains(word));
+            let is_named = ["leader", "sender", "from", "id", "me"]
+                .iter()
+                .any(|word| name.contains(word));
             (several || is_named) && own.iter().zip(&all).all(says)
         };
         let first = all.first().cloned().unwrap_or_default();
         let says_nothing = |field: &&Field| {
-            let rest = first.iter().filter(|other| other.name != field.name || other.depth != field.depth);
-            same(&request(asks, first.clone(), true), &request(asks, rest.cloned().collect(), true))
+            let rest = first
+                .iter()
+                .filter(|other| other.name != field.name || other.depth != field.depth);
+            same(
+                &request(asks, first.clone(), true),
+                &request(asks, rest.cloned().collect(), true),
+            )
         };
-        let fields = first.iter().filter(|field| field.depth == 1 && fits(&field.value));
-        let fields = fields.filter(|field| !is_senders(field.name)).filter(says_nothing);
+        let fields = first
+            .iter()
+            .filter(|field| field.depth == 1 && fits(&field.value));
+        let fields = fields
+            .filter(|field| !is_senders(field.name))
+            .filter(says_nothing);
         fields.map(|field| field.name).collect::<Vec<_>>()
     };
     let is_number = |value: &Scalar| matches!(value, Scalar::Number(_));
     let is_answered = own.iter().any(|one| one.has_reply);
-    let index = if asks == Asks::Append { "prev_log_index" } else { "last_included_index" };
-    let numbers = [("term", lack(|one| one.term.is_some())), (index, lack(|one| one.index.is_some()))];
-    let numbers: Vec<&str> = numbers.iter().filter(|(_, lacks)| *lacks).map(|(name, _)| *name).collect();
+    let index = if asks == Asks::Append {
+        "prev_log_index"
+    } else {
+        "last_included_index"
+    };
+    let numbers = [
+        ("term", lack(|one| one.term.is_some())),
+        (index, lack(|one| one.index.is_some())),
+    ];
+    let numbers: Vec<&str> = numbers
+        .iter()
+        .filter(|(_, lacks)| *lacks)
+        .map(|(name, _)| *name)
+        .collect();
     let mut cures = Vec::new();
     if !numbers.is_empty() {
         cures.push(cure(method, &numbers, &unread(is_number)));
@@ -121,8 +161,9 @@ fn cures(
     }
     if asks == Asks::Append && is_answered && lack(|one| one.is_granted.is_some()) {
         let replies = own.iter().filter(|one| one.has_reply).map(|one| reply(one));
-        let said =
-            replies.flatten().filter(|field| field.depth == 1 && matches!(field.value, Scalar::Bool(_)));
+        let said = replies
+            .flatten()
+            .filter(|field| field.depth == 1 && matches!(field.value, Scalar::Bool(_)));
         let said: HashSet<&str> = said.map(|field| field.name).collect();
         cures.push(cure(
             &format!("The reply of {method}"),
@@ -152,7 +193,10 @@ fn cure(whose: &str, names: &[&str], unread: &[&str]) -> String {
         ),
         (_, unread) => {
             let unread = unread.replace("`, `", "` or `");
-            format!("{lacks}. If `{unread}` is it, write {} above that field", rename(names[0]))
+            format!(
+                "{lacks}. If `{unread}` is it, write {} above that field",
+                rename(names[0])
+            )
         }
     }
 }
@@ -166,7 +210,11 @@ mod tests {
     use std::time::Duration;
 
     /// What is said of a method whose messages have these fields.
-    fn said(method: &str, args: fn(&[u8]) -> Vec<Field>, reply: fn(&[u8]) -> Vec<Field>) -> Vec<String> {
+    fn said(
+        method: &str,
+        args: fn(&[u8]) -> Vec<Field>,
+        reply: fn(&[u8]) -> Vec<Field>,
+    ) -> Vec<String> {
         let (mut messages, at) = (Messages::default(), Duration::ZERO);
         messages.method(method).fields = Some(Fields { args, reply });
         messages.end("2 to 1", Sender::Server(2));
@@ -178,7 +226,11 @@ mod tests {
     }
 
     fn field(name: &'static str, value: Scalar) -> Field {
-        Field { name, depth: 1, value }
+        Field {
+            name,
+            depth: 1,
+            value,
+        }
     }
 
     #[test]
@@ -186,10 +238,22 @@ mod tests {
         fn request(names: [&'static str; 2]) -> Vec<Field> {
             let own = names.map(|name| field(name, Scalar::Number(7)));
             let sender = field("leader", Scalar::Number(2));
-            [vec![sender], own.to_vec(), vec![field("entries", Scalar::Length(1))]].concat()
+            [
+                vec![sender],
+                own.to_vec(),
+                vec![field("entries", Scalar::Length(1))],
+            ]
+            .concat()
         }
         let good = |_: &[u8]| vec![field("success", Scalar::Bool(true))];
-        assert_eq!(said("Raft.AppendEntries", |_| request(["term", "prev_log_index"]), good), [""; 0]);
+        assert_eq!(
+            said(
+                "Raft.AppendEntries",
+                |_| request(["term", "prev_log_index"]),
+                good
+            ),
+            [""; 0]
+        );
         assert_eq!(
             said("Raft.AppendEntries", |_| request(["term", "before"]), good),
             [
@@ -226,6 +290,13 @@ mod tests {
             (one.numbers, one.term, one.is_granted) = (Some(numbers), term, None);
             trace.has_names()
         };
-        assert_eq!([has_names(0, None), has_names(3, None), has_names(3, Some(2))], [true, false, false]);
+        assert_eq!(
+            [
+                has_names(0, None),
+                has_names(3, None),
+                has_names(3, Some(2))
+            ],
+            [true, false, false]
+        );
     }
 }

@@ -12,7 +12,12 @@ const WRITES: usize = 2;
 
 /// The events of an operation that has returned. `i`: its place in the list of all operations.
 pub(super) fn events(case: &Case<'_>, i: usize) -> Vec<Event> {
-    let Seen { id, call: Call { who, what, at }, ret: Some((result, end)) } = &case.operations[i] else {
+    let Seen {
+        id,
+        call: Call { who, what, at },
+        ret: Some((result, end)),
+    } = &case.operations[i]
+    else {
         return Vec::new();
     };
     let place = Place::Of(Focus::Operation(*id));
@@ -20,25 +25,49 @@ pub(super) fn events(case: &Case<'_>, i: usize) -> Vec<Event> {
     events.push(Event::new(*at, place, format!("{who} calls {what}")));
     if let Some(handling) = answer(&tries(case, i), *end).and_then(Handling::of) {
         let server = handling.server;
-        let what = format!("server {server} answers it{}", handling.as_role(case.roles()));
+        let what = format!(
+            "server {server} answers it{}",
+            handling.as_role(case.roles())
+        );
         events.push(Event::new(handling.answered, Place::Message(server), what));
     }
-    let result = if result.is_empty() { String::new() } else { format!(" {result}") };
-    events.push(Event::new(*end, place, format!("{who}: {what} returns{result}")));
+    let result = if result.is_empty() {
+        String::new()
+    } else {
+        format!(" {result}")
+    };
+    events.push(Event::new(
+        *end,
+        place,
+        format!("{who}: {what} returns{result}"),
+    ));
     events
 }
 
 fn tries<'a>(case: &'a Case<'_>, operation: usize) -> Vec<&'a Request> {
-    case.requests.iter().filter(|request| request.operation == operation).collect()
+    case.requests
+        .iter()
+        .filter(|request| request.operation == operation)
+        .collect()
 }
 
 /// The last writes that were acknowledged before the call of an operation: those on the same key, those on the same part
 /// of the history, or those with the text that the failure is about.
 fn writes_before(case: &Case<'_>, i: usize) -> Vec<Event> {
-    let Seen { id, call: Call { what, at, .. }, .. } = &case.operations[i];
-    let part = case.servers.findings.iter().map(|finding| &finding.part).find(|part| part.contains(id));
-    let is_sought =
-        |seen: &Seen| !case.test.sought.is_empty() && seen.call.what.written() == Some(&*case.test.sought);
+    let Seen {
+        id,
+        call: Call { what, at, .. },
+        ..
+    } = &case.operations[i];
+    let part = case
+        .servers
+        .findings
+        .iter()
+        .map(|finding| &finding.part)
+        .find(|part| part.contains(id));
+    let is_sought = |seen: &Seen| {
+        !case.test.sought.is_empty() && seen.call.what.written() == Some(&*case.test.sought)
+    };
     let is_about = |seen: &Seen| match part {
         Some(part) => part.contains(&seen.id),
         None => what.key().is_some() && seen.call.what.key() == what.key(),
@@ -51,9 +80,15 @@ fn writes_before(case: &Case<'_>, i: usize) -> Vec<Event> {
         .collect();
     writes.sort_by_key(|(end, ..)| *end);
     // What is looked for may have been written long ago. It is told beside the last write.
-    let sought = writes.iter().rposition(|(.., seen)| is_sought(seen)).map(|i| writes.remove(i));
+    let sought = writes
+        .iter()
+        .rposition(|(.., seen)| is_sought(seen))
+        .map(|i| writes.remove(i));
     let others = WRITES - usize::from(sought.is_some());
-    let last = writes.split_off(writes.len().saturating_sub(others)).into_iter().chain(sought);
+    let last = writes
+        .split_off(writes.len().saturating_sub(others))
+        .into_iter()
+        .chain(sought);
     let acknowledged = |(end, i, seen): (Duration, usize, &Seen)| {
         let Call { who, what, at } = &seen.call;
         let tries = tries(case, i);
@@ -65,7 +100,11 @@ fn writes_before(case: &Case<'_>, i: usize) -> Vec<Event> {
             count => format!(", after {count} requests since {}", s(*at)),
         };
         let place = Place::Of(Focus::Operation(seen.id));
-        Event::new(end, place, format!("{who}: {what} is acknowledged{by}{requests}"))
+        Event::new(
+            end,
+            place,
+            format!("{who}: {what} is acknowledged{by}{requests}"),
+        )
     };
     last.map(acknowledged).collect()
 }
@@ -79,38 +118,65 @@ pub(super) struct Handling {
 
 impl Handling {
     pub(super) fn of(request: &Request) -> Option<Handling> {
-        Some(Handling { server: request.server?, arrived: request.arrived?, answered: request.answered? })
+        Some(Handling {
+            server: request.server?,
+            arrived: request.arrived?,
+            answered: request.answered?,
+        })
     }
 
     /// The role in which the server answered, as the end of a sentence.
     pub(super) fn as_role(&self, roles: &[Known]) -> String {
-        self.role(roles).map_or(String::new(), |(role, _)| format!(", as {role}"))
+        self.role(roles)
+            .map_or(String::new(), |(role, _)| format!(", as {role}"))
     }
 
     /// Who has acknowledged a write, with its role if it was not the leader of the newest term.
     fn by(&self, roles: &[Known]) -> String {
         let role = self.role(roles).filter(|(_, is_usual)| !is_usual);
-        format!(" by server {}{}", self.server, role.map_or(String::new(), |(role, _)| format!(", {role}")))
+        format!(
+            " by server {}{}",
+            self.server,
+            role.map_or(String::new(), |(role, _)| format!(", {role}"))
+        )
     }
 
     /// The role in which the server answered, who led in a newer term then, and the role in which the server got the request, if that
     /// was another. Also returns whether all that is as usual: the server led, and in no older term than others.
     fn role(&self, roles: &[Known]) -> Option<(String, bool)> {
-        let known_at = |at| roles.iter().rfind(|known| known.server == self.server && known.at <= at);
+        let known_at = |at| {
+            roles
+                .iter()
+                .rfind(|known| known.server == self.server && known.at <= at)
+        };
         let now = known_at(self.answered)?;
-        let newer =
-            roles.iter().filter(|known| known.at <= self.answered && known.leads() && known.term > now.term);
+        let newer = roles
+            .iter()
+            .filter(|known| known.at <= self.answered && known.leads() && known.term > now.term);
         let newer = newer.max_by_key(|known| known.term);
-        let although = newer.map_or(String::new(), |Known { at, server, term, .. }| {
-            format!(", although server {server} has led in term {term} since {}", s(*at))
-        });
+        let although = newer.map_or(
+            String::new(),
+            |Known {
+                 at, server, term, ..
+             }| {
+                format!(
+                    ", although server {server} has led in term {term} since {}",
+                    s(*at)
+                )
+            },
+        );
         // That more becomes known of its role is no change.
-        let is_other =
-            |then: &&Known| then.term != now.term || then.role != now.role && then.role != Role::Other;
+        let is_other = |then: &&Known| {
+            then.term != now.term || then.role != now.role && then.role != Role::Other
+        };
         let before = known_at(self.arrived).filter(is_other);
-        let before =
-            before.map_or(String::new(), |then| format!("; it received the request as {}", noun(then)));
-        Some((format!("{}{although}{before}", noun(now)), now.leads() && newer.is_none()))
+        let before = before.map_or(String::new(), |then| {
+            format!("; it received the request as {}", noun(then))
+        });
+        Some((
+            format!("{}{although}{before}", noun(now)),
+            now.leads() && newer.is_none(),
+        ))
     }
 }
 
@@ -132,7 +198,12 @@ mod tests {
 
     #[test]
     fn a_write_that_another_than_the_newest_leader_acknowledges_says_so() {
-        let known = |at: u32, server, term, role| Known { at: at * MS, server, term, role };
+        let known = |at: u32, server, term, role| Known {
+            at: at * MS,
+            server,
+            term,
+            role,
+        };
         let roles = [
             known(1, 2, 1, Role::Leader),
             known(5, 0, 2, Role::Leader),
@@ -140,12 +211,17 @@ mod tests {
             known(12, 1, 3, Role::Candidate),
         ];
         let by = |server, arrived: u32, answered: u32| {
-            Handling { server, arrived: arrived * MS, answered: answered * MS }.by(&roles)
+            Handling {
+                server,
+                arrived: arrived * MS,
+                answered: answered * MS,
+            }
+            .by(&roles)
         };
-        let follower = " by server 2, a follower in term 2; it received the request as the leader of term 1";
+        let follower =
+            " by server 2, a follower in term 2; it received the request as the leader of term 1";
         assert_eq!(by(2, 4, 10), follower);
-        let deposed =
-            " by server 2, the leader of term 1, although server 0 has led in term 2 since 0.0050 s";
+        let deposed = " by server 2, the leader of term 1, although server 0 has led in term 2 since 0.0050 s";
         assert_eq!(by(2, 4, 7), deposed);
         assert_eq!(by(1, 12, 13), " by server 1, a candidate in term 3");
         // The usual case, and a server of which nothing is known.

@@ -20,6 +20,12 @@ pub struct Outcome<'a> {
 impl<'a> Outcome<'a> {
     /// A test that has failed in real time, and of whose page nobody has asked anything.
     pub fn failed(test: &'a str, message: &'a str, story: &'a Story) -> Outcome<'a> {
-        Outcome { test, run: None, has_failed: true, message, story }
+        Outcome {
+            test,
+            run: None,
+            has_failed: true,
+            message,
+            story,
+        }
     }
 }

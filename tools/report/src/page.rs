@@ -19,36 +19,56 @@ const LINES: usize = 30_000;
 
 /// The whole page.
 pub(super) fn html(case: &Case<'_>, outcome: &Outcome<'_>, kept: &Log) -> String {
-    let seed = outcome.run.map_or(String::new(), |run| format!(", seed {}", run.seed));
+    let seed = outcome
+        .run
+        .map_or(String::new(), |run| format!(", seed {}", run.seed));
     let title = escaped(&format!("{}{seed}", case.test.title));
     // A string with "</script>" in it would end the script element that the data stands in.
     let (data, messages) = data(case, outcome, kept);
     let data = data.to_string().replace('<', "\\u003c");
     let page = PAGE.replace("@TITLE@", &title).replace("@SCRIPT@", SCRIPT);
     // Last, because the data may contain anything.
-    page.replace("@MESSAGES@", &messages).replace("@DATA@", &data)
+    page.replace("@MESSAGES@", &messages)
+        .replace("@DATA@", &data)
 }
 
 fn escaped(text: &str) -> String {
-    text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;")
+    text.replace('&', "&amp;")
+        .replace('<', "&lt;")
+        .replace('>', "&gt;")
 }
 
 /// The data of the page, and the numbers of its messages.
 fn data(case: &Case<'_>, outcome: &Outcome<'_>, kept: &Log) -> (Value, String) {
     let at = match case.focus {
-        Some(Focus::Operation(id)) => {
-            case.operations.iter().find(|seen| seen.id == id).map(|seen| seen.call.at)
-        }
-        Some(Focus::Mark(id)) => case.servers.marks.iter().find(|mark| mark.id == id).map(|mark| mark.at),
+        Some(Focus::Operation(id)) => case
+            .operations
+            .iter()
+            .find(|seen| seen.id == id)
+            .map(|seen| seen.call.at),
+        Some(Focus::Mark(id)) => case
+            .servers
+            .marks
+            .iter()
+            .find(|mark| mark.id == id)
+            .map(|mark| mark.at),
         Some(Focus::Server(_)) | None => None,
     };
     let at = at.unwrap_or(case.end);
     let middle = kept.lines.partition_point(|(line, _)| line.at <= at);
-    let begin = middle.saturating_sub(LINES / 2).min(kept.lines.len().saturating_sub(LINES));
-    let lines = kept.lines.range(begin..kept.lines.len().min(begin + LINES)).map(|(line, _)| line);
+    let begin = middle
+        .saturating_sub(LINES / 2)
+        .min(kept.lines.len().saturating_sub(LINES));
+    let lines = kept
+        .lines
+        .range(begin..kept.lines.len().min(begin + LINES))
+        .map(|(line, _)| line);
     let shown = lines.len();
     let (lanes, messages) = record::messages(|messages, _| {
-        (Lanes::of(case, outcome, lines, messages), messages::draw(messages, case, at))
+        (
+            Lanes::of(case, outcome, lines, messages),
+            messages::draw(messages, case, at),
+        )
     });
     let ids = clients::ids(&case.requests).into_iter();
     let ids: Vec<_> = ids.map(|(id, client)| (id.to_string(), client)).collect();
@@ -83,7 +103,14 @@ fn data(case: &Case<'_>, outcome: &Outcome<'_>, kept: &Log) -> (Value, String) {
     (data, messages.numbers)
 }
 
-fn finding(Finding { order, refused, part, note }: &Finding) -> Value {
+fn finding(
+    Finding {
+        order,
+        refused,
+        part,
+        note,
+    }: &Finding,
+) -> Value {
     json!({ "order": order, "refused": refused, "part": part, "note": note })
 }
 
@@ -100,11 +127,24 @@ fn remarks(case: &Case<'_>, outcome: &Outcome<'_>, kept: &Log, shown: usize) -> 
             format!("This opens it for steps of yours (crash a server, lose a message):\n  {play}")
         }));
     }
-    let unkept = kept.lines.iter().map(|(_, passed_over)| passed_over).sum::<u64>();
+    let unkept = kept
+        .lines
+        .iter()
+        .map(|(_, passed_over)| passed_over)
+        .sum::<u64>();
     let dropped = [
-        (record::operations(|operations| operations.dropped()), "operations at the beginning are not kept."),
-        (record::messages(|messages, _| messages.dropped()), "RPCs at the beginning are not kept."),
-        (case.servers.marks.dropped(), "starts and applies at the beginning are not kept."),
+        (
+            record::operations(|operations| operations.dropped()),
+            "operations at the beginning are not kept.",
+        ),
+        (
+            record::messages(|messages, _| messages.dropped()),
+            "RPCs at the beginning are not kept.",
+        ),
+        (
+            case.servers.marks.dropped(),
+            "starts and applies at the beginning are not kept.",
+        ),
         (
             unkept + kept.dropped + kept.passed_over,
             "lines of the log were not kept, since that would have slowed the servers; RUST_LOG=debug prints them all.",
@@ -115,7 +155,10 @@ fn remarks(case: &Case<'_>, outcome: &Outcome<'_>, kept: &Log, shown: usize) -> 
         ),
     ];
     remarks.extend(
-        dropped.iter().filter(|(count, _)| *count > 0).map(|(count, what)| format!("{count} {what}")),
+        dropped
+            .iter()
+            .filter(|(count, _)| *count > 0)
+            .map(|(count, what)| format!("{count} {what}")),
     );
     remarks.extend(case.silent.map(|(server, since)| {
         format!(
@@ -136,7 +179,15 @@ fn focus(focus: Focus) -> Value {
 }
 
 /// An event, and which item shows it: the one of a kind, of a server, an operation or a mark, that is nearest to its time.
-fn event(Event { at, what, place, index, .. }: &Event) -> Value {
+fn event(
+    Event {
+        at,
+        what,
+        place,
+        index,
+        ..
+    }: &Event,
+) -> Value {
     let place = match *place {
         Place::Of(about) => focus(about),
         Place::Start(server) => json!({ "kind": "up", "of": server }),
@@ -145,7 +196,9 @@ fn event(Event { at, what, place, index, .. }: &Event) -> Value {
         Place::Silence(server) => json!({ "kind": "silent", "of": server }),
         Place::Message(server) => json!({ "kind": "message", "of": server }),
         // A message's key.
-        Place::Rpc(_, number, is_reply) => json!({ "kind": "rpc", "of": 2 * number + usize::from(is_reply) }),
+        Place::Rpc(_, number, is_reply) => {
+            json!({ "kind": "rpc", "of": 2 * number + usize::from(is_reply) })
+        }
         Place::Groups => json!({ "kind": "groups" }),
         Place::Network => json!({ "kind": "mode" }),
     };

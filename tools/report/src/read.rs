@@ -15,10 +15,24 @@ impl Trace {
         let ((exchanges, is_all), names, requests) = record::messages(|messages, _| {
             let (exchanges, is_all) = exchanges(messages, true);
             let names = Names::of(messages, &exchanges);
-            ((exchanges, is_all), names, clients::requests(messages, &operations))
+            (
+                (exchanges, is_all),
+                names,
+                clients::requests(messages, &operations),
+            )
         });
         let (acts, test, silent) = (record::acts(), record::test(), record::silent());
         let trace = Trace::of(servers, exchanges, is_all);
-        Trace { names, operations, requests, acts, test, focus, end, silent, ..trace }
+        Trace {
+            names,
+            operations,
+            requests,
+            acts,
+            test,
+            focus,
+            end,
+            silent,
+            ..trace
+        }
     }
 }

@@ -32,8 +32,16 @@ pub(super) fn sample(script: &str) -> Trace {
             "up" => servers.live(at, number(words[2]), true),
             "down" => servers.live(at, number(words[2]), false),
             "start" | "apply" => {
-                let step = words.get(5).map_or(Step::Applied, |term| Step::Started(number(term)));
-                servers.mark(at, number(words[2]), step, number(words[3]), words[4].to_string());
+                let step = words
+                    .get(5)
+                    .map_or(Step::Applied, |term| Step::Started(number(term)));
+                servers.mark(
+                    at,
+                    number(words[2]),
+                    step,
+                    number(words[3]),
+                    words[4].to_string(),
+                );
             }
             ends if ends.contains('>') => exchanges.push(exchange(at, &words[1..])),
             // See the tests of verdicts.
@@ -45,32 +53,49 @@ pub(super) fn sample(script: &str) -> Trace {
 }
 
 pub(super) fn number<T: FromStr>(text: &str) -> T {
-    text.parse().unwrap_or_else(|_| panic!("{text:?} is no number"))
+    text.parse()
+        .unwrap_or_else(|_| panic!("{text:?} is no number"))
 }
 
 /// The steps of a script, each as often as it says.
 pub(super) fn steps(script: &str) -> impl Iterator<Item = String> {
-    script.split(';').filter(|step| !step.trim().is_empty()).flat_map(repeated)
+    script
+        .split(';')
+        .filter(|step| !step.trim().is_empty())
+        .flat_map(repeated)
 }
 
 fn repeated(step: &str) -> Vec<String> {
-    let Some((begin, rest)) = step.trim().split_once('*') else { return vec![step.to_string()] };
+    let Some((begin, rest)) = step.trim().split_once('*') else {
+        return vec![step.to_string()];
+    };
     let (times, what) = rest.split_once(' ').unwrap();
     let (count, apart) = times.split_once('+').unwrap();
     let one = |i: i64| {
-        let counted = [("++", i), ("--", -i)].into_iter().find_map(|(sign, more)| {
-            let (before, after) = what.split_once(sign)?;
-            let (words, first) = before.rsplit_once(' ')?;
-            Some(format!("{words} {}{after}", number::<i64>(first) + more))
-        });
-        format!("{} {}", number::<i64>(begin) + i * number::<i64>(apart), counted.as_deref().unwrap_or(what))
+        let counted = [("++", i), ("--", -i)]
+            .into_iter()
+            .find_map(|(sign, more)| {
+                let (before, after) = what.split_once(sign)?;
+                let (words, first) = before.rsplit_once(' ')?;
+                Some(format!("{words} {}{after}", number::<i64>(first) + more))
+            });
+        format!(
+            "{} {}",
+            number::<i64>(begin) + i * number::<i64>(apart),
+            counted.as_deref().unwrap_or(what)
+        )
     };
     (0..number(count)).map(one).collect()
 }
 
 fn exchange(sent: Duration, words: &[&str]) -> Exchange {
-    let &[ends, kind, term, before, ref rest @ ..] = words else { panic!("{words:?}") };
-    let ((from, to), (index, of_term)) = (ends.split_once('>').unwrap(), before.split_once('/').unwrap());
+    let &[ends, kind, term, before, ref rest @ ..] = words else {
+        panic!("{words:?}")
+    };
+    let ((from, to), (index, of_term)) = (
+        ends.split_once('>').unwrap(),
+        before.split_once('/').unwrap(),
+    );
     let some = |text: &str| Some(number::<u64>(text));
     let mut one = Exchange {
         from: number(from),
@@ -100,7 +125,10 @@ fn exchange(sent: Duration, words: &[&str]) -> Exchange {
             ("[", list) => {
                 let entry = |entry: &str| {
                     let (term, command) = entry.split_once(':').unwrap_or((entry, ""));
-                    (Some(term).filter(|text| *text != "?").map(number), command.to_string())
+                    (
+                        Some(term).filter(|text| *text != "?").map(number),
+                        command.to_string(),
+                    )
                 };
                 one.entries = list.trim_end_matches(']').split(',').map(entry).collect();
                 one.count = Some(one.entries.len() as u64);

@@ -40,7 +40,10 @@ impl<K: Ord, V> Sorted<K, V> {
     /// The keys in this range, and their values.
     pub(super) fn range(&self, keys: impl RangeBounds<K>) -> std::slice::Iter<'_, (K, V)> {
         let before = |key| self.place(key).unwrap_or_else(|place| place);
-        let behind = |key| self.place(key).map_or_else(|place| place, |place| place + 1);
+        let behind = |key| {
+            self.place(key)
+                .map_or_else(|place| place, |place| place + 1)
+        };
         let start = match keys.start_bound() {
             Bound::Included(key) => before(key),
             Bound::Excluded(key) => behind(key),
@@ -90,7 +93,9 @@ mod tests {
                     .flat_map(|start| bounds(from + length + 1).map(|end| (start, end)))
                 {
                     assert!(
-                        ours.range(keys).map(|(key, value)| (key, value)).eq(theirs.range(keys)),
+                        ours.range(keys)
+                            .map(|(key, value)| (key, value))
+                            .eq(theirs.range(keys)),
                         "{keys:?}"
                     );
                 }

@@ -21,9 +21,22 @@ pub fn operations() -> String {
         if more > 0 {
             text += &format!("  and {more} other operations are pending\n");
         }
-        for Seen { call: Call { who, what, at: call }, ret, .. } in operations.last_ended() {
+        for Seen {
+            call:
+                Call {
+                    who,
+                    what,
+                    at: call,
+                },
+            ret,
+            ..
+        } in operations.last_ended()
+        {
             let Some((_, at)) = ret else { continue };
-            let (ago, took) = (now.saturating_sub(*at).as_secs_f64(), at.saturating_sub(*call).as_secs_f64());
+            let (ago, took) = (
+                now.saturating_sub(*at).as_secs_f64(),
+                at.saturating_sub(*call).as_secs_f64(),
+            );
             text += &format!("  ended {ago:.1} s ago, took {took:.3} s: {who}: {what}\n");
         }
         text
@@ -60,14 +73,22 @@ pub fn head(message: &str) -> String {
 /// command that replays the simulation in a debugger, if there is one.
 pub fn list(
     case: &Case<'_>,
-    Story { events, left_out, lacks_names, .. }: &Story,
+    Story {
+        events,
+        left_out,
+        lacks_names,
+        ..
+    }: &Story,
     debug: Option<&str>,
 ) -> String {
     if events.is_empty() {
         return String::new();
     }
-    let omitted =
-        if *left_out > 0 { format!(" ({left_out} earlier events left out)") } else { String::new() };
+    let omitted = if *left_out > 0 {
+        format!(" ({left_out} earlier events left out)")
+    } else {
+        String::new()
+    };
     let mut text = format!("\nWhat happened before{omitted}:");
     for (i, Event { at, what, .. }) in events.iter().enumerate() {
         text += &format!("\n  {:2}. {:>9} s  {what}", i + 1, seconds(*at));
@@ -82,7 +103,10 @@ pub fn list(
     let place = places.max_by_key(|(i, event, _)| (event.is_cause, *i));
     if let (Some((i, event, server)), Some(debug)) = (place, debug) {
         let at = seconds(event.at);
-        text += &format!("\nThis stops there in a debugger ({}.):\n  {debug} AT={at} SERVER={server}", i + 1);
+        text += &format!(
+            "\nThis stops there in a debugger ({}.):\n  {debug} AT={at} SERVER={server}",
+            i + 1
+        );
     }
     text
 }
@@ -93,7 +117,10 @@ mod tests {
 
     #[test]
     fn the_summary_says_why_a_test_took_too_long() {
-        assert_eq!(head("test took longer than 120 seconds\nWhy: x\n  y"), "Why: x");
+        assert_eq!(
+            head("test took longer than 120 seconds\nWhy: x\n  y"),
+            "Why: x"
+        );
         assert_eq!([head("a\nWhy: x\n  y"), head("a\n  y")], ["a\nWhy: x", "a"]);
     }
 }

@@ -51,9 +51,13 @@ impl Trace {
         for one in &mut exchanges {
             one.life = one.life.and_then(|_| lives.at(one.from, one.sent));
             // A request reaches the server that ran when it left.
-            let is_told =
-                |answered| one.has_reply || lives.at(one.to, answered) == lives.at(one.to, one.sent);
-            one.answer_life = one.answered.filter(|at| is_told(*at)).and_then(|_| lives.at(one.to, one.sent));
+            let is_told = |answered| {
+                one.has_reply || lives.at(one.to, answered) == lives.at(one.to, one.sent)
+            };
+            one.answer_life = one
+                .answered
+                .filter(|at| is_told(*at))
+                .and_then(|_| lives.at(one.to, one.sent));
         }
         let is_known = |one: &Exchange| match one.asks {
             Asks::Trial => true,
@@ -61,12 +65,20 @@ impl Trace {
             Asks::Unknown => false,
         };
         let is_whole = is_all && exchanges.iter().all(is_known);
-        Trace { servers, lives, exchanges, is_whole, ..Trace::default() }
+        Trace {
+            servers,
+            lives,
+            exchanges,
+            is_whole,
+            ..Trace::default()
+        }
     }
 
     /// The exchange that is the RPC with this number. None: it is not one between servers, or not kept.
     pub(super) fn exchange(&self, number: usize) -> Option<&Exchange> {
-        let place = self.exchanges.binary_search_by_key(&number, |one| one.number);
+        let place = self
+            .exchanges
+            .binary_search_by_key(&number, |one| one.number);
         place.ok().map(|place| &self.exchanges[place])
     }
 
@@ -87,7 +99,11 @@ pub(super) struct Lives(Vec<Vec<(Duration, Duration)>>);
 impl Lives {
     fn of(servers: &Servers) -> Lives {
         let mut lives = vec![Vec::new(); servers.count];
-        for life in servers.lives.iter().filter(|life| life.server < servers.count) {
+        for life in servers
+            .lives
+            .iter()
+            .filter(|life| life.server < servers.count)
+        {
             match (life.is_up, lives[life.server].last_mut()) {
                 (true, _) => lives[life.server].push((life.at, Duration::MAX)),
                 (false, Some((_, end))) => *end = life.at,
@@ -100,7 +116,9 @@ impl Lives {
     /// The number of the life in which a server is at a time. None: it is down.
     pub(super) fn at(&self, server: usize, at: Duration) -> Option<usize> {
         let lives = self.0.get(server)?;
-        let number = lives.partition_point(|(start, _)| *start <= at).checked_sub(1)?;
+        let number = lives
+            .partition_point(|(start, _)| *start <= at)
+            .checked_sub(1)?;
         (at < lives[number].1).then_some(number)
     }
 

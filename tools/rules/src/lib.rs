@@ -73,13 +73,24 @@ enum Place {
 
 impl fmt::Display for Violation {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Violation { file, place, what, reason } = self;
+        let Violation {
+            file,
+            place,
+            what,
+            reason,
+        } = self;
         match place {
             Place::Line(line) => write!(f, "{file} has the word `{what}` in line {line}. {reason}"),
             Place::Expanded(code) => {
-                write!(f, "{file} has the word `{what}` once its macros are expanded: `{code} ...`. {reason}")
+                write!(
+                    f,
+                    "{file} has the word `{what}` once its macros are expanded: `{code} ...`. {reason}"
+                )
             }
-            Place::Read => write!(f, "The package {file} reads `{what}` while it is compiled. {reason}"),
+            Place::Read => write!(
+                f,
+                "The package {file} reads `{what}` while it is compiled. {reason}"
+            ),
         }
     }
 }
@@ -92,7 +103,11 @@ impl Violation {
 
     /// Where it stands in what the student has written: `raft.rs:12`. None: only macros make it, or the compiler reads it.
     pub fn line(&self) -> Option<String> {
-        if let Place::Line(line) = self.place { Some(format!("{}:{line}", self.file)) } else { None }
+        if let Place::Line(line) = self.place {
+            Some(format!("{}:{line}", self.file))
+        } else {
+            None
+        }
     }
 }
 
@@ -136,9 +151,17 @@ pub fn check_expanded(file: &str, expanded: &str) -> Result<Option<Violation>, N
     let is_unsafe = |tokens: &[Token], i: usize| tokens[i].is_in_attribute && is_unsafe(tokens, i);
     let found = search(&tokens, body, is_unsafe).into_iter().next();
     Ok(found.map(|(i, what, reason)| {
-        let code: Vec<&str> = (i..tokens.len()).take(SHOWN_TOKENS).map(|i| text(&tokens, i)).collect();
+        let code: Vec<&str> = (i..tokens.len())
+            .take(SHOWN_TOKENS)
+            .map(|i| text(&tokens, i))
+            .collect();
         let place = Place::Expanded(code.join(" ").replace(" : : ", "::"));
-        Violation { file: file.to_string(), place, what, reason }
+        Violation {
+            file: file.to_string(),
+            place,
+            what,
+            reason,
+        }
     }))
 }
 
@@ -149,10 +172,12 @@ const SHOWN_TOKENS: usize = 8;
 /// `rustc --emit=dep-info` has written in the workspace's folder.
 pub fn check_read(package: &str, list: &str) -> Option<Violation> {
     let is_own = |path: &str| path.starts_with(&format!("{package}/src/")) && !path.contains("..");
-    let read = list.lines().find_map(|line| match line.strip_prefix("# env-dep:") {
-        Some(variable) => Some(variable.split('=').next().unwrap_or(variable)),
-        None => line.strip_suffix(':').filter(|path| !is_own(path)),
-    })?;
+    let read = list
+        .lines()
+        .find_map(|line| match line.strip_prefix("# env-dep:") {
+            Some(variable) => Some(variable.split('=').next().unwrap_or(variable)),
+            None => line.strip_suffix(':').filter(|path| !is_own(path)),
+        })?;
     Some(Violation {
         file: package.to_string(),
         place: Place::Read,
@@ -189,7 +214,10 @@ fn search(
         };
         Some((i, what.to_string(), reason))
     });
-    let mut found: Vec<_> = in_paths.filter(|(i, ..)| part.contains(i)).chain(words).collect();
+    let mut found: Vec<_> = in_paths
+        .filter(|(i, ..)| part.contains(i))
+        .chain(words)
+        .collect();
     found.sort_by_key(|(i, ..)| *i);
     found
 }
@@ -200,10 +228,16 @@ fn used(tokens: &[Token], names: &Names<'_>, path: &Path<'_>) -> Option<(String,
         return Some((what, Reason::Shared));
     }
     // `include != other` calls nothing.
-    let is_call =
-        text(tokens, path.last + 1) == "!" && ["(", "[", "{"].contains(&text(tokens, path.last + 2));
-    let name = *path.parts.last().filter(|name| is_call && !names.is_own(name))?;
-    MACROS.iter().find(|(other, _)| *other == name).map(|(name, reason)| (name.to_string(), *reason))
+    let is_call = text(tokens, path.last + 1) == "!"
+        && ["(", "[", "{"].contains(&text(tokens, path.last + 2));
+    let name = *path
+        .parts
+        .last()
+        .filter(|name| is_call && !names.is_own(name))?;
+    MACROS
+        .iter()
+        .find(|(other, _)| *other == name)
+        .map(|(name, reason)| (name.to_string(), *reason))
 }
 
 /// Whether unsafe code begins here. Elsewhere the word can only be passed to a macro of the hand-in.
@@ -251,16 +285,28 @@ mod tests {
         is_wrong("/* /* */ */ unsafe fn f() {}", "unsafe");
         is_wrong("const A: &str = \"\"; pub const unsafe fn f() {}", "unsafe");
         is_wrong("unsafe impl Sync for A {}", "unsafe");
-        is_wrong("#[macro_export] macro_rules! m { () => {} }", "macro_export");
-        is_wrong("#[r#macro_export] macro_rules! m { () => {} }", "macro_export");
-        is_wrong("#[cfg_attr(all(), macro_export)] macro_rules! m { () => {} }", "macro_export");
+        is_wrong(
+            "#[macro_export] macro_rules! m { () => {} }",
+            "macro_export",
+        );
+        is_wrong(
+            "#[r#macro_export] macro_rules! m { () => {} }",
+            "macro_export",
+        );
+        is_wrong(
+            "#[cfg_attr(all(), macro_export)] macro_rules! m { () => {} }",
+            "macro_export",
+        );
     }
 
     #[test]
     fn servers_cannot_meet_without_a_message() {
         is_wrong("static COUNT: AtomicU64 = AtomicU64::new(0);", "static");
         is_wrong("fn f() { static mut A: u8 = 0; }", "static");
-        is_wrong("macro_rules! m { ($name:ident) => { static $name: u8 = 0; } }", "static");
+        is_wrong(
+            "macro_rules! m { ($name:ident) => { static $name: u8 = 0; } }",
+            "static",
+        );
         is_wrong("thread_local! { }", "thread_local");
         is_wrong("std::thread_local! { }", "thread_local");
         is_wrong("std::panic::set_hook(f);", "std::panic::set_hook");
@@ -273,7 +319,10 @@ mod tests {
         is_wrong("dprintf!(\"{}\", std::env::args().len())", "std::env");
         is_wrong("use labrpc::{go, running};", "labrpc::running");
         is_wrong("labrpc::thread_census();", "labrpc::thread_census");
-        is_wrong("use labrpc::{Observer, set_observer};", "labrpc::set_observer");
+        is_wrong(
+            "use labrpc::{Observer, set_observer};",
+            "labrpc::set_observer",
+        );
         is_wrong("labrpc::limit_threads(3);", "labrpc::limit_threads");
         is_wrong("labrpc::shortage();", "labrpc::shortage");
     }
@@ -281,12 +330,30 @@ mod tests {
     #[test]
     fn another_name_changes_nothing() {
         is_wrong("use std as s; fn f() { s::fs::read(a); }", "std::fs");
-        is_wrong("fn f() { p::id(); } use {s::process as p}; use std::{self as s};", "std::process");
-        is_wrong("extern crate std as s; use s::*; fn f() { fs::read(a); }", "std::fs");
-        is_wrong("use std::{io, panic}; fn f() { panic::set_hook(g); }", "std::panic::set_hook");
-        is_wrong("use std::panic::{self as p, *}; fn f() { set_hook(g); }", "std::panic::set_hook");
-        is_wrong("use log::*; fn f() { set_max_level(LevelFilter::Off); }", "log::set_max_level");
-        is_wrong("use labrpc as rpc; fn f() { rpc::running(); }", "labrpc::running");
+        is_wrong(
+            "fn f() { p::id(); } use {s::process as p}; use std::{self as s};",
+            "std::process",
+        );
+        is_wrong(
+            "extern crate std as s; use s::*; fn f() { fs::read(a); }",
+            "std::fs",
+        );
+        is_wrong(
+            "use std::{io, panic}; fn f() { panic::set_hook(g); }",
+            "std::panic::set_hook",
+        );
+        is_wrong(
+            "use std::panic::{self as p, *}; fn f() { set_hook(g); }",
+            "std::panic::set_hook",
+        );
+        is_wrong(
+            "use log::*; fn f() { set_max_level(LevelFilter::Off); }",
+            "log::set_max_level",
+        );
+        is_wrong(
+            "use labrpc as rpc; fn f() { rpc::running(); }",
+            "labrpc::running",
+        );
         is_wrong(
             "mod a { pub use std::panic as p; } fn f() { self::a::p::take_hook(); }",
             "std::panic::take_hook",
@@ -295,21 +362,39 @@ mod tests {
 
     #[test]
     fn a_file_made_to_take_long_does_not() {
-        let aliases: String = (0..10_000).rev().map(|i| format!("use a{i} as a{};\n", i + 1)).collect();
-        is_wrong(&format!("fn f() {{ a10000::fs::read(b); }} {aliases} use std as a0;"), "std::fs");
+        let aliases: String = (0..10_000)
+            .rev()
+            .map(|i| format!("use a{i} as a{};\n", i + 1))
+            .collect();
+        is_wrong(
+            &format!("fn f() {{ a10000::fs::read(b); }} {aliases} use std as a0;"),
+            "std::fs",
+        );
         let path = "a::".repeat(50_000);
-        is_wrong(&format!("use {path}{{ {} }}; use std::fs;", "b, ".repeat(50_000)), "std::fs");
+        is_wrong(
+            &format!("use {path}{{ {} }}; use std::fs;", "b, ".repeat(50_000)),
+            "std::fs",
+        );
     }
 
     #[test]
     fn nothing_else_is_read_while_it_is_compiled() {
-        is_wrong("const A: &str = include_str!(\"/etc/shadow\");", "include_str");
+        is_wrong(
+            "const A: &str = include_str!(\"/etc/shadow\");",
+            "include_str",
+        );
         is_wrong("core::include!(\"/etc/passwd\");", "include");
-        is_wrong("#[doc = include_str![\"/etc/passwd\"]] fn f() {}", "include_str");
+        is_wrong(
+            "#[doc = include_str![\"/etc/passwd\"]] fn f() {}",
+            "include_str",
+        );
         is_wrong("#[path = \"/etc/passwd\"] mod a;", "path");
         is_wrong("#[cfg_attr(all(), path = \"/etc/passwd\")] mod a;", "path");
         is_wrong("const A: &str = env!(\"HOME\");", "env");
-        is_wrong("const A: Option<&str> = option_env!(\"HOME\");", "option_env");
+        is_wrong(
+            "const A: Option<&str> = option_env!(\"HOME\");",
+            "option_env",
+        );
     }
 
     #[test]
@@ -344,16 +429,31 @@ mod tests {
     #[test]
     fn lifetimes_and_labels_are_no_variables() {
         is_right("fn f(a: &'static str) -> impl Fn() + 'static { g::<'static>() }");
-        is_right("const A: &'static [&'static str] = &[]; struct B<T: 'static> { a: Cow<'static, T> }");
-        is_right("struct A<T>(T) where 'static: 'static; fn f<'a: 'static>(a: m!(&'static mut B: C)) {}");
+        is_right(
+            "const A: &'static [&'static str] = &[]; struct B<T: 'static> { a: Cow<'static, T> }",
+        );
+        is_right(
+            "struct A<T>(T) where 'static: 'static; fn f<'a: 'static>(a: m!(&'static mut B: C)) {}",
+        );
         is_right("fn f() { 'env: loop { break 'env; } }");
         is_right("fn f<'a>(a: &'a str) -> impl Iterator<Item = u8> + use<'a> { g(a) }");
     }
 
     #[test]
     fn names_of_its_own_may_be_any_word() {
-        let forbidden = names::FORBIDDEN.iter().flat_map(|(_, items)| items.iter().copied());
-        let others = ["std", "log", "labrpc", "panic", "path", "macro_export", "r#static", "r#unsafe"];
+        let forbidden = names::FORBIDDEN
+            .iter()
+            .flat_map(|(_, items)| items.iter().copied());
+        let others = [
+            "std",
+            "log",
+            "labrpc",
+            "panic",
+            "path",
+            "macro_export",
+            "r#static",
+            "r#unsafe",
+        ];
         for word in forbidden.chain(MACROS.map(|(name, _)| name)).chain(others) {
             for code in [
                 "fn f(NAME: u8) -> bool { let NAME = NAME + 1; g(NAME, &NAME); NAME != 2 && !NAME }",
@@ -375,17 +475,23 @@ mod tests {
 
     #[test]
     fn what_the_libraries_have_for_students_may_be_used() {
-        is_right("use std::{collections::HashMap, fmt, sync::atomic::{self, AtomicU64}, time::Duration};");
+        is_right(
+            "use std::{collections::HashMap, fmt, sync::atomic::{self, AtomicU64}, time::Duration};",
+        );
         is_right(
             "impl std::fmt::Display for A {} fn f() { std::thread::spawn(g); std::io::stdout().flush(); }",
         );
         is_right("use std::panic::{self, AssertUnwindSafe}; fn f() { panic::catch_unwind(g); }");
-        is_right("use labrpc::{self, ClientEnd}; use labrpc; fn f() { let running = labrpc::go(a, b); }");
+        is_right(
+            "use labrpc::{self, ClientEnd}; use labrpc; fn f() { let running = labrpc::go(a, b); }",
+        );
         is_right(
             "use std::*; use labrpc as rpc; fn f() { log::debug!(\"{}\", rpc::go(a, b)); sync::Arc::new(1); }",
         );
         is_right("macro_rules! m { ($std:ident, $env:ident) => { $env!($std::fs::f()) } }");
-        is_right("macro_rules! m { ($a:expr) => { $crate::common::env::f($a, std::mem::take(a)) } }");
+        is_right(
+            "macro_rules! m { ($a:expr) => { $crate::common::env::f($a, std::mem::take(a)) } }",
+        );
     }
 
     #[test]
@@ -398,8 +504,10 @@ mod tests {
             assert!(is_same_code(code, same), "{same}");
         }
         for other in ["Debug", "!h(a)", "b: u8"] {
-            let changed =
-                code.replace(other.trim_start_matches('!'), if other == "!h(a)" { other } else { "x" });
+            let changed = code.replace(
+                other.trim_start_matches('!'),
+                if other == "!h(a)" { other } else { "x" },
+            );
             assert!(!is_same_code(code, &changed), "{changed}");
         }
         // What cannot be split into tokens is the same only if it is the same text.
@@ -415,12 +523,20 @@ mod tests {
     #[test]
     fn all_that_is_wrong_is_found_in_the_order_of_the_lines() {
         let text = "use std::fs::{self, File};\nstatic A: u8 = 0;\nfn f() {\n    std::process::exit(0);\n}\n";
-        let found: Vec<String> = check("raft.rs", text).iter().map(Violation::to_string).collect();
+        let found: Vec<String> = check("raft.rs", text)
+            .iter()
+            .map(Violation::to_string)
+            .collect();
         assert_eq!(found.len(), 3);
-        for (message, start) in
-            found.iter().zip(["`std::fs` in line 1.", "`static` in line 2.", "`std::process` in line 4."])
-        {
-            assert!(message.starts_with(&format!("raft.rs has the word {start}")), "{message}");
+        for (message, start) in found.iter().zip([
+            "`std::fs` in line 1.",
+            "`static` in line 2.",
+            "`std::process` in line 4.",
+        ]) {
+            assert!(
+                message.starts_with(&format!("raft.rs has the word {start}")),
+                "{message}"
+            );
         }
     }
 
@@ -448,13 +564,26 @@ mod tests {
                 "fn f() { std::process::id(); }",
                 "`std::process` once its macros are expanded: `std::process::id ( ...`",
             ),
-            ("fn g() -> [u8; { static A: u8 = 0; 0 }] {}", "`static` once"),
+            (
+                "fn g() -> [u8; { static A: u8 = 0; 0 }] {}",
+                "`static` once",
+            ),
             ("fn f() { #[unsafe(naked)] fn g() {} }", "`unsafe` once"),
-            ("#[macro_export] macro_rules! m { () => {} }", "`macro_export` once"),
-            ("use crate::common::p; fn f() { p::set_hook(g) }", "`std::panic::set_hook` once"),
+            (
+                "#[macro_export] macro_rules! m { () => {} }",
+                "`macro_export` once",
+            ),
+            (
+                "use crate::common::p; fn f() { p::set_hook(g) }",
+                "`std::panic::set_hook` once",
+            ),
         ] {
-            let message = wrong_once_expanded(expanded).unwrap_or_else(|| panic!("{expanded} is right"));
-            assert!(message.starts_with(&format!("server.rs has the word {what}")), "{message}");
+            let message =
+                wrong_once_expanded(expanded).unwrap_or_else(|| panic!("{expanded} is right"));
+            assert!(
+                message.starts_with(&format!("server.rs has the word {what}")),
+                "{message}"
+            );
         }
     }
 
@@ -471,15 +600,25 @@ mod tests {
 
     #[test]
     fn expanded_code_without_the_module_is_not_taken_for_right() {
-        assert_eq!(check_expanded("server.rs", "mod common { }"), Err(NotSearched));
-        assert_eq!(check_expanded("server.rs", "mod server { ' }"), Err(NotSearched));
+        assert_eq!(
+            check_expanded("server.rs", "mod common { }"),
+            Err(NotSearched)
+        );
+        assert_eq!(
+            check_expanded("server.rs", "mod server { ' }"),
+            Err(NotSearched)
+        );
         assert_eq!(check_expanded("server.rs", "mod server;"), Err(NotSearched));
-        assert_eq!(check_expanded("server.rs", "mod common { mod server { } }"), Err(NotSearched));
+        assert_eq!(
+            check_expanded("server.rs", "mod common { mod server { } }"),
+            Err(NotSearched)
+        );
     }
 
     #[test]
     fn what_the_compiler_has_read_is_told() {
-        let own = "/a/raft.d: raft/src/lib.rs raft/src/raft.rs\n\nraft/src/lib.rs:\nraft/src/raft.rs:\n";
+        let own =
+            "/a/raft.d: raft/src/lib.rs raft/src/raft.rs\n\nraft/src/lib.rs:\nraft/src/raft.rs:\n";
         assert_eq!(check_read("raft", own), None);
         for (line, what) in [
             ("/etc/passwd:", "/etc/passwd"),
@@ -487,9 +626,13 @@ mod tests {
             ("\n# env-dep:HOME=/a=b:", "HOME"),
             ("\n# env-dep:NONE", "NONE"),
         ] {
-            let violation = check_read("raft", &format!("{own}{line}\n")).unwrap().to_string();
+            let violation = check_read("raft", &format!("{own}{line}\n"))
+                .unwrap()
+                .to_string();
             assert!(
-                violation.starts_with(&format!("The package raft reads `{what}` while it is compiled. ")),
+                violation.starts_with(&format!(
+                    "The package raft reads `{what}` while it is compiled. "
+                )),
                 "{violation}"
             );
         }

@@ -8,7 +8,17 @@ pub(crate) const FORBIDDEN: [(&str, &[&str]); 4] = [
     ("std", &["fs", "net", "process", "env", "os"]),
     ("std::panic", &["set_hook", "take_hook"]),
     ("log", &["set_logger", "set_boxed_logger", "set_max_level"]),
-    ("labrpc", &["running", "idle_threads", "thread_census", "limit_threads", "shortage", "set_observer"]),
+    (
+        "labrpc",
+        &[
+            "running",
+            "idle_threads",
+            "thread_census",
+            "limit_threads",
+            "shortage",
+            "set_observer",
+        ],
+    ),
 ];
 
 /// How many of the last parts of a path in a `use` are kept: more than std's longest path has. A hand-in could have long paths with
@@ -39,12 +49,21 @@ pub(crate) fn paths(tokens: &[Token]) -> Vec<Path<'_>> {
             i = read_use(tokens, i + 1, &mut paths);
         } else {
             let (first, mut parts) = (i, vec![tokens[i].name()]);
-            while is_path_mark(tokens, i + 1) && tokens.get(i + 3).is_some_and(|next| next.kind == Kind::Word)
+            while is_path_mark(tokens, i + 1)
+                && tokens
+                    .get(i + 3)
+                    .is_some_and(|next| next.kind == Kind::Word)
             {
                 i += 3;
                 parts.push(tokens[i].name());
             }
-            paths.push(Path { first, last: i, parts, alias: None, is_called: text(tokens, i + 1) == "(" });
+            paths.push(Path {
+                first,
+                last: i,
+                parts,
+                alias: None,
+                is_called: text(tokens, i + 1) == "(",
+            });
             i += 1;
         }
     }
@@ -59,7 +78,10 @@ fn read_use<'a>(tokens: &'a [Token], mut i: usize, paths: &mut Vec<Path<'a>>) ->
     // The last word and the alias of the path that is being read.
     let mut path = None;
     loop {
-        let word = tokens.get(i).filter(|token| token.kind == Kind::Word).map(Token::name);
+        let word = tokens
+            .get(i)
+            .filter(|token| token.kind == Kind::Word)
+            .map(Token::name);
         match (text(tokens, i), word) {
             ("as", _) => {
                 i += 1;
@@ -77,8 +99,18 @@ fn read_use<'a>(tokens: &'a [Token], mut i: usize, paths: &mut Vec<Path<'a>>) ->
                     let is_self = parts.len() > 1 && parts.last() == Some(&"self");
                     let parts = &parts[..parts.len() - usize::from(is_self)];
                     let parts = parts[parts.len().saturating_sub(LONGEST)..].to_vec();
-                    let alias = if alias == "self" { parts.last().copied().unwrap_or(alias) } else { alias };
-                    paths.push(Path { first: last, last, parts, alias: Some(alias), is_called: false });
+                    let alias = if alias == "self" {
+                        parts.last().copied().unwrap_or(alias)
+                    } else {
+                        alias
+                    };
+                    paths.push(Path {
+                        first: last,
+                        last,
+                        parts,
+                        alias: Some(alias),
+                        is_called: false,
+                    });
                 }
                 match (mark, braces.last()) {
                     (",", Some(begun)) => parts.truncate(*begun),
@@ -107,15 +139,25 @@ impl<'a> Names<'a> {
             let before = |n| i.checked_sub(n).map_or("", |i| text(tokens, i));
             before(1) == "fn" || before(1) == "!" && before(2) == "macro_rules"
         };
-        let own = (0..tokens.len()).filter(defines).map(|i| tokens[i].name()).collect();
+        let own = (0..tokens.len())
+            .filter(defines)
+            .map(|i| tokens[i].name())
+            .collect();
         let binds = |i: &usize| {
             let before = |n| i.checked_sub(n).map_or("", |i| text(tokens, i));
             let is_parameter =
                 ["(", ",", "|"].contains(&before(1)) && [":", "|"].contains(&text(tokens, i + 1));
             before(1) == "let" || before(1) == "mut" && before(2) == "let" || is_parameter
         };
-        let variables = (0..tokens.len()).filter(binds).map(|i| tokens[i].name()).collect();
-        let mut names = Names { modules: HashSet::new(), own, variables };
+        let variables = (0..tokens.len())
+            .filter(binds)
+            .map(|i| tokens[i].name())
+            .collect();
+        let mut names = Names {
+            modules: HashSet::new(),
+            own,
+            variables,
+        };
         // The imports that a name can have a part in. `*` can have a part in all.
         let mut imports: HashMap<&str, Vec<(&Path<'a>, &'a str)>> = HashMap::new();
         for (path, alias) in paths.iter().filter_map(|path| Some((path, path.alias?))) {
@@ -161,7 +203,8 @@ impl<'a> Names<'a> {
                     reached.extend(follow(module, &rest[1..]));
                 }
                 // A single name may be a variable, or a function of its own.
-                let is_function = path.is_called && !self.is_own(part) && !self.variables.contains(part);
+                let is_function =
+                    path.is_called && !self.is_own(part) && !self.variables.contains(part);
                 if self.modules.contains(&("*", module))
                     && (rest.len() > 1 || path.alias.is_some() || is_function)
                 {
@@ -180,8 +223,11 @@ fn follow(mut module: &'static str, rest: &[&str]) -> Option<Result<String, &'st
         if items.contains(part) {
             return Some(Ok(format!("{module}::{part}")));
         }
-        let is_inner =
-            |name: &str| name.strip_prefix(module).and_then(|name| name.strip_prefix("::")) == Some(*part);
+        let is_inner = |name: &str| {
+            name.strip_prefix(module)
+                .and_then(|name| name.strip_prefix("::"))
+                == Some(*part)
+        };
         module = FORBIDDEN.iter().find(|(name, _)| is_inner(name))?.0;
     }
     Some(Err(module))

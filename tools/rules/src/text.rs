@@ -46,7 +46,11 @@ pub fn decode(mut bytes: Vec<u8>) -> Result<String, NotText> {
         let good = &e.as_bytes()[..e.utf8_error().valid_up_to()];
         NotText::Line(1 + good.iter().filter(|b| **b == b'\n').count())
     })?;
-    if text.contains('\r') && !text.contains('\n') { Err(NotText::OneLine) } else { Ok(text) }
+    if text.contains('\r') && !text.contains('\n') {
+        Err(NotText::OneLine)
+    } else {
+        Ok(text)
+    }
 }
 
 #[cfg(test)]
@@ -57,18 +61,27 @@ mod tests {
     fn text_is_read_as_the_compiler_reads_it() {
         let text = "// été\r\nfn f() {}\r\n";
         assert_eq!(decode(text.into()).as_deref(), Ok(text));
-        assert_eq!(decode(format!("\u{feff}{text}").into()).as_deref(), Ok(text));
+        assert_eq!(
+            decode(format!("\u{feff}{text}").into()).as_deref(),
+            Ok(text)
+        );
         assert_eq!(decode(Vec::new()).as_deref(), Ok(""));
     }
 
     #[test]
     fn what_the_compiler_cannot_read_is_refused_with_its_cause() {
-        assert_eq!(decode(b"//\n// \xe9t\xe9\n".to_vec()), Err(NotText::Line(2)));
+        assert_eq!(
+            decode(b"//\n// \xe9t\xe9\n".to_vec()),
+            Err(NotText::Line(2))
+        );
         let units = |text: &str| text.encode_utf16().collect::<Vec<u16>>();
         for text in ["\u{feff}// a\n", "// a\n"] {
             let little = units(text).into_iter().flat_map(u16::to_le_bytes).collect();
             let big = units(text).into_iter().flat_map(u16::to_be_bytes).collect();
-            assert_eq!([decode(little), decode(big)], [Err(NotText::Utf16), Err(NotText::Utf16)]);
+            assert_eq!(
+                [decode(little), decode(big)],
+                [Err(NotText::Utf16), Err(NotText::Utf16)]
+            );
         }
         assert_eq!(decode(b"// a\rfn f() {}\r".to_vec()), Err(NotText::OneLine));
     }

@@ -49,13 +49,20 @@ pub(crate) fn without_form(code: &str) -> Option<Vec<String>> {
     let (tokens, mut kept, mut i) = (of(code)?, Vec::new(), 0);
     while i < tokens.len() {
         let inside = i + if text(&tokens, i + 1) == "!" { 3 } else { 2 };
-        if text(&tokens, i) == "#" && tokens.get(inside).is_some_and(|t| t.is_in_attribute && t.text == "doc")
+        if text(&tokens, i) == "#"
+            && tokens
+                .get(inside)
+                .is_some_and(|t| t.is_in_attribute && t.text == "doc")
         {
-            i = (inside..tokens.len()).find(|i| !tokens[*i].is_in_attribute).unwrap_or(tokens.len());
+            i = (inside..tokens.len())
+                .find(|i| !tokens[*i].is_in_attribute)
+                .unwrap_or(tokens.len());
             continue;
         }
         kept.extend(
-            Some(text(&tokens, i)).filter(|text| ![",", "{", "}"].contains(text)).map(str::to_string),
+            Some(text(&tokens, i))
+                .filter(|text| ![",", "{", "}"].contains(text))
+                .map(str::to_string),
         );
         i += 1;
     }
@@ -65,10 +72,18 @@ pub(crate) fn without_form(code: &str) -> Option<Vec<String>> {
 /// The place of the body of the module `name` in the tokens of a crate.
 pub(crate) fn module(tokens: &[Token], name: &str) -> Option<Range<usize>> {
     let (mut depth, mut begin) = (0, None);
-    for (i, token) in tokens.iter().enumerate().filter(|(_, token)| token.kind == Kind::Mark) {
+    for (i, token) in tokens
+        .iter()
+        .enumerate()
+        .filter(|(_, token)| token.kind == Kind::Mark)
+    {
         match &*token.text {
             "(" | "[" | "{" => {
-                if depth == 0 && i >= 2 && text(tokens, i - 2) == "mod" && text(tokens, i - 1) == name {
+                if depth == 0
+                    && i >= 2
+                    && text(tokens, i - 2) == "mod"
+                    && text(tokens, i - 1) == name
+                {
                     begin = Some(i + 1);
                 }
                 depth += 1;
@@ -95,10 +110,20 @@ fn flat(stream: TokenStream) -> Vec<Token> {
         is_attribute: bool,
     }
     let mut tokens: Vec<Token> = Vec::new();
-    let mut open = vec![Open { rest: stream.into_iter(), close: "", end: 0, is_attribute: false }];
+    let mut open = vec![Open {
+        rest: stream.into_iter(),
+        close: "",
+        end: 0,
+        is_attribute: false,
+    }];
     while let Some(group) = open.last_mut() {
         let is_in_attribute = group.is_attribute;
-        let token = |kind, text, line| Token { kind, text, line, is_in_attribute };
+        let token = |kind, text, line| Token {
+            kind,
+            text,
+            line,
+            is_in_attribute,
+        };
         let Some(tree) = group.rest.next() else {
             if !group.close.is_empty() {
                 tokens.push(token(Kind::Mark, group.close.to_string(), group.end));
@@ -133,8 +158,12 @@ fn flat(stream: TokenStream) -> Vec<Token> {
                 let kind = if is_lifetime { Kind::Mark } else { Kind::Word };
                 tokens.push(token(kind, ident.to_string(), line));
             }
-            TokenTree::Punct(punct) => tokens.push(token(Kind::Mark, punct.as_char().to_string(), line)),
-            TokenTree::Literal(literal) => tokens.push(token(Kind::Literal, literal.to_string(), line)),
+            TokenTree::Punct(punct) => {
+                tokens.push(token(Kind::Mark, punct.as_char().to_string(), line))
+            }
+            TokenTree::Literal(literal) => {
+                tokens.push(token(Kind::Literal, literal.to_string(), line))
+            }
         }
     }
     tokens

@@ -28,11 +28,22 @@
 //! This is the only crate of the workspace with unsafe code. The simulator runs on Linux with the GNU C library, on x86-64
 //! and aarch64. Elsewhere [`SUPPORTED`] is false and the crate contains no unsafe code.
 #![cfg_attr(
-    not(all(target_os = "linux", any(target_arch = "x86_64", target_arch = "aarch64"), target_env = "gnu")),
-    allow(dead_code, reason = "without the simulator, only the names of the strategies are used")
+    not(all(
+        target_os = "linux",
+        any(target_arch = "x86_64", target_arch = "aarch64"),
+        target_env = "gnu"
+    )),
+    allow(
+        dead_code,
+        reason = "without the simulator, only the names of the strategies are used"
+    )
 )]
 
-#[cfg(all(target_os = "linux", any(target_arch = "x86_64", target_arch = "aarch64"), target_env = "gnu"))]
+#[cfg(all(
+    target_os = "linux",
+    any(target_arch = "x86_64", target_arch = "aarch64"),
+    target_env = "gnu"
+))]
 mod imp;
 
 #[cfg(not(all(
@@ -49,9 +60,11 @@ mod strategy;
 
 pub use imp::{
     SUPPORTED, aside, at_each_start, calm, catch, catch_overflows, copy, elapsed, flush_trace,
-    is_instrumented, is_simulated, is_tracing, let_go, lock_holder, lock_waits, outside, overflow, pause,
-    peak, places, prepare_copies, run, set_meter, stand_by, stop_at_failure, stop_if, threads, trace,
-    watch_locks, whereabouts,
+    is_instrumented, is_simulated, is_tracing, let_go, lock_holder, lock_waits, outside, overflow,
+    pause, peak, places, prepare_copies, run, set_meter, stand_by, stop_at_failure, stop_if,
+    threads, trace, watch_locks, whereabouts,
 };
-pub use options::{Begin, Hooks, LockWait, MOST_LOCK_WAITS, Meter, Options, Outcome, Place, Switcher};
+pub use options::{
+    Begin, Hooks, LockWait, MOST_LOCK_WAITS, Meter, Options, Outcome, Place, Switcher,
+};
 pub use strategy::{Strategy, UnknownStrategy};

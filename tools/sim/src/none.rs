@@ -9,7 +9,9 @@ use std::time::Duration;
 pub const SUPPORTED: bool = false;
 
 pub fn run(options: Options, _name: &str, _f: impl FnOnce() + Send + 'static) -> Outcome {
-    (options.hooks.fail)("this program was built without the simulator, or it runs on another system")
+    (options.hooks.fail)(
+        "this program was built without the simulator, or it runs on another system",
+    )
 }
 
 pub fn is_simulated() -> bool {

@@ -41,7 +41,10 @@ mod tests {
         for _ in 0..5000 {
             seen[a.below(5) as usize] += 1;
         }
-        assert!(seen.iter().all(|count| (900..1100).contains(count)), "{seen:?}");
+        assert!(
+            seen.iter().all(|count| (900..1100).contains(count)),
+            "{seen:?}"
+        );
         assert_ne!(a.next(), b.next());
         assert_eq!(Rng::new(7, 1).next(), Rng::new(7, 1).next());
     }

@@ -29,8 +29,8 @@ const ROOM: usize = 256 << 10;
 /// Makes the folder, and keeps others from it until this process and all that it starts have ended.
 pub fn lock(folder: &Path) -> Result<File> {
     std::fs::create_dir_all(folder).with_context(|| format!("cannot make {}", folder.display()))?;
-    let file =
-        File::create(folder.join("lock")).with_context(|| format!("cannot write to {}", folder.display()))?;
+    let file = File::create(folder.join("lock"))
+        .with_context(|| format!("cannot write to {}", folder.display()))?;
     rustix::fs::flock(&file, rustix::fs::FlockOperation::NonBlockingLockExclusive)
         .with_context(|| format!("servers with the data in {} run already", folder.display()))?;
     // Processes that this one starts get the file too.
@@ -41,7 +41,9 @@ pub fn lock(folder: &Path) -> Result<File> {
 /// Says so if other code than this program's servers began the data.
 pub fn compare_code(folder: &Path, servers: &Path) -> Result<()> {
     let (path, name) = (folder.join("code"), folder.display());
-    let code = crc32fast::hash(&read(servers).with_context(|| format!("cannot read {}", servers.display()))?);
+    let code = crc32fast::hash(
+        &read(servers).with_context(|| format!("cannot read {}", servers.display()))?,
+    );
     match read(&path) {
         Ok(first) if first == code.to_le_bytes() => {}
         Ok(_) => println!(
@@ -56,17 +58,27 @@ pub fn compare_code(folder: &Path, servers: &Path) -> Result<()> {
 /// The secret of the servers. Makes one if there is none.
 pub fn secret(folder: &Path) -> Result<[u8; 32]> {
     let path = folder.join("secret");
-    if let Ok(mut file) = File::options().write(true).create_new(true).mode(0o600).open(&path) {
+    if let Ok(mut file) = File::options()
+        .write(true)
+        .create_new(true)
+        .mode(0o600)
+        .open(&path)
+    {
         file.write_all(&rand::random::<[u8; 32]>())?;
     }
     let secret = read(&path).with_context(|| format!("cannot read {}", path.display()))?;
-    secret.try_into().ok().with_context(|| format!("{} does not have 32 bytes", path.display()))
+    secret
+        .try_into()
+        .ok()
+        .with_context(|| format!("{} does not have 32 bytes", path.display()))
 }
 
 /// A persister that holds what the file of `owner` ("server 1 of 3") holds, and saves to it. If a save fails, the process ends.
 pub fn open(path: &Path, owner: &str) -> Result<Persister> {
-    let (name, title) =
-        (path.display().to_string(), format!("key/value server, format 1, {owner}\n").into_bytes());
+    let (name, title) = (
+        path.display().to_string(),
+        format!("key/value server, format 1, {owner}\n").into_bytes(),
+    );
     let bytes = match read(path) {
         Err(e) if e.kind() == ErrorKind::NotFound => title.clone(),
         bytes => bytes.with_context(|| format!("cannot read {name}"))?,
@@ -94,12 +106,17 @@ fn replay(records: &[u8]) -> Option<Persister> {
         match change {
             Change::Append(state) => persister.append_raft_state(state),
             Change::State(state) => persister.save_raft_state(state),
-            Change::StateAndSnapshot(state, snapshot) => persister.save_state_and_snapshot(state, snapshot),
+            Change::StateAndSnapshot(state, snapshot) => {
+                persister.save_state_and_snapshot(state, snapshot)
+            }
         }
         left = rest;
     }
     // What a crash cuts off is the last record, but not the only one: the file gets its name when its first record is on the disk.
-    let is_last = !left.windows(HEAD).skip(1).any(|head| lengths(head).is_some());
+    let is_last = !left
+        .windows(HEAD)
+        .skip(1)
+        .any(|head| lengths(head).is_some());
     (left.is_empty() || left.len() < records.len() && is_last).then_some(persister)
 }
 
@@ -142,7 +159,13 @@ impl Disk {
     fn replace(path: &Path, title: Vec<u8>, held: &Persister) -> std::io::Result<Disk> {
         let new = path.with_extension("new");
         let (file, size) = (File::create(&new)?, title.len() as u64);
-        let mut disk = Disk { path: path.to_path_buf(), title, file, size, length: 0 };
+        let mut disk = Disk {
+            path: path.to_path_buf(),
+            title,
+            file,
+            size,
+            length: 0,
+        };
         disk.file
             .write_all(&disk.title)
             .and_then(|()| disk.write(2, &held.read_raft_state(), &held.read_snapshot()))
@@ -169,9 +192,17 @@ impl Disk {
     fn write(&mut self, kind: u8, state: &[u8], snapshot: &[u8]) -> std::io::Result<()> {
         let mut sum = crc32fast::Hasher::new();
         [state, snapshot].iter().for_each(|part| sum.update(part));
-        let lengths = [state, snapshot].map(|part| (part.len() as u64).to_le_bytes()).concat();
+        let lengths = [state, snapshot]
+            .map(|part| (part.len() as u64).to_le_bytes())
+            .concat();
         let head = [&[kind], &lengths[..], &sum.finalize().to_le_bytes()].concat();
-        let mut record = [&head, &crc32fast::hash(&head).to_le_bytes()[..], state, snapshot].concat();
+        let mut record = [
+            &head,
+            &crc32fast::hash(&head).to_le_bytes()[..],
+            state,
+            snapshot,
+        ]
+        .concat();
         let (begin, length) = (self.size, record.len());
         self.size += length as u64;
         if self.size > self.length {
@@ -188,7 +219,10 @@ mod tests {
     use super::*;
 
     fn contents(persister: &Persister) -> (Vec<u8>, Vec<u8>) {
-        (persister.read_raft_state(), persister.read_snapshot().to_vec())
+        (
+            persister.read_raft_state(),
+            persister.read_snapshot().to_vec(),
+        )
     }
 
     #[test]
@@ -196,15 +230,29 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("server-0");
         let persister = open(&path, "server 0 of 3").unwrap();
-        let title = read(&path).unwrap().iter().position(|byte| *byte == b'\n').unwrap() + 1;
+        let title = read(&path)
+            .unwrap()
+            .iter()
+            .position(|byte| *byte == b'\n')
+            .unwrap()
+            + 1;
         let mut states = vec![(title + HEAD, contents(&persister))];
         for save in 1..6 {
             let length = match save {
                 2 => (persister.save_raft_state(b"two".to_vec()), 3).1,
-                3 => (persister.save_state_and_snapshot(b"three".to_vec(), vec![3; 40]), 45).1,
+                3 => {
+                    (
+                        persister.save_state_and_snapshot(b"three".to_vec(), vec![3; 40]),
+                        45,
+                    )
+                        .1
+                }
                 _ => (persister.append_raft_state(&[save]), 1).1,
             };
-            states.push((states[states.len() - 1].0 + HEAD + length, contents(&persister)));
+            states.push((
+                states[states.len() - 1].0 + HEAD + length,
+                contents(&persister),
+            ));
         }
         let whole = read(&path).unwrap();
         let (records, zeros) = whole.split_at(states[5].0);
@@ -214,23 +262,38 @@ mod tests {
             for zeros in [0, 1, 100] {
                 std::fs::write(&path, [&records[..end], &vec![0; zeros]].concat()).unwrap();
                 let opened = open(&path, "server 0 of 3").unwrap();
-                assert_eq!(&contents(&opened), expected, "{end} bytes and {zeros} zeros");
+                assert_eq!(
+                    &contents(&opened),
+                    expected,
+                    "{end} bytes and {zeros} zeros"
+                );
                 opened.append_raft_state(b"!");
                 let reopened = contents(&open(&path, "server 0 of 3").unwrap());
-                assert_eq!(reopened, ([&expected.0[..], b"!"].concat(), expected.1.clone()));
+                assert_eq!(
+                    reopened,
+                    ([&expected.0[..], b"!"].concat(), expected.1.clone())
+                );
             }
         }
         std::fs::write(&path, &whole[..states[0].0 - 1]).unwrap();
-        assert!(open(&path, "server 0 of 3").is_err(), "the only record is cut off");
+        assert!(
+            open(&path, "server 0 of 3").is_err(),
+            "the only record is cut off"
+        );
         // No wrong length may hide the records behind it.
         for at in title..states[4].0 {
             let mut damaged = whole.clone();
             damaged[at] ^= 0x80;
             std::fs::write(&path, &damaged).unwrap();
             let opened = open(&path, "server 0 of 3");
-            assert!(opened.is_err_and(|e| e.to_string().contains("damaged")), "byte {at}");
+            assert!(
+                opened.is_err_and(|e| e.to_string().contains("damaged")),
+                "byte {at}"
+            );
         }
-        assert!(open(&path, "server 0 of 5").is_err_and(|e| e.to_string().contains("server 0 of 3")));
+        assert!(
+            open(&path, "server 0 of 5").is_err_and(|e| e.to_string().contains("server 0 of 3"))
+        );
     }
 
     #[test]
@@ -240,6 +303,9 @@ mod tests {
         let persister = open(&path, "server 0 of 3").unwrap();
         (0..30).for_each(|i| persister.save_state_and_snapshot(vec![i; 1 << 20], vec![i; 10]));
         assert!(std::fs::metadata(&path).unwrap().len() < 21 << 20);
-        assert_eq!(contents(&open(&path, "server 0 of 3").unwrap()), (vec![29; 1 << 20], vec![29; 10]));
+        assert_eq!(
+            contents(&open(&path, "server 0 of 3").unwrap()),
+            (vec![29; 1 << 20], vec![29; 10])
+        );
     }
 }

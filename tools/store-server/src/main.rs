@@ -27,12 +27,23 @@ fn main() {
 
 fn run() -> Result<()> {
     let args: Vec<String> = std::env::args().skip(1).collect();
-    let ([begun, me, folder, snapshots], addresses) = args.split_first_chunk().context("type make serve")?;
+    let ([begun, me, folder, snapshots], addresses) =
+        args.split_first_chunk().context("type make serve")?;
     let (begun, me): (_, usize) = (Duration::from_micros(begun.parse()?), me.parse()?);
     let line = move |record: &log::Record<'_>| {
-        let (at, text) = (SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default(), record.args().to_string());
+        let (at, text) = (
+            SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default(),
+            record.args().to_string(),
+        );
         let (at, who) = (at.saturating_sub(begun), Who::Server(me));
-        LogLine { at, who, state: None, topic: "-".to_string(), level: None, text }
+        LogLine {
+            at,
+            who,
+            state: None,
+            topic: "-".to_string(),
+            level: None,
+            text,
+        }
     };
     env_logger::Builder::from_default_env()
         .format(move |out, record| writeln!(out, "{}", line(record)))
@@ -41,19 +52,39 @@ fn run() -> Result<()> {
     let limit = getrlimit(Resource::Nofile);
     setrlimit(
         Resource::Nofile,
-        Rlimit { current: Some(limit.maximum.map_or(FILES, |most| most.min(FILES))), ..limit },
+        Rlimit {
+            current: Some(limit.maximum.map_or(FILES, |most| most.min(FILES))),
+            ..limit
+        },
     )?;
     let secret = disk::secret(Path::new(folder))?;
-    let peers = Arc::new(Peers { addresses: addresses.to_vec(), secret, me: Some(me), ..Peers::default() });
-    let persister = Arc::new(disk::open(&Path::new(folder).join(format!("server-{me}")), &peers.title(me))?);
+    let peers = Arc::new(Peers {
+        addresses: addresses.to_vec(),
+        secret,
+        me: Some(me),
+        ..Peers::default()
+    });
+    let persister = Arc::new(disk::open(
+        &Path::new(folder).join(format!("server-{me}")),
+        &peers.title(me),
+    )?);
     // A machine's own name may lead to an address that others do not reach.
-    let (host, port) = addresses[me].rsplit_once(':').context("an address has no port")?;
+    let (host, port) = addresses[me]
+        .rsplit_once(':')
+        .context("an address has no port")?;
     let is_exact = host == "localhost" || host.parse::<IpAddr>().is_ok();
-    let bound = if is_exact { addresses[me].clone() } else { format!("0.0.0.0:{port}") };
-    let listener =
-        TcpListener::bind(&bound).with_context(|| format!("server {me} cannot listen at {bound}"))?;
+    let bound = if is_exact {
+        addresses[me].clone()
+    } else {
+        format!("0.0.0.0:{port}")
+    };
+    let listener = TcpListener::bind(&bound)
+        .with_context(|| format!("server {me} cannot listen at {bound}"))?;
     let links = peers.links();
-    let ends: Vec<ClientEnd> = links.iter().map(|link| ClientEnd::over(link.clone())).collect();
+    let ends: Vec<ClientEnd> = links
+        .iter()
+        .map(|link| ClientEnd::over(link.clone()))
+        .collect();
     std::thread::spawn({
         let persister = persister.clone();
         move || obey(&links, &persister)
@@ -63,7 +94,12 @@ fn run() -> Result<()> {
         move || redis::listen(&listener, &peers, &ends)
     });
     peers.find_itself(me)?;
-    let kv = start_kv_server(ends, me, persister, snapshots.parse().ok().filter(|at| *at > 0));
+    let kv = start_kv_server(
+        ends,
+        me,
+        persister,
+        snapshots.parse().ok().filter(|at| *at > 0),
+    );
     let mut server = Server::new();
     server.add_service(make_service(kv.raft()));
     server.add_service(make_service(kv.clone()));

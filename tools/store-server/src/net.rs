@@ -45,7 +45,11 @@ pub fn read(stream: &mut impl BufRead, most: usize) -> Result<Vec<Vec<u8>>> {
         let mut string = Vec::with_capacity(length.min(1 << 16) + 2);
         stream.take(length as u64 + 2).read_to_end(&mut string)?;
         let is_whole = string.len() == length + 2 && string.split_off(length) == b"\r\n";
-        if is_whole { Ok(string) } else { Err(wrong("a string does not end where it should")) }
+        if is_whole {
+            Ok(string)
+        } else {
+            Err(wrong("a string does not end where it should"))
+        }
     };
     (0..count).map(string).collect()
 }
@@ -55,9 +59,13 @@ fn number(stream: &mut impl BufRead, sign: u8, most: usize) -> Result<usize> {
     if stream.take(32).read_until(b'\n', &mut line)? == 0 {
         return Err(ErrorKind::UnexpectedEof.into());
     }
-    let digits = line.strip_prefix(&[sign]).and_then(|line| line.strip_suffix(b"\r\n"));
+    let digits = line
+        .strip_prefix(&[sign])
+        .and_then(|line| line.strip_suffix(b"\r\n"));
     let number = digits.and_then(|digits| std::str::from_utf8(digits).ok()?.parse().ok());
-    number.filter(|number| *number <= most).ok_or_else(|| wrong("not Redis's protocol, or too large"))
+    number
+        .filter(|number| *number <= most)
+        .ok_or_else(|| wrong("not Redis's protocol, or too large"))
 }
 
 fn write(mut stream: &TcpStream, strings: &[&[u8]]) -> Result<()> {
@@ -100,7 +108,13 @@ impl Peers {
 
     /// The ways to all servers.
     pub fn links(self: &Arc<Peers>) -> Vec<Arc<Link>> {
-        let link = |to| Arc::new(Link { peers: self.clone(), to, ..Link::default() });
+        let link = |to| {
+            Arc::new(Link {
+                peers: self.clone(),
+                to,
+                ..Link::default()
+            })
+        };
         (0..self.addresses.len()).map(link).collect()
     }
 
@@ -128,7 +142,9 @@ impl Peers {
             match self.connect(me) {
                 Ok(_) if self.sought.lock().is_none() => return Ok(()),
                 Err(e) if e.kind() != ErrorKind::InvalidData => {
-                    self.log(format!("server {me} waits until it can reach itself at {address}: {e}"));
+                    self.log(format!(
+                        "server {me} waits until it can reach itself at {address}: {e}"
+                    ));
                     sleep(TO_ACCEPT);
                 }
                 _ => anyhow::bail!(
@@ -139,7 +155,10 @@ impl Peers {
     }
 
     fn connect(&self, to: usize) -> Result<BufReader<TcpStream>> {
-        let address = self.addresses[to].to_socket_addrs()?.next().ok_or(ErrorKind::NotFound)?;
+        let address = self.addresses[to]
+            .to_socket_addrs()?
+            .next()
+            .ok_or(ErrorKind::NotFound)?;
         let stream = TcpStream::connect_timeout(&address, TO_ACCEPT)?;
         stream.set_nodelay(true)?;
         stream.set_read_timeout(Some(TO_ACCEPT))?;
@@ -162,7 +181,9 @@ impl Peers {
 
     /// Serves another server, or a clerk outside, which has said `PEER`, whom it calls, and a challenge. Returns why the connection has ended.
     pub fn serve(&self, hello: &[Vec<u8>], mut stream: BufReader<TcpStream>) -> Result<()> {
-        let [_, called, challenge] = hello else { return Err(wrong("its greeting is not complete")) };
+        let [_, called, challenge] = hello else {
+            return Err(wrong("its greeting is not complete"));
+        };
         self.sought.lock().take_if(|sought| *challenge == *sought);
         let (me, own): (_, [u8; 8]) = (self.callee(self.me.unwrap_or_default()), rand::random());
         stream.get_ref().set_read_timeout(Some(TO_ACCEPT))?;
@@ -179,15 +200,24 @@ impl Peers {
         stream.get_ref().set_read_timeout(None)?;
         loop {
             let request = read(&mut stream, LONGEST)?;
-            let [method, args] = &request[..] else { return Err(wrong("it sends what is no request")) };
+            let [method, args] = &request[..] else {
+                return Err(wrong("it sends what is no request"));
+            };
             let reply = self.answer(&String::from_utf8_lossy(method), args);
-            write(stream.get_ref(), &reply.iter().map(|reply| &reply[..]).collect::<Vec<_>>())?;
+            write(
+                stream.get_ref(),
+                &reply.iter().map(|reply| &reply[..]).collect::<Vec<_>>(),
+            )?;
         }
     }
 
     /// The reply of this process's server. None: it does not run yet, or other code has sent the request.
     fn answer(&self, method: &str, args: &[u8]) -> Option<Vec<u8>> {
-        self.own.get()?.answer(method, args).inspect_err(|e| self.log(format!("refuses a request: {e}"))).ok()
+        self.own
+            .get()?
+            .answer(method, args)
+            .inspect_err(|e| self.log(format!("refuses a request: {e}")))
+            .ok()
     }
 }
 
@@ -259,7 +289,8 @@ impl Transport for Link {
                 // The others are probably broken too.
                 self.idle.lock().clear();
                 if e.kind() == ErrorKind::InvalidData {
-                    self.peers.log(format!("{}: {e}", self.peers.addresses[self.to]));
+                    self.peers
+                        .log(format!("{}: {e}", self.peers.addresses[self.to]));
                 }
                 None
             });
@@ -279,26 +310,47 @@ mod tests {
     fn a_server_does_not_take_the_place_of_another() {
         let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
         let addresses = vec![listener.local_addr().unwrap().to_string()];
-        let new = || Arc::new(Peers { addresses: addresses.clone(), me: Some(0), ..Peers::default() });
+        let new = || {
+            Arc::new(Peers {
+                addresses: addresses.clone(),
+                me: Some(0),
+                ..Peers::default()
+            })
+        };
         let (server, other) = (new(), new());
         std::thread::spawn({
-            let (server, end) = (server.clone(), labrpc::ClientEnd::over(server.links().remove(0)));
+            let (server, end) = (
+                server.clone(),
+                labrpc::ClientEnd::over(server.links().remove(0)),
+            );
             move || crate::redis::listen(&listener, &server, &[end])
         });
         server.find_itself(0).unwrap();
         let error = other.find_itself(0).unwrap_err().to_string();
-        assert!(error.contains(&addresses[0]) && error.contains("ME=0"), "{error}");
+        assert!(
+            error.contains(&addresses[0]) && error.contains("ME=0"),
+            "{error}"
+        );
     }
 
     #[test]
     fn only_whole_messages_are_read() {
         let message = b"*2\r\n$3\r\nGET\r\n$6\r\na\r\n*1x\r\n";
-        assert_eq!(read(&mut &message[..], 9).unwrap(), [&b"GET"[..], b"a\r\n*1x"]);
-        (0..message.len()).for_each(|end| assert!(read(&mut &message[..end], 9).is_err(), "{end} bytes"));
+        assert_eq!(
+            read(&mut &message[..], 9).unwrap(),
+            [&b"GET"[..], b"a\r\n*1x"]
+        );
+        (0..message.len())
+            .for_each(|end| assert!(read(&mut &message[..end], 9).is_err(), "{end} bytes"));
         let huge = "*1\r\n$99999999999999999999\r\n";
-        for wrong in
-            ["*-1\r\n", "*1001\r\n", "*1\r\n$10\r\n0123456789\r\n", huge, "*1\r\n$1\r\nabc", "GET x\r\n"]
-        {
+        for wrong in [
+            "*-1\r\n",
+            "*1001\r\n",
+            "*1\r\n$10\r\n0123456789\r\n",
+            huge,
+            "*1\r\n$1\r\nabc",
+            "GET x\r\n",
+        ] {
             assert!(read(&mut wrong.as_bytes(), 9).is_err(), "{wrong:?}");
         }
     }

@@ -51,21 +51,29 @@ fn talk(stream: TcpStream, peers: &Peers, ends: Vec<ClientEnd>, is_crowded: bool
     loop {
         let words = read(&mut stream, LONGEST).inspect_err(|e| {
             let is_wrong = e.kind() == ErrorKind::InvalidData;
-            let why = if is_wrong { &format!("Protocol error: {e}") } else { CROWDED };
+            let why = if is_wrong {
+                &format!("Protocol error: {e}")
+            } else {
+                CROWDED
+            };
             // Ignore the error: the connection ends in any case.
             let _ = write!(stream.get_ref(), "-ERR {why}\r\n");
         })?;
         match words.first() {
             Some(name) if name == b"PEER" => return peers.serve(&words, stream),
             _ if is_crowded => return write!(stream.get_ref(), "-ERR {CROWDED}\r\n"),
-            _ => stream.get_ref().write_all(answer(&mut clerk, &words).as_bytes())?,
+            _ => stream
+                .get_ref()
+                .write_all(answer(&mut clerk, &words).as_bytes())?,
         }
     }
 }
 
 fn answer(clerk: &mut Clerk, words: &[Vec<u8>]) -> String {
-    let Ok(words) =
-        words.iter().map(|word| std::str::from_utf8(word)).collect::<std::result::Result<Vec<&str>, _>>()
+    let Ok(words) = words
+        .iter()
+        .map(|word| std::str::from_utf8(word))
+        .collect::<std::result::Result<Vec<&str>, _>>()
     else {
         return "-ERR this store holds text: keys and values must be UTF-8\r\n".to_string();
     };

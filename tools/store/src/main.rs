@@ -75,7 +75,15 @@ fn main() {
 }
 
 fn run() -> Result<()> {
-    let Settings { lab, servers, data, port, peers, me, storm } = Settings::parse();
+    let Settings {
+        lab,
+        servers,
+        data,
+        port,
+        peers,
+        me,
+        storm,
+    } = Settings::parse();
     let snapshots = match Part::chosen(&lab)? {
         Some(Part::Lab3A) => 0,
         Some(Part::Lab3B | Part::Lab3) if storm.is_some() => OFTEN,
@@ -83,21 +91,44 @@ fn run() -> Result<()> {
         _ => bail!("the store is Lab 3: LAB=3A, or LAB=3B, with snapshots"),
     };
     // A storm disturbs no servers that run already.
-    let is_free = |port: &u16| (0..servers).all(|i| TcpListener::bind(("127.0.0.1", port + i)).is_ok());
-    let free = || (rand::random_range(10_000..30_000)..).find(is_free).unwrap_or(port);
+    let is_free =
+        |port: &u16| (0..servers).all(|i| TcpListener::bind(("127.0.0.1", port + i)).is_ok());
+    let free = || {
+        (rand::random_range(10_000..30_000)..)
+            .find(is_free)
+            .unwrap_or(port)
+    };
     let port = if storm.is_some() { free() } else { port };
-    let local = || (0..servers).map(|i| format!("127.0.0.1:{}", port + i)).collect();
+    let local = || {
+        (0..servers)
+            .map(|i| format!("127.0.0.1:{}", port + i))
+            .collect()
+    };
     let addresses: Vec<String> = if peers.is_empty() { local() } else { peers };
     let own = me.map_or(0..addresses.len(), |me| me..me + 1);
-    addresses.get(own.clone()).context("ME must be the place of this machine in PEERS, from 0 on")?;
+    addresses
+        .get(own.clone())
+        .context("ME must be the place of this machine in PEERS, from 0 on")?;
     let _lock = disk::lock(&data)?;
-    let peers = Peers { addresses: addresses.clone(), secret: disk::secret(&data)?, ..Peers::default() };
-    let ends = Arc::new(peers).links().into_iter().map(|link| ClientEnd::over(link)).collect();
+    let peers = Peers {
+        addresses: addresses.clone(),
+        secret: disk::secret(&data)?,
+        ..Peers::default()
+    };
+    let ends = Arc::new(peers)
+        .links()
+        .into_iter()
+        .map(|link| ClientEnd::over(link))
+        .collect();
     record::start_clock();
     let program = std::env::current_exe()?.with_file_name("store-server");
     if storm.is_none() {
         disk::compare_code(&data, &program)?;
-        println!("{} save to {}. Type help.", addresses.join(", "), data.display());
+        println!(
+            "{} save to {}. Type help.",
+            addresses.join(", "),
+            data.display()
+        );
     }
     let processes = Processes::new(program, addresses, data, snapshots, storm.is_some());
     match storm {
@@ -107,7 +138,8 @@ fn run() -> Result<()> {
 }
 
 fn serve(processes: &Arc<Processes>, own: Range<usize>, ends: Vec<ClientEnd>) -> Result<()> {
-    own.clone().try_for_each(|i| processes.perform(&Act::Restart(i)))?;
+    own.clone()
+        .try_for_each(|i| processes.perform(&Act::Restart(i)))?;
     let (orders, lines) = channel();
     let (n, (ready, is_ready)) = (ends.len(), channel());
     spawn(move || operate(ends, &lines, &ready));
@@ -132,7 +164,10 @@ fn serve(processes: &Arc<Processes>, own: Range<usize>, ends: Vec<ClientEnd>) ->
             }
             _ => match format!("0 {line}").parse::<Steps>() {
                 Ok(steps) if let Err(e) = steps.check(n) => println!("{e}"),
-                Ok(steps) => steps.list().iter().try_for_each(|step| processes.perform(&step.act))?,
+                Ok(steps) => steps
+                    .list()
+                    .iter()
+                    .try_for_each(|step| processes.perform(&step.act))?,
                 Err(_) => println!("{HELP}"),
             },
         }

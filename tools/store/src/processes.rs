@@ -53,7 +53,15 @@ impl Processes {
     ) -> Arc<Processes> {
         let begun = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default() - record::elapsed();
         let slots = Mutex::new(addresses.iter().map(|_| Slot::default()).collect());
-        Arc::new(Processes { addresses, folder, snapshots, has_logs, program, begun, slots })
+        Arc::new(Processes {
+            addresses,
+            folder,
+            snapshots,
+            has_logs,
+            program,
+            begun,
+            slots,
+        })
     }
 
     /// The file with what a server says.
@@ -63,7 +71,10 @@ impl Processes {
 
     /// Whether a server was started, and has not crashed.
     pub fn is_up(&self, i: usize) -> bool {
-        self.slots.lock()[i].process.as_mut().is_some_and(|process| matches!(process.try_wait(), Ok(None)))
+        self.slots.lock()[i]
+            .process
+            .as_mut()
+            .is_some_and(|process| matches!(process.try_wait(), Ok(None)))
     }
 
     /// Whether a server has ended, although nobody has told it to crash.
@@ -88,7 +99,9 @@ impl Processes {
                 slots[i].order(&format!("crash {moment}"));
             }
             Act::Pause(i, time) => {
-                let Some(id) = slots[i].signal(None, Signal::STOP) else { return Ok(()) };
+                let Some(id) = slots[i].signal(None, Signal::STOP) else {
+                    return Ok(());
+                };
                 let this = self.clone();
                 spawn(move || {
                     sleep(time);
@@ -98,10 +111,9 @@ impl Processes {
             Act::Cut(i) => slots[i].group = i + 1,
             Act::Join(i) => slots[i].group = 0,
             Act::Split(ref groups) => {
-                groups
-                    .iter()
-                    .zip(100..)
-                    .for_each(|(group, number)| group.iter().for_each(|i| slots[*i].group = number));
+                groups.iter().zip(100..).for_each(|(group, number)| {
+                    group.iter().for_each(|i| slots[*i].group = number)
+                });
             }
             Act::Heal => slots.iter_mut().for_each(|slot| slot.group = 0),
             Act::Slow(from, to, time) => {
@@ -117,7 +129,11 @@ impl Processes {
             let mut order = String::new();
             for (j, group) in groups.iter().enumerate() {
                 let slow = slot.slow.get(j).copied().unwrap_or_default();
-                order += &if groups[i] == *group { format!("{slow} ") } else { "- ".to_string() };
+                order += &if groups[i] == *group {
+                    format!("{slow} ")
+                } else {
+                    "- ".to_string()
+                };
                 record::link(i, j, groups[i] == *group);
             }
             slot.order(&order);
@@ -127,14 +143,29 @@ impl Processes {
 
     fn start(&self, i: usize) -> Result<Child> {
         let mut command = Command::new(&self.program);
-        command.arg(self.begun.as_micros().to_string()).arg(i.to_string()).arg(&self.folder);
-        command.arg(self.snapshots.to_string()).args(&self.addresses).stdin(Stdio::piped());
+        command
+            .arg(self.begun.as_micros().to_string())
+            .arg(i.to_string())
+            .arg(&self.folder);
+        command
+            .arg(self.snapshots.to_string())
+            .args(&self.addresses)
+            .stdin(Stdio::piped());
         if self.has_logs {
-            let log = File::options().create(true).append(true).open(self.log(i))?;
-            command.stdout(Stdio::null()).stderr(log).env("RUST_LOG", "debug");
+            let log = File::options()
+                .create(true)
+                .append(true)
+                .open(self.log(i))?;
+            command
+                .stdout(Stdio::null())
+                .stderr(log)
+                .env("RUST_LOG", "debug");
         }
         // Ctrl-C ends this process alone. The servers end with it.
-        command.process_group(0).spawn().with_context(|| format!("cannot start {}", self.program.display()))
+        command
+            .process_group(0)
+            .spawn()
+            .with_context(|| format!("cannot start {}", self.program.display()))
     }
 }
 
@@ -152,14 +183,21 @@ impl Slot {
     /// Sends a signal to the process, if it is the one with this number. Returns the number.
     fn signal(&mut self, id: Option<u32>, signal: Signal) -> Option<u32> {
         // If it has not been waited for, no other process has its number.
-        let process = self.process.as_mut().filter(|process| id.is_none_or(|id| id == process.id()))?;
+        let process = self
+            .process
+            .as_mut()
+            .filter(|process| id.is_none_or(|id| id == process.id()))?;
         process.try_wait().ok().filter(Option::is_none)?;
         kill_process(Pid::from_child(process), signal).ok()?;
         Some(process.id())
     }
 
     fn order(&mut self, order: &str) {
-        if let Some(input) = self.process.as_mut().and_then(|process| process.stdin.as_mut()) {
+        if let Some(input) = self
+            .process
+            .as_mut()
+            .and_then(|process| process.stdin.as_mut())
+        {
             // Ignore the error: it may have ended.
             let _ = writeln!(input, "{order}");
         }

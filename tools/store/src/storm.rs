@@ -73,7 +73,10 @@ pub fn storm(processes: &Arc<Processes>, ends: Vec<ClientEnd>, time: Duration) -
             judged = Instant::now();
         }
         if let Some(i) = (0..n).find(|i| processes.has_failed(*i)) {
-            bail!("server {i} has ended on its own; {} says why", processes.log(i).display());
+            bail!(
+                "server {i} has ended on its own; {} says why",
+                processes.log(i).display()
+            );
         }
     }
     is_over.store(true, SeqCst);
@@ -111,10 +114,19 @@ fn work(client: usize, history: &History, ends: Vec<ClientEnd>, is_over: &Atomic
     let newest = || history.now() as u64 / NEW_KEY.as_nanos() as u64 + KEYS;
     let mut run = |op, key: u64| {
         count += 1;
-        let value = if op == KvOp::Get { String::new() } else { format!("{client}.{count} ") };
-        let input = KvInput { op, key: key.to_string(), value };
-        history
-            .record_pending(client, input, |input| clerk::run(&mut clerk, format!("client {client}"), input));
+        let value = if op == KvOp::Get {
+            String::new()
+        } else {
+            format!("{client}.{count} ")
+        };
+        let input = KvInput {
+            op,
+            key: key.to_string(),
+            value,
+        };
+        history.record_pending(client, input, |input| {
+            clerk::run(&mut clerk, format!("client {client}"), input)
+        });
         sleep(millis(0..4));
     };
     while !is_over.load(SeqCst) {
@@ -144,7 +156,11 @@ fn disturb(processes: &Arc<Processes>, n: usize) -> Result<()> {
         perform(&servers.iter().map(|i| act(*i)).collect::<Vec<Act>>())
     };
     let crash_at_save = |limit| {
-        let moment = if random_range(0..4) > 0 { Moment::BeforeSave } else { Moment::AfterSave };
+        let moment = if random_range(0..4) > 0 {
+            Moment::BeforeSave
+        } else {
+            Moment::AfterSave
+        };
         perform(&[Act::CrashAt(one, moment)])?;
         let begun = Instant::now();
         while processes.is_up(one) && begun.elapsed() < limit {
@@ -160,7 +176,12 @@ fn disturb(processes: &Arc<Processes>, n: usize) -> Result<()> {
         2 => each(few, Act::Cut)?,
         3 => {
             for time in [millis(1..200), Duration::ZERO] {
-                perform(&servers.iter().map(|i| Act::Slow(one, *i, time)).collect::<Vec<Act>>())?;
+                perform(
+                    &servers
+                        .iter()
+                        .map(|i| Act::Slow(one, *i, time))
+                        .collect::<Vec<Act>>(),
+                )?;
                 progress();
             }
         }
@@ -191,7 +212,14 @@ fn disturb(processes: &Arc<Processes>, n: usize) -> Result<()> {
         sleep(millis(0..300));
     }
     perform(&[Act::Heal])?;
-    each(&servers.iter().copied().filter(|i| !processes.is_up(*i)).collect::<Vec<usize>>(), Act::Restart)
+    each(
+        &servers
+            .iter()
+            .copied()
+            .filter(|i| !processes.is_up(*i))
+            .collect::<Vec<usize>>(),
+        Act::Restart,
+    )
 }
 
 /// Waits until clients have done something, or for several elections.
@@ -205,21 +233,48 @@ fn progress() {
 
 /// Says which operations no order explains, what was done before, and what each server logged last. Draws the page.
 fn failure(processes: &Processes, n: usize, history: &History) -> String {
-    let mut text = format!("no order of the operations explains all results{}", history.explain());
+    let mut text = format!(
+        "no order of the operations explains all results{}",
+        history.explain()
+    );
     let focus = record::focus(None);
     let seen = record::operations(|operations| operations.seen());
-    let broken = seen.iter().find(|seen| focus == Some(Focus::Operation(seen.id)));
-    let end = broken.and_then(|seen| Some(seen.ret.as_ref()?.1)).unwrap_or_else(record::elapsed);
-    text += &format!("\nBefore: {}\n", record::acts().within(end.saturating_sub(BEFORE)..end));
+    let broken = seen
+        .iter()
+        .find(|seen| focus == Some(Focus::Operation(seen.id)));
+    let end = broken
+        .and_then(|seen| Some(seen.ret.as_ref()?.1))
+        .unwrap_or_else(record::elapsed);
+    text += &format!(
+        "\nBefore: {}\n",
+        record::acts().within(end.saturating_sub(BEFORE)..end)
+    );
     for i in 0..n {
         let log = std::fs::read_to_string(processes.log(i)).unwrap_or_default();
-        let lines: Vec<LogLine> =
-            log.lines().filter_map(LogLine::parse).take_while(|line| line.at < end).collect();
-        lines[lines.len().saturating_sub(LINES)..].iter().for_each(|line| text += &format!("{line}\n"));
+        let lines: Vec<LogLine> = log
+            .lines()
+            .filter_map(LogLine::parse)
+            .take_while(|line| line.at < end)
+            .collect();
+        lines[lines.len().saturating_sub(LINES)..]
+            .iter()
+            .for_each(|line| text += &format!("{line}\n"));
         for line in lines {
-            if let Some(term) = line.text.strip_prefix("leads in term ").and_then(|term| term.parse().ok()) {
+            if let Some(term) = line
+                .text
+                .strip_prefix("leads in term ")
+                .and_then(|term| term.parse().ok())
+            {
                 record::with_servers(|servers| {
-                    servers.see(line.at, line.at, i, State { term, is_leader: true })
+                    servers.see(
+                        line.at,
+                        line.at,
+                        i,
+                        State {
+                            term,
+                            is_leader: true,
+                        },
+                    )
                 });
             }
             record::keep(line);

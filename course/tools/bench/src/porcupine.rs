@@ -16,22 +16,40 @@ use std::time::{Duration, Instant};
 pub(crate) fn compare(folder: &Path) -> Result<()> {
     let read = |file: &str| fs::read_to_string(folder.join(file));
     let tests = read("porcupine_test.go").with_context(|| {
-        format!("PORCUPINE={} must be the source of github.com/anishathalye/porcupine", folder.display())
+        format!(
+            "PORCUPINE={} must be the source of github.com/anishathalye/porcupine",
+            folder.display()
+        )
     })?;
     let go = Command::new("go")
-        .args(["test", "-run=^$", "-bench=EtcdJepsen|Kv[0-9]", "-benchtime=100ms", "-timeout=60m"])
+        .args([
+            "test",
+            "-run=^$",
+            "-bench=EtcdJepsen|Kv[0-9]",
+            "-benchtime=100ms",
+            "-timeout=60m",
+        ])
         .current_dir(folder)
         .stderr(Stdio::inherit())
         .output()
         .context("cannot run go (the package golang-go has it)")?;
     let printed = String::from_utf8_lossy(&go.stdout);
-    ensure!(go.status.success(), "porcupine's benchmarks fail:\n{printed}");
+    ensure!(
+        go.status.success(),
+        "porcupine's benchmarks fail:\n{printed}"
+    );
     let mut times: BTreeMap<&str, [Duration; 2]> = BTreeMap::new();
     for line in printed.lines() {
         // BenchmarkKv10ClientsOk-2   16   6884375 ns/op
         let words: Vec<&str> = line.split_whitespace().collect();
-        let [name, _, nanoseconds, "ns/op"] = words[..] else { continue };
-        let name = name.trim_start_matches("Benchmark").split('-').next().unwrap_or_default();
+        let [name, _, nanoseconds, "ns/op"] = words[..] else {
+            continue;
+        };
+        let name = name
+            .trim_start_matches("Benchmark")
+            .split('-')
+            .next()
+            .unwrap_or_default();
         let theirs = Duration::from_secs_f64(nanoseconds.parse::<f64>()? / 1e9);
         let (row, ours) = if let Some(number) = name.strip_prefix("EtcdJepsen") {
             let history = history(
@@ -39,18 +57,34 @@ pub(crate) fn compare(folder: &Path) -> Result<()> {
                 of_register,
                 CasOutput::Unknown,
             );
-            let is_legal = tests.contains(&format!("benchJepsen(b, {}, true)", number.parse::<u32>()?));
+            let is_legal =
+                tests.contains(&format!("benchJepsen(b, {}, true)", number.parse::<u32>()?));
             ("all registers", time(&CasModel, &history, is_legal))
         } else {
-            let (clients, is_legal) = (name.replace(|c: char| !c.is_ascii_digit(), ""), name.ends_with("Ok"));
-            let file = format!("test_data/kv/c{clients:0>2}-{}.txt", if is_legal { "ok" } else { "bad" });
-            let history = history(&read(&file)?, of_service, KvOutput { value: String::new() });
+            let (clients, is_legal) = (
+                name.replace(|c: char| !c.is_ascii_digit(), ""),
+                name.ends_with("Ok"),
+            );
+            let file = format!(
+                "test_data/kv/c{clients:0>2}-{}.txt",
+                if is_legal { "ok" } else { "bad" }
+            );
+            let history = history(
+                &read(&file)?,
+                of_service,
+                KvOutput {
+                    value: String::new(),
+                },
+            );
             (name, time(&KvModel, &history, is_legal))
         };
         let sums = times.entry(row).or_default();
         *sums = [sums[0] + ours, sums[1] + theirs];
     }
-    println!("{:20} {:>10} {:>10} {:>8}", "", "ours", "porcupine", "ratio");
+    println!(
+        "{:20} {:>10} {:>10} {:>8}",
+        "", "ours", "porcupine", "ratio"
+    );
     for (row, [ours, theirs]) in times {
         println!(
             "{row:20} {ours:>10.1?} {theirs:>10.1?} {:>7.1}x",
@@ -70,7 +104,15 @@ where
         let begun = Instant::now();
         let result = check_events_timeout(model, history, Duration::MAX);
         least = least.min(begun.elapsed());
-        assert!(result == if is_legal { CheckResult::Ok } else { CheckResult::Illegal }, "a wrong verdict");
+        assert!(
+            result
+                == if is_legal {
+                    CheckResult::Ok
+                } else {
+                    CheckResult::Illegal
+                },
+            "a wrong verdict"
+        );
     }
     least
 }
@@ -96,12 +138,17 @@ fn history<I, O: Clone>(
                 Event::Call { id: number, input }
             }
             Half::Return(output) => Event::Return {
-                id: running.remove(process).expect("a process returns what it has called"),
+                id: running
+                    .remove(process)
+                    .expect("a process returns what it has called"),
                 output,
             },
         });
     }
-    events.extend(running.into_values().map(|id| Event::Return { id, output: unanswered.clone() }));
+    events.extend(running.into_values().map(|id| Event::Return {
+        id,
+        output: unanswered.clone(),
+    }));
     events
 }
 
@@ -112,7 +159,10 @@ fn of_register(line: &str) -> Option<(&str, Half<CasInput, CasOutput>)> {
     let half = match (*words.get(1)?, *words.get(2)?) {
         (":invoke", ":read") => Half::Call(CasInput::Read),
         (":invoke", ":write") => Half::Call(CasInput::Write(number(3)?)),
-        (":invoke", ":cas") => Half::Call(CasInput::CompareAndSet { expected: number(3)?, new: number(4)? }),
+        (":invoke", ":cas") => Half::Call(CasInput::CompareAndSet {
+            expected: number(3)?,
+            new: number(4)?,
+        }),
         (":ok", ":read") => Half::Return(CasOutput::Read(number(3))),
         (":ok", ":write") => Half::Return(CasOutput::Written),
         (kind @ (":ok" | ":fail"), ":cas") => Half::Return(CasOutput::Set(kind == ":ok")),
@@ -135,7 +185,11 @@ fn of_service(line: &str) -> Option<(&str, Half<KvInput, KvOutput>)> {
             ":put" => KvOp::Put,
             _ => KvOp::Append,
         };
-        Half::Call(KvInput { op, key: field(":key ")?.to_string(), value })
+        Half::Call(KvInput {
+            op,
+            key: field(":key ")?.to_string(),
+            value,
+        })
     } else {
         Half::Return(KvOutput { value })
     };

@@ -42,7 +42,10 @@ pub fn start_rpcs(clients: usize) -> (Network, Vec<ClientEnd>) {
 /// Sends an RPC, and waits for its reply.
 pub fn call(end: &ClientEnd) {
     let mut reply = String::new();
-    assert!(end.call("JunkServer.Handler2", &111, &mut reply) && reply == "handler2-111", "wrong reply");
+    assert!(
+        end.call("JunkServer.Handler2", &111, &mut reply) && reply == "handler2-111",
+        "wrong reply"
+    );
 }
 
 /// Starts `n` servers, which reach each other.
@@ -68,7 +71,10 @@ impl Rafts {
             let applies = senders[i].clone();
             Box::new(move |msg| _ = applies.send(msg.command_index))
         });
-        Rafts { cluster: start(n, host), applied }
+        Rafts {
+            cluster: start(n, host),
+            applied,
+        }
     }
 
     /// Starts agreement on a command, and waits until the leader applies it.
@@ -80,7 +86,10 @@ impl Rafts {
             })
         };
         // Until there is a leader.
-        let (index, applied) = std::iter::repeat_with(started).flatten().next().expect("it asks for ever");
+        let (index, applied) = std::iter::repeat_with(started)
+            .flatten()
+            .next()
+            .expect("it asks for ever");
         applied.iter().find(|applied| *applied >= index);
     }
 }

@@ -29,32 +29,58 @@ pub struct Details {
 impl Details {
     /// What a name says whose parts these are.
     pub fn of(parts: &Captures<'_>) -> Details {
-        let kinds =
-            [("address", Kind::Address), ("login", Kind::Login), ("name", Kind::Name), ("id", Kind::Id)];
-        let clues =
-            kinds.iter().filter_map(|(part, kind)| Some((*kind, parts.name(part)?.as_str().to_string())));
+        let kinds = [
+            ("address", Kind::Address),
+            ("login", Kind::Login),
+            ("name", Kind::Name),
+            ("id", Kind::Id),
+        ];
+        let clues = kinds
+            .iter()
+            .filter_map(|(part, kind)| Some((*kind, parts.name(part)?.as_str().to_string())));
         let clues: Vec<Clue> = clues.collect();
-        Details { authors: [clues].into_iter().filter(|clues| !clues.is_empty()).collect(), time: None }
+        Details {
+            authors: [clues]
+                .into_iter()
+                .filter(|clues| !clues.is_empty())
+                .collect(),
+            time: None,
+        }
     }
 }
 
 /// The authors' addresses or logins, or their names with their numbers.
 pub fn label(authors: &[Vec<Clue>]) -> String {
     let one = |author: &Vec<Clue>| {
-        let part = |kind| author.iter().find(|clue| clue.0 == kind).map(|clue| clue.1.clone());
-        let named = || [part(Kind::Name), part(Kind::Id)].into_iter().flatten().collect::<Vec<_>>().join("_");
-        part(Kind::Address).or_else(|| part(Kind::Login)).unwrap_or_else(named)
+        let part = |kind| {
+            author
+                .iter()
+                .find(|clue| clue.0 == kind)
+                .map(|clue| clue.1.clone())
+        };
+        let named = || {
+            [part(Kind::Name), part(Kind::Id)]
+                .into_iter()
+                .flatten()
+                .collect::<Vec<_>>()
+                .join("_")
+        };
+        part(Kind::Address)
+            .or_else(|| part(Kind::Login))
+            .unwrap_or_else(named)
     };
     authors.iter().map(one).collect::<Vec<_>>().join(" ")
 }
 
 /// What Gradescope's metadata and Blackboard's receipts say, by what stands for the student in the names of the files.
 pub fn beside(folder: &Path, entries: &[PathBuf]) -> HashMap<String, Details> {
-    let read = |path: &Path| String::from_utf8_lossy(&fs::read(path).unwrap_or_default()).into_owned();
+    let read =
+        |path: &Path| String::from_utf8_lossy(&fs::read(path).unwrap_or_default()).into_owned();
     let mut all = metadata(&read(&folder.join(METADATA)));
     for path in entries {
         let name = path.file_name().unwrap_or_default().to_string_lossy();
-        let is_receipt = |(_, attempt): &(&str, &str)| attempt.ends_with(".txt") && !attempt.contains('_');
+        let is_receipt =
+            |(_, attempt): &(&str, &str)| attempt.ends_with(".txt") && !attempt.contains('_');
         if let Some((who, _)) = name.rsplit_once("_attempt_").filter(is_receipt)
             && let Some(clues) = receipt(&read(path))
         {
@@ -66,9 +92,14 @@ pub fn beside(folder: &Path, entries: &[PathBuf]) -> HashMap<String, Details> {
 
 /// Blackboard: `Name: Anna Bell (abell)`.
 fn receipt(text: &str) -> Option<Vec<Clue>> {
-    let named = text.lines().find_map(|line| line.trim_start_matches('\u{feff}').strip_prefix("Name: "))?;
+    let named = text
+        .lines()
+        .find_map(|line| line.trim_start_matches('\u{feff}').strip_prefix("Name: "))?;
     let (name, login) = named.trim_end().strip_suffix(')')?.rsplit_once(" (")?;
-    Some(vec![(Kind::Name, name.to_string()), (Kind::Login, login.to_string())])
+    Some(vec![
+        (Kind::Name, name.to_string()),
+        (Kind::Login, login.to_string()),
+    ])
 }
 
 /// Gradescope. The output of tests, which stands there too, is indented more than what counts.
@@ -88,20 +119,36 @@ fn metadata(text: &str) -> HashMap<String, Details> {
             if line.starts_with("  - ") {
                 authors.push(Vec::new());
             }
-            let (key, value) = line.trim_start_matches([' ', '-']).split_once(": ").unwrap_or_default();
-            let kinds = [(":name", Kind::Name), (":email", Kind::Address), (":sid", Kind::Id)];
-            let Some((_, kind)) = kinds.iter().find(|(name, _)| *name == key) else { continue };
+            let (key, value) = line
+                .trim_start_matches([' ', '-'])
+                .split_once(": ")
+                .unwrap_or_default();
+            let kinds = [
+                (":name", Kind::Name),
+                (":email", Kind::Address),
+                (":sid", Kind::Id),
+            ];
+            let Some((_, kind)) = kinds.iter().find(|(name, _)| *name == key) else {
+                continue;
+            };
             let value = value.trim();
-            let value = match value.strip_prefix('\'').and_then(|value| value.strip_suffix('\'')) {
+            let value = match value
+                .strip_prefix('\'')
+                .and_then(|value| value.strip_suffix('\''))
+            {
                 Some(quoted) => quoted.replace("''", "'"),
                 None => serde_json::from_str(value).unwrap_or_else(|_| value.to_string()),
             };
             if !value.is_empty() && value != "null" {
-                authors.last_mut().into_iter().for_each(|clues| clues.push((*kind, value.clone())));
+                authors
+                    .last_mut()
+                    .into_iter()
+                    .for_each(|clues| clues.push((*kind, value.clone())));
             }
         }
     }
-    all.values_mut().for_each(|details| details.authors.retain(|clues| !clues.is_empty()));
+    all.values_mut()
+        .for_each(|details| details.authors.retain(|clues| !clues.is_empty()));
     all
 }
 
@@ -109,7 +156,10 @@ fn metadata(text: &str) -> HashMap<String, Details> {
 pub fn version(folder: &Path) -> Option<(PathBuf, Option<Timestamp>)> {
     let settings: Value = serde_json::from_slice(&fs::read(folder.join(VERSIONS)).ok()?).ok()?;
     let version = &settings["active_version"];
-    let entry = settings["history"].as_array()?.iter().find(|entry| entry["version"] == *version);
+    let entry = settings["history"]
+        .as_array()?
+        .iter()
+        .find(|entry| entry["version"] == *version);
     // A name of the time zone may follow.
     let words = |time: &str| time.split(' ').take(2).collect::<Vec<_>>().join("T");
     let time = entry.and_then(|entry| words(entry["time"].as_str()?).parse().ok());
@@ -122,15 +172,32 @@ pub fn commit_time(clone: &Path) -> Option<Timestamp> {
     let read = |name: &str| fs::read_to_string(git.join(name)).ok();
     let head = read("HEAD")?;
     let branch = head.trim().trim_start_matches("ref: ");
-    let packed =
-        || read("packed-refs")?.lines().find_map(|line| line.strip_suffix(branch)).map(str::to_string);
-    let commit = read(branch).or_else(packed).unwrap_or_else(|| branch.to_string());
-    let commit = Some(commit.trim()).filter(|commit| commit.bytes().all(|byte| byte.is_ascii_hexdigit()))?;
+    let packed = || {
+        read("packed-refs")?
+            .lines()
+            .find_map(|line| line.strip_suffix(branch))
+            .map(str::to_string)
+    };
+    let commit = read(branch)
+        .or_else(packed)
+        .unwrap_or_else(|| branch.to_string());
+    let commit =
+        Some(commit.trim()).filter(|commit| commit.bytes().all(|byte| byte.is_ascii_hexdigit()))?;
     let mut command = Command::new("git");
-    command.args(["cat-file", "commit", commit]).env("GIT_OBJECT_DIRECTORY", git.join("objects"));
-    let output = command.current_dir(env!("CARGO_MANIFEST_DIR")).output().ok()?.stdout;
+    command
+        .args(["cat-file", "commit", commit])
+        .env("GIT_OBJECT_DIRECTORY", git.join("objects"));
+    let output = command
+        .current_dir(env!("CARGO_MANIFEST_DIR"))
+        .output()
+        .ok()?
+        .stdout;
     let text = String::from_utf8_lossy(&output);
-    let seconds = text.lines().find(|line| line.starts_with("committer "))?.rsplit(' ').nth(1)?;
+    let seconds = text
+        .lines()
+        .find(|line| line.starts_with("committer "))?
+        .rsplit(' ')
+        .nth(1)?;
     Timestamp::from_second(seconds.parse().ok()?).ok()
 }
 
@@ -156,8 +223,21 @@ pub fn time(text: &str) -> Option<Timestamp> {
         }
         _ => text.to_string(),
     };
-    let formats = ["%Y-%m-%d-%H-%M-%S", "%b %d, %Y %I:%M %p", "%d %B %Y %I:%M %p", "%Y-%m-%d %H:%M"];
-    let read = |format| strtime::parse(format, text.as_bytes()).ok()?.to_datetime().ok();
-    let time: DateTime = formats.into_iter().find_map(read).or_else(|| text.parse().ok())?;
+    let formats = [
+        "%Y-%m-%d-%H-%M-%S",
+        "%b %d, %Y %I:%M %p",
+        "%d %B %Y %I:%M %p",
+        "%Y-%m-%d %H:%M",
+    ];
+    let read = |format| {
+        strtime::parse(format, text.as_bytes())
+            .ok()?
+            .to_datetime()
+            .ok()
+    };
+    let time: DateTime = formats
+        .into_iter()
+        .find_map(read)
+        .or_else(|| text.parse().ok())?;
     TimeZone::system().to_timestamp(time).ok()
 }

@@ -57,7 +57,12 @@ pub struct Arguments {
     roster: Option<PathBuf>,
     /// Whose a hand-in is, if the roster does not tell: a file in the folder, and a student on the roster, or `nobody`. Can be given several
     /// times. The next run with the same results remembers it.
-    #[arg(long, value_name = "FILE=STUDENT", requires = "roster", allow_hyphen_values = true)]
+    #[arg(
+        long,
+        value_name = "FILE=STUDENT",
+        requires = "roster",
+        allow_hyphen_values = true
+    )]
     is: Vec<String>,
     /// The column of the roster for the points, in grades.csv, or the beginning of its name; the one that Moodle has for them, or a new one, if
     /// this is not given.
@@ -89,23 +94,48 @@ fn due(text: &str) -> Result<Timestamp, &'static str> {
 }
 
 fn share(text: &str) -> Result<(usize, usize), &'static str> {
-    let numbers = text.split_once('/').and_then(|(k, n)| Some((k.parse().ok()?, n.parse().ok()?)));
-    numbers.filter(|(k, n)| (1..=*n).contains(k)).ok_or("it must be one share of several, as 3/10")
+    let numbers = text
+        .split_once('/')
+        .and_then(|(k, n)| Some((k.parse().ok()?, n.parse().ok()?)));
+    numbers
+        .filter(|(k, n)| (1..=*n).contains(k))
+        .ok_or("it must be one share of several, as 3/10")
 }
 
 /// Grades a class, each hand-in by a run of `grader`. Passes over what an earlier run has graded in the same way.
 pub fn grade(arguments: &Arguments, grader: &Path) -> Result<()> {
-    let Arguments { folder, jobs, again, roster, due, out_of, share, options: words, .. } = arguments;
+    let Arguments {
+        folder,
+        jobs,
+        again,
+        roster,
+        due,
+        out_of,
+        share,
+        options: words,
+        ..
+    } = arguments;
     let options = Options::parse_from(iter::once(&OsString::new()).chain(words));
     options.check()?;
     options.check_machine()?;
-    let (lab, worth) = (options.part.lab(), options.tests()?.iter().map(|(_, points)| points).sum::<f64>());
+    let (lab, worth) = (
+        options.part.lab(),
+        options
+            .tests()?
+            .iter()
+            .map(|(_, points)| points)
+            .sum::<f64>(),
+    );
     let read = |handin: &Handin| solution(&handin.paths, lab);
 
     let table = roster.as_deref().map(Roster::read).transpose()?;
     let is_student = table.as_ref().map(|table| |name: &str| table.has(name));
     let ignored: Vec<PathBuf> = arguments.out.iter().chain(roster).cloned().collect();
-    let found = walk::find(folder, &ignored, is_student.as_ref().map(|is_student| is_student as _))?;
+    let found = walk::find(
+        folder,
+        &ignored,
+        is_student.as_ref().map(|is_student| is_student as _),
+    )?;
     ensure!(
         !found.handins.is_empty(),
         "{} has no hand-ins in it: each is an archive or a folder",
@@ -119,7 +149,10 @@ pub fn grade(arguments: &Arguments, grader: &Path) -> Result<()> {
         })?,
         None => Class::of(handins, *due),
     };
-    println!("{}", students::summary(folder, &found, &class, roster.as_deref(), due.is_some()));
+    println!(
+        "{}",
+        students::summary(folder, &found, &class, roster.as_deref(), due.is_some())
+    );
     if arguments.list {
         print!("{}", students::list(folder, &class));
         return Ok(());
@@ -127,8 +160,10 @@ pub fn grade(arguments: &Arguments, grader: &Path) -> Result<()> {
 
     let out = arguments.out.as_deref().context("--out is missing")?;
     let students = &class.students;
-    let solutions: Vec<Option<Solution>> =
-        students.iter().map(|student| student.handin.as_ref().and_then(read)).collect();
+    let solutions: Vec<Option<Solution>> = students
+        .iter()
+        .map(|student| student.handin.as_ref().and_then(read))
+        .collect();
     check_lab(students, lab, solutions.iter().flatten().count())?;
     let column = arguments.column.as_deref();
     let worth_there = out_of.unwrap_or(worth);
@@ -145,17 +180,31 @@ pub fn grade(arguments: &Arguments, grader: &Path) -> Result<()> {
         Some(cache) => cache.clone(),
         None => options.workspace.canonicalize()?.join("target/grade-cache"),
     };
-    let added = ["--first-seed".into(), first_seed.to_string().into(), "--cache".into(), cache.into()];
+    let added = [
+        "--first-seed".into(),
+        first_seed.to_string().into(),
+        "--cache".into(),
+        cache.into(),
+    ];
     let words: Vec<OsString> = words.iter().cloned().chain(added).collect();
 
     // A student stands for all who have handed in the same: the first one.
-    let first =
-        |i: usize| solutions.iter().position(|one| one.is_some() && *one == solutions[i]).unwrap_or(i);
+    let first = |i: usize| {
+        solutions
+            .iter()
+            .position(|one| one.is_some() && *one == solutions[i])
+            .unwrap_or(i)
+    };
     let firsts: Vec<usize> = (0..students.len()).map(first).collect();
-    let is_ours =
-        |i: &usize| students[*i].handin.is_some() && share.is_none_or(|(k, n)| firsts[*i] % n + 1 == k);
+    let is_ours = |i: &usize| {
+        students[*i].handin.is_some() && share.is_none_or(|(k, n)| firsts[*i] % n + 1 == k)
+    };
     let ours: Vec<usize> = (0..students.len()).filter(is_ours).collect();
-    let mut earlier = if goes_on { earlier(out, lab) } else { HashMap::new() };
+    let mut earlier = if goes_on {
+        earlier(out, lab)
+    } else {
+        HashMap::new()
+    };
     for name in again {
         let is_called = |i: &usize| students[*i].name.to_lowercase() == name.to_lowercase();
         let called = match &table {
@@ -166,13 +215,33 @@ pub fn grade(arguments: &Arguments, grader: &Path) -> Result<()> {
             called.iter().any(|i| students[*i].handin.is_some()),
             "--again {name}: nobody of this name has handed in anything"
         );
-        called.iter().filter_map(|i| solutions[*i].as_ref()).for_each(|one| _ = earlier.remove(one));
+        called
+            .iter()
+            .filter_map(|i| solutions[*i].as_ref())
+            .for_each(|one| _ = earlier.remove(one));
     }
-    let shown = |path: &Path| path.strip_prefix(folder).unwrap_or(path).to_string_lossy().into_owned();
-    let unknown = class.unknown.iter().map(|(handin, why)| (&handin.paths[0], format!("not graded: {why}")));
+    let shown = |path: &Path| {
+        path.strip_prefix(folder)
+            .unwrap_or(path)
+            .to_string_lossy()
+            .into_owned()
+    };
+    let unknown = class
+        .unknown
+        .iter()
+        .map(|(handin, why)| (&handin.paths[0], format!("not graded: {why}")));
     let unknown = unknown.map(|(path, why)| (shown(path), Row::unknown(&why)));
     let (part, unknown) = (options.part.to_string(), unknown.collect());
-    let results = Results { out, grader, worth, worth_there, part, table, column, unknown };
+    let results = Results {
+        out,
+        grader,
+        worth,
+        worth_there,
+        part,
+        table,
+        column,
+        unknown,
+    };
 
     // What is known of each hand-in, by its first student.
     let mut known: HashMap<usize, Row> = HashMap::new();
@@ -183,8 +252,15 @@ pub fn grade(arguments: &Arguments, grader: &Path) -> Result<()> {
             known.insert(firsts[*i], Row::parse(log));
         }
     }
-    let row = |i: usize, known: &HashMap<usize, Row>| match (&students[i].handin, known.get(&firsts[i])) {
-        (None, _) => Row::unknown(if students[i].count == 0 { NOTHING } else { UNCERTAIN }),
+    let row = |i: usize, known: &HashMap<usize, Row>| match (
+        &students[i].handin,
+        known.get(&firsts[i]),
+    ) {
+        (None, _) => Row::unknown(if students[i].count == 0 {
+            NOTHING
+        } else {
+            UNCERTAIN
+        }),
         (_, None) => Row::unknown(NOT_YET),
         (_, Some(row)) => row.clone().noted(&students[i], arguments.late_rule),
     };
@@ -193,7 +269,12 @@ pub fn grade(arguments: &Arguments, grader: &Path) -> Result<()> {
         results.write(&rows.collect::<Vec<_>>())
     };
     write(&known)?;
-    let (all, before) = (ours.len(), ours.iter().filter(|i| known.contains_key(&firsts[**i])).count());
+    let (all, before) = (
+        ours.len(),
+        ours.iter()
+            .filter(|i| known.contains_key(&firsts[**i]))
+            .count(),
+    );
     if before > 0 {
         println!("{before} of {all} hand-ins were graded before");
     }
@@ -201,28 +282,55 @@ pub fn grade(arguments: &Arguments, grader: &Path) -> Result<()> {
         // Otherwise all graders that begin now would build the same.
         println!("building what nobody hands in, which takes a few minutes the first time");
         let prepared = results.grader().arg("prepare").args(&words).status();
-        ensure!(prepared?.success(), "the lab's own crates were not built (see above)");
+        ensure!(
+            prepared?.success(),
+            "the lab's own crates were not built (see above)"
+        );
     }
-    let queue: Vec<usize> =
-        ours.iter().copied().filter(|i| firsts[*i] == *i && !known.contains_key(i)).collect();
-    let (queue, known, began) = (Mutex::new(queue.into_iter()), Mutex::new(known), Instant::now());
+    let queue: Vec<usize> = ours
+        .iter()
+        .copied()
+        .filter(|i| firsts[*i] == *i && !known.contains_key(i))
+        .collect();
+    let (queue, known, began) = (
+        Mutex::new(queue.into_iter()),
+        Mutex::new(known),
+        Instant::now(),
+    );
     let next = || queue.lock().next();
     let work = || -> Result<()> {
         while let Some(i) = next() {
-            let same: Vec<usize> = ours.iter().copied().filter(|other| firsts[*other] == i).collect();
+            let same: Vec<usize> = ours
+                .iter()
+                .copied()
+                .filter(|other| firsts[*other] == i)
+                .collect();
             let names: Vec<&str> = same.iter().map(|i| &students[*i].name[..]).collect();
-            let paths = students[i].handin.as_ref().map_or(&[][..], |handin| &handin.paths);
+            let paths = students[i]
+                .handin
+                .as_ref()
+                .map_or(&[][..], |handin| &handin.paths);
             let log = results.grade(paths, solutions[i].as_ref(), &names, &words);
             let mut known = known.lock();
-            known.insert(i, log.map_or_else(|why| Row::unknown(&format!("{why:#}")), |log| Row::parse(&log)));
+            known.insert(
+                i,
+                log.map_or_else(
+                    |why| Row::unknown(&format!("{why:#}")),
+                    |log| Row::parse(&log),
+                ),
+            );
             for i in same {
                 let row = row(i, &known);
-                let told = row
-                    .points()
-                    .map_or_else(|| format!("no score, {}", row.reason), |points| format!("{points} points"));
+                let told = row.points().map_or_else(
+                    || format!("no score, {}", row.reason),
+                    |points| format!("{points} points"),
+                );
                 println!("{}", one_line(&format!("{}: {told}", students[i].name)));
             }
-            let so_far = ours.iter().filter(|i| known.contains_key(&firsts[**i])).count();
+            let so_far = ours
+                .iter()
+                .filter(|i| known.contains_key(&firsts[**i]))
+                .count();
             if so_far < all {
                 println!(
                     "  {so_far} of {all} are graded{}",
@@ -235,9 +343,11 @@ pub fn grade(arguments: &Arguments, grader: &Path) -> Result<()> {
     };
     std::thread::scope(|scope| {
         let workers: Vec<_> = (0..*jobs).map(|_| scope.spawn(work)).collect();
-        workers
-            .into_iter()
-            .try_for_each(|worker| worker.join().unwrap_or_else(|_| bail!("a thread has panicked")))
+        workers.into_iter().try_for_each(|worker| {
+            worker
+                .join()
+                .unwrap_or_else(|_| bail!("a thread has panicked"))
+        })
     })?;
     let known = known.into_inner();
     print!("\n{}", write(&known)?.text());
@@ -246,7 +356,10 @@ pub fn grade(arguments: &Arguments, grader: &Path) -> Result<()> {
         out.join(WORKBOOK).display(),
         out.join(REPORT).display()
     );
-    let without = ours.iter().filter(|i| known[&firsts[**i]].verdict.is_none()).count();
+    let without = ours
+        .iter()
+        .filter(|i| known[&firsts[**i]].verdict.is_none())
+        .count();
     ensure!(without == 0, "{without} of {all} hand-ins have no score");
     let unknown = class.unknown.len();
     ensure!(
@@ -263,11 +376,18 @@ fn solution(paths: &[PathBuf], lab: Lab) -> Option<Solution> {
 
 /// Stops if more hand-ins are those of the other lab than the `right` ones of `graded`: all of them would get 0 points.
 fn check_lab(students: &[Student], graded: Lab, right: usize) -> Result<()> {
-    let handins: Vec<&Handin> = students.iter().filter_map(|student| student.handin.as_ref()).collect();
+    let handins: Vec<&Handin> = students
+        .iter()
+        .filter_map(|student| student.handin.as_ref())
+        .collect();
     let is_other = |handin: &&&Handin| solution(&handin.paths, graded.other()).is_some();
     let (all, [other, graded]) = (handins.len(), [graded.other(), graded].map(Lab::number));
     // None need be read again if all are right.
-    let wrong = if right < all { handins.iter().filter(is_other).count() } else { 0 };
+    let wrong = if right < all {
+        handins.iter().filter(is_other).count()
+    } else {
+        0
+    };
     ensure!(
         wrong <= right,
         "{wrong} of {all} hand-ins are of Lab {other}, and Lab {graded} is graded: choose the part with `-- --part ...`"
@@ -276,13 +396,28 @@ fn check_lab(students: &[Student], graded: Lab, right: usize) -> Result<()> {
 }
 
 /// Whose hand-ins are, as the instructor has said in earlier runs and now. What is said to be nobody's is so, whatever was said before.
-fn given(Arguments { folder, out, is, .. }: &Arguments) -> Vec<String> {
-    let earlier = out.as_ref().and_then(|out| fs::read_to_string(out.join(GIVEN)).ok()).unwrap_or_default();
+fn given(
+    Arguments {
+        folder, out, is, ..
+    }: &Arguments,
+) -> Vec<String> {
+    let earlier = out
+        .as_ref()
+        .and_then(|out| fs::read_to_string(out.join(GIVEN)).ok())
+        .unwrap_or_default();
     let still_holds = |words: &&str| {
         let file = words.rsplit_once('=').map_or("", |(file, _)| file);
-        folder.join(file).exists() && !is.iter().any(|new| new == words || *new == format!("{file}={NOBODY}"))
+        folder.join(file).exists()
+            && !is
+                .iter()
+                .any(|new| new == words || *new == format!("{file}={NOBODY}"))
     };
-    earlier.lines().filter(still_holds).map(str::to_string).chain(is.iter().cloned()).collect()
+    earlier
+        .lines()
+        .filter(still_holds)
+        .map(str::to_string)
+        .chain(is.iter().cloned())
+        .collect()
 }
 
 /// The first seed, which is the same for everybody, and whether an earlier run has graded with it, with the same options and the same lab.
@@ -294,17 +429,33 @@ fn first_seed(
     solutions: &[Option<Solution>],
 ) -> Result<(u64, bool)> {
     let hasher = BuildHasherDefault::<DefaultHasher>::default();
-    let tests = ["raft/tests", "kvraft/tests"].map(|tests| fingerprint(&options.workspace.join(tests)).ok());
-    let lab = format!("lab {}\n", hasher.hash_one((tests, format!("{:?}", options.tests()?))));
+    let tests = ["raft/tests", "kvraft/tests"]
+        .map(|tests| fingerprint(&options.workspace.join(tests)).ok());
+    let lab = format!(
+        "lab {}\n",
+        hasher.hash_one((tests, format!("{:?}", options.tests()?)))
+    );
     let place = out.join("options");
-    let is_named = words.iter().any(|word| word.to_string_lossy().starts_with("--first-seed"));
+    let is_named = words
+        .iter()
+        .any(|word| word.to_string_lossy().starts_with("--first-seed"));
     let words = format!("{words:?}\n");
     let old = fs::read_to_string(&place).unwrap_or_default();
     // Earlier releases have not written the lab.
-    let known = old
-        .strip_prefix(&words)
-        .and_then(|rest| rest.strip_prefix(&lab).unwrap_or(rest).trim_end().parse().ok());
-    let new = || if is_named { options.first_seed } else { 1 + hasher.hash_one(solutions) % 1_000_000 };
+    let known = old.strip_prefix(&words).and_then(|rest| {
+        rest.strip_prefix(&lab)
+            .unwrap_or(rest)
+            .trim_end()
+            .parse()
+            .ok()
+    });
+    let new = || {
+        if is_named {
+            options.first_seed
+        } else {
+            1 + hasher.hash_one(solutions) % 1_000_000
+        }
+    };
     let seed = known.unwrap_or_else(new);
     handin::write(&place, format!("{words}{lab}{seed}\n"))?;
     Ok((seed, known.is_some()))
@@ -316,7 +467,10 @@ fn log_of(out: &Path, student: &str) -> PathBuf {
 
 /// What graders have said of hand-ins that they gave a score.
 fn earlier(out: &Path, lab: Lab) -> HashMap<Solution, String> {
-    let sources = fs::read_dir(out.join(SOURCES)).into_iter().flatten().flatten();
+    let sources = fs::read_dir(out.join(SOURCES))
+        .into_iter()
+        .flatten()
+        .flatten();
     let graded = sources.filter_map(|entry| {
         let log = fs::read_to_string(log_of(out, &entry.file_name().to_string_lossy())).ok()?;
         Row::parse(&log).verdict?;
@@ -358,9 +512,18 @@ impl Results<'_> {
 
     /// Keeps what a student has handed in, and forgets what was said of an earlier hand-in.
     fn keep(&self, student: &str, solution: Option<&Solution>) -> io::Result<PathBuf> {
-        let (log, sources) = (log_of(self.out, student), self.out.join(SOURCES).join(student));
+        let (log, sources) = (
+            log_of(self.out, student),
+            self.out.join(SOURCES).join(student),
+        );
         for result in [fs::remove_file(log), fs::remove_dir_all(&sources)] {
-            result.or_else(|e| if e.kind() == io::ErrorKind::NotFound { Ok(()) } else { Err(e) })?;
+            result.or_else(|e| {
+                if e.kind() == io::ErrorKind::NotFound {
+                    Ok(())
+                } else {
+                    Err(e)
+                }
+            })?;
         }
         fs::create_dir_all(&sources)?;
         let mut files = solution.into_iter().flat_map(|solution| &solution.files);
@@ -381,14 +544,30 @@ impl Results<'_> {
             let sources = students.iter().map(|student| self.keep(student, solution));
             let sources = sources.collect::<io::Result<Vec<PathBuf>>>()?;
             // A system may have put the files of all students into one folder.
-            for file in paths.iter().filter(|file| paths.len() > 1 && solution.is_none() && file.is_file()) {
+            for file in paths
+                .iter()
+                .filter(|file| paths.len() > 1 && solution.is_none() && file.is_file())
+            {
                 fs::copy(file, sources[0].join(file.file_name().unwrap_or_default()))?;
             }
             let file = File::create(&log)?;
             let mut command = self.grader();
-            command.arg("handin").arg(if paths.len() == 1 { &paths[0] } else { &sources[0] }).args(options);
-            command.stdin(Stdio::null()).stdout(file.try_clone()?).stderr(file).status()?;
-            students[1..].iter().try_for_each(|other| fs::copy(&log, log_of(self.out, other)).map(drop))?;
+            command
+                .arg("handin")
+                .arg(if paths.len() == 1 {
+                    &paths[0]
+                } else {
+                    &sources[0]
+                })
+                .args(options);
+            command
+                .stdin(Stdio::null())
+                .stdout(file.try_clone()?)
+                .stderr(file)
+                .status()?;
+            students[1..]
+                .iter()
+                .try_for_each(|other| fs::copy(&log, log_of(self.out, other)).map(drop))?;
             Ok(String::from_utf8_lossy(&fs::read(&log)?).into_owned())
         };
         graded().with_context(|| format!("cannot run a grader that writes {}", log.display()))
@@ -397,7 +576,11 @@ impl Results<'_> {
     /// Writes the scores, and the report on the class, which it returns.
     fn write(&self, rows: &[(String, Row)]) -> Result<Report> {
         let write = |name: &str, content: &[u8]| handin::write(&self.out.join(name), content);
-        let title = format!("Lab {}, {}", self.part, ZonedDateTime::now().strftime("%-d %B %Y"));
+        let title = format!(
+            "Lab {}, {}",
+            self.part,
+            ZonedDateTime::now().strftime("%-d %B %Y")
+        );
         let all = [rows, &self.unknown].concat();
         write("scores.csv", tables::csv(rows).as_bytes())?;
         write(WORKBOOK, &tables::workbook(&all, &title)?)?;
@@ -406,11 +589,20 @@ impl Results<'_> {
             write("autolab.csv", autolab.as_bytes())?;
         }
         if let Some(table) = &self.table {
-            let scaled = |points: f64| (points * self.worth_there / self.worth * 100.0).round() / 100.0;
-            let points: Vec<Option<f64>> = rows.iter().map(|(_, row)| row.points().map(scaled)).collect();
+            let scaled =
+                |points: f64| (points * self.worth_there / self.worth * 100.0).round() / 100.0;
+            let points: Vec<Option<f64>> = rows
+                .iter()
+                .map(|(_, row)| row.points().map(scaled))
+                .collect();
             write(
                 "grades.csv",
-                &table.filled(self.column, &format!("Lab {}", self.part), self.worth_there, &points)?,
+                &table.filled(
+                    self.column,
+                    &format!("Lab {}", self.part),
+                    self.worth_there,
+                    &points,
+                )?,
             )?;
         }
         let report = Report::new(&all, self.worth, title);

@@ -33,22 +33,32 @@ impl Handin {
     /// What it calls one of its authors.
     pub fn called(&self, author: &[Clue]) -> String {
         let own = label(&[author.to_vec()]);
-        format!("{} {}", if own.is_empty() { &self.student } else { &own }, self.place)
+        format!(
+            "{} {}",
+            if own.is_empty() { &self.student } else { &own },
+            self.place
+        )
     }
 
     /// Of several hand-ins of a student, the newest. If the system does not tell, the times of the files do.
     pub fn newest<'a>(handins: &[&'a Handin]) -> Option<&'a Handin> {
         let changed = |handin: &Handin| handin.paths.iter().map(|path| changed(path)).max();
         let times = |handin: &&&Handin| (handin.number, handin.is_late, changed(handin));
-        if let [one] = handins { Some(one) } else { handins.iter().max_by_key(times).copied() }
+        if let [one] = handins {
+            Some(one)
+        } else {
+            handins.iter().max_by_key(times).copied()
+        }
     }
 }
 
 /// What is in a folder, by name, without the files that systems and editors add. Of a folder with results, nothing is.
 pub fn entries(folder: &Path) -> std::io::Result<Vec<PathBuf>> {
-    let mut entries: Vec<PathBuf> =
-        fs::read_dir(folder)?.map(|entry| Ok(entry?.path())).collect::<std::io::Result<_>>()?;
-    let is_added = |name: &str| name.starts_with('.') || ["__MACOSX", "index.html", METADATA].contains(&name);
+    let mut entries: Vec<PathBuf> = fs::read_dir(folder)?
+        .map(|entry| Ok(entry?.path()))
+        .collect::<std::io::Result<_>>()?;
+    let is_added =
+        |name: &str| name.starts_with('.') || ["__MACOSX", "index.html", METADATA].contains(&name);
     let has_results = |path: &Path| {
         fs::read(path.join("scores.csv")).is_ok_and(|table| table.starts_with(b"hand-in,points"))
     };
@@ -58,14 +68,25 @@ pub fn entries(folder: &Path) -> std::io::Result<Vec<PathBuf>> {
 }
 
 pub fn name(path: &Path) -> String {
-    path.file_name().unwrap_or_default().to_string_lossy().into_owned()
+    path.file_name()
+        .unwrap_or_default()
+        .to_string_lossy()
+        .into_owned()
 }
 
 /// When a file, or the last file of a folder, was changed.
 fn changed(path: &Path) -> SystemTime {
-    let own = path.symlink_metadata().and_then(|data| data.modified()).unwrap_or(UNIX_EPOCH);
+    let own = path
+        .symlink_metadata()
+        .and_then(|data| data.modified())
+        .unwrap_or(UNIX_EPOCH);
     if path.is_symlink() || !path.is_dir() {
         return own;
     }
-    entries(path).into_iter().flatten().map(|path| changed(&path)).max().unwrap_or(own)
+    entries(path)
+        .into_iter()
+        .flatten()
+        .map(|path| changed(&path))
+        .max()
+        .unwrap_or(own)
 }

@@ -38,7 +38,10 @@ pub struct Row {
 impl Row {
     /// Without a score, for this reason.
     pub fn unknown(reason: &str) -> Row {
-        Row { reason: reason.to_string(), ..Row::default() }
+        Row {
+            reason: reason.to_string(),
+            ..Row::default()
+        }
     }
 
     /// What the output of a grader says.
@@ -47,7 +50,10 @@ impl Row {
         if verdict.is_none() {
             return Row::unknown(text.lines().next_back().unwrap_or_default());
         }
-        let row = Row { verdict, ..Row::default() };
+        let row = Row {
+            verdict,
+            ..Row::default()
+        };
         let reason = match row.failed()[..] {
             [] => String::new(),
             [one] => told(one),
@@ -59,12 +65,19 @@ impl Row {
     /// The points of each test.
     pub fn scores(&self) -> Option<Vec<(&str, f64)>> {
         let tests = self.verdict.as_ref()?.tests.iter();
-        Some(tests.filter_map(|test| Some((&test.name[..], test.score?))).collect())
+        Some(
+            tests
+                .filter_map(|test| Some((&test.name[..], test.score?)))
+                .collect(),
+        )
     }
 
     /// What has failed, and why: tests, or the build. If nothing was built, no test has a reason.
     fn failed(&self) -> Vec<(&str, &Reason)> {
-        let build = self.verdict.iter().filter_map(|verdict| Some((BUILD, verdict.build.as_ref()?)));
+        let build = self
+            .verdict
+            .iter()
+            .filter_map(|verdict| Some((BUILD, verdict.build.as_ref()?)));
         build.chain(self.told(false)).collect()
     }
 
@@ -89,11 +102,21 @@ impl Row {
         }
         match student.late.map(|late| late.days) {
             Some(Some(days)) => {
-                let lost = if days > LATE.1 { 1.0 } else { LATE.0 / 100.0 * f64::from(days) };
+                let lost = if days > LATE.1 {
+                    1.0
+                } else {
+                    LATE.0 / 100.0 * f64::from(days)
+                };
                 self.taken = if has_rule { lost } else { 0.0 };
-                let cost =
-                    if has_rule { format!(", which costs {:.0} %", 100.0 * lost) } else { String::new() };
-                notes.push(format!("{days} day{} late{cost}", if days == 1 { "" } else { "s" }));
+                let cost = if has_rule {
+                    format!(", which costs {:.0} %", 100.0 * lost)
+                } else {
+                    String::new()
+                };
+                notes.push(format!(
+                    "{days} day{} late{cost}",
+                    if days == 1 { "" } else { "s" }
+                ));
             }
             Some(None) if has_rule => {
                 notes.push("late, and nothing says by how much: no points are taken".to_string())
@@ -102,19 +125,30 @@ impl Row {
             None => {}
         }
         notes.extend(Some(self.reason).filter(|reason| !reason.is_empty()));
-        Row { reason: notes.join("; "), addresses: student.addresses.clone(), has_text: true, ..self }
+        Row {
+            reason: notes.join("; "),
+            addresses: student.addresses.clone(),
+            has_text: true,
+            ..self
+        }
     }
 
     /// The sum of the points.
     pub fn points(&self) -> Option<f64> {
         // Products of decimal numbers are not exact.
-        self.verdict.as_ref().map(|verdict| (verdict.points() * (1.0 - self.taken) * 1e6).round() / 1e6)
+        self.verdict
+            .as_ref()
+            .map(|verdict| (verdict.points() * (1.0 - self.taken) * 1e6).round() / 1e6)
     }
 }
 
 /// What has failed, and why, in one line.
 fn told((what, why): (&str, &Reason)) -> String {
-    if what == BUILD { why.in_short() } else { format!("{what}: {}", why.in_short()) }
+    if what == BUILD {
+        why.in_short()
+    } else {
+        format!("{what}: {}", why.in_short())
+    }
 }
 
 /// The report, which is a text or a page.
@@ -145,7 +179,10 @@ impl Report {
     pub fn new(rows: &[(String, Row)], worth: f64, title: String) -> Report {
         let mut points: Vec<f64> = rows.iter().filter_map(|(_, row)| row.points()).collect();
         points.sort_by(f64::total_cmp);
-        let all = rows.iter().filter(|(_, row)| ![NOTHING, UNCERTAIN].contains(&&row.reason[..])).count();
+        let all = rows
+            .iter()
+            .filter(|(_, row)| ![NOTHING, UNCERTAIN].contains(&&row.reason[..]))
+            .count();
         let graded = points.len();
         let mut summary = format!("{graded} of {all} hand-ins have a score.");
         if graded > 0 {
@@ -156,47 +193,89 @@ impl Report {
         let tenth = |points: f64| (points / worth * 10.0 + 1e-9) as usize;
         let scores = (0..=10).rev().map(|i| {
             let count = points.iter().filter(|points| tenth(**points) == i).count();
-            vec![Cell::Text((worth * i as f64 / 10.0).to_string()), Cell::Count(count)]
+            vec![
+                Cell::Text((worth * i as f64 / 10.0).to_string()),
+                Cell::Count(count),
+            ]
         });
 
         let mut failed: BTreeMap<&str, BTreeMap<String, usize>> = BTreeMap::new();
         for (test, why) in rows.iter().flat_map(|(_, row)| row.failed()) {
-            *failed.entry(test).or_default().entry(kind(why)).or_default() += 1;
+            *failed
+                .entry(test)
+                .or_default()
+                .entry(kind(why))
+                .or_default() += 1;
         }
-        let mut failed: Vec<_> =
-            failed.into_iter().map(|(test, reasons)| (reasons.values().sum(), test, reasons)).collect();
+        let mut failed: Vec<_> = failed
+            .into_iter()
+            .map(|(test, reasons)| (reasons.values().sum(), test, reasons))
+            .collect();
         failed.sort_by_key(|(count, ..)| std::cmp::Reverse(*count));
-        let tests = failed.into_iter().flat_map(|(count, test, reasons): (usize, _, _)| {
-            let mut reasons: Vec<(String, usize)> = reasons.into_iter().collect();
-            reasons.sort_by_key(|(_, count)| std::cmp::Reverse(*count));
-            reasons.truncate(MOST_REASONS);
-            reasons.into_iter().enumerate().map(move |(i, (why, times))| {
-                let head = if i == 0 {
-                    [Cell::Text(test.to_string()), Cell::Count(count)]
-                } else {
-                    [(); 2].map(|()| Cell::Text(String::new()))
-                };
-                head.into_iter().chain([Cell::Text(format!("{times} × {why}"))]).collect()
-            })
-        });
+        let tests = failed
+            .into_iter()
+            .flat_map(|(count, test, reasons): (usize, _, _)| {
+                let mut reasons: Vec<(String, usize)> = reasons.into_iter().collect();
+                reasons.sort_by_key(|(_, count)| std::cmp::Reverse(*count));
+                reasons.truncate(MOST_REASONS);
+                reasons
+                    .into_iter()
+                    .enumerate()
+                    .map(move |(i, (why, times))| {
+                        let head = if i == 0 {
+                            [Cell::Text(test.to_string()), Cell::Count(count)]
+                        } else {
+                            [(); 2].map(|()| Cell::Text(String::new()))
+                        };
+                        head.into_iter()
+                            .chain([Cell::Text(format!("{times} × {why}"))])
+                            .collect()
+                    })
+            });
 
         let looks = rows.iter().filter_map(|(student, row)| {
             let is_odd = row.verdict.is_none() && ![NOT_YET, NOTHING].contains(&&row.reason[..]);
             let why = row.doubt().or_else(|| is_odd.then(|| row.reason.clone()))?;
-            let name = if row.has_text { Cell::Student } else { Cell::Text };
+            let name = if row.has_text {
+                Cell::Student
+            } else {
+                Cell::Text
+            };
             Some(vec![name(student.clone()), Cell::Text(why)])
         });
         let tables = [
-            Table { title: "Scores", columns: &["points from", "hand-ins"], rows: scores.collect() },
-            Table { title: "What fails", columns: &["test", "hand-ins", "why"], rows: tests.collect() },
-            Table { title: "Who needs a look", columns: &["hand-in", "why"], rows: looks.collect() },
+            Table {
+                title: "Scores",
+                columns: &["points from", "hand-ins"],
+                rows: scores.collect(),
+            },
+            Table {
+                title: "What fails",
+                columns: &["test", "hand-ins", "why"],
+                rows: tests.collect(),
+            },
+            Table {
+                title: "Who needs a look",
+                columns: &["hand-in", "why"],
+                rows: looks.collect(),
+            },
         ];
-        Report { title, graded, summary, tables }
+        Report {
+            title,
+            graded,
+            summary,
+            tables,
+        }
     }
 
     pub fn text(&self) -> String {
         let mut text = format!("{}\n", self.summary);
-        for Table { title, columns, rows } in self.tables.iter().filter(|table| !table.rows.is_empty()) {
+        for Table {
+            title,
+            columns,
+            rows,
+        } in self.tables.iter().filter(|table| !table.rows.is_empty())
+        {
             let cells = |row: &Vec<Cell>| -> Vec<String> {
                 let shown = row.iter().map(|cell| match cell {
                     Cell::Text(text) | Cell::Student(text) => one_line(text),
@@ -206,12 +285,24 @@ impl Report {
             };
             let rows: Vec<Vec<String>> = rows.iter().map(cells).collect();
             let head: Vec<String> = columns.iter().map(|name| name.to_string()).collect();
-            let widest = |i: usize| rows.iter().chain([&head]).map(|row| row[i].chars().count()).max();
+            let widest = |i: usize| {
+                rows.iter()
+                    .chain([&head])
+                    .map(|row| row[i].chars().count())
+                    .max()
+            };
             let widths: Vec<usize> = (0..columns.len()).map_while(widest).collect();
             let _ = writeln!(text, "\n{title}");
             for row in [&head].into_iter().chain(&rows) {
-                let cells = row.iter().zip(&widths).map(|(cell, width)| format!("{cell:<width$}"));
-                let _ = writeln!(text, "  {}", cells.collect::<Vec<_>>().join("  ").trim_end());
+                let cells = row
+                    .iter()
+                    .zip(&widths)
+                    .map(|(cell, width)| format!("{cell:<width$}"));
+                let _ = writeln!(
+                    text,
+                    "  {}",
+                    cells.collect::<Vec<_>>().join("  ").trim_end()
+                );
             }
         }
         text
@@ -220,14 +311,23 @@ impl Report {
     /// The page, which needs no other file.
     pub fn html(&self) -> String {
         let mut tables = String::new();
-        for Table { title, columns, rows } in self.tables.iter().filter(|table| !table.rows.is_empty()) {
+        for Table {
+            title,
+            columns,
+            rows,
+        } in self.tables.iter().filter(|table| !table.rows.is_empty())
+        {
             let head: String = columns.iter().map(|name| format!("<th>{name}")).collect();
             let _ = write!(tables, "<h2>{title}</h2>\n<table>\n<tr>{head}\n");
             for row in rows {
                 let cells = row.iter().map(|cell| match cell {
                     Cell::Text(text) => format!("<td>{}", escaped(text)),
                     Cell::Student(name) => {
-                        format!("<td><a href=\"{}.txt\">{}</a>", address(name), escaped(name))
+                        format!(
+                            "<td><a href=\"{}.txt\">{}</a>",
+                            address(name),
+                            escaped(name)
+                        )
                     }
                     Cell::Count(count) => {
                         let width = 12.0 * *count as f64 / self.graded.max(1) as f64;
@@ -238,7 +338,9 @@ impl Report {
             }
             tables += "</table>\n";
         }
-        PAGE.replace("@TITLE@", &self.title).replace("@SUMMARY@", &self.summary).replace("@TABLES@", &tables)
+        PAGE.replace("@TITLE@", &self.title)
+            .replace("@SUMMARY@", &self.summary)
+            .replace("@TABLES@", &tables)
     }
 }
 
@@ -249,21 +351,32 @@ fn kind(Reason { text, rule, .. }: &Reason) -> String {
     }
     let message = text.lines().next().unwrap_or_default();
     // simulated with seed 7: thread "client thread 0": get wrong value, key 0: "x 0 1 y" is missing
-    let unquoted = message.split('"').enumerate().map(|(i, part)| if i % 2 == 0 { part } else { "0" });
+    let unquoted = message
+        .split('"')
+        .enumerate()
+        .map(|(i, part)| if i % 2 == 0 { part } else { "0" });
     let unquoted: String = unquoted.collect();
-    let parts = unquoted
-        .split(": ")
-        .skip_while(|part| ["simulated with seed ", "thread "].iter().any(|begin| part.starts_with(begin)));
+    let parts = unquoted.split(": ").skip_while(|part| {
+        ["simulated with seed ", "thread "]
+            .iter()
+            .any(|begin| part.starts_with(begin))
+    });
     let parts: Vec<&str> = parts.collect();
     // "deadlock" or "apply error" alone says too little.
-    let is_short = parts.first().is_some_and(|part| part.split(' ').count() < 3);
+    let is_short = parts
+        .first()
+        .is_some_and(|part| part.split(' ').count() < 3);
     let what = parts[..parts.len().min(1 + usize::from(is_short))].join(": ");
     let mut words: Vec<&str> = what.split(' ').collect();
     // "UTF-8" is no number.
     let is_number = |word: &str| {
-        word.contains(|c: char| c.is_ascii_digit()) && !word.contains(|c: char| c.is_ascii_uppercase())
+        word.contains(|c: char| c.is_ascii_digit())
+            && !word.contains(|c: char| c.is_ascii_uppercase())
     };
-    words.iter_mut().filter(|word| is_number(word)).for_each(|word| *word = "…");
+    words
+        .iter_mut()
+        .filter(|word| is_number(word))
+        .for_each(|word| *word = "…");
     words.dedup();
     words.join(" ")
 }
@@ -271,7 +384,13 @@ fn kind(Reason { text, rule, .. }: &Reason) -> String {
 /// A file's name as a part of an address.
 fn address(name: &str) -> String {
     let plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte);
-    let encoded = |byte| if plain(byte) { char::from(byte).to_string() } else { format!("%{byte:02X}") };
+    let encoded = |byte| {
+        if plain(byte) {
+            char::from(byte).to_string()
+        } else {
+            format!("%{byte:02X}")
+        }
+    };
     name.bytes().map(encoded).collect()
 }
 
@@ -292,20 +411,42 @@ mod tests {
         let passed = "{\"passed\":true}";
         for (text, reason, count) in [
             (feedback(passed, &format!("\"a\":{passed}")), "", 0),
-            (feedback(&failed("raft.rs, line 3: no"), "\"a\":{\"passed\":false}"), "raft.rs, line 3: no", 1),
             (
-                feedback(passed, &format!("\"a\":{},\"b\":{}", failed("x"), failed("y"))),
+                feedback(&failed("raft.rs, line 3: no"), "\"a\":{\"passed\":false}"),
+                "raft.rs, line 3: no",
+                1,
+            ),
+            (
+                feedback(
+                    passed,
+                    &format!("\"a\":{},\"b\":{}", failed("x"), failed("y")),
+                ),
                 "2 tests failed; a: x",
                 2,
             ),
         ] {
             let row = Row::parse(&text);
-            assert_eq!((row.points(), &row.reason[..], row.failed().len()), (Some(7.5), reason, count));
+            assert_eq!(
+                (row.points(), &row.reason[..], row.failed().len()),
+                (Some(7.5), reason, count)
+            );
         }
-        let doubtful = feedback(passed, &format!("\"a\":{{\"passed\":true,\"remark\":\"odd: {LOOK}\"}}"));
-        assert_eq!(Row::parse(&doubtful).doubt().unwrap(), format!("a: odd: {LOOK}"));
-        let without_leader = feedback(passed, &format!("\"a\":{}", failed(&format!("nobody leads: {LOOK}"))));
-        assert_eq!(Row::parse(&without_leader).doubt().unwrap(), format!("a: nobody leads: {LOOK}"));
+        let doubtful = feedback(
+            passed,
+            &format!("\"a\":{{\"passed\":true,\"remark\":\"odd: {LOOK}\"}}"),
+        );
+        assert_eq!(
+            Row::parse(&doubtful).doubt().unwrap(),
+            format!("a: odd: {LOOK}")
+        );
+        let without_leader = feedback(
+            passed,
+            &format!("\"a\":{}", failed(&format!("nobody leads: {LOOK}"))),
+        );
+        assert_eq!(
+            Row::parse(&without_leader).doubt().unwrap(),
+            format!("a: nobody leads: {LOOK}")
+        );
         assert_eq!(
             Row::parse("{\"scores\":{\"a\":9}}\nthe grader failed\n"),
             Row::unknown("the grader failed")
@@ -319,13 +460,25 @@ mod tests {
                 "simulated with seed 7: thread \"client thread 0\": get wrong value, key 0: \"x\" is missing",
                 "get wrong value, key …",
             ),
-            ("\"raft.rs\" is not UTF-8 text (line 7)", "… is not UTF-8 text (line …"),
-            ("thread \"a\": the servers [0, 2] reach nobody", "the servers … reach nobody"),
+            (
+                "\"raft.rs\" is not UTF-8 text (line 7)",
+                "… is not UTF-8 text (line …",
+            ),
+            (
+                "thread \"a\": the servers [0, 2] reach nobody",
+                "the servers … reach nobody",
+            ),
         ] {
             assert_eq!(kind(&message.into()), is);
         }
         let rule = Some("A rule.".to_string());
-        assert_eq!(kind(&Reason { rule, .."it hung".into() }), "A rule.");
+        assert_eq!(
+            kind(&Reason {
+                rule,
+                .."it hung".into()
+            }),
+            "A rule."
+        );
     }
 
     #[test]
@@ -333,18 +486,38 @@ mod tests {
         let failed = |points, reason: Option<Reason>| {
             let mut verdict = verdict(&[("a", points)]);
             verdict.tests[0].reason = reason;
-            Row { verdict: Some(verdict), ..Row::default() }
+            Row {
+                verdict: Some(verdict),
+                ..Row::default()
+            }
         };
         let hung = || Some("it hung here: 7 s".into());
         let rows = [
             ("anna", failed(5.0, None)),
-            ("b<script>\u{202e}#", failed(0.0, Some(Reason { look: true, .."it hung here: 7 s".into() }))),
+            (
+                "b<script>\u{202e}#",
+                failed(
+                    0.0,
+                    Some(Reason {
+                        look: true,
+                        .."it hung here: 7 s".into()
+                    }),
+                ),
+            ),
             ("cara", failed(0.0, hung())),
             ("dora", Row::unknown("the <grader> failed")),
             ("emil", Row::unknown(NOT_YET)),
             ("fia", Row::unknown(NOTHING)),
         ];
-        let rows = rows.map(|(name, row)| (name.to_string(), Row { has_text: true, ..row }));
+        let rows = rows.map(|(name, row)| {
+            (
+                name.to_string(),
+                Row {
+                    has_text: true,
+                    ..row
+                },
+            )
+        });
         let report = Report::new(&rows, 5.0, "Lab 3A".to_string());
         let (text, page) = (report.text(), report.html());
         for line in [
@@ -356,7 +529,10 @@ mod tests {
         ] {
             assert!(text.lines().any(|other| other == line), "{line}\n{text}");
         }
-        assert!(!text.contains("emil") && !page.contains("emil") && !page.contains("<script>"), "{page}");
+        assert!(
+            !text.contains("emil") && !page.contains("emil") && !page.contains("<script>"),
+            "{page}"
+        );
         assert!(
             page.contains(
                 "<a href=\"b%3Cscript%3E%E2%80%AE%23.txt\">b&lt;script> #</a><td>a: it hung here: 7 s"

@@ -53,18 +53,34 @@ pub const BY_HAND: System = System {
     columns: &[
         (Is(Name), "student name fullname studentname"),
         (First, "firstname givenname vorname prenom nombre"),
-        (Last, "lastname surname familyname nachname nom nomdefamille apellidos"),
-        (Is(Address), "email emailaddress mail emailadresse adressedecourriel correoelectronico"),
+        (
+            Last,
+            "lastname surname familyname nachname nom nomdefamille apellidos",
+        ),
+        (
+            Is(Address),
+            "email emailaddress mail emailadresse adressedecourriel correoelectronico",
+        ),
         (Is(Login), "username login loginid userid netid anmeldename"),
-        (Is(Id), "id sid studentid studentnumber idnumber matrikelnummer"),
-        (Group, "group groupname team gruppe groupe grupo gruppo groep grupp grup"),
+        (
+            Is(Id),
+            "id sid studentid studentnumber idnumber matrikelnummer",
+        ),
+        (
+            Group,
+            "group groupname team gruppe groupe grupo gruppo groep grupp grup",
+        ),
     ],
     points: ("", "@"),
 };
 
 pub static SYSTEMS: [System; 10] = [
     BY_HAND,
-    System { name: "Autolab", form: r"^(?<address>[^@]+@[^_]+)_(?<attempt>\d+)_.", ..BY_HAND },
+    System {
+        name: "Autolab",
+        form: r"^(?<address>[^@]+@[^_]+)_(?<attempt>\d+)_.",
+        ..BY_HAND
+    },
     System {
         name: "Blackboard",
         form: r"^(?<who>.+)_attempt_(?<attempt>\d{4}(-\d\d){5})(_.+|\.txt)$",
@@ -89,7 +105,11 @@ pub static SYSTEMS: [System; 10] = [
         columns: &[(Is(Login), "githubusername"), (Is(Id), "identifier")],
         ..BY_HAND
     },
-    System { name: "Gradescope", form: r"^(?<who>submission_\d+)$", ..BY_HAND },
+    System {
+        name: "Gradescope",
+        form: r"^(?<who>submission_\d+)$",
+        ..BY_HAND
+    },
     // In its names, `_` stands for most letters that are not ASCII. Such a name says nothing, and the login is enough.
     System {
         name: "ILIAS",
@@ -102,8 +122,14 @@ pub static SYSTEMS: [System; 10] = [
         name: "Moodle",
         form: r"^(?<name>.+?)(_(?<id>\d+))?_assignsubmission_",
         columns: &[
-            (Is(Id), "identificador identifiant identificativo identificatie identifierare"),
-            (Is(Name), "vollstandigername nomcomplet nombrecompleto nomecompleto volledigenaam"),
+            (
+                Is(Id),
+                "identificador identifiant identificativo identificatie identifierare",
+            ),
+            (
+                Is(Name),
+                "vollstandigername nomcomplet nombrecompleto nomecompleto volledigenaam",
+            ),
             (Status, "status estado estat statut stato"),
         ],
         points: (
@@ -113,30 +139,45 @@ pub static SYSTEMS: [System; 10] = [
         ..BY_HAND
     },
     // It exports a folder for each student, with a folder for each version.
-    System { name: "Submitty", ..BY_HAND },
+    System {
+        name: "Submitty",
+        ..BY_HAND
+    },
 ];
 
 /// The forms of the names that systems give to what they export.
 pub static FORMS: LazyLock<Vec<(&System, Regex)>> = LazyLock::new(|| {
     let systems = SYSTEMS.iter().filter(|system| !system.form.is_empty());
-    systems.filter_map(|system| Some((system, Regex::new(system.form).ok()?))).collect()
+    systems
+        .filter_map(|system| Some((system, Regex::new(system.form).ok()?)))
+        .collect()
 });
 
 /// The system with this name.
 pub fn system(name: &str) -> &'static System {
-    SYSTEMS.iter().find(|system| system.name == name).unwrap_or(&SYSTEMS[0])
+    SYSTEMS
+        .iter()
+        .find(|system| system.name == name)
+        .unwrap_or(&SYSTEMS[0])
 }
 
 /// What a column with this name is about. The name has no blanks, signs and accents.
 pub fn column(name: &str) -> Option<Column> {
     let mut columns = SYSTEMS.iter().flat_map(|system| system.columns);
-    columns.find(|(_, names)| names.split(' ').any(|one| one == name)).map(|(column, _)| *column)
+    columns
+        .find(|(_, names)| names.split(' ').any(|one| one == name))
+        .map(|(column, _)| *column)
 }
 
 /// The column that the points of a grade book stand before, and what its system calls a new one there ([`System::points`]).
 pub fn points(names: &[String]) -> Option<(usize, &'static str)> {
-    let all =
-        SYSTEMS.iter().flat_map(|system| system.points.0.split(' ').map(|name| (name, system.points.1)));
+    let all = SYSTEMS.iter().flat_map(|system| {
+        system
+            .points
+            .0
+            .split(' ')
+            .map(|name| (name, system.points.1))
+    });
     let mut all = all.filter(|(name, _)| !name.is_empty());
     all.find_map(|(before, new)| Some((names.iter().position(|name| name == before)?, new)))
 }

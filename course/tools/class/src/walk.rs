@@ -22,17 +22,30 @@ pub struct Found {
 
 /// Reads a folder, and those in it that hold the hand-ins of several students. Passes over `ignored`. `is_student`: whether somebody on the
 /// roster has this name.
-pub fn find(folder: &Path, ignored: &[PathBuf], is_student: Option<&dyn Fn(&str) -> bool>) -> Result<Found> {
-    let above = folder.canonicalize().with_context(|| format!("cannot find {}", folder.display()))?;
+pub fn find(
+    folder: &Path,
+    ignored: &[PathBuf],
+    is_student: Option<&dyn Fn(&str) -> bool>,
+) -> Result<Found> {
+    let above = folder
+        .canonicalize()
+        .with_context(|| format!("cannot find {}", folder.display()))?;
     let ignored = ignored.iter().filter_map(|path| path.canonicalize().ok());
-    let seen = ignored.chain(above.ancestors().map(Path::to_path_buf)).collect();
-    let mut walk = Walk { is_student, seen, found: Found::default() };
+    let seen = ignored
+        .chain(above.ancestors().map(Path::to_path_buf))
+        .collect();
+    let mut walk = Walk {
+        is_student,
+        seen,
+        found: Found::default(),
+    };
     walk.read(folder, "", false)?;
     let all = walk.found.handins.clone();
     for handin in &mut walk.found.handins {
         // Their results are files, whose names may differ in more than the case only.
         let own = handin.student.to_lowercase();
-        let is_other = |other: &Handin| other.student.to_lowercase() == own && other.place != handin.place;
+        let is_other =
+            |other: &Handin| other.student.to_lowercase() == own && other.place != handin.place;
         if !handin.place.is_empty() && all.iter().any(is_other) {
             handin.student = format!("{} ({})", handin.student, handin.place);
         }
@@ -53,23 +66,28 @@ struct Walk<'a> {
 
 impl Walk<'_> {
     fn read(&mut self, folder: &Path, section: &str, is_late: bool) -> Result<()> {
-        let mut entries = entries(folder).with_context(|| format!("cannot read {}", folder.display()))?;
+        let mut entries =
+            entries(folder).with_context(|| format!("cannot read {}", folder.display()))?;
         entries.retain(|path| path.canonicalize().is_ok_and(|path| self.seen.insert(path)));
         let (mut handins, others) = match self.export(folder, &entries) {
             Some((system, form)) => {
-                let (own, others) = entries.into_iter().partition(|path| form.is_match(&name(path)));
+                let (own, others) = entries
+                    .into_iter()
+                    .partition(|path| form.is_match(&name(path)));
                 (exported(system, &form, folder, own), others)
             }
             None => (Vec::new(), entries),
         };
         // An archive in a folder can have the student's name, or the folder has it.
-        let has_sections = self.is_student.is_some() || others.iter().any(|path| self.holds(path) > 1);
+        let has_sections =
+            self.is_student.is_some() || others.iter().any(|path| self.holds(path) > 1);
         for path in others {
             let name = name(&path);
             let student = if path.is_dir() { &name } else { stem(&name) };
             let is_own = self.is_students(&path);
             if !is_own
-                && (self.is_section(&path) || has_sections && self.holds(&path) == 1 && !is_handin(&path))
+                && (self.is_section(&path)
+                    || has_sections && self.holds(&path) == 1 && !is_handin(&path))
             {
                 let section = if says_late(&path) { section } else { &name };
                 self.read(&path, section, is_late || says_late(&path))?;
@@ -86,13 +104,24 @@ impl Walk<'_> {
                 let (authors, is_late) = (vec![vec![(Kind::Whole, student.clone())]], false);
                 let paths = vec![path];
                 if paths[0].exists() {
-                    handins.push(Handin { student, authors, paths, system, time, is_late, number: 0, place });
+                    handins.push(Handin {
+                        student,
+                        authors,
+                        paths,
+                        system,
+                        time,
+                        is_late,
+                        number: 0,
+                        place,
+                    });
                 }
             } else {
                 self.found.aside.push(path);
             }
         }
-        handins.iter_mut().for_each(|handin| handin.is_late |= is_late);
+        handins
+            .iter_mut()
+            .for_each(|handin| handin.is_late |= is_late);
         self.found.handins.extend(handins);
         Ok(())
     }
@@ -117,14 +146,20 @@ impl Walk<'_> {
     fn export(&self, folder: &Path, entries: &[PathBuf]) -> Option<(&'static System, Regex)> {
         let names: Vec<String> = entries.iter().map(|path| name(path)).collect();
         let is_export = |(_, form): &&(&System, Regex)| {
-            let own: Vec<Captures<'_>> = names.iter().filter_map(|name| form.captures(name)).collect();
+            let own: Vec<Captures<'_>> = names
+                .iter()
+                .filter_map(|name| form.captures(name))
+                .collect();
             let (mut people, mut files) = (HashMap::new(), HashSet::new());
             let is_sound = |parts: &Captures<'_>| {
                 let part = |key| parts.name(key).map(|part| part.as_str().to_string());
                 let person = part("name");
-                person.as_ref().is_none_or(|name| name.contains(char::is_alphabetic))
+                person
+                    .as_ref()
+                    .is_none_or(|name| name.contains(char::is_alphabetic))
                     && part("file").is_none_or(|file| files.insert(file))
-                    && part("id").is_none_or(|id| *people.entry(id).or_insert(person.clone()) == person)
+                    && part("id")
+                        .is_none_or(|id| *people.entry(id).or_insert(person.clone()) == person)
             };
             let is_free = |(path, name): (&PathBuf, &String)| {
                 form.is_match(name)
@@ -136,58 +171,97 @@ impl Walk<'_> {
         };
         let clones = || {
             let own_name = name(&folder.canonicalize().ok()?);
-            let assignment =
-                own_name.strip_suffix("-submissions").map(str::to_string).or_else(|| shared(entries))?;
+            let assignment = own_name
+                .strip_suffix("-submissions")
+                .map(str::to_string)
+                .or_else(|| shared(entries))?;
             Some((
                 system("GitHub Classroom"),
                 Regex::new(&format!("^{}-(?<login>.+)$", escape(&assignment))).ok()?,
             ))
         };
-        FORMS.iter().find(is_export).cloned().or_else(|| clones().filter(|clones| is_export(&clones)))
+        FORMS
+            .iter()
+            .find(is_export)
+            .cloned()
+            .or_else(|| clones().filter(|clones| is_export(&clones)))
     }
 
     /// How many hand-ins a folder has in it; 2 stands for an export. Links are not followed.
     fn holds(&self, path: &Path) -> usize {
-        let all = if path.is_symlink() { Vec::new() } else { entries(path).unwrap_or_default() };
+        let all = if path.is_symlink() {
+            Vec::new()
+        } else {
+            entries(path).unwrap_or_default()
+        };
         match self.export(path, &all) {
             Some(_) => 2,
             None if all.iter().any(|path| path.join(VERSIONS).exists()) => 2,
             None if is_handin(path) => 1,
-            None => all.iter().map(|path| self.holds(path) + usize::from(is_archive(&name(path)))).sum(),
+            None => all
+                .iter()
+                .map(|path| self.holds(path) + usize::from(is_archive(&name(path))))
+                .sum(),
         }
     }
 
     /// Whether a folder has the hand-ins of several students.
     fn is_section(&self, path: &Path) -> bool {
-        path.is_dir() && (self.holds(path) > 1 || name(path).eq_ignore_ascii_case("late") && !is_handin(path))
+        path.is_dir()
+            && (self.holds(path) > 1 || name(path).eq_ignore_ascii_case("late") && !is_handin(path))
     }
 }
 
 /// The hand-ins in what a system has exported to a folder, each with all of its files.
-fn exported(system: &'static System, form: &Regex, folder: &Path, entries: Vec<PathBuf>) -> Vec<Handin> {
+fn exported(
+    system: &'static System,
+    form: &Regex,
+    folder: &Path,
+    entries: Vec<PathBuf>,
+) -> Vec<Handin> {
     let details = beside(folder, &entries);
     let mut handins: BTreeMap<(String, String), Handin> = BTreeMap::new();
     for path in entries {
         let name = name(&path);
-        let Some(parts) = form.captures(&name) else { continue };
+        let Some(parts) = form.captures(&name) else {
+            continue;
+        };
         let part = |key| parts.name(key).map_or("", |part| part.as_str());
         let (who, attempt) = (part("who"), part("attempt"));
-        let Details { authors, time: created } =
-            details.get(who).cloned().unwrap_or_else(|| Details::of(&parts));
+        let Details {
+            authors,
+            time: created,
+        } = details
+            .get(who)
+            .cloned()
+            .unwrap_or_else(|| Details::of(&parts));
         let time = created.or_else(|| time(attempt));
-        let is_certain = authors.iter().flatten().any(|(kind, _)| *kind != Kind::Name);
-        let handin =
-            handins.entry((who.to_string() + &label(&authors), attempt.to_string())).or_insert_with(|| {
-                Handin {
-                    student: if authors.is_empty() { who.to_string() } else { label(&authors) },
-                    authors,
-                    paths: Vec::new(),
-                    system,
-                    time,
-                    is_late: !part("late").is_empty(),
-                    number: time.map_or_else(|| attempt.parse().unwrap_or_default(), |time| time.as_second()),
-                    place: if is_certain { String::new() } else { who.to_string() },
-                }
+        let is_certain = authors
+            .iter()
+            .flatten()
+            .any(|(kind, _)| *kind != Kind::Name);
+        let handin = handins
+            .entry((who.to_string() + &label(&authors), attempt.to_string()))
+            .or_insert_with(|| Handin {
+                student: if authors.is_empty() {
+                    who.to_string()
+                } else {
+                    label(&authors)
+                },
+                authors,
+                paths: Vec::new(),
+                system,
+                time,
+                is_late: !part("late").is_empty(),
+                number: time.map_or_else(
+                    || attempt.parse().unwrap_or_default(),
+                    |time| time.as_second(),
+                ),
+                place: if is_certain {
+                    String::new()
+                } else {
+                    who.to_string()
+                },
             });
         handin.number = handin.number.max(part("file").parse().unwrap_or_default());
         handin.paths.push(path);
@@ -197,16 +271,33 @@ fn exported(system: &'static System, form: &Regex, folder: &Path, entries: Vec<P
 
 /// What the names of several clones begin with.
 fn shared(entries: &[PathBuf]) -> Option<String> {
-    let mut clones = entries.iter().filter(|path| path.join(".git").exists()).map(|path| name(path));
+    let mut clones = entries
+        .iter()
+        .filter(|path| path.join(".git").exists())
+        .map(|path| name(path));
     let first = clones.next()?;
-    let same = |other: String| first.bytes().zip(other.bytes()).take_while(|(a, b)| a == b).count();
-    Some(first.get(..clones.map(same).min()?)?.rsplit_once('-')?.0.to_string())
+    let same = |other: String| {
+        first
+            .bytes()
+            .zip(other.bytes())
+            .take_while(|(a, b)| a == b)
+            .count()
+    };
+    Some(
+        first
+            .get(..clones.map(same).min()?)?
+            .rsplit_once('-')?
+            .0
+            .to_string(),
+    )
 }
 
 /// The name of a file without its end, of which `.tar.gz` is one.
 fn stem(name: &str) -> &str {
     let stem = name.rsplit_once('.').map_or(name, |(stem, _)| stem);
-    stem.rsplit_once('.').filter(|(_, end)| end.eq_ignore_ascii_case("tar")).map_or(stem, |(stem, _)| stem)
+    stem.rsplit_once('.')
+        .filter(|(_, end)| end.eq_ignore_ascii_case("tar"))
+        .map_or(stem, |(stem, _)| stem)
 }
 
 /// Whether this is a source file, or a folder that has the files of one hand-in in it.
@@ -226,5 +317,7 @@ fn is_handin(path: &Path) -> bool {
 }
 
 fn says_late(path: &Path) -> bool {
-    name(path).split(|c: char| !c.is_alphanumeric()).any(|word| word.eq_ignore_ascii_case("late"))
+    name(path)
+        .split(|c: char| !c.is_alphanumeric())
+        .any(|word| word.eq_ignore_ascii_case("late"))
 }

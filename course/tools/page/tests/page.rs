@@ -1,7 +1,10 @@
 //! Uses pictures in a browser: Chromium opens a copy of the page of a failed sample test, without a window. Checks in the
 //! copy, such as `page_test.js`, use the page and write into it what they found.
 
-#![allow(clippy::unwrap_used, reason = "clippy.toml allows it in tests; this is for their helpers")]
+#![allow(
+    clippy::unwrap_used,
+    reason = "clippy.toml allows it in tests; this is for their helpers"
+)]
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -10,27 +13,54 @@ use std::process::Command;
 const BROWSERS: [&str; 4] = ["chromium", "chromium-browser", "google-chrome", "chrome"];
 
 /// The data of a test that never ran: it has each case that the checks need, at times that are known.
-const INVENTED: [(&str, &str); 2] =
-    [("data", include_str!("invented_data.json")), ("messages", include_str!("invented_messages.json"))];
+const INVENTED: [(&str, &str); 2] = [
+    ("data", include_str!("invented_data.json")),
+    ("messages", include_str!("invented_messages.json")),
+];
 
 fn browser() -> PathBuf {
     let path = std::env::var_os("PATH").unwrap_or_default();
     let folders: Vec<PathBuf> = std::env::split_paths(&path).collect();
-    let programs = BROWSERS.iter().flat_map(|name| folders.iter().map(move |folder| folder.join(name)));
+    let programs = BROWSERS
+        .iter()
+        .flat_map(|name| folders.iter().map(move |folder| folder.join(name)));
     let found = programs.into_iter().find(|program| program.is_file());
-    found.unwrap_or_else(|| panic!("none of {BROWSERS:?} is there; on Debian: apt-get install chromium"))
+    found.unwrap_or_else(|| {
+        panic!("none of {BROWSERS:?} is there; on Debian: apt-get install chromium")
+    })
 }
 
 /// The page's document, when its scripts have run, and what the browser said.
 fn document(page: &Path, profile: &Path) -> (String, String) {
     let mut command = Command::new(browser());
     // Chromium's own sandbox does not work for root. Only our page is opened.
-    command.args(["--headless", "--no-sandbox", "--disable-gpu", "--disable-quic", "--no-first-run"]);
-    command.args(["--disable-background-networking", "--disable-component-update", "--disable-sync"]);
-    command.args(["--window-size=1280,800", "--virtual-time-budget=20000", "--dump-dom"]);
+    command.args([
+        "--headless",
+        "--no-sandbox",
+        "--disable-gpu",
+        "--disable-quic",
+        "--no-first-run",
+    ]);
+    command.args([
+        "--disable-background-networking",
+        "--disable-component-update",
+        "--disable-sync",
+    ]);
+    command.args([
+        "--window-size=1280,800",
+        "--virtual-time-budget=20000",
+        "--dump-dom",
+    ]);
     command.arg(format!("--user-data-dir={}", profile.display()));
-    let output = command.arg(format!("file://{}", page.display())).output().unwrap();
-    let said = format!("{}: {}", output.status, String::from_utf8_lossy(&output.stderr));
+    let output = command
+        .arg(format!("file://{}", page.display()))
+        .output()
+        .unwrap();
+    let said = format!(
+        "{}: {}",
+        output.status,
+        String::from_utf8_lossy(&output.stderr)
+    );
     (String::from_utf8_lossy(&output.stdout).into_owned(), said)
 }
 
@@ -38,10 +68,16 @@ fn document(page: &Path, profile: &Path) -> (String, String) {
 #[track_caller]
 fn page_of(test: &str, environment: &[(&str, &str)]) -> String {
     let mut samples = Command::new(env!("CARGO_BIN_EXE_page-samples"));
-    let output = samples.args(["--exact", test]).envs(environment.iter().copied()).output().unwrap();
+    let output = samples
+        .args(["--exact", test])
+        .envs(environment.iter().copied())
+        .output()
+        .unwrap();
     let said = String::from_utf8([output.stderr, output.stdout].concat()).unwrap();
-    let page =
-        said.lines().find_map(|line| line.strip_prefix("  picture: ")).unwrap_or_else(|| panic!("{said}"));
+    let page = said
+        .lines()
+        .find_map(|line| line.strip_prefix("  picture: "))
+        .unwrap_or_else(|| panic!("{said}"));
     std::fs::read_to_string(page).unwrap()
 }
 
@@ -66,10 +102,16 @@ fn check_page(page: &str, checks: &str) {
     // Ignore the error: the browser's helpers may outlive it for a moment, and write there.
     let _ = folder.close();
 
-    let results = document.split_once("<pre id=\"results\">").and_then(|(_, rest)| rest.split_once("</pre>"));
-    let (results, _) = results.unwrap_or_else(|| panic!("the checks did not end: {document}\n{said}"));
+    let results = document
+        .split_once("<pre id=\"results\">")
+        .and_then(|(_, rest)| rest.split_once("</pre>"));
+    let (results, _) =
+        results.unwrap_or_else(|| panic!("the checks did not end: {document}\n{said}"));
     println!("{results}");
-    assert!(results.ends_with("end of the results") && !results.contains("FAILED: "), "{results}");
+    assert!(
+        results.ends_with("end of the results") && !results.contains("FAILED: "),
+        "{results}"
+    );
     assert!(results.contains("ok: "), "nothing was checked");
 }
 
@@ -89,11 +131,17 @@ fn the_pages_need_no_newer_browser_than_safari_15_0() {
     // In a regular expression a lookbehind; and what came with Safari 15.4 and later.
     let newer = "(?<= (?<! :has( .at( .findLast .hasOwn( .toReversed( .toSorted( .toSpliced( .with( structuredClone( groupBy(";
     let tools = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../tools");
-    let folders =
-        ["report/src/page", "play/src"].map(|folder| std::fs::read_dir(tools.join(folder)).unwrap());
-    let files = folders.into_iter().flatten().map(|file| file.unwrap().path());
-    let of_pages =
-        files.filter(|file| ["js", "css", "html"].iter().any(|end| file.extension().unwrap() == *end));
+    let folders = ["report/src/page", "play/src"]
+        .map(|folder| std::fs::read_dir(tools.join(folder)).unwrap());
+    let files = folders
+        .into_iter()
+        .flatten()
+        .map(|file| file.unwrap().path());
+    let of_pages = files.filter(|file| {
+        ["js", "css", "html"]
+            .iter()
+            .any(|end| file.extension().unwrap() == *end)
+    });
     let mut count = 0;
     for file in of_pages {
         let text = std::fs::read_to_string(&file).unwrap();
@@ -111,7 +159,11 @@ fn a_page_is_used_by_keyboard_and_mouse() {
         ("breaks_a_history", &[][..], include_str!("page_test.js")),
         ("exchanges_messages", &[], include_str!("messages_test.js")),
         ("elects_two_leaders", &[], include_str!("elections_test.js")),
-        ("holds_a_lock_across_an_rpc", &[("SAMPLE_LIMIT", "2")], include_str!("hang_test.js")),
+        (
+            "holds_a_lock_across_an_rpc",
+            &[("SAMPLE_LIMIT", "2")],
+            include_str!("hang_test.js"),
+        ),
     ] {
         check(test, environment, checks);
     }
@@ -120,15 +172,26 @@ fn a_page_is_used_by_keyboard_and_mouse() {
 #[test]
 #[ignore = "needs chromium; make page-check runs it"]
 fn invented_data_is_drawn_and_told() {
-    check_page(&with_data(&page_of("breaks_a_history", &[]), &INVENTED), include_str!("invented_test.js"));
+    check_page(
+        &with_data(&page_of("breaks_a_history", &[]), &INVENTED),
+        include_str!("invented_test.js"),
+    );
 }
 
 #[test]
 #[ignore = "needs chromium; make page-check runs it"]
 fn a_page_opens_at_the_failure() {
     let pages = [
-        ("panics_in_a_go_statement", &[][..], "shows('server 2', 'apply out of order')"),
-        ("leaves_a_go_statement", &[("LAB_STRICT", "1")], "shows('server 3', '1 thread is left')"),
+        (
+            "panics_in_a_go_statement",
+            &[][..],
+            "shows('server 2', 'apply out of order')",
+        ),
+        (
+            "leaves_a_go_statement",
+            &[("LAB_STRICT", "1")],
+            "shows('server 3', '1 thread is left')",
+        ),
         ("misses_an_element", &[], "$('find').value === 'x 0 1 y'"),
         (
             "panics_in_a_go_statement",
@@ -137,7 +200,14 @@ fn a_page_opens_at_the_failure() {
         ),
     ];
     // The last one needs the simulator.
-    for (test, environment, is_said) in pages.into_iter().take(3 + usize::from(harness::CAN_SIMULATE)) {
-        check(test, environment, &format!("checks(async (check) => check(`{test}`, {is_said}));"));
+    for (test, environment, is_said) in pages
+        .into_iter()
+        .take(3 + usize::from(harness::CAN_SIMULATE))
+    {
+        check(
+            test,
+            environment,
+            &format!("checks(async (check) => check(`{test}`, {is_said}));"),
+        );
     }
 }

@@ -17,8 +17,8 @@ use labgob::Bytes;
 use labrpc::{ClientEnd, Network, Server, make_service};
 use sources::persister::{self, Persister};
 use sources::raft::{
-    AppendEntriesArgs, AppendEntriesReply, ApplyMsg, Entry, Event, InstallSnapshotArgs, InstallSnapshotReply,
-    Raft, Request, RequestVoteArgs, RequestVoteReply, Timing,
+    AppendEntriesArgs, AppendEntriesReply, ApplyMsg, Entry, Event, InstallSnapshotArgs,
+    InstallSnapshotReply, Raft, Request, RequestVoteArgs, RequestVoteReply, Timing,
 };
 use std::cell::Cell;
 use std::process::ExitCode;
@@ -29,15 +29,36 @@ use std::time::{Duration, Instant};
 fn main() -> ExitCode {
     harness::run(&[
         ("stale_snapshots_are_ignored", stale_snapshots_are_ignored),
-        ("appends_from_before_the_snapshot_are_taken", appends_from_before_the_snapshot_are_taken),
-        ("entries_and_snapshots_are_applied_in_order", entries_and_snapshots_are_applied_in_order),
-        ("a_services_snapshot_takes_nothing_back", a_services_snapshot_takes_nothing_back),
-        ("a_crash_finds_log_and_snapshot_together", a_crash_finds_log_and_snapshot_together),
-        ("the_size_is_that_of_the_log_that_is_left", the_size_is_that_of_the_log_that_is_left),
+        (
+            "appends_from_before_the_snapshot_are_taken",
+            appends_from_before_the_snapshot_are_taken,
+        ),
+        (
+            "entries_and_snapshots_are_applied_in_order",
+            entries_and_snapshots_are_applied_in_order,
+        ),
+        (
+            "a_services_snapshot_takes_nothing_back",
+            a_services_snapshot_takes_nothing_back,
+        ),
+        (
+            "a_crash_finds_log_and_snapshot_together",
+            a_crash_finds_log_and_snapshot_together,
+        ),
+        (
+            "the_size_is_that_of_the_log_that_is_left",
+            the_size_is_that_of_the_log_that_is_left,
+        ),
         ("a_long_log_is_added_to", a_long_log_is_added_to),
         ("a_leader_needs_a_majority", a_leader_needs_a_majority),
-        ("one_snapshot_at_a_time_and_none_for_the_dead", one_snapshot_at_a_time_and_none_for_the_dead),
-        ("a_large_snapshot_stops_nobody", a_large_snapshot_stops_nobody),
+        (
+            "one_snapshot_at_a_time_and_none_for_the_dead",
+            one_snapshot_at_a_time_and_none_for_the_dead,
+        ),
+        (
+            "a_large_snapshot_stops_nobody",
+            a_large_snapshot_stops_nobody,
+        ),
     ])
 }
 
@@ -119,7 +140,13 @@ impl Follower {
         let rf = Raft::make_with(follows(), ends(&net, "0", 3), 0, saved.clone(), apply_ch);
         serve(&net, 0, rf.clone());
         let leader = ends(&net, "leader", 1).remove(0);
-        Follower { net, rf, saved, applied, leader }
+        Follower {
+            net,
+            rf,
+            saved,
+            applied,
+            leader,
+        }
     }
 
     /// Sends the entries with these indexes, all of them committed. Returns whether they are accepted.
@@ -138,12 +165,24 @@ impl Follower {
     /// accepted.
     fn append_in(&self, term: u64, prev: (usize, u64), last: usize, leader_commit: usize) -> bool {
         let (prev_log_index, prev_log_term) = prev;
-        let entry = |i: usize| Entry { term, command: command(i) };
+        let entry = |i: usize| Entry {
+            term,
+            command: command(i),
+        };
         let entries = (prev_log_index + 1..=last).map(entry).collect();
-        let args =
-            AppendEntriesArgs { term, leader_id: 1, prev_log_index, prev_log_term, entries, leader_commit };
+        let args = AppendEntriesArgs {
+            term,
+            leader_id: 1,
+            prev_log_index,
+            prev_log_term,
+            entries,
+            leader_commit,
+        };
         let mut reply = AppendEntriesReply::default();
-        assert!(self.leader.call("Raft.AppendEntries", &args, &mut reply), "no reply to an append");
+        assert!(
+            self.leader.call("Raft.AppendEntries", &args, &mut reply),
+            "no reply to an append"
+        );
         reply.success
     }
 
@@ -156,16 +195,28 @@ impl Follower {
             last_included_term: TERM,
             data: command(index),
         };
-        let reply = self.leader.go::<_, InstallSnapshotReply>("Raft.InstallSnapshot", &args);
-        let reply = reply.recv_timeout(PATIENCE).expect("a handler never waits for the service");
+        let reply = self
+            .leader
+            .go::<_, InstallSnapshotReply>("Raft.InstallSnapshot", &args);
+        let reply = reply
+            .recv_timeout(PATIENCE)
+            .expect("a handler never waits for the service");
         assert_eq!(reply.expect("no reply to a snapshot").term, TERM);
     }
 
     /// Asks for a vote for a candidate with a longer log. Returns whether it is granted.
     fn ask_vote(&self, candidate_id: usize, term: u64) -> bool {
-        let args = RequestVoteArgs { term, candidate_id, last_log_index: 100_000, last_log_term: TERM };
+        let args = RequestVoteArgs {
+            term,
+            candidate_id,
+            last_log_index: 100_000,
+            last_log_term: TERM,
+        };
         let mut reply = RequestVoteReply::default();
-        assert!(self.leader.call("Raft.RequestVote", &args, &mut reply), "no reply to a candidate");
+        assert!(
+            self.leader.call("Raft.RequestVote", &args, &mut reply),
+            "no reply to a candidate"
+        );
         reply.vote_granted
     }
 
@@ -173,7 +224,8 @@ impl Follower {
     fn expect(&self, wanted: impl IntoIterator<Item = Applied>) {
         for wanted in wanted {
             let msg = self.applied.recv_timeout(PATIENCE);
-            let msg = msg.unwrap_or_else(|_| panic!("expected {wanted:?}, and nothing was applied"));
+            let msg =
+                msg.unwrap_or_else(|_| panic!("expected {wanted:?}, and nothing was applied"));
             let got = match (msg.command_valid, msg.snapshot_valid) {
                 (true, false) => E(msg.command_index),
                 (false, true) => S(msg.snapshot_index),
@@ -181,7 +233,11 @@ impl Follower {
             };
             assert_eq!(got, wanted);
             let (E(index) | S(index)) = got;
-            let content = if msg.command_valid { &msg.command } else { &msg.snapshot };
+            let content = if msg.command_valid {
+                &msg.command
+            } else {
+                &msg.snapshot
+            };
             assert_eq!(*content, command(index), "{got:?} holds something else");
         }
     }
@@ -195,7 +251,9 @@ impl Follower {
 }
 
 fn command(index: usize) -> Bytes {
-    labgob::encode(&index).expect("a number can be encoded").into()
+    labgob::encode(&index)
+        .expect("a number can be encoded")
+        .into()
 }
 
 fn stale_snapshots_are_ignored() {
@@ -205,8 +263,15 @@ fn stale_snapshots_are_ignored() {
     // All of their entries are committed on this server.
     server.install(TERM, 5);
     server.install(TERM, 10);
-    assert_eq!(server.saved.snapshot_size(), 0, "a stale snapshot was saved");
-    assert!(server.append(6, 11), "the log has lost entry 5 or a later one");
+    assert_eq!(
+        server.saved.snapshot_size(),
+        0,
+        "a stale snapshot was saved"
+    );
+    assert!(
+        server.append(6, 11),
+        "the log has lost entry 5 or a later one"
+    );
     server.expect([E(11)]);
 
     server.install(TERM, 20);
@@ -214,7 +279,11 @@ fn stale_snapshots_are_ignored() {
     // An older snapshot arrives later, and one from a deposed leader.
     server.install(TERM, 15);
     server.install(TERM - 1, 30);
-    assert_eq!(server.saved.read_snapshot(), command(20), "a stale snapshot was saved");
+    assert_eq!(
+        server.saved.read_snapshot(),
+        command(20),
+        "a stale snapshot was saved"
+    );
     server.apply(21, 21);
     server.stop();
 }
@@ -226,8 +295,14 @@ fn appends_from_before_the_snapshot_are_taken() {
     server.expect([E(1)]);
     server.install(TERM, 20);
     // These appends were sent before the snapshot; one also has entries that follow the snapshot.
-    assert!(server.append(4, 10), "an append whose entries are all in the snapshot is refused");
-    assert!(server.append(11, 25), "an append that begins in the snapshot is refused");
+    assert!(
+        server.append(4, 10),
+        "an append whose entries are all in the snapshot is refused"
+    );
+    assert!(
+        server.append(11, 25),
+        "an append that begins in the snapshot is refused"
+    );
     assert!(!server.append(28, 30), "an append after a gap is accepted");
     server.expect([E(2), E(3), S(20)]);
     server.expect((21..=25).map(E));
@@ -254,7 +329,11 @@ fn a_services_snapshot_takes_nothing_back() {
     server.rf.snapshot(6, command(6));
     // An older snapshot: the service was slow, or the leader's snapshot was faster.
     server.rf.snapshot(4, command(4));
-    assert_eq!(server.saved.read_snapshot(), command(6), "an older snapshot was saved");
+    assert_eq!(
+        server.saved.read_snapshot(),
+        command(6),
+        "an older snapshot was saved"
+    );
     // No entry is applied twice, and no entry after the snapshot is lost.
     server.apply(11, 11);
     server.rf.snapshot(11, command(11));
@@ -269,7 +348,9 @@ fn a_crash_finds_log_and_snapshot_together() {
     let saved = Arc::downgrade(&server.saved);
     server.saved.after_save(move || {
         let copy = saved.upgrade().map(|saved| saved.copy());
-        saves.send(copy.expect("the persister exists while it is in use")).expect("the test receives");
+        saves
+            .send(copy.expect("the persister exists while it is in use"))
+            .expect("the test receives");
     });
     server.apply(1, 5);
     server.rf.snapshot(3, command(3));
@@ -285,8 +366,11 @@ fn a_crash_finds_log_and_snapshot_together() {
     for copy in copies {
         let begins = copy.read_snapshot();
         let server = Follower::start(copy);
-        let first =
-            if begins.is_empty() { 0 } else { labgob::decode(&begins).expect("a snapshot is an index") };
+        let first = if begins.is_empty() {
+            0
+        } else {
+            labgob::decode(&begins).expect("a snapshot is an index")
+        };
         if first > 0 {
             server.expect([S(first)]);
         }
@@ -309,15 +393,27 @@ fn the_size_is_that_of_the_log_that_is_left() {
     server.append(2, 50);
     assert_eq!(size(), one + 49 * ENTRY);
     server.append(51, 100);
-    assert_eq!(size(), one + 99 * ENTRY, "the size depends on how the entries were sent");
+    assert_eq!(
+        size(),
+        one + 99 * ENTRY,
+        "the size depends on how the entries were sent"
+    );
     server.expect((1..=100).map(E));
     server.rf.snapshot(90, command(90));
-    assert!(size() < one + 10 * ENTRY, "{} bytes for ten entries", size());
+    assert!(
+        size() < one + 10 * ENTRY,
+        "{} bytes for ten entries",
+        size()
+    );
     let ten = size();
 
     // A new vote and term replace the old ones.
     (TERM + 1..TERM + 101).for_each(|term| assert!(server.ask_vote(2, term)));
-    assert!(size() <= ten + 1, "{} bytes after a hundred votes, {ten} before", size());
+    assert!(
+        size() <= ten + 1,
+        "{} bytes after a hundred votes, {ten} before",
+        size()
+    );
     server.stop();
 }
 
@@ -336,9 +432,18 @@ fn a_long_log_is_added_to() {
     server.stop();
 
     let server = Follower::start(saved);
-    assert!(!server.ask_vote(1, TERM + 1), "the server has voted for 2 in this term");
-    assert!(!server.append_in(TERM + 1, (3002, TERM), 3002, 10), "a deleted entry is back");
-    assert!(server.append_in(TERM + 1, (3001, TERM + 1), 3002, 3002), "the last entry is lost");
+    assert!(
+        !server.ask_vote(1, TERM + 1),
+        "the server has voted for 2 in this term"
+    );
+    assert!(
+        !server.append_in(TERM + 1, (3002, TERM), 3002, 10),
+        "a deleted entry is back"
+    );
+    assert!(
+        server.append_in(TERM + 1, (3001, TERM + 1), 3002, 3002),
+        "the last entry is lost"
+    );
     server.expect((1..=3002).map(E));
     server.stop();
 }
@@ -356,9 +461,24 @@ thread_local! {
 
 impl Stepped {
     fn new() -> Stepped {
-        let (net, timing) = (Network::new(), Timing { clock: || CLOCK.get(), ..Timing::default() });
-        let rf = Raft::new(timing, ends(&net, "0", 5), 0, Arc::new(Persister::new()), unbounded().0);
-        Stepped { rf, open: Vec::new() }
+        let (net, timing) = (
+            Network::new(),
+            Timing {
+                clock: || CLOCK.get(),
+                ..Timing::default()
+            },
+        );
+        let rf = Raft::new(
+            timing,
+            ends(&net, "0", 5),
+            0,
+            Arc::new(Persister::new()),
+            unbounded().0,
+        );
+        Stepped {
+            rf,
+            open: Vec::new(),
+        }
     }
 
     /// Lets this time pass, and then the server do what is due. Returns what it sends to whom.
@@ -368,10 +488,21 @@ impl Stepped {
     }
 
     /// Answers the last request to each of these servers. None: the requests are lost. Returns what the server sends then.
-    fn answer<const N: usize>(&mut self, peers: [usize; N], yes: Option<bool>) -> Vec<(usize, &'static str)> {
-        let lacks_all = AppendEntriesReply { conflict_index: 1, ..AppendEntriesReply::default() };
+    fn answer<const N: usize>(
+        &mut self,
+        peers: [usize; N],
+        yes: Option<bool>,
+    ) -> Vec<(usize, &'static str)> {
+        let lacks_all = AppendEntriesReply {
+            conflict_index: 1,
+            ..AppendEntriesReply::default()
+        };
         let events = peers.map(|peer| {
-            let last = self.open.iter().rposition(|(to, _)| *to == peer).expect("a request to it is open");
+            let last = self
+                .open
+                .iter()
+                .rposition(|(to, _)| *to == peer)
+                .expect("a request to it is open");
             match self.open.remove(last).1 {
                 Request::Vote(RequestVoteArgs { term, .. }) => {
                     let reply = yes.map(|vote_granted| RequestVoteReply { term, vote_granted });
@@ -379,7 +510,11 @@ impl Stepped {
                 }
                 Request::Append(AppendEntriesArgs { term, .. }, sent)
                 | Request::Snapshot(InstallSnapshotArgs { term, .. }, sent) => {
-                    let reply = yes.map(|success| AppendEntriesReply { term, success, ..lacks_all.clone() });
+                    let reply = yes.map(|success| AppendEntriesReply {
+                        term,
+                        success,
+                        ..lacks_all.clone()
+                    });
                     Event::Append { peer, sent, reply }
                 }
             }
@@ -400,16 +535,31 @@ impl Stepped {
 
 fn a_leader_needs_a_majority() {
     let mut server = Stepped::new();
-    assert_eq!(server.pass(299), [], "an election before the election timeout");
+    assert_eq!(
+        server.pass(299),
+        [],
+        "an election before the election timeout"
+    );
     assert_eq!(server.pass(301), [1, 2, 3, 4].map(|peer| (peer, "vote")));
     for (peer, vote) in [(1, Some(true)), (2, Some(false)), (3, None)] {
-        assert_eq!(server.answer([peer], vote), [], "two votes of five are no majority");
+        assert_eq!(
+            server.answer([peer], vote),
+            [],
+            "two votes of five are no majority"
+        );
     }
-    assert_eq!(server.answer([4], Some(true)), [1, 2, 3, 4].map(|peer| (peer, "heartbeat")));
+    assert_eq!(
+        server.answer([4], Some(true)),
+        [1, 2, 3, 4].map(|peer| (peer, "heartbeat"))
+    );
     server.pass(599);
     assert_eq!(server.rf.get_state(), (1, true));
     server.pass(1);
-    assert_eq!(server.rf.get_state(), (1, false), "it has heard from nobody");
+    assert_eq!(
+        server.rf.get_state(),
+        (1, false),
+        "it has heard from nobody"
+    );
 }
 
 fn one_snapshot_at_a_time_and_none_for_the_dead() {
@@ -430,13 +580,24 @@ fn one_snapshot_at_a_time_and_none_for_the_dead() {
     assert_eq!(server.rf.take_committed().len(), 1);
     server.rf.snapshot(1, command(1));
     server.answer([3, 4], None);
-    assert_eq!(server.pass(100)[2..], [3, 4].map(|peer| (peer, "heartbeat")), "a snapshot for the dead");
+    assert_eq!(
+        server.pass(100)[2..],
+        [3, 4].map(|peer| (peer, "heartbeat")),
+        "a snapshot for the dead"
+    );
 
     // Server 3 is back, and lacks entry 1.
     assert_eq!(server.answer([3], Some(false)), [(3, "snapshot")]);
     for _ in 0..10 {
-        assert!(server.pass(100).contains(&(3, "heartbeat")), "heartbeats go on");
-        assert_eq!(server.answer([1, 2, 3], Some(false)), [], "a second snapshot");
+        assert!(
+            server.pass(100).contains(&(3, "heartbeat")),
+            "heartbeats go on"
+        );
+        assert_eq!(
+            server.answer([1, 2, 3], Some(false)),
+            [],
+            "a second snapshot"
+        );
     }
     server.answer([3], Some(true));
     server.rf.start(&2_usize);
@@ -454,13 +615,21 @@ impl Member {
     fn start(net: &Network, i: usize, timing: Timing) -> Member {
         let saved = Arc::new(Persister::new());
         let (apply_ch, applied) = unbounded();
-        let rf = Raft::make_with(timing, ends(net, &i.to_string(), 3), i, saved.clone(), apply_ch);
+        let rf = Raft::make_with(
+            timing,
+            ends(net, &i.to_string(), 3),
+            i,
+            saved.clone(),
+            apply_ch,
+        );
         serve(net, i, rf.clone());
         Member { rf, saved, applied }
     }
 
     fn next(&self) -> ApplyMsg {
-        self.applied.recv_timeout(PATIENCE).expect("something is applied")
+        self.applied
+            .recv_timeout(PATIENCE)
+            .expect("something is applied")
     }
 }
 
@@ -468,7 +637,9 @@ impl Member {
 fn memory() -> Option<[usize; 2]> {
     let status = std::fs::read_to_string("/proc/self/status").ok()?;
     let field = |name: &str| {
-        let line = status.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(':'))?;
+        let line = status
+            .lines()
+            .find_map(|line| line.strip_prefix(name)?.strip_prefix(':'))?;
         line.split_whitespace().next()?.parse::<usize>().ok()
     };
     Some([field("VmRSS")? >> 10, field("VmHWM")? >> 10])
@@ -484,17 +655,24 @@ fn a_large_snapshot_stops_nobody() {
     const MIB: usize = 100;
     const COMMANDS: usize = 200;
     let net = Network::new();
-    let members = [Member::start(&net, 0, leads()), Member::start(&net, 1, follows())];
+    let members = [
+        Member::start(&net, 0, leads()),
+        Member::start(&net, 1, follows()),
+    ];
     wait_until_it_leads(&members[0].rf);
     let agree = || {
         let (index, _, is_leader) = members[0].rf.start(&0_usize);
         assert!(is_leader, "the leader has changed");
-        members.iter().for_each(|member| assert_eq!(member.next().command_index, index));
+        members
+            .iter()
+            .for_each(|member| assert_eq!(member.next().command_index, index));
         index
     };
     let index = agree();
     let snapshot: Bytes = vec![7; MIB << 20].into();
-    members.iter().for_each(|member| member.rf.snapshot(index, snapshot.clone()));
+    members
+        .iter()
+        .for_each(|member| member.rf.snapshot(index, snapshot.clone()));
     drop(snapshot);
     forget_peak();
     let before = memory();
@@ -510,7 +688,10 @@ fn a_large_snapshot_stops_nobody() {
         if took.is_none() && new.saved.snapshot_size() > 0 {
             took = Some((begun.elapsed().as_millis(), during));
         }
-        assert!(begun.elapsed() < PATIENCE || took.is_some(), "the snapshot is not installed");
+        assert!(
+            begun.elapsed() < PATIENCE || took.is_some(),
+            "the snapshot is not installed"
+        );
     }
     let msg = new.next();
     assert!(msg.snapshot_valid && msg.snapshot_index == index && msg.snapshot.len() == MIB << 20);
@@ -526,6 +707,9 @@ fn a_large_snapshot_stops_nobody() {
             "more is in memory than the request and what is decoded from it"
         );
     }
-    members.iter().chain([&new]).for_each(|member| member.rf.kill());
+    members
+        .iter()
+        .chain([&new])
+        .for_each(|member| member.rf.kill());
     net.cleanup();
 }

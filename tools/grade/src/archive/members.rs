@@ -35,12 +35,17 @@ const OTHER_FORMATS: [(&[u8], &str); 7] = [
 
 /// The ends of the names of archives. Those of the second list are refused, with the cause.
 const ARCHIVES: [&str; 4] = [".tar", ".tar.gz", ".tgz", ".zip"];
-const OTHER_ARCHIVES: [&str; 9] = [".7z", ".rar", ".xz", ".txz", ".bz2", ".tbz2", ".zst", ".z", ".lz4"];
+const OTHER_ARCHIVES: [&str; 9] = [
+    ".7z", ".rar", ".xz", ".txz", ".bz2", ".tbz2", ".zst", ".z", ".lz4",
+];
 
 /// Whether a file with this name can be a hand-in as a whole.
 pub fn is_archive(name: &str) -> bool {
     let name = name.to_lowercase();
-    ARCHIVES.iter().chain(&OTHER_ARCHIVES).any(|end| name.ends_with(end))
+    ARCHIVES
+        .iter()
+        .chain(&OTHER_ARCHIVES)
+        .any(|end| name.ends_with(end))
 }
 
 pub(super) fn is_source(name: &str) -> bool {
@@ -70,7 +75,12 @@ enum Content {
 
 impl Member {
     fn new(name: String, time: u64, content: Content) -> Member {
-        Member { path: plain(&name), name, time, content }
+        Member {
+            path: plain(&name),
+            name,
+            time,
+            content,
+        }
     }
 
     /// The file or the folder at `path` on the disk.
@@ -110,9 +120,9 @@ impl Member {
     /// The members of the archive that this file is.
     pub fn unpacked(&self) -> Result<Vec<Member>> {
         match &self.content {
-            Content::OnDisk(path) => {
-                in_archive(File::open(path).with_context(|| format!("{:?} cannot be read.", self.name))?)
-            }
+            Content::OnDisk(path) => in_archive(
+                File::open(path).with_context(|| format!("{:?} cannot be read.", self.name))?,
+            ),
             Content::InMemory(bytes) => in_archive(Cursor::new(bytes)),
             _ => self.source().map(|_| Vec::new()),
         }
@@ -137,11 +147,17 @@ pub(super) fn plain(name: &str) -> PathBuf {
 pub(super) fn in_folder(folder: &Path, prefix: &str, members: &mut Vec<Member>) -> io::Result<()> {
     for entry in fs::read_dir(folder)? {
         let entry = entry?;
-        let (name, data) = (format!("{prefix}{}", entry.file_name().to_string_lossy()), entry.metadata()?);
+        let (name, data) = (
+            format!("{prefix}{}", entry.file_name().to_string_lossy()),
+            entry.metadata()?,
+        );
         if data.is_dir() {
             in_folder(&entry.path(), &format!("{name}/"), members)?;
         } else if data.is_file() {
-            let changed = data.modified()?.duration_since(UNIX_EPOCH).unwrap_or_default();
+            let changed = data
+                .modified()?
+                .duration_since(UNIX_EPOCH)
+                .unwrap_or_default();
             members.push(Member::on_disk(name, changed.as_secs(), &entry.path()));
         } else {
             members.push(Member::new(name, 0, Content::NotPlain));
@@ -162,7 +178,10 @@ fn in_archive(mut archive: impl Read + Seek) -> Result<Vec<Member>> {
         "The archive is larger than {} MiB; hand in your source files only.",
         LARGEST_ARCHIVE >> 20
     );
-    if let Some((_, format)) = OTHER_FORMATS.iter().find(|(magic, _)| begin.starts_with(magic)) {
+    if let Some((_, format)) = OTHER_FORMATS
+        .iter()
+        .find(|(magic, _)| begin.starts_with(magic))
+    {
         bail!("The archive is a {format} file, not a plain tar.");
     }
     if begin.starts_with(b"PK") {
@@ -186,7 +205,10 @@ fn packed(name: &str, size: u64, content: &mut dyn Read, kept: &mut u64) -> Resu
         return Ok(Content::Skipped(size));
     }
     let mut bytes = Vec::new();
-    content.take(LARGEST_KEPT + 1).read_to_end(&mut bytes).map_err(|_| damaged(Some(name)))?;
+    content
+        .take(LARGEST_KEPT + 1)
+        .read_to_end(&mut bytes)
+        .map_err(|_| damaged(Some(name)))?;
     *kept += bytes.len() as u64;
     ensure!(*kept <= LARGEST_KEPT, HOLDS_TOO_MUCH);
     Ok(Content::InMemory(bytes))
@@ -194,7 +216,9 @@ fn packed(name: &str, size: u64, content: &mut dyn Read, kept: &mut u64) -> Resu
 
 fn in_zip(archive: impl Read + Seek) -> Result<Vec<Member>> {
     let damaged = |why| match why {
-        ZipError::UnsupportedArchive(why) => anyhow!("The archive is a zip that cannot be read: {why}."),
+        ZipError::UnsupportedArchive(why) => {
+            anyhow!("The archive is a zip that cannot be read: {why}.")
+        }
         _ => anyhow!("The archive is a damaged zip; upload it again."),
     };
     let mut archive = ZipArchive::new(archive).map_err(damaged)?;
@@ -203,8 +227,9 @@ fn in_zip(archive: impl Read + Seek) -> Result<Vec<Member>> {
         // Without looking into the file, which may be packed in a way that nobody can read here.
         let file = archive.by_index_raw(i).map_err(damaged)?;
         let (name, size) = (file.name().to_string(), file.size());
-        let time =
-            file.last_modified().map_or(0, |at| u64::from(at.datepart()) << 16 | u64::from(at.timepart()));
+        let time = file.last_modified().map_or(0, |at| {
+            u64::from(at.datepart()) << 16 | u64::from(at.timepart())
+        });
         let (is_folder, is_link) = (file.is_dir() || name.ends_with('\\'), file.is_symlink());
         drop(file);
         if is_folder {
@@ -213,7 +238,12 @@ fn in_zip(archive: impl Read + Seek) -> Result<Vec<Member>> {
         let content = if is_link {
             Content::NotPlain
         } else if is_source(&name) || is_archive(&name) {
-            packed(&name, size, &mut archive.by_index(i).map_err(damaged)?, &mut kept)?
+            packed(
+                &name,
+                size,
+                &mut archive.by_index(i).map_err(damaged)?,
+                &mut kept,
+            )?
         } else {
             Content::Skipped(size)
         };
@@ -225,7 +255,9 @@ fn in_zip(archive: impl Read + Seek) -> Result<Vec<Member>> {
 /// The tar crate's own messages are left out: they quote the archive.
 fn damaged(name: Option<&str>) -> anyhow::Error {
     match name {
-        Some(name) => anyhow!("The archive is damaged or cut off at or after {name:?}; upload it again."),
+        Some(name) => {
+            anyhow!("The archive is damaged or cut off at or after {name:?}; upload it again.")
+        }
         None => anyhow!("The file is not a tar archive."),
     }
 }
@@ -238,7 +270,11 @@ fn in_tar(archive: impl Read) -> Result<Vec<Member>> {
         // What stands in a sparse file's place is not its text.
         let extensions = entry.pax_extensions().map_err(|_| damaged(Some(&name)))?;
         let is_sparse = |key: &[u8]| key.starts_with(b"GNU.sparse.");
-        let is_sparse = extensions.into_iter().flatten().flatten().any(|pair| is_sparse(pair.key_bytes()));
+        let is_sparse = extensions
+            .into_iter()
+            .flatten()
+            .flatten()
+            .any(|pair| is_sparse(pair.key_bytes()));
         let content = match entry.header().entry_type() {
             EntryType::XGlobalHeader | EntryType::Directory => continue,
             EntryType::Regular if !is_sparse => packed(&name, entry.size(), &mut entry, &mut kept)?,

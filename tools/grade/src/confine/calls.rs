@@ -6,8 +6,8 @@
 use anyhow::{Context, Result};
 use libc::{EPERM, c_long};
 use seccompiler::{
-    BpfProgram, SeccompAction, SeccompCmpArgLen, SeccompCmpOp, SeccompCondition, SeccompFilter, SeccompRule,
-    apply_filter, sock_filter,
+    BpfProgram, SeccompAction, SeccompCmpArgLen, SeccompCmpOp, SeccompCondition, SeccompFilter,
+    SeccompRule, apply_filter, sock_filter,
 };
 use std::collections::BTreeMap;
 
@@ -82,30 +82,74 @@ pub(super) fn restrict(is_test: bool) -> Result<()> {
 fn forbidden(is_test: bool) -> Result<BpfProgram> {
     let of_tests = [IN_COMPILERS, OLD_IN_COMPILERS, &[FCHMODAT2]].concat();
     let calls = ALWAYS.iter().chain(of_tests.iter().filter(|_| is_test));
-    let mut rules: BTreeMap<i64, Vec<SeccompRule>> = calls.map(|call| (*call, Vec::new())).collect();
-    rules.insert(libc::SYS_clone, NAMESPACES.iter().map(|bit| has_bit(*bit)).collect::<Result<_, _>>()?);
+    let mut rules: BTreeMap<i64, Vec<SeccompRule>> =
+        calls.map(|call| (*call, Vec::new())).collect();
+    rules.insert(
+        libc::SYS_clone,
+        NAMESPACES
+            .iter()
+            .map(|bit| has_bit(*bit))
+            .collect::<Result<_, _>>()?,
+    );
     let here = std::env::consts::ARCH.try_into()?;
-    let filter = SeccompFilter::new(rules, SeccompAction::Allow, SeccompAction::Errno(EPERM as u32), here)?;
-    filter.try_into().context("the filter of system calls is no program for this kernel")
+    let filter = SeccompFilter::new(
+        rules,
+        SeccompAction::Allow,
+        SeccompAction::Errno(EPERM as u32),
+        here,
+    )?;
+    filter
+        .try_into()
+        .context("the filter of system calls is no program for this kernel")
 }
 
 /// The calls whose first argument has this bit.
 fn has_bit(bit: i32) -> Result<SeccompRule, seccompiler::BackendError> {
     let is_set = SeccompCmpOp::MaskedEq(bit as u64);
-    SeccompRule::new(vec![SeccompCondition::new(0, SeccompCmpArgLen::Dword, is_set, bit as u64)?])
+    SeccompRule::new(vec![SeccompCondition::new(
+        0,
+        SeccompCmpArgLen::Dword,
+        is_set,
+        bit as u64,
+    )?])
 }
 
 /// Says ENOSYS, as an older kernel would, of calls that came after this filter, and of `clone3` and `openat2`: their arguments lie in
 /// memory, which a filter cannot read. The C library then does with older calls.
 fn unknown() -> BpfProgram {
-    let instruction = |code: u32, jt, jf, k| sock_filter { code: code as u16, jt, jf, k };
+    let instruction = |code: u32, jt, jf, k| sock_filter {
+        code: code as u16,
+        jt,
+        jf,
+        k,
+    };
     vec![
         // The number of the call is the first word of what a filter is given.
         instruction(libc::BPF_LD | libc::BPF_W | libc::BPF_ABS, 0, 0, 0),
-        instruction(libc::BPF_JMP | libc::BPF_JEQ | libc::BPF_K, 3, 0, libc::SYS_clone3 as u32),
-        instruction(libc::BPF_JMP | libc::BPF_JEQ | libc::BPF_K, 2, 0, libc::SYS_openat2 as u32),
-        instruction(libc::BPF_JMP | libc::BPF_JGE | libc::BPF_K, 1, 0, FIRST_UNKNOWN),
+        instruction(
+            libc::BPF_JMP | libc::BPF_JEQ | libc::BPF_K,
+            3,
+            0,
+            libc::SYS_clone3 as u32,
+        ),
+        instruction(
+            libc::BPF_JMP | libc::BPF_JEQ | libc::BPF_K,
+            2,
+            0,
+            libc::SYS_openat2 as u32,
+        ),
+        instruction(
+            libc::BPF_JMP | libc::BPF_JGE | libc::BPF_K,
+            1,
+            0,
+            FIRST_UNKNOWN,
+        ),
         instruction(libc::BPF_RET | libc::BPF_K, 0, 0, libc::SECCOMP_RET_ALLOW),
-        instruction(libc::BPF_RET | libc::BPF_K, 0, 0, libc::SECCOMP_RET_ERRNO | libc::ENOSYS as u32),
+        instruction(
+            libc::BPF_RET | libc::BPF_K,
+            0,
+            0,
+            libc::SECCOMP_RET_ERRNO | libc::ENOSYS as u32,
+        ),
     ]
 }

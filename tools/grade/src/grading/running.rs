@@ -21,7 +21,10 @@ impl Grading {
     pub(super) fn run_tests(&self, runner: &Runner<'_>, busy: Option<String>) -> Result<()> {
         let mut plan = VecDeque::from(self.plan.clone());
         let mut heading = String::new();
-        let in_the_way = || busy.or_else(|| runner.lacks_processes()).or_else(|| self.lacks_time(&plan));
+        let in_the_way = || {
+            busy.or_else(|| runner.lacks_processes())
+                .or_else(|| self.lacks_time(&plan))
+        };
         if self.options.time == Clock::Real
             && CAN_SIMULATE
             && let Some(why) = in_the_way()
@@ -45,7 +48,9 @@ impl Grading {
                 say(&format!("{heading} ({})", self.since_start()));
             }
             let shown = self.make(runner, &run, test, self.share(&run, &plan))?;
-            match judge(&run, test, shown).with_context(|| format!("{:?} has no result", test.problem))? {
+            match judge(&run, test, shown)
+                .with_context(|| format!("{:?} has no result", test.problem))?
+            {
                 Then::Counts(result) => self.graded.lock().outcomes[run.test].record(&run, result),
                 Then::Keeps(seeds) => self.graded.lock().outcomes[run.test].seeds.0 = seeds,
                 Then::Instead(other) => {
@@ -65,14 +70,19 @@ impl Grading {
     /// Lets simulation decide about the tests of the plan.
     fn simulate_all(&self, plan: &mut VecDeque<Run>) {
         let outcomes = &self.graded.lock().outcomes;
-        plan.iter_mut().for_each(|run| run.simulate(outcomes[run.test].test));
+        plan.iter_mut()
+            .for_each(|run| run.simulate(outcomes[run.test].test));
     }
 
     /// Lets real time decide about those tests of the plan that take at least as long to simulate as `slow`, which has taken too long.
     fn run_slow_ones(&self, plan: &mut VecDeque<Run>, slow: &Test) {
         let outcomes = &self.graded.lock().outcomes;
         let is_slow = |run: &&mut Run| outcomes[run.test].test.is_long || !slow.is_long;
-        for run in plan.iter_mut().filter(|run| run.why == Why::Decides && run.seeds > 0).filter(is_slow) {
+        for run in plan
+            .iter_mut()
+            .filter(|run| run.why == Why::Decides && run.seeds > 0)
+            .filter(is_slow)
+        {
             (run.seeds, run.why) = (0, Why::Replaces(Nothing::Slow(0)));
         }
     }
@@ -80,11 +90,17 @@ impl Grading {
     /// A clause if there is too little time for the plan's runs in real time.
     fn lacks_time(&self, plan: &VecDeque<Run>) -> Option<String> {
         let outcomes = &self.graded.lock().outcomes;
-        let real = plan.iter().filter(|run| run.seeds == 0 && outcomes[run.test].needs(run));
+        let real = plan
+            .iter()
+            .filter(|run| run.seeds == 0 && outcomes[run.test].needs(run));
         let needed: Duration = real.map(|run| run.reserve(outcomes[run.test].test)).sum();
         let left = self.left();
         (needed > left).then(|| {
-            format!("in real time they may need {} s, and {} s are left", needed.as_secs(), left.as_secs())
+            format!(
+                "in real time they may need {} s, and {} s are left",
+                needed.as_secs(),
+                left.as_secs()
+            )
         })
     }
 
@@ -113,7 +129,9 @@ impl Grading {
         let (later, optional) = match run.why {
             Why::Confirms => (seeds(), hunt),
             _ => {
-                let needed = deciding.iter().filter(|later| outcomes[later.test].needs(later));
+                let needed = deciding
+                    .iter()
+                    .filter(|later| outcomes[later.test].needs(later));
                 (needed.map(|later| kept(later)).sum(), seeds() + hunt)
             }
         };
@@ -146,10 +164,17 @@ impl Grading {
         }
         let watch = Watch::begin();
         let (result, output) = runner.run(test.function, share, None)?;
-        let others = result.as_ref().err().and_then(lacked).or_else(|| watch.others());
+        let others = result
+            .as_ref()
+            .err()
+            .and_then(lacked)
+            .or_else(|| watch.others());
         Ok(match result {
             Ok(pass) => {
-                say(&format!("passed, {:.1} s", pass.line.map_or(0.0, |line| line.seconds)));
+                say(&format!(
+                    "passed, {:.1} s",
+                    pass.line.map_or(0.0, |line| line.seconds)
+                ));
                 show_remarks(&pass);
                 Shown::Passed(pass)
             }
@@ -165,14 +190,23 @@ impl Grading {
     }
 
     /// Simulates a test until a seed fails, all have passed, or its share of the time is up.
-    fn simulate(&self, runner: &Runner<'_>, run: &Run, test: &Test, share: Duration) -> Result<Shown> {
+    fn simulate(
+        &self,
+        runner: &Runner<'_>,
+        run: &Run,
+        test: &Test,
+        share: Duration,
+    ) -> Result<Shown> {
         let began = Instant::now();
         let mut all = TestPass::default();
         for number in 0..run.seeds {
             let seed = run.first_seed.wrapping_add(number.into());
             let left = share.saturating_sub(began.elapsed());
             if left < TOO_SHORT {
-                say(&format!("the time is up after {number} of {} seeds", run.seeds));
+                say(&format!(
+                    "the time is up after {number} of {} seeds",
+                    run.seeds
+                ));
                 return Ok(Shown::Nothing(Nothing::NoTime(number)));
             }
             // A seed that begins late gets time enough to end.
@@ -181,17 +215,26 @@ impl Grading {
             match result {
                 Ok(pass) => {
                     show_remarks(&pass);
-                    all = TestPass { remarks: [all.remarks, pass.remarks].concat(), ..pass };
+                    all = TestPass {
+                        remarks: [all.remarks, pass.remarks].concat(),
+                        ..pass
+                    };
                 }
                 Err(TestFailure::Hung(_)) => {
-                    say(&format!("seed {seed} had not ended after {} s", began.elapsed().as_secs()));
+                    say(&format!(
+                        "seed {seed} had not ended after {} s",
+                        began.elapsed().as_secs()
+                    ));
                     return Ok(Shown::Nothing(Nothing::Slow(number)));
                 }
                 Err(failure) => {
                     say(&format!("FAILED with seed {seed}"));
                     let why = shown(&output, &failure);
                     if let Some(others) = lacked(&failure) {
-                        return Ok(Shown::Nothing(Nothing::Disturbed { failure: why, others }));
+                        return Ok(Shown::Nothing(Nothing::Disturbed {
+                            failure: why,
+                            others,
+                        }));
                     }
                     print(&report::replay(self.lab(), test.function, seed));
                     return Ok(Shown::Failed(Reason {
@@ -201,7 +244,10 @@ impl Grading {
                 }
             }
         }
-        say(&format!("passed, in {:.1} s of real time", began.elapsed().as_secs_f64()));
+        say(&format!(
+            "passed, in {:.1} s of real time",
+            began.elapsed().as_secs_f64()
+        ));
         Ok(Shown::Passed(all))
     }
 }
@@ -210,9 +256,19 @@ impl Grading {
 fn shown(output: &str, failure: &TestFailure) -> Reason {
     // The harness may have printed the reason already.
     let why = failure.to_string();
-    let output = format!("{output}\n{}", if output.contains(why.trim()) { "" } else { &why });
+    let output = format!(
+        "{output}\n{}",
+        if output.contains(why.trim()) {
+            ""
+        } else {
+            &why
+        }
+    );
     print(&foreign::quoted(&output));
-    Reason { output, ..failure.into() }
+    Reason {
+        output,
+        ..failure.into()
+    }
 }
 
 /// Prints what looked odd in a run that has passed.

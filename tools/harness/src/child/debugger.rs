@@ -17,7 +17,9 @@ static LAST: Mutex<Option<String>> = Mutex::new(None);
 pub(super) fn stops() -> bool {
     let stop = session::start().and_then(|start| start.simulation.as_ref()?.stop);
     let now = record::elapsed();
-    let Some(Stop { server, .. }) = stop.filter(|stop| now + EARLIER >= stop.at) else { return false };
+    let Some(Stop { server, .. }) = stop.filter(|stop| now + EARLIER >= stop.at) else {
+        return false;
+    };
     if server.is_some() && threads::server() != server {
         return false;
     }
@@ -26,7 +28,11 @@ pub(super) fn stops() -> bool {
     if *last == name || !is_called_by_a_student() {
         return false;
     }
-    session::say(&format!("\n{:.6} s: {}\n", now.as_secs_f64(), name.as_deref().unwrap_or_default()));
+    session::say(&format!(
+        "\n{:.6} s: {}\n",
+        now.as_secs_f64(),
+        name.as_deref().unwrap_or_default()
+    ));
     *last = name;
     true
 }
@@ -36,11 +42,17 @@ pub(super) fn stops() -> bool {
 fn is_called_by_a_student() -> bool {
     let backtrace = Backtrace::new();
     let symbols = backtrace.frames().iter().flat_map(|frame| frame.symbols());
-    let mut names = symbols.map(|symbol| symbol.name().map_or(String::new(), |name| name.to_string()));
+    let mut names =
+        symbols.map(|symbol| symbol.name().map_or(String::new(), |name| name.to_string()));
     names.any(|name| name.contains("__sanitizer_cov_trace_pc_guard"));
     let name = names.next().unwrap_or_default();
-    let is_derived = [" as ", "<impl "].iter().any(|trait_impl| name.contains(trait_impl));
+    let is_derived = [" as ", "<impl "]
+        .iter()
+        .any(|trait_impl| name.contains(trait_impl));
     // "raft::", or "raft[e3a1]::" with the hash of the crate.
-    let crate_name = name.trim_start_matches('<').split(|c: char| c != '_' && !c.is_alphanumeric()).next();
+    let crate_name = name
+        .trim_start_matches('<')
+        .split(|c: char| c != '_' && !c.is_alphanumeric())
+        .next();
     !is_derived && matches!(crate_name, Some("raft" | "kvraft"))
 }

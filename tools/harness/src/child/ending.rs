@@ -25,11 +25,24 @@ pub(super) fn conclude(time: &str, warnings: &[String]) {
         let message = line.map_or(String::new(), |line| line.to_string());
         let (trace, story) = (Trace::read(record::elapsed(), None), &Story::default());
         let (test, run, message) = (&start.test, start.simulation.as_ref(), &message);
-        let drawing = draw(&Case::of(&trace), &Outcome { test, run, has_failed: false, message, story });
+        let drawing = draw(
+            &Case::of(&trace),
+            &Outcome {
+                test,
+                run,
+                has_failed: false,
+                message,
+                story,
+            },
+        );
         print(&format!("{drawing}\n"));
     }
     // The parent may kill this process once it has the verdict, so everything is printed by now.
-    tell(Report::Passed { token: start.token.clone(), line, is_last: true });
+    tell(Report::Passed {
+        token: start.token.clone(),
+        line,
+        is_last: true,
+    });
 }
 
 /// Prints how many threads there were at most, if that is wanted.
@@ -52,7 +65,11 @@ pub(super) struct Claim {
 /// server that the calling thread works for, if any. In a simulation, call this within [`sim::outside`].
 pub(super) fn claim(server: Option<usize>) -> Claim {
     std::mem::forget(FAILING.lock().unwrap_or_else(PoisonError::into_inner));
-    Claim { at: record::elapsed(), focus: record::focus(server), is_servers: server.is_some() }
+    Claim {
+        at: record::elapsed(),
+        focus: record::focus(server),
+        is_servers: server.is_some(),
+    }
 }
 
 /// Tells the parent why the test will fail: it may be killed while it looks for the lines of a backtrace.
@@ -66,10 +83,18 @@ pub(super) fn announce(_: &Claim, message: &str) {
 }
 
 /// Fails the test and ends this process. In a simulation, call this within [`sim::outside`].
-pub(super) fn fail(Claim { at, focus, is_servers }: Claim, message: &str) -> ! {
+pub(super) fn fail(
+    Claim {
+        at,
+        focus,
+        is_servers,
+    }: Claim,
+    message: &str,
+) -> ! {
     let message = message.trim_end();
-    let property =
-        record::test().violated.map_or(String::new(), |property| format!("\nThis breaks {property}."));
+    let property = record::test().violated.map_or(String::new(), |property| {
+        format!("\nThis breaks {property}.")
+    });
     let trace = Trace::read(at, focus);
     let case = &Case::of(&trace);
     let story = report::story(case, is_servers);
@@ -83,15 +108,32 @@ pub(super) fn fail(Claim { at, focus, is_servers }: Claim, message: &str) -> ! {
         }
         None => format!("{message}{}", report::list(case, &story, debug)),
     };
-    say(&format!("  ... FAILED after {:.1} s -- {told}\n", at.as_secs_f64()));
+    say(&format!(
+        "  ... FAILED after {:.1} s -- {told}\n",
+        at.as_secs_f64()
+    ));
     print_peak();
     tell(Report::Acts(record::acts()));
     let (mistake, lacks_threads) = (story.mistake.clone(), labrpc::others_have_threads());
-    tell(Report::Failed { message: told, mistake, lacks_threads, is_last: true });
+    tell(Report::Failed {
+        message: told,
+        mistake,
+        lacks_threads,
+        is_last: true,
+    });
     // The parent has the verdict: an error in drawing the picture cannot change it.
     if let Some(start) = start().filter(|start| draws(start)) {
         let (test, run, story) = (&start.test, start.simulation.as_ref(), &story);
-        let drawing = draw(case, &Outcome { test, run, has_failed: true, message, story });
+        let drawing = draw(
+            case,
+            &Outcome {
+                test,
+                run,
+                has_failed: true,
+                message,
+                story,
+            },
+        );
         say(&format!("{drawing}\n"));
     }
     if sim::overflow().is_some() {

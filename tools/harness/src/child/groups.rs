@@ -51,24 +51,49 @@ pub(super) struct Group {
 
 /// Puts threads into groups. Threads of several servers are equal, unless `is_apart`.
 pub(super) fn groups(threads: Vec<Thread>, is_apart: impl Fn(&Group) -> bool) -> Vec<Group> {
-    let ids: Vec<usize> = threads.iter().filter_map(|thread| thread.id).take(MOST_ASKED).collect();
+    let ids: Vec<usize> = threads
+        .iter()
+        .filter_map(|thread| thread.id)
+        .take(MOST_ASKED)
+        .collect();
     let mut places: BTreeMap<usize, Vec<sim::Place>> =
         ids.iter().copied().zip(sim::whereabouts(&ids)).collect();
-    let names: BTreeMap<usize, String> =
-        threads.iter().filter_map(|thread| Some((thread.id?, thread.name.clone()))).collect();
+    let names: BTreeMap<usize, String> = threads
+        .iter()
+        .filter_map(|thread| Some((thread.id?, thread.name.clone())))
+        .collect();
     let mut groups: BTreeMap<(String, String), Group> = BTreeMap::new();
-    for Thread { id, name, server, started_at } in threads {
+    for Thread {
+        id,
+        name,
+        server,
+        started_at,
+    } in threads
+    {
         let places = id.and_then(|id| places.remove(&id)).unwrap_or_default();
         let stand = whereabouts::stand_in_the_lab(&places, started_at);
         let (servers, clients) = (BTreeSet::from_iter(server), BTreeSet::new());
-        let lock_holder = id.and_then(sim::lock_holder).and_then(|holder| names.get(&holder).cloned());
-        let new = Group { name, servers, clients, stand, lock_holder, started_at, count: 0 };
+        let lock_holder = id
+            .and_then(sim::lock_holder)
+            .and_then(|holder| names.get(&holder).cloned());
+        let new = Group {
+            name,
+            servers,
+            clients,
+            stand,
+            lock_holder,
+            started_at,
+            count: 0,
+        };
         let shared = server.and_then(|server| new.name.strip_prefix(&format!("server {server}: ")));
         let shared = shared.filter(|_| !is_apart(&new));
         // "client thread 3"
         let client = new.name.rsplit_once(' ').filter(|_| server.is_none());
         let client = client.and_then(|(name, number)| Some((name, number.parse::<usize>().ok()?)));
-        let name = shared.or(client.map(|(name, _)| name)).unwrap_or(&new.name).to_string();
+        let name = shared
+            .or(client.map(|(name, _)| name))
+            .unwrap_or(&new.name)
+            .to_string();
         let client = client.map(|(_, number)| number);
         let group = groups.entry((name.clone(), new.stand())).or_insert(new);
         group.servers.extend(server);
@@ -93,7 +118,10 @@ pub(super) fn most_frequent(texts: impl Iterator<Item = (String, usize)>) -> Vec
 impl Group {
     /// The server of these threads, if there is only one.
     pub(super) fn server(&self) -> Option<usize> {
-        self.servers.first().copied().filter(|_| self.servers.len() == 1)
+        self.servers
+            .first()
+            .copied()
+            .filter(|_| self.servers.len() == 1)
     }
 
     /// What the threads do, and where, or else where they were started; empty if neither is known.
@@ -101,7 +129,11 @@ impl Group {
         match (&self.stand, self.started_at) {
             (Some(stand), _) => format!("; {stand}"),
             (None, Some(at)) => {
-                format!("; started at {}:{}", whereabouts::short(at.file().as_ref()), at.line())
+                format!(
+                    "; started at {}:{}",
+                    whereabouts::short(at.file().as_ref()),
+                    at.line()
+                )
             }
             (None, None) => String::new(),
         }
@@ -110,10 +142,25 @@ impl Group {
 
 impl fmt::Display for Group {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Group { name, servers, clients, count, .. } = self;
-        let threads = if *count == 1 { "1 thread".to_string() } else { format!("{count} threads") };
-        let joined =
-            |numbers: &BTreeSet<usize>| numbers.iter().map(ToString::to_string).collect::<Vec<_>>().join(" ");
+        let Group {
+            name,
+            servers,
+            clients,
+            count,
+            ..
+        } = self;
+        let threads = if *count == 1 {
+            "1 thread".to_string()
+        } else {
+            format!("{count} threads")
+        };
+        let joined = |numbers: &BTreeSet<usize>| {
+            numbers
+                .iter()
+                .map(ToString::to_string)
+                .collect::<Vec<_>>()
+                .join(" ")
+        };
         let of = match (servers.len(), clients.len()) {
             (2.., _) => format!(" of servers {}", joined(servers)),
             (_, 2..) => format!(" {}", joined(clients)),

@@ -23,7 +23,9 @@ pub(super) struct Own {
 impl Own {
     /// The threads that run now. Call this before the test starts.
     pub(super) fn now() -> Own {
-        Own { ids: threads::all().into_iter().map(|(id, _)| id).collect() }
+        Own {
+            ids: threads::all().into_iter().map(|(id, _)| id).collect(),
+        }
     }
 
     /// Waits for the test's threads to end or to return to labrpc's pool; returns those that do not. None: there are none.
@@ -35,7 +37,10 @@ impl Own {
             left = self.others();
         }
         let server = left.iter().find_map(|thread| thread.server);
-        (!left.is_empty()).then(|| Offenders { text: told(left, grace), server })
+        (!left.is_empty()).then(|| Offenders {
+            text: told(left, grace),
+            server,
+        })
     }
 
     fn others(&self) -> Vec<Thread> {
@@ -47,7 +52,9 @@ impl Own {
         let tasks = groups::of_tasks(if after.is_empty() { before } else { after }, &all);
         let pool: BTreeSet<usize> = threads::of_the_pool(&all).into_values().collect();
         let is_own = |id: &usize, name: &str| self.ids.contains(id) || name.starts_with(HARNESS);
-        let others = all.iter().filter(|(id, name)| !is_own(id, name) && !pool.contains(id));
+        let others = all
+            .iter()
+            .filter(|(id, name)| !is_own(id, name) && !pool.contains(id));
         let others = others.map(|(id, name)| {
             let task = threads::started_by_server(*id, name);
             let server = task.as_ref().and_then(TaskName::server);
@@ -65,11 +72,19 @@ impl Own {
 
 /// All threads that were left behind, in words.
 fn told(left: Vec<Thread>, grace: Duration) -> String {
-    let are = if left.len() == 1 { "1 thread is".into() } else { format!("{} threads are", left.len()) };
+    let are = if left.len() == 1 {
+        "1 thread is".into()
+    } else {
+        format!("{} threads are", left.len())
+    };
     let (groups, after) = (groups::groups(left, |_| false), grace.as_secs());
-    let mut text =
-        format!("{are} left {after} s after all servers were killed and the network was cleaned up:");
-    groups.iter().take(MOST_GROUPS).for_each(|group| text += &format!("\n  {group}"));
+    let mut text = format!(
+        "{are} left {after} s after all servers were killed and the network was cleaned up:"
+    );
+    groups
+        .iter()
+        .take(MOST_GROUPS)
+        .for_each(|group| text += &format!("\n  {group}"));
     if let more @ 1.. = groups.len().saturating_sub(MOST_GROUPS) {
         text += &format!("\n  and {more} other kinds of threads");
     }

@@ -23,7 +23,9 @@ impl LockWatch {
     /// Watches from now on.
     pub fn begin() -> LockWatch {
         sim::watch_locks();
-        LockWatch { since: sim::elapsed().unwrap_or_default() }
+        LockWatch {
+            since: sim::elapsed().unwrap_or_default(),
+        }
     }
 
     /// The lock that has slowed the solution down since then, in a sentence without a full stop. None: threads have waited for locks less than
@@ -31,7 +33,10 @@ impl LockWatch {
     pub fn end(self) -> Option<String> {
         let waits = sim::lock_waits();
         // When there are enough, no more are noted.
-        let last = waits.last().filter(|_| waits.len() == sim::MOST_LOCK_WAITS).map(|wait| wait.since);
+        let last = waits
+            .last()
+            .filter(|_| waits.len() == sim::MOST_LOCK_WAITS)
+            .map(|wait| wait.since);
         let time = last.or(sim::elapsed())?.saturating_sub(self.since);
         sim::outside(|| explain(&waits, time))
     }
@@ -63,21 +68,40 @@ fn explain(waits: &[LockWait], time: Duration) -> Option<String> {
         least if least == most => most.to_string(),
         least => format!("{least} to {most}"),
     };
-    Some(format!("{function} waits {range} ms for the lock that \"{holder}\" holds while it {deed}"))
+    Some(format!(
+        "{function} waits {range} ms for the lock that \"{holder}\" holds while it {deed}"
+    ))
 }
 
 /// None: no thread of the solution waits because of another one.
-fn kind(LockWait { waiter: (waiter, at), holder: (holder, holds), .. }: &LockWait) -> Option<Kind> {
-    let (IS_BLOCKED, lines) = lines_of_solution(at)? else { return None };
+fn kind(
+    LockWait {
+        waiter: (waiter, at),
+        holder: (holder, holds),
+        ..
+    }: &LockWait,
+) -> Option<Kind> {
+    let (IS_BLOCKED, lines) = lines_of_solution(at)? else {
+        return None;
+    };
     let (deed, held_at) = lines_of_solution(holds)?;
     // The function that the solution's user has called, if the lock is taken in the same file.
     let named = |line: &&Line| line.file == lines[0].file && !line.function.is_empty();
-    let function = lines.iter().rfind(named).and_then(|line| line.function.rsplit("::").next());
+    let function = lines
+        .iter()
+        .rfind(named)
+        .and_then(|line| line.function.rsplit("::").next());
     // Tests ask for the state all the time, and nobody waits for them.
     if function == Some("get_state") && !waiter.starts_with("server ") {
         return None;
     }
     let function = function.map_or_else(|| format!("\"{waiter}\""), |name| format!("{name}()"));
-    let purpose = holder.split_once(": ").map_or(&**holder, |(_, purpose)| purpose);
-    Some((function, purpose.to_string(), format!("{deed}, {}:{}", held_at[0].file, held_at[0].line)))
+    let purpose = holder
+        .split_once(": ")
+        .map_or(&**holder, |(_, purpose)| purpose);
+    Some((
+        function,
+        purpose.to_string(),
+        format!("{deed}, {}:{}", held_at[0].file, held_at[0].line),
+    ))
 }

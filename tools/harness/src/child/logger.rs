@@ -24,7 +24,10 @@ const KEPT_LEVEL: Level = Level::Debug;
 fn line(at: Duration, record: &Record<'_>, text: String) -> LogLine {
     let task = threads::task();
     // Inside `record::on_server`, a line of a thread of the test is the server's.
-    let server = task.as_ref().and_then(TaskName::server).or_else(record::entered);
+    let server = task
+        .as_ref()
+        .and_then(TaskName::server)
+        .or_else(record::entered);
     let who = match (server, &task) {
         (Some(server), _) => Who::Server(server),
         (None, Some(task)) if threads::is_client() => Who::Client(task.to_string()),
@@ -37,14 +40,25 @@ fn line(at: Duration, record: &Record<'_>, text: String) -> LogLine {
         Some(TaskName::Other(_)) | None => "",
     };
     let has_own_topic = record.target() != record.module_path().unwrap_or_default();
-    let topic = if has_own_topic || purpose.is_empty() { last(record.target(), ':') } else { purpose };
+    let topic = if has_own_topic || purpose.is_empty() {
+        last(record.target(), ':')
+    } else {
+        purpose
+    };
     let level = match record.level() {
         Level::Error => Some(lines::Level::Error),
         Level::Warn => Some(lines::Level::Warn),
         Level::Info | Level::Debug | Level::Trace => None,
     };
     let topic = topic.replace(char::is_whitespace, "-");
-    LogLine { at, who, state: server.and_then(record::latest), topic, level, text }
+    LogLine {
+        at,
+        who,
+        state: server.and_then(record::latest),
+        topic,
+        level,
+        text,
+    }
 }
 
 /// The part of a path behind the last separator.
@@ -65,7 +79,10 @@ struct Cut {
 impl Cut {
     /// Formats a record.
     fn of(record: &Record<'_>) -> Cut {
-        let mut cut = Cut { text: String::with_capacity(LONGEST + DOTS.len()), is_whole: false };
+        let mut cut = Cut {
+            text: String::with_capacity(LONGEST + DOTS.len()),
+            is_whole: false,
+        };
         // An error means that the text is cut.
         cut.is_whole = write!(cut, "{}", record.args()).is_ok();
         cut
@@ -79,7 +96,10 @@ impl fmt::Write for Cut {
             self.text.push_str(text);
             return Ok(());
         }
-        let end = (0..=room).rev().find(|at| text.is_char_boundary(*at)).unwrap_or(0);
+        let end = (0..=room)
+            .rev()
+            .find(|at| text.is_char_boundary(*at))
+            .unwrap_or(0);
         self.text.push_str(&text[..end]);
         self.text.push_str(DOTS);
         Err(fmt::Error)
@@ -101,15 +121,34 @@ struct Logger {
 /// Makes `log` print what `RUST_LOG` asks for, keep lines if `keeps`, and trace everything if `traces`.
 pub(super) fn install(is_simulated: bool, keeps: bool, traces: bool) {
     let wanted = env_logger::Builder::from_default_env().build();
-    let stderr =
-        session::stderr().unwrap_or_else(|e| watch::fail(&format!("cannot write to standard error: {e}")));
+    let stderr = session::stderr()
+        .unwrap_or_else(|e| watch::fail(&format!("cannot write to standard error: {e}")));
     let printed = wanted.filter();
-    let kept = if keeps { KEPT_LEVEL.to_level_filter() } else { LevelFilter::Off };
+    let kept = if keeps {
+        KEPT_LEVEL.to_level_filter()
+    } else {
+        LevelFilter::Off
+    };
     // What the code under test does in a simulation must not depend on who wants to read its lines.
-    log::set_max_level(if is_simulated { LevelFilter::Trace } else { printed.max(kept) });
-    let highest = if traces { LevelFilter::Trace } else { printed.max(kept) };
+    log::set_max_level(if is_simulated {
+        LevelFilter::Trace
+    } else {
+        printed.max(kept)
+    });
+    let highest = if traces {
+        LevelFilter::Trace
+    } else {
+        printed.max(kept)
+    };
     // An error means that the code under test has set a logger of its own.
-    let _ = log::set_boxed_logger(Box::new(Logger { keeps, traces, wanted, printed, highest, stderr }));
+    let _ = log::set_boxed_logger(Box::new(Logger {
+        keeps,
+        traces,
+        wanted,
+        printed,
+        highest,
+        stderr,
+    }));
 }
 
 impl Logger {
@@ -147,7 +186,13 @@ impl Log for Logger {
                 sim::trace(format_args!("{}", cut.text));
             }
             if is_printed {
-                let whole = || if cut.is_whole { cut.text.clone() } else { record.args().to_string() };
+                let whole = || {
+                    if cut.is_whole {
+                        cut.text.clone()
+                    } else {
+                        record.args().to_string()
+                    }
+                };
                 self.print(record, whole);
             }
             if is_kept {

@@ -41,11 +41,19 @@ pub fn end_pause(i: usize) {
 
 /// The numbers of the simulated threads that work for server `i`.
 fn threads_of(i: usize) -> BTreeSet<usize> {
-    let Some(all) = sim::threads() else { return BTreeSet::new() };
-    let tasks = labrpc::running().into_iter().filter(|task| task.name.server() == Some(i));
-    let of_labrpc = groups::of_tasks(tasks.collect(), &all).into_iter().filter_map(|thread| thread.id);
+    let Some(all) = sim::threads() else {
+        return BTreeSet::new();
+    };
+    let tasks = labrpc::running()
+        .into_iter()
+        .filter(|task| task.name.server() == Some(i));
+    let of_labrpc = groups::of_tasks(tasks.collect(), &all)
+        .into_iter()
+        .filter_map(|thread| thread.id);
     // A server starts threads of labrpc's pool too, which work for others when its task has ended.
     let pool = threads::of_the_pool(&all);
-    let own = threads::heirs_of(i).into_iter().filter(|id| !pool.values().any(|other| other == id));
+    let own = threads::heirs_of(i)
+        .into_iter()
+        .filter(|id| !pool.values().any(|other| other == id));
     of_labrpc.chain(own).collect()
 }

@@ -31,7 +31,10 @@ pub(super) fn count() {
 pub(super) fn note_tasks() {
     let tasks = labrpc::running();
     if tasks.len() > BUSIEST.lock().0 {
-        *BUSIEST.lock() = (tasks.len(), most_frequent(tasks.iter().map(|task| task.name.to_string())));
+        *BUSIEST.lock() = (
+            tasks.len(),
+            most_frequent(tasks.iter().map(|task| task.name.to_string())),
+        );
     }
 }
 
@@ -47,27 +50,38 @@ pub(super) fn note_growth() {
 
 /// The largest number of threads that were counted, or that a simulation had, and what they did.
 pub(super) fn threads() -> Threads {
-    Threads { peak: PEAK.load(Ordering::Relaxed).max(sim::peak()), busy: BUSIEST.lock().1.clone() }
+    Threads {
+        peak: PEAK.load(Ordering::Relaxed).max(sim::peak()),
+        busy: BUSIEST.lock().1.clone(),
+    }
 }
 
 /// The most frequent names, without the numbers of servers.
 fn most_frequent(names: impl Iterator<Item = String>) -> Vec<String> {
     let is_number = |word: &str| word.chars().all(|c| c.is_ascii_digit());
     let purposes = names.map(|name| {
-        let purpose = name.split_once(": ").filter(|(server, _)| server.starts_with("server "));
+        let purpose = name
+            .split_once(": ")
+            .filter(|(server, _)| server.starts_with("server "));
         let words = purpose.map_or(&*name, |(_, purpose)| purpose).split(' ');
         let words = words.map(|word| if is_number(word) { "…" } else { word });
         (words.collect::<Vec<_>>().join(" "), 1)
     });
     let all = groups::most_frequent(purposes);
     let most = all.first().map_or(0, |(_, count)| *count);
-    let many = all.into_iter().take(NAMED).filter(|(_, count)| count * FEW >= most);
-    many.map(|(name, count)| format!("{count} {name}")).collect()
+    let many = all
+        .into_iter()
+        .take(NAMED)
+        .filter(|(_, count)| count * FEW >= most);
+    many.map(|(name, count)| format!("{count} {name}"))
+        .collect()
 }
 
 /// How many threads a simulation has that have not ended. Those of labrpc that wait for a task are not counted.
 pub fn busy_threads() -> usize {
-    sim::threads().map_or(0, |threads| threads.len()).saturating_sub(labrpc::idle_threads())
+    sim::threads()
+        .map_or(0, |threads| threads.len())
+        .saturating_sub(labrpc::idle_threads())
 }
 
 #[cfg(test)]
@@ -76,7 +90,12 @@ mod tests {
 
     #[test]
     fn threads_with_the_same_purpose_are_counted_together() {
-        let names = ["server 0: append to 1", "server 0: append to 2", "server 1: ticker", "client"];
+        let names = [
+            "server 0: append to 1",
+            "server 0: append to 2",
+            "server 1: ticker",
+            "client",
+        ];
         let counted = most_frequent(names.iter().map(|name| name.to_string()));
         assert_eq!(counted, ["2 append to …", "1 client", "1 ticker"]);
     }

@@ -27,7 +27,12 @@ pub fn perform(servers: usize, perform: impl Fn(&'static Act) -> bool + Send + S
         watch::fail(&e.to_string());
     }
     let perform: Arc<Perform> = Arc::new(perform);
-    let old = sim::outside(|| PERFORM.lock().unwrap_or_else(PoisonError::into_inner).replace(perform));
+    let old = sim::outside(|| {
+        PERFORM
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .replace(perform)
+    });
     // Inside the simulation, because dropping it may wake other threads.
     drop(old);
 }
@@ -44,7 +49,12 @@ pub(super) fn start() {
         for step in steps().list() {
             std::thread::sleep(step.at.saturating_sub(record::elapsed()));
             let perform = loop {
-                match sim::outside(|| PERFORM.lock().unwrap_or_else(PoisonError::into_inner).clone()) {
+                match sim::outside(|| {
+                    PERFORM
+                        .lock()
+                        .unwrap_or_else(PoisonError::into_inner)
+                        .clone()
+                }) {
                     Some(perform) => break perform,
                     // The test has not begun.
                     None => std::thread::sleep(Duration::from_millis(1)),
@@ -56,6 +66,10 @@ pub(super) fn start() {
         }
         std::thread::sleep(Duration::MAX);
     };
-    let thread = std::thread::Builder::new().name("harness-steps".to_string()).spawn(run);
-    thread.map(drop).unwrap_or_else(|e| watch::fail_to_start(&e));
+    let thread = std::thread::Builder::new()
+        .name("harness-steps".to_string())
+        .spawn(run);
+    thread
+        .map(drop)
+        .unwrap_or_else(|e| watch::fail_to_start(&e));
 }

@@ -1,6 +1,8 @@
 //! Runs a test as a simulation.
 
-use super::{debugger, ending, leftovers, logger, observer, peak, session, threads, watch, whereabouts};
+use super::{
+    debugger, ending, leftovers, logger, observer, peak, session, threads, watch, whereabouts,
+};
 use crate::test::Test;
 use labrpc::Latency;
 use report::SimulatedRun;
@@ -15,8 +17,15 @@ use std::time::Duration;
 pub fn latency() -> Latency {
     let ms = Duration::from_millis;
     let is_extra = session::start().is_some_and(|start| start.test.ends_with("_extra"));
-    let usual = if is_extra { ms(1)..=ms(2) } else { ms(3)..=ms(6) };
-    Latency { usual: sim::is_simulated().then_some(usual), ..Latency::default() }
+    let usual = if is_extra {
+        ms(1)..=ms(2)
+    } else {
+        ms(3)..=ms(6)
+    };
+    Latency {
+        usual: sim::is_simulated().then_some(usual),
+        ..Latency::default()
+    }
 }
 
 /// What the parent wants this simulation to be like, in words that the test understands. None: it says nothing.
@@ -56,22 +65,47 @@ fn fail(why: &str) -> ! {
 }
 
 /// Runs the test as a simulation. Returns a warning if there is one. Threads that are left stop with the simulation.
-pub(super) fn run(limit: Duration, (name, test): Test, run: &SimulatedRun, records: bool) -> Option<String> {
+pub(super) fn run(
+    limit: Duration,
+    (name, test): Test,
+    run: &SimulatedRun,
+    records: bool,
+) -> Option<String> {
     let trace = run.trace.as_ref().map(|path| {
-        File::create(path).unwrap_or_else(|e| watch::fail(&format!("cannot write {}: {e}", path.display())))
+        File::create(path)
+            .unwrap_or_else(|e| watch::fail(&format!("cannot write {}: {e}", path.display())))
     });
     let sites = run.sites.as_ref().map(|path| {
-        let file = File::options().read(true).write(true).create(true).truncate(false).open(path);
+        let file = File::options()
+            .read(true)
+            .write(true)
+            .create(true)
+            .truncate(false)
+            .open(path);
         file.unwrap_or_else(|e| watch::fail(&format!("cannot open {}: {e}", path.display())))
     });
     // Only a picture shows the lines of the log.
-    logger::install(true, session::start().is_some_and(session::draws), trace.is_some());
+    logger::install(
+        true,
+        session::start().is_some_and(session::draws),
+        trace.is_some(),
+    );
     if records {
         record::record_messages();
     }
-    let switcher = if run.on_kernel_threads { sim::Switcher::Kernel } else { sim::Switcher::Registers };
-    let options =
-        sim::Options { seed: run.seed, strategy: run.strategy, trace, sites, switcher, hooks: HOOKS };
+    let switcher = if run.on_kernel_threads {
+        sim::Switcher::Kernel
+    } else {
+        sim::Switcher::Registers
+    };
+    let options = sim::Options {
+        seed: run.seed,
+        strategy: run.strategy,
+        trace,
+        sites,
+        switcher,
+        hooks: HOOKS,
+    };
     let (tell, told) = std::sync::mpsc::channel();
     let is_debugged = run.stop.is_some();
     let outcome = sim::run(options, name, move || {
@@ -80,17 +114,19 @@ pub(super) fn run(limit: Duration, (name, test): Test, run: &SimulatedRun, recor
         }
         let over = Arc::new(AtomicBool::new(false));
         let ends = over.clone();
-        let watcher = std::thread::Builder::new().name("harness-watch".to_string()).spawn(move || {
-            sim::stand_by();
-            let counts = session::start().is_some_and(|start| start.wishes.counts_threads);
-            while !ends.load(Ordering::Relaxed) {
-                if counts {
-                    peak::note_tasks();
+        let watcher = std::thread::Builder::new()
+            .name("harness-watch".to_string())
+            .spawn(move || {
+                sim::stand_by();
+                let counts = session::start().is_some_and(|start| start.wishes.counts_threads);
+                while !ends.load(Ordering::Relaxed) {
+                    if counts {
+                        peak::note_tasks();
+                    }
+                    watch::look(limit);
+                    std::thread::sleep(watch::INTERVAL);
                 }
-                watch::look(limit);
-                std::thread::sleep(watch::INTERVAL);
-            }
-        });
+            });
         watcher.unwrap_or_else(|e| watch::fail_to_start(&e));
         record::start();
         observer::start();

@@ -7,7 +7,10 @@ use crossbeam_channel::{Receiver, bounded};
 pub struct Task<T>(Receiver<T>);
 
 /// Runs `f` on a thread that is reused (`labrpc::go`). `name` is what failures and reports call it: "partitioner".
-pub fn spawn<T: Send + 'static>(name: impl Into<String>, f: impl FnOnce() -> T + Send + 'static) -> Task<T> {
+pub fn spawn<T: Send + 'static>(
+    name: impl Into<String>,
+    f: impl FnOnce() -> T + Send + 'static,
+) -> Task<T> {
     let (result, task) = bounded(1);
     labrpc::go(name.into(), move || {
         // An error means that the test has dropped the task, and does not need the result.

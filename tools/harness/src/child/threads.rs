@@ -36,13 +36,17 @@ pub(super) fn heir() -> Option<sim::Begin> {
         Some(TaskName::Handler { server, svc_meth }) => {
             format!("server {server}: thread of the {svc_meth} handler").into()
         }
-        Some(TaskName::OfServer { server, purpose }) => {
-            TaskName::OfServer { server, purpose: format!("thread of {purpose}") }
-        }
+        Some(TaskName::OfServer { server, purpose }) => TaskName::OfServer {
+            server,
+            purpose: format!("thread of {purpose}"),
+        },
         Some(TaskName::Other(_)) => return None,
         None => match (HEIR.get(), record::entered()) {
             (Some(task), _) => task.clone(),
-            (None, server) => TaskName::OfServer { server: server?, purpose: "unnamed thread".into() },
+            (None, server) => TaskName::OfServer {
+                server: server?,
+                purpose: "unnamed thread".into(),
+            },
         },
     };
     Some(Box::new(|id| {
@@ -55,7 +59,9 @@ pub(super) fn heir() -> Option<sim::Begin> {
 /// The thread that has overflowed its stack. None: it is neither labrpc's nor a server's.
 pub(super) fn overflown() -> Option<TaskName> {
     let (thread, heir) = lock(&OVERFLOWN).take()?;
-    let task = labrpc::running().into_iter().find(|task| task.thread == Some(thread));
+    let task = labrpc::running()
+        .into_iter()
+        .find(|task| task.thread == Some(thread));
     task.map(|task| task.name).or_else(|| heir.cloned())
 }
 
@@ -91,13 +97,18 @@ fn lock<T>(what: &Mutex<T>) -> MutexGuard<'_, T> {
 
 /// What the calling thread does, if it runs one of labrpc's tasks, or if a server has started it.
 pub(super) fn task() -> Option<TaskName> {
-    let heir = || HEIR.get().map(|task| named(task, std::thread::current().name()));
+    let heir = || {
+        HEIR.get()
+            .map(|task| named(task, std::thread::current().name()))
+    };
     labrpc::current_task().or_else(|| sim::outside(heir))
 }
 
 /// What the calling thread does, if that is known; otherwise its name.
 pub(super) fn name() -> Option<String> {
-    task().map(|task| task.to_string()).or_else(|| std::thread::current().name().map(str::to_string))
+    task()
+        .map(|task| task.to_string())
+        .or_else(|| std::thread::current().name().map(str::to_string))
 }
 
 /// The server that the calling thread works for.
@@ -110,7 +121,9 @@ pub(super) fn server() -> Option<usize> {
 pub(super) fn runs_server(wanted: Option<usize>) -> bool {
     let server = match task() {
         None => return !is_test(),
-        Some(task) => task.server().or_else(|| record::entered().filter(|_| is_client())),
+        Some(task) => task
+            .server()
+            .or_else(|| record::entered().filter(|_| is_client())),
     };
     server.is_some() && (wanted.is_none() || wanted == server)
 }
@@ -173,7 +186,10 @@ pub(super) fn deadlock() -> Option<Offenders> {
     };
     let mut threads = Vec::new();
     for circle in &deadlocks {
-        let names: Vec<_> = circle.iter().map(|thread| name(thread.thread_id())).collect();
+        let names: Vec<_> = circle
+            .iter()
+            .map(|thread| name(thread.thread_id()))
+            .collect();
         for (i, (thread, (name, server))) in circle.iter().zip(&names).enumerate() {
             let holder = match &names[..] {
                 [_] => " that it holds itself".to_string(),
@@ -200,7 +216,10 @@ pub(super) fn of_the_pool(all: &[(usize, String)]) -> BTreeMap<usize, usize> {
     let number = |name: &str| name.strip_prefix("labrpc-")?.parse().ok();
     // A thread without a name inherits the name of the thread that starts it. Of two threads with the name of one of the pool's threads,
     // the older one is the pool's.
-    all.iter().rev().filter_map(|(id, name)| Some((number(name)?, *id))).collect()
+    all.iter()
+        .rev()
+        .filter_map(|(id, name)| Some((number(name)?, *id)))
+        .collect()
 }
 
 /// The ids and names of the threads of this process, the oldest first; empty where there is no /proc.
@@ -209,12 +228,17 @@ pub(super) fn all() -> Vec<(usize, String)> {
     if let Some(threads) = sim::threads() {
         return threads;
     }
-    let Ok(tasks) = std::fs::read_dir("/proc/self/task") else { return Vec::new() };
+    let Ok(tasks) = std::fs::read_dir("/proc/self/task") else {
+        return Vec::new();
+    };
     (tasks.flatten())
         .filter_map(|task| {
             // The name of a thread that has just ended cannot be read.
             let name = std::fs::read_to_string(task.path().join("comm")).ok()?;
-            Some((task.file_name().to_str()?.parse().ok()?, name.trim().to_string()))
+            Some((
+                task.file_name().to_str()?.parse().ok()?,
+                name.trim().to_string(),
+            ))
         })
         .collect()
 }

@@ -52,19 +52,27 @@ pub fn check_rules(breaks_rule: impl FnOnce() -> bool) {
 
 /// Fails the test because a thread cannot be started.
 pub(super) fn fail_to_start(e: &std::io::Error) -> ! {
-    fail(&format!("cannot start a thread: {e}. {}", labrpc::thread_census()))
+    fail(&format!(
+        "cannot start a thread: {e}. {}",
+        labrpc::thread_census()
+    ))
 }
 
 /// Fails the test because a thread has overflowed its stack at these places.
 pub(super) fn fail_by_overflow(mut places: Vec<sim::Place>) -> ! {
     const MOST_PLACES: usize = 8;
     let thread = threads::overflown();
-    let name = thread.as_ref().map_or("a thread".to_string(), |task| format!("thread \"{task}\""));
+    let name = thread
+        .as_ref()
+        .map_or("a thread".to_string(), |task| format!("thread \"{task}\""));
     places.retain(|place| !place.file.starts_with("/rustc"));
     places.truncate(MOST_PLACES);
     let lines = whereabouts::lines_of_the_lab(&places);
     let why = "has overflowed its stack: most likely, a function calls itself without end";
-    fail_about(thread.as_ref().and_then(TaskName::server), &format!("{name} {why}\n{lines}"))
+    fail_about(
+        thread.as_ref().and_then(TaskName::server),
+        &format!("{name} {why}\n{lines}"),
+    )
 }
 
 /// The panic hook: a panic on any thread fails the test.
@@ -77,9 +85,13 @@ pub(super) fn fail_by_panic(info: &PanicHookInfo<'_>) {
     let text = info.payload().downcast_ref::<&str>().copied();
     let text = text.or_else(|| info.payload().downcast_ref::<String>().map(String::as_str));
     let message = text.unwrap_or("(a panic without a message)");
-    let place = info.location().filter(|l| !whereabouts::is_support(l.file()));
+    let place = info
+        .location()
+        .filter(|l| !whereabouts::is_support(l.file()));
     let is_known = place.is_some();
-    let place = place.map_or(String::new(), |l| format!("\n  at {}:{}", l.file(), l.line()));
+    let place = place.map_or(String::new(), |l| {
+        format!("\n  at {}:{}", l.file(), l.line())
+    });
     if is_over() && !threads::is_test() {
         session::say(&format!(
             "warning: after the test had passed, thread \"{thread}\" panicked: {message}{place}\n"
@@ -90,8 +102,11 @@ pub(super) fn fail_by_panic(info: &PanicHookInfo<'_>) {
         }
     }
     // std's words.
-    let census =
-        if message.starts_with("failed to spawn thread") { labrpc::thread_census() } else { String::new() };
+    let census = if message.starts_with("failed to spawn thread") {
+        labrpc::thread_census()
+    } else {
+        String::new()
+    };
     let said = format!("thread \"{thread}\": {message}{place}\n");
     sim::flush_trace();
     sim::outside(|| {
@@ -130,14 +145,19 @@ pub(super) fn look(limit: Duration) {
         let [diagnosis, threads] = hang::report();
         let limit = limit.as_secs();
         let ended = record::operations(|operations| operations.ended());
-        let cost = match record::messages(|messages, _| messages.dropped() + messages.iter().count() as u64) {
+        let cost = match record::messages(|messages, _| {
+            messages.dropped() + messages.iter().count() as u64
+        }) {
             // Messages are not recorded, or no client works here.
             0 => String::new(),
             rpcs => format!(
                 "  {ended} operations have ended, for {rpcs} RPCs; `make cost` compares the solution with right ones\n"
             ),
         };
-        fail(&format!("{} {limit} seconds\n{diagnosis}{cost}{operations}{threads}", report::TOO_LONG));
+        fail(&format!(
+            "{} {limit} seconds\n{diagnosis}{cost}{operations}{threads}",
+            report::TOO_LONG
+        ));
     }
 }
 
@@ -149,14 +169,19 @@ pub(super) fn wait_for_the_others(own: &Own) -> Option<String> {
             let left = own.wait_for_the_others(STRICT_GRACE)?;
             fail_about(
                 left.server,
-                &format!("{}\nEach thread that a server starts must end soon after its kill().", left.text),
+                &format!(
+                    "{}\nEach thread that a server starts must end soon after its kill().",
+                    left.text
+                ),
             )
         }
         LeftThreads::Warn => {
             sim::outside(session::announce_pass);
             let left = own.wait_for_the_others(GRACE)?;
             let text = left.text;
-            Some(format!("{text}\n  The test has passed: as in Go, the threads of a killed server may stay."))
+            Some(format!(
+                "{text}\n  The test has passed: as in Go, the threads of a killed server may stay."
+            ))
         }
         LeftThreads::Ignore => None,
     }

@@ -14,16 +14,32 @@ fn here() -> PathBuf {
     let program = std::env::current_exe().ok();
     let package = std::env::var_os("CARGO_MANIFEST_DIR").map(PathBuf::from);
     let compiled = Path::new(env!("CARGO_MANIFEST_DIR")).to_path_buf();
-    let places: Vec<PathBuf> = package.into_iter().chain(program).chain([compiled]).collect();
+    let places: Vec<PathBuf> = package
+        .into_iter()
+        .chain(program)
+        .chain([compiled])
+        .collect();
     let mut folders = places.iter().flat_map(|place| place.ancestors());
-    let folder = folders.find(|folder| folder.join("tools/harness/src/child/whereabouts.rs").exists());
+    let folder = folders.find(|folder| {
+        folder
+            .join("tools/harness/src/child/whereabouts.rs")
+            .exists()
+    });
     folder.unwrap_or(Path::new("/")).to_path_buf()
 }
 
 /// The path of a file as seen from the workspace `lab`. None: it is no file of the workspace. The workspace may have been elsewhere when some of
 /// its crates were compiled.
 fn seen_from<'a>(lab: &Path, file: &'a Path) -> Option<&'a Path> {
-    const FOLDERS: [&str; 7] = ["labgob", "labrpc", "linearizability", "raft", "kvraft", "tools", "course"];
+    const FOLDERS: [&str; 7] = [
+        "labgob",
+        "labrpc",
+        "linearizability",
+        "raft",
+        "kvraft",
+        "tools",
+        "course",
+    ];
     let in_folder = |above: &&Path| {
         let name = above.file_name().and_then(OsStr::to_str);
         name.is_some_and(|name| FOLDERS.contains(&name))
@@ -47,15 +63,25 @@ pub(super) fn lines_of_the_lab(places: &[sim::Place]) -> String {
 pub(super) fn lines_to_look_at(backtrace: &Backtrace, is_known: bool) -> String {
     let places = places(backtrace);
     let has_none = lines_in(lab(), &places, &POOL).is_empty();
-    if is_known && has_none { String::new() } else { lines(&places, |file| !is_support(file)) }
+    if is_known && has_none {
+        String::new()
+    } else {
+        lines(&places, |file| !is_support(file))
+    }
 }
 
 /// The places of a backtrace, the innermost first.
 pub(super) fn places(backtrace: &Backtrace) -> Vec<sim::Place> {
     let symbols = backtrace.frames().iter().flat_map(|frame| frame.symbols());
     let place = |symbol: &backtrace::BacktraceSymbol| {
-        let function = symbol.name().map_or(String::new(), |name| format!("{name:#}"));
-        Some(sim::Place { file: symbol.filename()?.to_path_buf(), line: symbol.lineno()?, function })
+        let function = symbol
+            .name()
+            .map_or(String::new(), |name| format!("{name:#}"));
+        Some(sim::Place {
+            file: symbol.filename()?.to_path_buf(),
+            line: symbol.lineno()?,
+            function,
+        })
     };
     symbols.filter_map(place).collect()
 }
@@ -68,25 +94,49 @@ fn lines(places: &[sim::Place], is_wanted: fn(&str) -> bool) -> String {
     if lines.is_empty() {
         return "    (no line of the lab; or the binary has no line tables)\n".to_string();
     }
-    lines.iter().filter(|(_, line)| is_wanted(&line.file)).map(|(_, line)| format!("    {line}\n")).collect()
+    lines
+        .iter()
+        .filter(|(_, line)| is_wanted(&line.file))
+        .map(|(_, line)| format!("    {line}\n"))
+        .collect()
 }
 
 /// Those of the places that lie in the lab's files, with their numbers. Leaves out the tools, and `others`.
 fn lines_in(lab: &Path, places: &[sim::Place], others: &[&str]) -> Vec<(usize, Line)> {
     let line = |(i, place): (usize, &sim::Place)| {
         let file = seen_from(lab, &place.file)?;
-        let is_other = TOOLS.iter().chain(others).any(|other| file.starts_with(other));
+        let is_other = TOOLS
+            .iter()
+            .chain(others)
+            .any(|other| file.starts_with(other));
         let function = known_function(&place.function).to_string();
-        (!is_other).then(|| (i, Line { file: file.display().to_string(), line: place.line, function }))
+        (!is_other).then(|| {
+            (
+                i,
+                Line {
+                    file: file.display().to_string(),
+                    line: place.line,
+                    function,
+                },
+            )
+        })
     };
     places.iter().enumerate().filter_map(line).collect()
 }
 
 /// Whether a file is one that the tests share, and no test's own.
 pub(super) fn is_support(file: &str) -> bool {
-    const FILES: [&str; 7] =
-        ["appends.rs", "clerk.rs", "config.rs", "ledger.rs", "logs.rs", "servers.rs", "traffic.rs"];
-    file.rsplit_once("/tests/").is_some_and(|(_, name)| FILES.contains(&name))
+    const FILES: [&str; 7] = [
+        "appends.rs",
+        "clerk.rs",
+        "config.rs",
+        "ledger.rs",
+        "logs.rs",
+        "servers.rs",
+        "traffic.rs",
+    ];
+    file.rsplit_once("/tests/")
+        .is_some_and(|(_, name)| FILES.contains(&name))
 }
 
 /// What runs in each test, and is neither a test nor code under test.
@@ -103,7 +153,11 @@ const TOOLS: [&str; 7] = [
 /// Where the workspace of the code under test is.
 fn lab() -> &'static Path {
     static LAB: OnceLock<PathBuf> = OnceLock::new();
-    LAB.get_or_init(|| session::start().and_then(|start| start.workspace.clone()).unwrap_or_else(here))
+    LAB.get_or_init(|| {
+        session::start()
+            .and_then(|start| start.workspace.clone())
+            .unwrap_or_else(here)
+    })
 }
 
 /// The path as seen from the workspace.
@@ -131,7 +185,10 @@ impl Stand {
 
     /// The callers that are told: the innermost lines of the code under test. The tests' own code explains nothing.
     pub(super) fn callers(&self) -> impl Iterator<Item = &Line> {
-        self.callers.iter().filter(|line| !line.file.contains("/tests/")).take(CALLERS)
+        self.callers
+            .iter()
+            .filter(|line| !line.file.contains("/tests/"))
+            .take(CALLERS)
     }
 }
 
@@ -146,9 +203,17 @@ pub(super) struct Line {
 
 impl fmt::Display for Line {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Line { file, line, function } = self;
+        let Line {
+            file,
+            line,
+            function,
+        } = self;
         write!(f, "{file}:{line}")?;
-        if function.is_empty() { Ok(()) } else { write!(f, " {function}") }
+        if function.is_empty() {
+            Ok(())
+        } else {
+            write!(f, " {function}")
+        }
     }
 }
 
@@ -156,7 +221,11 @@ impl fmt::Display for Line {
 /// keeps one of them, and all of them go by the name of its function.
 fn known_function(name: &str) -> &str {
     let is_closure = name.contains("{{closure}}") || name.contains("{closure");
-    let bare = name.split('<').next().filter(|bare| !bare.is_empty()).unwrap_or(name);
+    let bare = name
+        .split('<')
+        .next()
+        .filter(|bare| !bare.is_empty())
+        .unwrap_or(name);
     if is_closure { "" } else { bare }
 }
 
@@ -171,7 +240,8 @@ impl fmt::Display for Stand {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Stand { does, at, .. } = self;
         write!(f, "{does} at {at}")?;
-        self.callers().try_for_each(|caller| write!(f, ", called from {caller}"))
+        self.callers()
+            .try_for_each(|caller| write!(f, ", called from {caller}"))
     }
 }
 
@@ -181,7 +251,11 @@ pub(super) fn stand_in_the_lab(
     places: &[sim::Place],
     started_at: Option<&'static Location<'static>>,
 ) -> Option<Stand> {
-    stand_in(lab(), places, started_at.map(|at| (Path::new(at.file()), at.line())))
+    stand_in(
+        lab(),
+        places,
+        started_at.map(|at| (Path::new(at.file()), at.line())),
+    )
 }
 
 fn stand_in(lab: &Path, places: &[sim::Place], started_at: Option<(&Path, u32)>) -> Option<Stand> {
@@ -193,7 +267,8 @@ fn stand_in(lab: &Path, places: &[sim::Place], started_at: Option<(&Path, u32)>)
     if let (Some((file, line)), Some((i, last))) = (started_at, lines.last())
         && lines.len() > 1
         && known_function(&places[*i].function).is_empty()
-        && (last.file != seen_from(lab, file).unwrap_or(file).display().to_string() || last.line < line)
+        && (last.file != seen_from(lab, file).unwrap_or(file).display().to_string()
+            || last.line < line)
     {
         lines.pop();
     }
@@ -201,14 +276,21 @@ fn stand_in(lab: &Path, places: &[sim::Place], started_at: Option<(&Path, u32)>)
     let at = lines.next()?;
     let mut callers: Vec<Line> = lines.filter(|line| *line != at).collect();
     callers.dedup();
-    Some(Stand { does: deed(&places[..innermost]), at, callers })
+    Some(Stand {
+        does: deed(&places[..innermost]),
+        at,
+        callers,
+    })
 }
 
 /// What a thread with this backtrace does, and at which line of a file that students write: "sleeps", "raft/src/raft.rs:410". None: it
 /// is in no such line.
 pub fn in_solution(places: &[sim::Place]) -> Option<(String, String)> {
     let (does, lines) = lines_of_solution(places)?;
-    Some((does.to_string(), format!("{}:{}", lines[0].file, lines[0].line)))
+    Some((
+        does.to_string(),
+        format!("{}:{}", lines[0].file, lines[0].line),
+    ))
 }
 
 /// What a thread with this backtrace does, and the lines of files that students write, the innermost first. None: there is no such line.
@@ -220,7 +302,11 @@ pub(super) fn lines_of_solution(places: &[sim::Place]) -> Option<(&'static str, 
             || !line.file.contains("/src/")
             || given.into_iter().any(|name| line.file.contains(name))
     };
-    let lines: Vec<Line> = stand.lines().filter(|line| !is_given(line)).cloned().collect();
+    let lines: Vec<Line> = stand
+        .lines()
+        .filter(|line| !is_given(line))
+        .cloned()
+        .collect();
     (!lines.is_empty()).then_some((stand.does, lines))
 }
 
@@ -228,8 +314,13 @@ pub(super) fn lines_of_solution(places: &[sim::Place]) -> Option<(&'static str, 
 /// none.
 pub(super) fn lock_at(file: &str, line: u32) -> Option<String> {
     let text = std::fs::read_to_string(lab().join(file)).ok()?;
-    let line = text.lines().nth(usize::try_from(line).ok()?.checked_sub(1)?)?;
-    let end = line.find(".lock()").or_else(|| line.find(".write()")).or_else(|| line.find(".read()"))?;
+    let line = text
+        .lines()
+        .nth(usize::try_from(line).ok()?.checked_sub(1)?)?;
+    let end = line
+        .find(".lock()")
+        .or_else(|| line.find(".write()"))
+        .or_else(|| line.find(".read()"))?;
     let is_name = |c: char| c.is_alphanumeric() || "_.[]()".contains(c);
     let begin = line[..end].rfind(|c| !is_name(c)).map_or(0, |at| at + 1);
     // After a bracket that is not closed, such as that of a call.
@@ -243,10 +334,18 @@ fn deed(calls: &[sim::Place]) -> &'static str {
     // network waits with a condition, and a channel with a lock.
     const CALLS: [(&str, &str, &str); 13] = [
         ("labrpc/src/client_end", "", ASKS),
-        ("labrpc/src/network", "cleanup", "waits for the network's end"),
+        (
+            "labrpc/src/network",
+            "cleanup",
+            "waits for the network's end",
+        ),
         ("crossbeam-channel", "select", "waits in a select"),
         ("crossbeam-channel", "send", SENDS),
-        ("crossbeam-channel", "recv", "waits for a message of a channel"),
+        (
+            "crossbeam-channel",
+            "recv",
+            "waits for a message of a channel",
+        ),
         ("mpmc", "send", SENDS),
         ("mpmc", "recv", "waits for a message of a channel"),
         ("condvar", "", "waits for a condition"),
@@ -262,8 +361,13 @@ fn deed(calls: &[sim::Place]) -> &'static str {
         };
         calls.iter().any(is_it)
     };
-    let found = CALLS.iter().find(|(file, function, _)| is_in(file, function));
-    found.map_or(if calls.is_empty() { "runs" } else { "waits" }, |(_, _, does)| *does)
+    let found = CALLS
+        .iter()
+        .find(|(file, function, _)| is_in(file, function));
+    found.map_or(
+        if calls.is_empty() { "runs" } else { "waits" },
+        |(_, _, does)| *does,
+    )
 }
 
 #[cfg(test)]
@@ -271,11 +375,17 @@ mod tests {
     use super::*;
 
     fn place(file: &str, line: u32, function: &str) -> sim::Place {
-        sim::Place { file: file.into(), line, function: function.to_string() }
+        sim::Place {
+            file: file.into(),
+            line,
+            function: function.to_string(),
+        }
     }
 
     fn told(places: &[sim::Place], started_at: Option<(&Path, u32)>) -> String {
-        stand_in(Path::new("/lab"), places, started_at).unwrap().to_string()
+        stand_in(Path::new("/lab"), places, started_at)
+            .unwrap()
+            .to_string()
     }
 
     #[test]
@@ -284,21 +394,35 @@ mod tests {
             place("/registry/parking_lot/src/raw_mutex.rs", 9, "lock_slow"),
             place("/lab/raft/src/raft.rs", 412, "lock<raft::State>"),
             place("/lab/raft/src/raft.rs", 300, "raft::Raft::request_vote"),
-            place("/lab/raft/src/raft.rs", 120, "raft::Raft::make::{{closure}}"),
-            place("/lab/labrpc/src/service.rs", 40, "labrpc::Service::dispatch"),
+            place(
+                "/lab/raft/src/raft.rs",
+                120,
+                "raft::Raft::make::{{closure}}",
+            ),
+            place(
+                "/lab/labrpc/src/service.rs",
+                40,
+                "labrpc::Service::dispatch",
+            ),
         ];
         let whole = "waits for a lock at raft/src/raft.rs:412 lock, called from raft/src/raft.rs:300 \
                      raft::Raft::request_vote, called from raft/src/raft.rs:120";
         assert_eq!(told(&places, None), whole);
-        let deep: Vec<_> = (0..9).map(|line| place("/lab/raft/src/raft.rs", line, "f")).collect();
+        let deep: Vec<_> = (0..9)
+            .map(|line| place("/lab/raft/src/raft.rs", line, "f"))
+            .collect();
         assert_eq!(told(&deep, None).matches(", called from ").count(), CALLERS);
     }
 
     #[test]
     fn lines_are_found_when_the_workspace_has_been_moved() {
-        let seen =
-            |file: &'static str| seen_from(&here(), Path::new(file)).map(|seen| seen.display().to_string());
-        assert_eq!(seen("/old/lab3/raft/src/lib.rs").as_deref(), Some("raft/src/lib.rs"));
+        let seen = |file: &'static str| {
+            seen_from(&here(), Path::new(file)).map(|seen| seen.display().to_string())
+        };
+        assert_eq!(
+            seen("/old/lab3/raft/src/lib.rs").as_deref(),
+            Some("raft/src/lib.rs")
+        );
         assert_eq!(
             seen("/home/raft/lab3/tools/harness/src/lib.rs").as_deref(),
             Some("tools/harness/src/lib.rs")
@@ -313,18 +437,33 @@ mod tests {
 
     #[test]
     fn what_the_tests_share_is_left_out() {
-        let files = ["raft/tests/config.rs", "raft/src/raft.rs", "raft/tests/test_test.rs"];
+        let files = [
+            "raft/tests/config.rs",
+            "raft/src/raft.rs",
+            "raft/tests/test_test.rs",
+        ];
         let places = files.map(|file| place(&here().join(file).to_string_lossy(), 7, "f"));
         let told = |places: &[sim::Place]| lines(places, |file| !is_support(file));
-        assert_eq!(told(&places), "    raft/src/raft.rs:7 f\n    raft/tests/test_test.rs:7 f\n");
+        assert_eq!(
+            told(&places),
+            "    raft/src/raft.rs:7 f\n    raft/tests/test_test.rs:7 f\n"
+        );
         assert_eq!(told(&places[..1]), "");
     }
 
     #[test]
     fn a_closure_that_another_stands_for_is_not_believed() {
         let places = [
-            place("/lab/kvraft/src/server.rs", 99, "kvraft::server::KVServer::apply"),
-            place("/lab/kvraft/src/server.rs", 517, "kvraft::server::another::{{closure}}"),
+            place(
+                "/lab/kvraft/src/server.rs",
+                99,
+                "kvraft::server::KVServer::apply",
+            ),
+            place(
+                "/lab/kvraft/src/server.rs",
+                517,
+                "kvraft::server::another::{{closure}}",
+            ),
         ];
         let at = |file: &'static str, line| Some((Path::new(file), line));
         let apply = "runs at kvraft/src/server.rs:99 kvraft::server::KVServer::apply";
@@ -335,6 +474,9 @@ mod tests {
         assert_eq!(told(&places, at("kvraft/src/server.rs", 515)), whole);
         assert_eq!(told(&places, None), whole);
         // Somebody may have written a function around `go`. The innermost line is the one that matters.
-        assert_eq!(told(&places[1..], at("/lab/raft/src/raft.rs", 44)), "runs at kvraft/src/server.rs:517");
+        assert_eq!(
+            told(&places[1..], at("/lab/raft/src/raft.rs", 44)),
+            "runs at kvraft/src/server.rs:517"
+        );
     }
 }

@@ -43,12 +43,24 @@ const NOT_OFFERED: [(&str, &str); 9] = [
         "-count --count -test.count",
         "repeat the command in a loop of the shell: for i in $(seq 10); do cargo test ... || break; done",
     ),
-    ("-race --race", "not needed: in safe Rust a data race does not compile"),
-    ("-timeout --timeout", "each test has a limit of its own, which cannot be changed"),
+    (
+        "-race --race",
+        "not needed: in safe Rust a data race does not compile",
+    ),
+    (
+        "-timeout --timeout",
+        "each test has a limit of its own, which cannot be changed",
+    ),
     ("-failfast -short -parallel -cover -cpu", "leave it out"),
     ("-list", "it is --list here"),
-    ("--logfile", "redirect the output instead: cargo test ... > file"),
-    ("--shuffle --shuffle-seed", "tests run in the Go lab's order, each in a process of its own"),
+    (
+        "--logfile",
+        "redirect the output instead: cargo test ... > file",
+    ),
+    (
+        "--shuffle --shuffle-seed",
+        "tests run in the Go lab's order, each in a process of its own",
+    ),
     (
         "--report-time --ensure-time --force-run-in-process --exclude-should-panic --fail-fast",
         "leave it out; each test prints how long it took",
@@ -89,8 +101,11 @@ impl Arguments {
             None => (word, None),
         };
         let has_value = attached.is_some();
-        let value =
-            || attached.or_else(|| words.next()).with_context(|| format!("{option}: its value is missing"));
+        let value = || {
+            attached
+                .or_else(|| words.next())
+                .with_context(|| format!("{option}: its value is missing"))
+        };
         match option {
             "--skip" => self.libtest.skip.push(value()?),
             "-run" | "--run" | "-test.run" => self.filters.push(value()?),
@@ -113,7 +128,10 @@ impl Arguments {
             "--test-threads" => {
                 let threads = value()?;
                 let is_number = threads.parse().is_ok_and(|threads: usize| threads > 0);
-                ensure!(is_number, "--test-threads {threads}: it must be a whole number from 1 on");
+                ensure!(
+                    is_number,
+                    "--test-threads {threads}: it must be a whole number from 1 on"
+                );
             }
             "-Z" => drop(value()?),
             _ => {
@@ -128,7 +146,8 @@ impl Arguments {
                     "--include-ignored" => self.libtest.include_ignored = true,
                     "-q" | "--quiet" => self.libtest.format = Format::Terse,
                     "-h" | "--help" => self.help = true,
-                    "--nocapture" | "--no-capture" | "--show-output" | "--test" | "-v" | "-test.v" => {}
+                    "--nocapture" | "--no-capture" | "--show-output" | "--test" | "-v"
+                    | "-test.v" => {}
                     _ if option.starts_with("-Z") => {}
                     _ => bail!(
                         "{option}: there is no such option; `cargo test -p PACKAGE -- --help` lists all"
@@ -143,17 +162,23 @@ impl Arguments {
     /// The filters that match none of these names.
     pub(super) fn unmatched<'a>(&'a self, names: &[&str]) -> Vec<&'a str> {
         let filters = self.filters.iter().map(String::as_str);
-        filters.filter(|filter| names::matching(filter, self.libtest.exact, names).is_empty()).collect()
+        filters
+            .filter(|filter| names::matching(filter, self.libtest.exact, names).is_empty())
+            .collect()
     }
 
     /// Those of these names that are wanted, in their order.
     pub(super) fn wanted<'a>(&self, names: &[&'a str]) -> Vec<&'a str> {
         let any = |filters: &[String]| -> Vec<&'a str> {
-            filters.iter().flat_map(|filter| names::matching(filter, self.libtest.exact, names)).collect()
+            filters
+                .iter()
+                .flat_map(|filter| names::matching(filter, self.libtest.exact, names))
+                .collect()
         };
         let (kept, skipped) = (any(&self.filters), any(&self.libtest.skip));
-        let is_wanted =
-            |name: &&&'a str| (self.filters.is_empty() || kept.contains(*name)) && !skipped.contains(*name);
+        let is_wanted = |name: &&&'a str| {
+            (self.filters.is_empty() || kept.contains(*name)) && !skipped.contains(*name)
+        };
         names.iter().filter(is_wanted).copied().collect()
     }
 }

@@ -20,10 +20,13 @@ pub(super) fn find(filter: &str, exact: bool) -> Option<Place> {
     // Without symbolic links, which a shell keeps in its PWD.
     let real = |name: &str| PathBuf::from(std::env::var_os(name)?).canonicalize().ok();
     let package = real("CARGO_MANIFEST_DIR")?;
-    let workspace = package.ancestors().find(|folder| folder.join("Cargo.lock").is_file())?;
+    let workspace = package
+        .ancestors()
+        .find(|folder| folder.join("Cargo.lock").is_file())?;
     let folder = real("PWD").unwrap_or_default();
-    let mut above =
-        folder.ancestors().take_while(|above| above.starts_with(workspace) && *above != workspace);
+    let mut above = folder
+        .ancestors()
+        .take_while(|above| above.starts_with(workspace) && *above != workspace);
     let is_in_a_package = above.any(|above| above.join("Cargo.toml").is_file());
     let words = parents_words();
     let mut tests = test_functions(workspace);
@@ -44,34 +47,57 @@ pub(super) fn find(filter: &str, exact: bool) -> Option<Place> {
 fn parents_words() -> Option<Vec<String>> {
     let parent = std::os::unix::process::parent_id();
     let words: Vec<String> = match std::fs::read(format!("/proc/{parent}/cmdline")) {
-        Ok(line) => {
-            line.split(|byte| *byte == 0).map(|word| String::from_utf8_lossy(word).into_owned()).collect()
-        }
+        Ok(line) => line
+            .split(|byte| *byte == 0)
+            .map(|word| String::from_utf8_lossy(word).into_owned())
+            .collect(),
         // Not Linux.
         Err(_) => {
-            let output = Command::new("ps").args(["-o", "args=", "-p", &parent.to_string()]).output().ok()?;
-            String::from_utf8_lossy(&output.stdout).split_whitespace().map(str::to_string).collect()
+            let output = Command::new("ps")
+                .args(["-o", "args=", "-p", &parent.to_string()])
+                .output()
+                .ok()?;
+            String::from_utf8_lossy(&output.stdout)
+                .split_whitespace()
+                .map(str::to_string)
+                .collect()
         }
     };
-    let is_cargo = Path::new(words.first()?).file_name()?.to_string_lossy().starts_with("cargo");
+    let is_cargo = Path::new(words.first()?)
+        .file_name()?
+        .to_string_lossy()
+        .starts_with("cargo");
     is_cargo.then_some(words)
 }
 
 /// Whether a `cargo test` with these words tests this package, which is not the one whose folder it may have been called in.
 fn tests_package(words: &[String], package: &str, is_in_a_package: bool) -> bool {
-    let options: Vec<&str> = words.iter().map(String::as_str).take_while(|word| *word != "--").collect();
+    let options: Vec<&str> = words
+        .iter()
+        .map(String::as_str)
+        .take_while(|word| *word != "--")
+        .collect();
     // "-p raft", "-praft", "--package raft" or "--package=raft".
     let values = |names: &[&str]| -> Vec<&str> {
         let value = |i: usize| {
-            let rest = names.iter().find_map(|name| options[i].strip_prefix(name))?;
-            if rest.is_empty() { options.get(i + 1).copied() } else { Some(rest.trim_start_matches('=')) }
+            let rest = names
+                .iter()
+                .find_map(|name| options[i].strip_prefix(name))?;
+            if rest.is_empty() {
+                options.get(i + 1).copied()
+            } else {
+                Some(rest.trim_start_matches('='))
+            }
         };
         (0..options.len()).filter_map(value).collect()
     };
     // A pattern, or a package with its version or place, may mean any.
-    let is_meant = |named: &&str| *named == package || named.contains(['*', '?', '[', '@', '#', '/']);
+    let is_meant =
+        |named: &&str| *named == package || named.contains(['*', '?', '[', '@', '#', '/']);
     let named = values(&["--package", "-p"]);
-    let are_all = options.iter().any(|word| ["--workspace", "--all"].contains(word));
+    let are_all = options
+        .iter()
+        .any(|word| ["--workspace", "--all"].contains(word));
     match named.is_empty() || are_all {
         true if are_all || !is_in_a_package => !values(&["--exclude"]).contains(&package),
         true => false,
@@ -88,14 +114,25 @@ struct TestFunction {
 impl TestFunction {
     /// The package that it is in, which has the name of its folder.
     fn package(&self) -> String {
-        let folder = self.file.ancestors().find(|folder| folder.join("Cargo.toml").is_file());
-        folder.and_then(Path::file_name).unwrap_or_default().to_string_lossy().into_owned()
+        let folder = self
+            .file
+            .ancestors()
+            .find(|folder| folder.join("Cargo.toml").is_file());
+        folder
+            .and_then(Path::file_name)
+            .unwrap_or_default()
+            .to_string_lossy()
+            .into_owned()
     }
 
     /// Whether the filter matches its name as libtest knows it. The name of a test in `src/` begins with its module's, and
     /// that of a documentation's example with its file's.
     fn is_matched(&self, filter: &str, exact: bool) -> bool {
-        let path = self.file.with_extension("").to_string_lossy().replace('/', "::");
+        let path = self
+            .file
+            .with_extension("")
+            .to_string_lossy()
+            .replace('/', "::");
         let full = format!("{path}::tests::{}", self.name);
         let file = self.file.to_string_lossy();
         let by_path = full.ends_with(&format!("::{filter}"))
@@ -109,8 +146,12 @@ impl TestFunction {
 /// The test functions in a folder and below. What cannot be read has none.
 fn test_functions(folder: &Path) -> Vec<TestFunction> {
     let mut found = Vec::new();
-    let Ok(entries) = std::fs::read_dir(folder) else { return found };
-    let mut paths: Vec<PathBuf> = entries.filter_map(|entry| Some(entry.ok()?.path())).collect();
+    let Ok(entries) = std::fs::read_dir(folder) else {
+        return found;
+    };
+    let mut paths: Vec<PathBuf> = entries
+        .filter_map(|entry| Some(entry.ok()?.path()))
+        .collect();
     paths.sort();
     for path in paths {
         let name = path.file_name().unwrap_or_default().to_string_lossy();
@@ -119,7 +160,10 @@ fn test_functions(folder: &Path) -> Vec<TestFunction> {
         } else if name.ends_with(".rs") {
             let text = std::fs::read_to_string(&path).unwrap_or_default();
             let names = names_of_tests(&text);
-            found.extend(names.map(|name| TestFunction { file: path.clone(), name: name.to_string() }));
+            found.extend(names.map(|name| TestFunction {
+                file: path.clone(),
+                name: name.to_string(),
+            }));
         }
     }
     found
@@ -134,7 +178,9 @@ fn names_of_tests(text: &str) -> impl Iterator<Item = &str> {
             is_next |= line == "#[test]" || line == "#[cfg_attr(rust_analyzer, test)]";
             return None;
         }
-        let name = line.strip_prefix("fn ").and_then(|rest| rest.split('(').next());
+        let name = line
+            .strip_prefix("fn ")
+            .and_then(|rest| rest.split('(').next());
         name.filter(|_| std::mem::take(&mut is_next))
     })
 }
@@ -149,9 +195,11 @@ mod tests {
             let words: Vec<String> = words.split(' ').map(str::to_string).collect();
             tests_package(&words, "kvraft", is_in_a_package)
         };
-        for all in
-            ["cargo test a", "cargo test --workspace --exclude raft a", "cargo test -p raft -pkvraft a"]
-        {
+        for all in [
+            "cargo test a",
+            "cargo test --workspace --exclude raft a",
+            "cargo test -p raft -pkvraft a",
+        ] {
             assert!(tests(all, false), "{all}");
         }
         for others in [

@@ -25,7 +25,11 @@ impl Trial {
         name: &'static str,
         run: impl FnOnce() -> Result<(), Failed> + Send + 'static,
     ) -> Trial {
-        Trial { name, is_ignored: false, run: Box::new(run) }
+        Trial {
+            name,
+            is_ignored: false,
+            run: Box::new(run),
+        }
     }
 
     /// Whether the test runs only if ignored tests are asked for.
@@ -66,22 +70,39 @@ enum Outcome {
 
 /// The exit code of libtest.
 pub(super) fn exit_code(has_failed: bool) -> ExitCode {
-    if has_failed { ExitCode::from(FAILED) } else { ExitCode::SUCCESS }
+    if has_failed {
+        ExitCode::from(FAILED)
+    } else {
+        ExitCode::SUCCESS
+    }
 }
 
 /// Lists those of the tests that are `wanted`, or runs them, `threads` at a time. Returns whether one has failed.
-pub(super) fn run(arguments: &Arguments, tests: Vec<Trial>, wanted: &[&str], threads: usize) -> bool {
+pub(super) fn run(
+    arguments: &Arguments,
+    tests: Vec<Trial>,
+    wanted: &[&str],
+    threads: usize,
+) -> bool {
     let (begun, all) = (Instant::now(), tests.len());
-    let is_wanted = |test: &Trial| wanted.contains(&test.name) && (test.is_ignored || !arguments.ignored);
+    let is_wanted =
+        |test: &Trial| wanted.contains(&test.name) && (test.is_ignored || !arguments.ignored);
     let tests: Vec<Trial> = tests.into_iter().filter(is_wanted).collect();
     if arguments.list {
-        tests.iter().for_each(|test| print(format!("{}: test\n", test.name).as_bytes()));
+        tests
+            .iter()
+            .for_each(|test| print(format!("{}: test\n", test.name).as_bytes()));
         return false;
     }
     let left_out = all - tests.len();
-    let is_seen =
-        || std::io::stdout().is_terminal() && std::env::var_os("NO_COLOR").is_none_or(|no| no.is_empty());
-    let printer = Printer { format: arguments.format, has_colors: arguments.color.unwrap_or_else(is_seen) };
+    let is_seen = || {
+        std::io::stdout().is_terminal()
+            && std::env::var_os("NO_COLOR").is_none_or(|no| no.is_empty())
+    };
+    let printer = Printer {
+        format: arguments.format,
+        has_colors: arguments.color.unwrap_or_else(is_seen),
+    };
     let width = tests.iter().map(|test| test.name.len()).max().unwrap_or(0);
     printer.begin(tests.len());
     let runs_ignored = arguments.ignored || arguments.include_ignored;
@@ -112,7 +133,10 @@ pub(super) fn run(arguments: &Arguments, tests: Vec<Trial>, wanted: &[&str], thr
         std::thread::scope(|scope| {
             for _ in 0..threads {
                 let (next, ended, run) = (next.clone(), ended.clone(), &run);
-                scope.spawn(move || next.iter().for_each(|test| _ = ended.send((test.name, run(test)))));
+                scope.spawn(move || {
+                    next.iter()
+                        .for_each(|test| _ = ended.send((test.name, run(test))))
+                });
             }
             drop(ended);
             // Tests that run at once would mix their lines.
@@ -123,7 +147,10 @@ pub(super) fn run(arguments: &Arguments, tests: Vec<Trial>, wanted: &[&str], thr
         });
     }
     printer.failures(&failures);
-    printer.end([passed, failures.len(), ignored, left_out], begun.elapsed().as_secs_f64());
+    printer.end(
+        [passed, failures.len(), ignored, left_out],
+        begun.elapsed().as_secs_f64(),
+    );
     !failures.is_empty()
 }
 
@@ -137,9 +164,13 @@ impl Printer {
     fn begin(self, count: usize) {
         self.say(match self.format {
             Format::Json => {
-                format!(r#"{{ "type": "suite", "event": "started", "test_count": {count} }}"#) + "\n"
+                format!(r#"{{ "type": "suite", "event": "started", "test_count": {count} }}"#)
+                    + "\n"
             }
-            _ => format!("\nrunning {count} test{}\n", if count == 1 { "" } else { "s" }),
+            _ => format!(
+                "\nrunning {count} test{}\n",
+                if count == 1 { "" } else { "s" }
+            ),
         });
     }
 
@@ -149,7 +180,9 @@ impl Printer {
             Format::Pretty => self.say(format!("test {name:width$} ... ")),
             Format::Terse => {}
             Format::Json => {
-                self.say(format!(r#"{{ "type": "test", "event": "started", "name": "{name}" }}"#) + "\n");
+                self.say(
+                    format!(r#"{{ "type": "test", "event": "started", "name": "{name}" }}"#) + "\n",
+                );
             }
         }
     }
@@ -167,7 +200,8 @@ impl Printer {
                 let why = match outcome {
                     Outcome::Failed(why) => {
                         // A text can be written as JSON.
-                        let why = serde_json::to_string(&format!("Error: \"{why}\"\n")).unwrap_or_default();
+                        let why = serde_json::to_string(&format!("Error: \"{why}\"\n"))
+                            .unwrap_or_default();
                         format!(r#", "stdout": {why}"#)
                     }
                     _ => String::new(),
@@ -184,14 +218,22 @@ impl Printer {
         }
         let mut text = "\nfailures:\n\n".to_string();
         // Writing to a String does not fail.
-        failures.iter().for_each(|(name, why)| _ = write!(text, "---- {name} ----\n{why}\n\n"));
+        failures
+            .iter()
+            .for_each(|(name, why)| _ = write!(text, "---- {name} ----\n{why}\n\n"));
         text += "\nfailures:\n";
-        failures.iter().for_each(|(name, _)| _ = writeln!(text, "    {name}"));
+        failures
+            .iter()
+            .for_each(|(name, _)| _ = writeln!(text, "    {name}"));
         self.say(text);
     }
 
     fn end(self, [passed, failed, ignored, left_out]: [usize; 4], seconds: f64) {
-        let (word, color) = if failed == 0 { ("ok", 32) } else { ("FAILED", 31) };
+        let (word, color) = if failed == 0 {
+            ("ok", 32)
+        } else {
+            ("FAILED", 31)
+        };
         self.say(match self.format {
             Format::Json => format!(
                 "{{ \"type\": \"suite\", \"event\": \"{}\", \"passed\": {passed}, \"failed\": {failed}, \"ignored\": {ignored}, \
@@ -207,7 +249,11 @@ impl Printer {
     }
 
     fn colored(self, word: &str, color: u8) -> String {
-        if self.has_colors { format!("\x1b[{color}m{word}\x1b[0m") } else { word.to_string() }
+        if self.has_colors {
+            format!("\x1b[{color}m{word}\x1b[0m")
+        } else {
+            word.to_string()
+        }
     }
 
     fn say(self, text: String) {

@@ -22,7 +22,11 @@ impl<F: Read + AsFd> Stream<F> {
     /// From now on, no use of `file` waits.
     pub(super) fn new(file: F) -> Result<Stream<F>> {
         ioctl_fionbio(&file, true)?;
-        Ok(Stream { file, begun: Vec::new(), is_open: true })
+        Ok(Stream {
+            file,
+            begun: Vec::new(),
+            is_open: true,
+        })
     }
 
     /// What `poll` needs in order to wait until there is something to read. None: nothing will come.

@@ -19,7 +19,13 @@ use std::time::{Duration, Instant};
 // Each test runs in a process of its own, so that what its threads share can be static.
 
 /// The last line of the tests that pass.
-const PASSED: PassedLine = PassedLine { seconds: 0.0, servers: 3, rpcs: 12, rpc_width: 5, operations: 1 };
+const PASSED: PassedLine = PassedLine {
+    seconds: 0.0,
+    servers: 3,
+    rpcs: 12,
+    rpc_width: 5,
+    operations: 1,
+};
 
 /// Longer than any test waits.
 const FOREVER: Duration = Duration::from_secs(600);
@@ -50,7 +56,9 @@ fn main() -> ExitCode {
         compare_copies();
         return ExitCode::SUCCESS;
     }
-    let limit = std::env::var(LIMIT).ok().and_then(|seconds| seconds.parse().ok());
+    let limit = std::env::var(LIMIT)
+        .ok()
+        .and_then(|seconds| seconds.parse().ok());
     harness::run_within(
         limit.map_or(harness::LIMIT, Duration::from_secs),
         &TESTS,
@@ -70,7 +78,10 @@ fn compare_copies() {
                 limit: FOREVER,
                 trust: Trust::OneOfMany,
                 workspace: None,
-                simulation: Some(SimulatedRun { seed, ..SimulatedRun::default() }),
+                simulation: Some(SimulatedRun {
+                    seed,
+                    ..SimulatedRun::default()
+                }),
                 left_threads: LeftThreads::Ignore,
             };
             let mut output = Vec::new();
@@ -95,14 +106,20 @@ fn measures_time() {
     let begun = Instant::now();
     sleep(Duration::from_secs(60));
     let elapsed = begun.elapsed();
-    assert!((60..61).contains(&elapsed.as_secs()), "a minute took {elapsed:?}");
+    assert!(
+        (60..61).contains(&elapsed.as_secs()),
+        "a minute took {elapsed:?}"
+    );
 }
 
 /// Fails. Always simulated.
 fn is_too_slow() {
     let begun = Instant::now();
     sleep(Duration::from_secs(60));
-    assert!(begun.elapsed() < Duration::from_secs(60), "it took a minute");
+    assert!(
+        begun.elapsed() < Duration::from_secs(60),
+        "it took a minute"
+    );
 }
 
 fn passes() {
@@ -203,7 +220,11 @@ impl LockedServer {
 fn locked_servers(net: &Network) -> [(Arc<LockedServer>, ClientEnd); 2] {
     [0, 1].map(|number| {
         let locked = Arc::new(LockedServer(Mutex::new(0)));
-        serve(net, number, Service::new("Sample").method("Touch", &locked, LockedServer::touch));
+        serve(
+            net,
+            number,
+            Service::new("Sample").method("Touch", &locked, LockedServer::touch),
+        );
         (locked, end(net, &format!("to {number}"), number))
     })
 }
@@ -268,11 +289,22 @@ fn exchanges_messages() {
     record::end_of_client("client to 0", "client 7");
     record::end_of_server("0 to 1", 0);
     for (number, asks) in [Some(other), None].into_iter().enumerate() {
-        serve(&net, number, Service::new("Sample").method("Get", &Arc::new(Asker(asks)), Asker::get));
+        serve(
+            &net,
+            number,
+            Service::new("Sample").method("Get", &Arc::new(Asker(asks)), Asker::get),
+        );
         record::up(number);
     }
     let ask = move |attempt: u64, reply: &mut GetReply| {
-        client.call("Sample.Get", &GetArgs { key: "k".to_string(), attempt }, reply)
+        client.call(
+            "Sample.Get",
+            &GetArgs {
+                key: "k".to_string(),
+                attempt,
+            },
+            reply,
+        )
     };
     for _ in 0..700 {
         ask(0, &mut GetReply::default());
@@ -315,7 +347,10 @@ struct Voter;
 
 impl Voter {
     fn request_vote(&self, args: &TermArgs, reply: &mut VoteReply) {
-        *reply = VoteReply { term: args.term, vote_granted: true };
+        *reply = VoteReply {
+            term: args.term,
+            vote_granted: true,
+        };
     }
 
     fn append_entries(&self, _: &TermArgs, _: &mut u64) {}
@@ -343,13 +378,24 @@ fn elects_two_leaders() {
     let client = end(&net, "of the client", 2);
     for seq in 1..=3 {
         let _put = harness::operation("client 4", format!("put(\"{seq}\")"));
-        client.call("Sample.Put", &PutArgs { client: 816_347, seq }, &mut 0u64);
+        client.call(
+            "Sample.Put",
+            &PutArgs {
+                client: 816_347,
+                seq,
+            },
+            &mut 0u64,
+        );
     }
     for (candidate, name) in [(0, "of 0"), (1, "of 1")] {
         record::end_of_server(name, candidate);
         let end = end(&net, name, 2);
         sleep(PAUSE);
-        end.call("Sample.RequestVote", &TermArgs { term: 5 }, &mut VoteReply::default());
+        end.call(
+            "Sample.RequestVote",
+            &TermArgs { term: 5 },
+            &mut VoteReply::default(),
+        );
         end.call("Sample.AppendEntries", &TermArgs { term: 5 }, &mut 0u64);
     }
     sleep(PAUSE);
@@ -369,19 +415,26 @@ fn panics_without_its_file() {
     let program = std::env::current_exe().expect("the program has a file");
     std::fs::remove_file(&program).expect("the file can be removed");
     let pipe = format!("{} (deleted)", program.display());
-    let made = Command::new("mkfifo").arg(pipe).stdin(Stdio::null()).status();
+    let made = Command::new("mkfifo")
+        .arg(pipe)
+        .stdin(Stdio::null())
+        .status();
     assert!(made.is_ok_and(|made| made.success()), "mkfifo works");
     panic!("commit index went back");
 }
 
 fn panics_on_a_thread() {
     let thread = std::thread::Builder::new().name("server 1: own thread".to_string());
-    thread.spawn(|| panic!("index out of bounds")).expect("a thread starts");
+    thread
+        .spawn(|| panic!("index out of bounds"))
+        .expect("a thread starts");
     sleep(FOREVER);
 }
 
 fn panics_on_a_thread_without_a_name() {
-    labrpc::go("server 2: applier", || drop(std::thread::spawn(|| panic!("index out of bounds"))));
+    labrpc::go("server 2: applier", || {
+        drop(std::thread::spawn(|| panic!("index out of bounds")))
+    });
     sleep(FOREVER);
 }
 
@@ -477,7 +530,10 @@ fn shares_a_lock() {
             }
         })
     });
-    clients.collect::<Vec<_>>().into_iter().for_each(harness::Task::wait);
+    clients
+        .collect::<Vec<_>>()
+        .into_iter()
+        .for_each(harness::Task::wait);
 }
 
 /// Formatting it takes a lock.
@@ -534,7 +590,11 @@ fn starts_threads_without_end() {
 }
 
 fn recurse(n: u64) -> u64 {
-    if n == 0 { 0 } else { 1 + std::hint::black_box(recurse(n - 1)) }
+    if n == 0 {
+        0
+    } else {
+        1 + std::hint::black_box(recurse(n - 1))
+    }
 }
 
 /// A handler that calls itself without end.
@@ -546,13 +606,19 @@ fn overflows_in_a_handler() {
         }
     }
     let net = Network::new();
-    serve(&net, 1, Service::new("Sample").method("Touch", &Arc::new(Recursive), Recursive::touch));
+    serve(
+        &net,
+        1,
+        Service::new("Sample").method("Touch", &Arc::new(Recursive), Recursive::touch),
+    );
     end(&net, "to 1", 1).call("Sample.Touch", &(), &mut 0u64);
 }
 
 fn overflows_its_stack() {
     let thread = std::thread::Builder::new().name("my own thread".to_string());
-    let thread = thread.spawn(|| println!("{}", recurse(u64::MAX))).expect("a thread starts");
+    let thread = thread
+        .spawn(|| println!("{}", recurse(u64::MAX)))
+        .expect("a thread starts");
     let _ = thread.join();
 }
 
@@ -561,10 +627,16 @@ fn needs_a_large_stack() {
         let bytes = [1u8; 1 << 20];
         // By reference: without optimisation, a value would lie on the stack twice.
         std::hint::black_box(&bytes);
-        if n == 0 { 0 } else { fill(n - 1) + usize::from(bytes[n]) }
+        if n == 0 {
+            0
+        } else {
+            fill(n - 1) + usize::from(bytes[n])
+        }
     }
     let thread = std::thread::Builder::new().stack_size(100 << 20);
-    let thread = thread.spawn(|| assert_eq!(fill(64), 64)).expect("a thread starts");
+    let thread = thread
+        .spawn(|| assert_eq!(fill(64), 64))
+        .expect("a thread starts");
     thread.join().expect("it does not panic");
 }
 
@@ -576,7 +648,10 @@ fn fills_memory() {
         begun.elapsed()
     });
     let ms = Duration::from_millis;
-    assert!(times[0] >= ms(5) && times[0] < ms(6) && times[1] < ms(1), "{times:?}");
+    assert!(
+        times[0] >= ms(5) && times[0] < ms(6) && times[1] < ms(1),
+        "{times:?}"
+    );
 }
 
 /// Each of the threads begins with the initial value, and drops what it has put there when it ends.
@@ -678,7 +753,9 @@ fn leaves_a_thread_that_panics() {
 
 /// Linux gives such a thread the name of the thread that starts it.
 fn leaves_a_thread_without_a_name() {
-    labrpc::go("server 3: starts another", || drop(std::thread::spawn(|| sleep(FOREVER))));
+    labrpc::go("server 3: starts another", || {
+        drop(std::thread::spawn(|| sleep(FOREVER)))
+    });
 }
 
 /// Keeps the harness from printing, too.
@@ -694,11 +771,23 @@ fn prints_one_long_line() {
 
 /// Writes the harness's own words to where it reports, but not its token.
 fn writes_to_the_harnesss_channel() {
-    let channel = std::io::stdin().as_fd().try_clone_to_owned().expect("standard input is open");
-    let lines =
-        ["passed", "{", "\"Passed\"", &forged(""), &forged(&"0".repeat(32)), &"x".repeat(200_000), "\0"];
+    let channel = std::io::stdin()
+        .as_fd()
+        .try_clone_to_owned()
+        .expect("standard input is open");
+    let lines = [
+        "passed",
+        "{",
+        "\"Passed\"",
+        &forged(""),
+        &forged(&"0".repeat(32)),
+        &"x".repeat(200_000),
+        "\0",
+    ];
     let mut channel = File::from(channel);
-    lines.iter().for_each(|line| writeln!(channel, "{line}").expect("it is writable"));
+    lines
+        .iter()
+        .for_each(|line| writeln!(channel, "{line}").expect("it is writable"));
     panic!("it is not");
 }
 
@@ -734,7 +823,9 @@ fn breaks_a_history() {
     let link = |connected: bool, links: &[(usize, usize)]| {
         // Changes within a millisecond are one change.
         sleep(Duration::from_millis(2));
-        links.iter().for_each(|(i, j)| record::link(*i, *j, connected));
+        links
+            .iter()
+            .for_each(|(i, j)| record::link(*i, *j, connected));
     };
     (0..3).for_each(record::up);
     link(true, &[(0, 1), (0, 2), (1, 2)]);
@@ -751,7 +842,11 @@ fn breaks_a_history() {
         done("client 1", Deed::Put("k".into(), "a".into()), ""),
         done("client 2", Deed::Append("k".into(), "b".into()), ""),
     ];
-    done("client 1", Deed::Put("other".into(), "x </script> y".into()), "");
+    done(
+        "client 1",
+        Deed::Put("other".into(), "x </script> y".into()),
+        "",
+    );
     record::started(1, 1, 7, 1);
     record::applied(1, 1, 1);
     let (logged, wait) = bounded::<()>(0);
@@ -790,7 +885,10 @@ fn logs_without_end() {
 
 #[expect(clippy::zombie_processes, reason = "that is the point")]
 fn leaves_a_process() {
-    let left = Command::new("sleep").arg("600").spawn().expect("sleep starts");
+    let left = Command::new("sleep")
+        .arg("600")
+        .spawn()
+        .expect("sleep starts");
     println!("left: {}.", left.id());
 }
 
@@ -809,7 +907,10 @@ fn asks_threads_that_have_not_begun() {
         (0..30).for_each(|_| _ = scope.spawn(|| begun.fetch_add(1, Ordering::Relaxed)));
         let threads = sim::threads().expect("the test is simulated");
         sim::whereabouts(&threads.into_iter().map(|(id, _)| id).collect::<Vec<_>>());
-        assert!(begun.load(Ordering::Relaxed) < 30, "all threads have run before they were asked");
+        assert!(
+            begun.load(Ordering::Relaxed) < 30,
+            "all threads have run before they were asked"
+        );
     });
 }
 
@@ -828,13 +929,16 @@ fn pauses_a_server() {
     }
     // labrpc's threads work for any server, whichever has started them.
     for server in 0..2 {
-        record::on_server(0, || labrpc::go(format!("server {server}: sleeper"), move || sleeps(server)));
+        record::on_server(0, || {
+            labrpc::go(format!("server {server}: sleeper"), move || sleeps(server))
+        });
     }
     let own = std::thread::Builder::new().name("my ticker".to_string());
     record::on_server(0, || own.spawn(|| sleeps(3))).expect("a thread can be started");
     let (tx, rx) = bounded::<()>(0);
     labrpc::go("server 0: receiver", move || {
-        rx.iter().for_each(|()| _ = COUNTS[2].fetch_add(1, Ordering::SeqCst));
+        rx.iter()
+            .for_each(|()| _ = COUNTS[2].fetch_add(1, Ordering::SeqCst));
     });
     let counted = || [0, 1, 2, 3].map(|i: usize| COUNTS[i].load(Ordering::SeqCst));
     sleep(PAUSE);
@@ -842,7 +946,11 @@ fn pauses_a_server() {
     harness::pause_server(0, PAUSE);
     sleep(PAUSE * 9 / 10);
     let during = counted();
-    assert_eq!((before[0], before[3]), (during[0], during[3]), "server 0 runs");
+    assert_eq!(
+        (before[0], before[3]),
+        (during[0], during[3]),
+        "server 0 runs"
+    );
     assert!(during[1] > before[1] + 50, "server 1 does not run");
     // The receiver waits for this message, and is paused.
     tx.send(()).expect("there is a receiver");

@@ -19,17 +19,31 @@ type Log = Vec<(u64, String)>;
 /// For each field, names that students may give it; the first is Figure 2's.
 const FIELDS: [(&str, &[&str]); 9] = [
     ("term", &["term", "epoch", "t", "leader_term"]),
-    ("prev_log_index", &["prev_log_index", "prevLogIndex", "before", "at", "prev_idx"]),
-    ("prev_log_term", &["prev_log_term", "before_epoch", "prev_term", "x"]),
+    (
+        "prev_log_index",
+        &["prev_log_index", "prevLogIndex", "before", "at", "prev_idx"],
+    ),
+    (
+        "prev_log_term",
+        &["prev_log_term", "before_epoch", "prev_term", "x"],
+    ),
     ("entries", &["entries", "items", "log"]),
     ("entry's term", &["term", "epoch", "created"]),
     ("entry's command", &["command", "op"]),
-    ("leader_commit", &["leader_commit", "commit_index", "agreed"]),
+    (
+        "leader_commit",
+        &["leader_commit", "commit_index", "agreed"],
+    ),
     ("reply's term", &["term", "epoch"]),
     ("success", &["success", "ok", "matches", "stored"]),
 ];
 
-const METHODS: [&str; 4] = ["Raft.AppendEntries", "Raft.Append", "Raft.Replicate", "Raft.Sync"];
+const METHODS: [&str; 4] = [
+    "Raft.AppendEntries",
+    "Raft.Append",
+    "Raft.Replicate",
+    "Raft.Sync",
+];
 
 thread_local! {
     /// The names that this run has.
@@ -40,7 +54,11 @@ thread_local! {
 type Args = (u64, u64, u64, Log, u64);
 
 fn field(name: usize, depth: usize, value: Scalar) -> Field {
-    Field { name: NAMES.with_borrow(|names| names[name]), depth, value }
+    Field {
+        name: NAMES.with_borrow(|names| names[name]),
+        depth,
+        value,
+    }
 }
 
 fn number(name: usize, depth: usize, value: u64) -> Field {
@@ -49,7 +67,11 @@ fn number(name: usize, depth: usize, value: u64) -> Field {
 
 fn read_args(bytes: &[u8]) -> Vec<Field> {
     let (term, before, before_term, entries, commit): Args = labgob::decode(bytes).unwrap();
-    let mut fields = vec![number(0, 1, term), number(1, 1, before), number(2, 1, before_term)];
+    let mut fields = vec![
+        number(0, 1, term),
+        number(1, 1, before),
+        number(2, 1, before_term),
+    ];
     fields.push(field(3, 1, Scalar::Length(entries.len())));
     for (term, command) in entries {
         fields.extend([number(4, 3, term), field(5, 3, Scalar::Text(command))]);
@@ -91,12 +113,19 @@ impl Run {
         // In some runs all names but a few are Figure 2's.
         let own = [0, 10, 50, 100][random.random_range(0..4)];
         let mut choose = |names: &[&'static str]| {
-            names[if random.random_range(0..100) < own { random.random_range(0..names.len()) } else { 0 }]
+            names[if random.random_range(0..100) < own {
+                random.random_range(0..names.len())
+            } else {
+                0
+            }]
         };
         let method = choose(&METHODS);
         NAMES.set(FIELDS.iter().map(|(_, names)| choose(names)).collect());
         let mut messages = Messages::default();
-        messages.method(method).fields = Some(Fields { args: read_args, reply: read_reply });
+        messages.method(method).fields = Some(Fields {
+            args: read_args,
+            reply: read_reply,
+        });
         let mut record = Servers::default();
         record.count = 3;
         let mut run = Run {
@@ -136,8 +165,9 @@ impl Run {
     fn elect(&mut self, server: usize) {
         let end = |log: &Log| (log.last().map(|last| last.0), log.len());
         let own = end(&self.servers[server].log);
-        let votes: Vec<usize> =
-            (0..3).filter(|i| self.servers[*i].is_up && end(&self.servers[*i].log) <= own).collect();
+        let votes: Vec<usize> = (0..3)
+            .filter(|i| self.servers[*i].is_up && end(&self.servers[*i].log) <= own)
+            .collect();
         if votes.len() < 2 || !self.servers[server].is_up {
             return;
         }
@@ -155,12 +185,19 @@ impl Run {
         let command = format!("c{}", self.random.random_range(0..4));
         let Server { term, log, .. } = &mut self.servers[server];
         log.push((*term, command.clone()));
-        self.record.mark(at, server, Step::Started(*term), log.len() as u64, command);
+        self.record
+            .mark(at, server, Step::Started(*term), log.len() as u64, command);
     }
 
     /// A leader sends entries, and perhaps they arrive, and perhaps the answer does.
     fn append(&mut self, from: usize, to: usize) {
-        let Server { term, leads, log, applied, .. } = self.servers[from].clone();
+        let Server {
+            term,
+            leads,
+            log,
+            applied,
+            ..
+        } = self.servers[from].clone();
         if !leads || from == to {
             return;
         }
@@ -169,20 +206,37 @@ impl Run {
         let last = self.random.random_range(before..=log.len());
         let before_term = before.checked_sub(1).map_or(0, |place| log[place].0);
         let entries = log[before..last].to_vec();
-        let args: Args = (term, before as u64, before_term, entries.clone(), applied as u64);
+        let args: Args = (
+            term,
+            before as u64,
+            before_term,
+            entries.clone(),
+            applied as u64,
+        );
         let end = format!("{from} to {to}, {}", self.lives);
         self.messages.end(&end, Sender::Server(from));
-        let rpc = self.messages.send(at, &end, Some(to), self.method, &labgob::encode(&args).unwrap(), None);
+        let rpc = self.messages.send(
+            at,
+            &end,
+            Some(to),
+            self.method,
+            &labgob::encode(&args).unwrap(),
+            None,
+        );
         if !self.servers[to].is_up || self.random.random_ratio(1, 8) {
             let at = self.wait();
-            self.messages.happens(at, rpc, Of::Fails(Failure::RequestLost));
+            self.messages
+                .happens(at, rpc, Of::Fails(Failure::RequestLost));
             return self.messages.happens(at, rpc, Of::Ends(false));
         }
         let at = self.wait();
         self.messages.happens(at, rpc, Of::Arrives);
         let server = &mut self.servers[to];
-        let has_before =
-            before == 0 || server.log.get(before - 1).is_some_and(|(term, _)| *term == before_term);
+        let has_before = before == 0
+            || server
+                .log
+                .get(before - 1)
+                .is_some_and(|(term, _)| *term == before_term);
         let success = term >= server.term && has_before;
         if term >= server.term {
             (server.term, server.leads) = (term, false);
@@ -208,15 +262,23 @@ impl Run {
         self.messages.happens(at, rpc, Of::Answers(&reply));
         self.truth_is();
         let at = self.wait();
-        self.messages.happens(at, rpc, Of::Ends(self.random.random_ratio(7, 8)));
+        self.messages
+            .happens(at, rpc, Of::Ends(self.random.random_ratio(7, 8)));
     }
 
     /// Servers apply what a majority has, if a leader has made it in its term.
     fn apply(&mut self, leader: usize) {
-        let Server { term, leads, log, .. } = self.servers[leader].clone();
-        let have =
-            |i: usize| self.servers.iter().filter(|server| server.log.get(..=i) == log.get(..=i)).count();
-        let Some(last) = (0..log.len()).rfind(|i| leads && log[*i].0 == term && have(*i) >= 2) else {
+        let Server {
+            term, leads, log, ..
+        } = self.servers[leader].clone();
+        let have = |i: usize| {
+            self.servers
+                .iter()
+                .filter(|server| server.log.get(..=i) == log.get(..=i))
+                .count()
+        };
+        let Some(last) = (0..log.len()).rfind(|i| leads && log[*i].0 == term && have(*i) >= 2)
+        else {
             return;
         };
         for server in 0..3 {
@@ -226,14 +288,16 @@ impl Run {
             {
                 let i = self.servers[server].applied;
                 let at = self.wait();
-                self.record.mark(at, server, Step::Applied, i as u64 + 1, log[i].1.clone());
+                self.record
+                    .mark(at, server, Step::Applied, i as u64 + 1, log[i].1.clone());
                 self.servers[server].applied += 1;
             }
         }
     }
 
     fn truth_is(&mut self) {
-        self.truth.push((self.now, self.servers.clone().map(|server| server.log)));
+        self.truth
+            .push((self.now, self.servers.clone().map(|server| server.log)));
     }
 
     fn go(mut self) -> (Trace, Vec<(Duration, [Log; 3])>) {
@@ -251,7 +315,13 @@ impl Run {
         }
         let (exchanges, is_all) = exchanges(&self.messages, true);
         let names = Names::of(&self.messages, &exchanges);
-        (Trace { names, ..Trace::of(self.record, exchanges, is_all) }, self.truth)
+        (
+            Trace {
+                names,
+                ..Trace::of(self.record, exchanges, is_all)
+            },
+            self.truth,
+        )
     }
 }
 
@@ -260,8 +330,10 @@ type Row = (Vec<(Option<u64>, String)>, bool);
 
 fn rows(logs: &super::Logs, by: Duration) -> [Row; 3] {
     let mut rows: [Row; 3] = Default::default();
-    for change in
-        logs.changes.iter().take_while(|change| change[0].as_u64().unwrap() <= by.as_micros() as u64)
+    for change in logs
+        .changes
+        .iter()
+        .take_while(|change| change[0].as_u64().unwrap() <= by.as_micros() as u64)
     {
         let row = &mut rows[change[1].as_u64().unwrap() as usize];
         row.0.truncate(change[2].as_u64().unwrap() as usize);
@@ -283,9 +355,11 @@ fn no_row_shows_an_entry_that_its_server_does_not_have() {
         let (trace, truth) = Run::new(seed).go();
         let logs = replay(&Case::of(&trace));
         for (at, servers) in truth {
-            for (server, ((row, is_open), log)) in rows(&logs, at).iter().zip(&servers).enumerate() {
+            for (server, ((row, is_open), log)) in rows(&logs, at).iter().zip(&servers).enumerate()
+            {
                 let fits = |((term, command), entry): (&(Option<u64>, String), &(u64, String))| {
-                    term.is_none_or(|term| term == entry.0) && (command.is_empty() || *command == entry.1)
+                    term.is_none_or(|term| term == entry.0)
+                        && (command.is_empty() || *command == entry.1)
                 };
                 let is_right = row.len() <= log.len() && row.iter().zip(log).all(fits);
                 let is_whole = *is_open || row.len() == log.len();
@@ -301,5 +375,8 @@ fn no_row_shows_an_entry_that_its_server_does_not_have() {
         }
     }
     // What can be known is shown.
-    assert!(20 * shown[0] > 19 * all[0] && 2 * shown[1] > all[1], "{shown:?} of {all:?}");
+    assert!(
+        20 * shown[0] > 19 * all[0] && 2 * shown[1] > all[1],
+        "{shown:?} of {all:?}"
+    );
 }

@@ -13,7 +13,11 @@ use std::time::Duration;
 fn refusals<'a>(case: &'a Case<'_>) -> impl Iterator<Item = Vec<(&'a Exchange, u64)>> {
     let mut refused: BTreeMap<(usize, usize), Vec<(&Exchange, u64)>> = BTreeMap::new();
     let mut over = Vec::new();
-    for one in case.exchanges.iter().filter(|one| one.has_reply && one.asks == Asks::Append) {
+    for one in case
+        .exchanges
+        .iter()
+        .filter(|one| one.has_reply && one.asks == Asks::Append)
+    {
         let Some(index) = one.index else { continue };
         let list = refused.entry((one.from, one.to)).or_default();
         if !case.refuses(one) || list.last().is_some_and(|(last, _)| last.term != one.term) {
@@ -21,15 +25,23 @@ fn refusals<'a>(case: &'a Case<'_>) -> impl Iterator<Item = Vec<(&'a Exchange, u
         }
         list.extend(case.refuses(one).then_some((one, index)));
     }
-    over.into_iter().chain(refused.into_values()).filter(|list| list.len() >= MANY)
+    over.into_iter()
+        .chain(refused.into_values())
+        .filter(|list| list.len() >= MANY)
 }
 
 pub(super) fn skips_entries(case: &Case<'_>) -> Option<Verdict> {
     // What leaders have sent each follower in each term, but for heartbeats that follow no entry.
     let mut sent: BTreeMap<_, Vec<&Exchange>> = BTreeMap::new();
-    for one in case.whole()?.iter().filter(|one| one.is_leaders() && one.life.is_some()) {
+    for one in case
+        .whole()?
+        .iter()
+        .filter(|one| one.is_leaders() && one.life.is_some())
+    {
         if one.index.is_some() || one.count > Some(0) {
-            sent.entry((one.from, one.to, one.term)).or_default().push(one);
+            sent.entry((one.from, one.to, one.term))
+                .or_default()
+                .push(one);
         }
     }
     sent.into_values().find_map(|sent| {
@@ -128,10 +140,16 @@ pub(super) fn backs_up_slowly(case: &Case<'_>) -> Option<Verdict> {
 }
 
 pub(super) fn commits_nothing(case: &Case<'_>) -> Option<Verdict> {
-    let appends = || case.exchanges.iter().filter(|one| one.asks == Asks::Append && one.life.is_some());
+    let appends = || {
+        case.exchanges
+            .iter()
+            .filter(|one| one.asks == Asks::Append && one.life.is_some())
+    };
     let heard = appends().filter(|one| one.has_reply && one.confirmed().is_some());
     let heard = heard.filter_map(|one| Some((one.ended? + LATE, false, one)));
-    let mut news: Vec<_> = heard.chain(appends().map(|one| (one.sent, true, one))).collect();
+    let mut news: Vec<_> = heard
+        .chain(appends().map(|one| (one.sent, true, one)))
+        .collect();
     news.sort_by_key(|(at, is_sent, _)| (*at, *is_sent));
     // For each leader and term: what each follower has confirmed, and which appends in a row have told followers too little since.
     let mut confirmed: BTreeMap<(usize, u64), BTreeMap<usize, u64>> = BTreeMap::new();
@@ -232,33 +250,54 @@ pub(super) fn applies_nothing(case: &Case<'_>) -> Option<Verdict> {
 fn start_elsewhere<'a>(case: &'a Case<'_>, applied: &Mark) -> Option<&'a Mark> {
     let marks = case.servers.marks.iter();
     let mut starts = marks.filter(|mark| !mark.is_applied() && mark.command == applied.command);
-    starts
-        .next()
-        .filter(|first| first.index != applied.index && starts.all(|other| other.index != applied.index))
+    starts.next().filter(|first| {
+        first.index != applied.index && starts.all(|other| other.index != applied.index)
+    })
 }
 
 pub(super) fn starts_elsewhere(case: &Case<'_>) -> Option<Verdict> {
     let marks = &case.servers.marks;
     // A call of `start` is known once it has returned, unless its server has crashed by then.
-    let crash = case.servers.lives.iter().find(|life| !life.is_up).map_or(case.end, |life| life.at);
-    let applied = marks.iter().filter(|mark| mark.is_applied() && mark.at + LATE <= crash.min(case.end));
-    applied.take_while(|_| marks.dropped() == 0).find_map(|mark| {
-        let start = start_elsewhere(case, mark)?;
-        // What another leader has started, or the same one in another term, may be lost.
-        let is_other = |other: &Mark| {
-            !other.is_applied()
-                && other.command == mark.command
-                && (other.server, other.step) != (start.server, start.step)
-        };
-        if marks.iter().any(is_other) {
-            return None;
-        }
-        let event = |mark: &Mark, what| Event::new(mark.at, Place::Of(Focus::Mark(mark.id)), what);
-        let Mark { index, command, .. } = mark;
-        let what =
-            format!("`start` of server {} returns index {} for command {command}", start.server, start.index);
-        let applies = format!("server {} applies this command at index {index}", mark.server);
-        let rule = "Both are the index of the entry in the log, and the first entry has index 1.";
-        mistake(event(start, what), &format!(", and {applies}"), rule, [event(mark, applies)])
-    })
+    let crash = case
+        .servers
+        .lives
+        .iter()
+        .find(|life| !life.is_up)
+        .map_or(case.end, |life| life.at);
+    let applied = marks
+        .iter()
+        .filter(|mark| mark.is_applied() && mark.at + LATE <= crash.min(case.end));
+    applied
+        .take_while(|_| marks.dropped() == 0)
+        .find_map(|mark| {
+            let start = start_elsewhere(case, mark)?;
+            // What another leader has started, or the same one in another term, may be lost.
+            let is_other = |other: &Mark| {
+                !other.is_applied()
+                    && other.command == mark.command
+                    && (other.server, other.step) != (start.server, start.step)
+            };
+            if marks.iter().any(is_other) {
+                return None;
+            }
+            let event =
+                |mark: &Mark, what| Event::new(mark.at, Place::Of(Focus::Mark(mark.id)), what);
+            let Mark { index, command, .. } = mark;
+            let what = format!(
+                "`start` of server {} returns index {} for command {command}",
+                start.server, start.index
+            );
+            let applies = format!(
+                "server {} applies this command at index {index}",
+                mark.server
+            );
+            let rule =
+                "Both are the index of the entry in the log, and the first entry has index 1.";
+            mistake(
+                event(start, what),
+                &format!(", and {applies}"),
+                rule,
+                [event(mark, applies)],
+            )
+        })
 }

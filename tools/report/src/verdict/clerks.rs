@@ -25,12 +25,17 @@ impl Numbers {
         let mut last: HashMap<(&str, &str), (usize, &Scalar)> = HashMap::new();
         let mut tell = BTreeSet::new();
         for request in case.requests.iter().filter(|request| request.is_sure) {
-            let Some(marks) = &request.marks else { continue };
-            let own = of_writes.entry(request.operation).or_insert_with(|| marks.clone());
+            let Some(marks) = &request.marks else {
+                continue;
+            };
+            let own = of_writes
+                .entry(request.operation)
+                .or_insert_with(|| marks.clone());
             own.retain(|mark| marks.contains(mark));
             for (name, value) in marks {
                 let before = last.insert((&request.client, name), (request.operation, value));
-                let differs = before.is_some_and(|(i, before)| i != request.operation && before != value);
+                let differs =
+                    before.is_some_and(|(i, before)| i != request.operation && before != value);
                 tell.extend(differs.then_some(*name));
             }
         }
@@ -40,18 +45,28 @@ impl Numbers {
     /// Whether a field tells a client's writes from each other.
     fn tells(&self, name: &str) -> bool {
         let has = |word: &str| name.to_lowercase().contains(word);
-        self.tell.contains(name) || has("seq") || has("serial") || has("req") && (has("id") || has("num"))
+        self.tell.contains(name)
+            || has("seq")
+            || has("serial")
+            || has("req") && (has("id") || has("num"))
     }
 }
 
 /// What a client does with an operation.
 fn of_client(at: Duration, Seen { id, call, .. }: &Seen, what: &str) -> Event {
-    Event::new(at, Place::Of(Focus::Operation(*id)), format!("{} {what}", call.who))
+    Event::new(
+        at,
+        Place::Of(Focus::Operation(*id)),
+        format!("{} {what}", call.who),
+    )
 }
 
 /// A server's answer to a request.
 fn answers(handling: &Handling, call: &Call) -> Event {
-    let what = format!("server {} answers {} of {}", handling.server, call.what, call.who);
+    let what = format!(
+        "server {} answers {} of {}",
+        handling.server, call.what, call.who
+    );
     Event::new(handling.answered, Place::Message(handling.server), what)
 }
 
@@ -69,8 +84,10 @@ pub(super) fn numbers_collide(case: &Case<'_>) -> Option<Verdict> {
     let numbers = Numbers::of(case);
     let mut known: HashMap<String, usize> = HashMap::new();
     // A clerk that numbers no requests may be right.
-    let numbered =
-        numbers.of_writes.iter().filter(|(_, marks)| marks.iter().any(|mark| numbers.tells(mark.0)));
+    let numbered = numbers
+        .of_writes
+        .iter()
+        .filter(|(_, marks)| marks.iter().any(|mark| numbers.tells(mark.0)));
     numbered.into_iter().find_map(|(i, marks)| {
         let first = *known.entry(format!("{marks:?}")).or_insert(*i);
         let write = &case.operations[*i];
@@ -141,25 +158,37 @@ pub(super) fn answers_alone(case: &Case<'_>) -> Option<Verdict> {
 }
 
 pub(super) fn executes_twice(case: &Case<'_>) -> Option<Verdict> {
-    let twice =
-        if case.test.is_repeated { case.sought() } else { case.read_twice().or_else(|| case.put_again()) };
+    let twice = if case.test.is_repeated {
+        case.sought()
+    } else {
+        case.read_twice().or_else(|| case.put_again())
+    };
     let (write, requests) = twice?;
     let what = &write.call.what;
     let came = requests.iter().filter(|request| request.is_sure);
-    let mut came: Vec<(&Request, usize, Duration)> =
-        came.filter_map(|request| Some((*request, request.server?, request.arrived?))).collect();
+    let mut came: Vec<(&Request, usize, Duration)> = came
+        .filter_map(|request| Some((*request, request.server?, request.arrived?)))
+        .collect();
     // A client may have given up on a request that arrives last.
     came.sort_by_key(|(_, _, at)| *at);
-    let (&(last, server, again), before @ [_, ..]) = came.split_last()? else { return None };
+    let (&(last, server, again), before @ [_, ..]) = came.split_last()? else {
+        return None;
+    };
     let numbers = Numbers::of(case);
     let same = numbers.of_writes.get(&last.operation)?;
     if !same.iter().any(|(name, _)| numbers.tells(name)) {
-        let (changed, _) = last.marks.iter().flatten().find(|(name, _)| numbers.tells(name))?;
+        let (changed, _) = last
+            .marks
+            .iter()
+            .flatten()
+            .find(|(name, _)| numbers.tells(name))?;
         // If no client has two writes, another field may be the number.
         if numbers.tell.is_empty() && same.len() > 1 {
             return None;
         }
-        let marks = came.iter().flat_map(|(request, ..)| request.marks.iter().flatten());
+        let marks = came
+            .iter()
+            .flat_map(|(request, ..)| request.marks.iter().flatten());
         let mut sent: Marks = marks.filter(|(name, _)| name == changed).cloned().collect();
         sent.dedup();
         sent.truncate(5);
@@ -175,20 +204,31 @@ pub(super) fn executes_twice(case: &Case<'_>) -> Option<Verdict> {
         );
     }
     // Who shares a name with another client may have made the server forget the number.
-    let name: Marks = same.iter().filter(|(name, _)| !numbers.tells(name)).cloned().collect();
+    let name: Marks = same
+        .iter()
+        .filter(|(name, _)| !numbers.tells(name))
+        .cloned()
+        .collect();
     let is_shared = |(i, marks): (&usize, &Marks)| {
-        case.operations[*i].call.who != write.call.who && name.iter().all(|mark| marks.contains(mark))
+        case.operations[*i].call.who != write.call.who
+            && name.iter().all(|mark| marks.contains(mark))
     };
     if !name.is_empty() && numbers.of_writes.iter().any(is_shared) {
         return None;
     }
-    let before = before.iter().take(3).map(|(_, server, at)| format!("server {server} at {}", s(*at)));
+    let before = before
+        .iter()
+        .take(3)
+        .map(|(_, server, at)| format!("server {server} at {}", s(*at)));
     let restart = case.restart(server, requests[0].sent, case.end);
     let restart = restart.map(|at| format!("; server {server} restarted at {}", s(at)));
-    let snapshot =
-        case.snapshot(server, case.end).and_then(|one| Some((one.from, one.index?, s(one.answered?))));
+    let snapshot = case
+        .snapshot(server, case.end)
+        .and_then(|one| Some((one.from, one.index?, s(one.answered?))));
     let snapshot = snapshot.map(|(from, index, at)| {
-        format!("; server {server} installed a snapshot of server {from} up to index {index} at {at}")
+        format!(
+            "; server {server} installed a snapshot of server {from} up to index {index} at {at}"
+        )
     });
     mistake(
         Event::new(
@@ -212,9 +252,13 @@ pub(super) fn executes_twice(case: &Case<'_>) -> Option<Verdict> {
 
 pub(super) fn reads_without_write(case: &Case<'_>) -> Option<Verdict> {
     case.whole()?;
-    let has_sought =
-        |seen: &Seen| seen.ret.as_ref().is_some_and(|(result, _)| result.contains(&case.test.sought));
-    let is_wrong = |seen: &Seen| matches!(seen.call.what, Deed::Get(_)) && case.refused.contains(&seen.id);
+    let has_sought = |seen: &Seen| {
+        seen.ret
+            .as_ref()
+            .is_some_and(|(result, _)| result.contains(&case.test.sought))
+    };
+    let is_wrong =
+        |seen: &Seen| matches!(seen.call.what, Deed::Get(_)) && case.refused.contains(&seen.id);
     case.tried(is_wrong).find_map(|(read, requests)| {
         let Seen { call, ret, .. } = read;
         let answer = answer(&requests, ret.as_ref()?.1).filter(|answer| answer.is_done == Some(true))?;
@@ -274,31 +318,47 @@ pub(super) fn reads_without_write(case: &Case<'_>) -> Option<Verdict> {
 
 pub(super) fn stays_with_others(case: &Case<'_>) -> Option<Verdict> {
     case.whole()?;
-    let leader = case.roles().iter().filter(|known| known.leads()).max_by_key(|known| known.term)?;
+    let leader = case
+        .roles()
+        .iter()
+        .filter(|known| known.leads())
+        .max_by_key(|known| known.term)?;
     let lives = &case.lives;
     let leads_on = lives.at(leader.server, leader.at) == lives.at(leader.server, case.end);
-    case.tried(|seen| seen.ret.is_none() && leads_on).find_map(|(seen, requests)| {
-        let is_before =
-            |request: &&Request| request.sent < leader.at || request.server == Some(leader.server);
-        let before = requests.iter().rposition(is_before);
-        let requests = &requests[before.map_or(0, |last| last + 1)..];
-        let (first, count) = (requests.first()?, requests.len());
-        let asked: BTreeSet<usize> = requests.iter().map(|request| request.server).collect::<Option<_>>()?;
-        // A clerk may choose the next server at random.
-        if count < MANY * asked.len() || !case.is_stuck(&seen.call, first.sent) {
-            return None;
-        }
-        let replies = requests.iter().filter(|request| request.has_reply).count();
-        let asked: Vec<String> = asked.iter().map(|server| format!("server {server}")).collect();
-        let what = format!("begins to send {} to {} alone", seen.call.what, asked.join(" and "));
-        let since = format!("server {} leads since {}", leader.server, s(leader.at));
-        mistake(
-            of_client(first.sent, seen, &what),
-            &format!(": it has done so {count} times, and got {replies} replies; {since}"),
-            "A clerk tries the next server when one does not answer, or does not lead.",
-            [],
-        )
-    })
+    case.tried(|seen| seen.ret.is_none() && leads_on)
+        .find_map(|(seen, requests)| {
+            let is_before = |request: &&Request| {
+                request.sent < leader.at || request.server == Some(leader.server)
+            };
+            let before = requests.iter().rposition(is_before);
+            let requests = &requests[before.map_or(0, |last| last + 1)..];
+            let (first, count) = (requests.first()?, requests.len());
+            let asked: BTreeSet<usize> = requests
+                .iter()
+                .map(|request| request.server)
+                .collect::<Option<_>>()?;
+            // A clerk may choose the next server at random.
+            if count < MANY * asked.len() || !case.is_stuck(&seen.call, first.sent) {
+                return None;
+            }
+            let replies = requests.iter().filter(|request| request.has_reply).count();
+            let asked: Vec<String> = asked
+                .iter()
+                .map(|server| format!("server {server}"))
+                .collect();
+            let what = format!(
+                "begins to send {} to {} alone",
+                seen.call.what,
+                asked.join(" and ")
+            );
+            let since = format!("server {} leads since {}", leader.server, s(leader.at));
+            mistake(
+                of_client(first.sent, seen, &what),
+                &format!(": it has done so {count} times, and got {replies} replies; {since}"),
+                "A clerk tries the next server when one does not answer, or does not lead.",
+                [],
+            )
+        })
 }
 
 pub(super) fn waits_for_ever(case: &Case<'_>) -> Option<Verdict> {
@@ -353,12 +413,26 @@ impl Case<'_> {
 
     /// The servers that may have had a write in their logs by then. None: the messages do not show what is written.
     fn holders(&self, written: &str, then: Duration) -> Option<BTreeSet<usize>> {
-        let shows = |one: &Exchange| one.entries.iter().any(|(_, command)| command.contains(written));
-        let is_shown =
-            |write: &Seen| write.call.what.written().is_some_and(|text| self.places(text).next().is_some());
+        let shows = |one: &Exchange| {
+            one.entries
+                .iter()
+                .any(|(_, command)| command.contains(written))
+        };
+        let is_shown = |write: &Seen| {
+            write
+                .call
+                .what
+                .written()
+                .is_some_and(|text| self.places(text).next().is_some())
+        };
         // If no message shows this write, other writes tell whether messages show any.
         if written.is_empty()
-            || !self.operations.iter().filter(|seen| seen.ret.is_some()).take(20).any(is_shown)
+            || !self
+                .operations
+                .iter()
+                .filter(|seen| seen.ret.is_some())
+                .take(20)
+                .any(is_shown)
         {
             return None;
         }
@@ -376,8 +450,13 @@ impl Case<'_> {
                 Asks::Unknown => true,
             };
             if may_hold {
-                let has = one.arrived.is_some_and(|arrived| arrived <= then) && one.is_granted != Some(false);
-                holders.extend([Some(one.from), has.then_some(one.to)].into_iter().flatten());
+                let has = one.arrived.is_some_and(|arrived| arrived <= then)
+                    && one.is_granted != Some(false);
+                holders.extend(
+                    [Some(one.from), has.then_some(one.to)]
+                        .into_iter()
+                        .flatten(),
+                );
             }
         }
         Some(holders)
@@ -385,24 +464,50 @@ impl Case<'_> {
 
     /// The last snapshot of another server that a server has installed before a time.
     fn snapshot(&self, server: usize, before: Duration) -> Option<&Exchange> {
-        let snapshots = self.exchanges.iter().filter(|one| one.asks == Asks::Snapshot && one.to == server);
-        snapshots.filter(|one| one.answered.is_some_and(|at| at <= before)).max_by_key(|one| one.answered)
+        let snapshots = self
+            .exchanges
+            .iter()
+            .filter(|one| one.asks == Asks::Snapshot && one.to == server);
+        snapshots
+            .filter(|one| one.answered.is_some_and(|at| at <= before))
+            .max_by_key(|one| one.answered)
     }
 
     /// The index at which a write is committed. None: it is not known, or other writes may have the same text.
     fn committed(&self, write: &Seen) -> Option<u64> {
-        let (call, written) =
-            (&write.call, write.call.what.written().filter(|_| self.is_unlike_others(write))?);
-        let before = self.places(written).filter(|(one, _)| one.sent < call.at).map(|(_, index)| index).max();
+        let (call, written) = (
+            &write.call,
+            write
+                .call
+                .what
+                .written()
+                .filter(|_| self.is_unlike_others(write))?,
+        );
+        let before = self
+            .places(written)
+            .filter(|(one, _)| one.sent < call.at)
+            .map(|(_, index)| index)
+            .max();
         let is_committed = |one: &Exchange, index: u64| {
             let exchanges = self.exchanges.iter().filter(|one| one.is_leaders());
-            let own = || exchanges.clone().filter(|other| (other.from, other.term) == (one.from, one.term));
-            let have = own().filter(|other| other.confirmed() >= Some(index)).map(|other| other.to);
+            let own = || {
+                exchanges
+                    .clone()
+                    .filter(|other| (other.from, other.term) == (one.from, one.term))
+            };
+            let have = own()
+                .filter(|other| other.confirmed() >= Some(index))
+                .map(|other| other.to);
             let is_held = 2 * (have.collect::<BTreeSet<usize>>().len() + 1) > self.servers.count;
-            is_held && self.term_of(one, index) == one.term || own().any(|other| other.commit >= Some(index))
+            is_held && self.term_of(one, index) == one.term
+                || own().any(|other| other.commit >= Some(index))
         };
-        let new = self.places(written).filter(|(_, index)| Some(*index) > before);
-        new.filter(|(one, index)| is_committed(one, *index)).map(|(_, index)| index).min()
+        let new = self
+            .places(written)
+            .filter(|(_, index)| Some(*index) > before);
+        new.filter(|(one, index)| is_committed(one, *index))
+            .map(|(_, index)| index)
+            .min()
     }
 
     /// The last write of the value that the failure is about, with its requests.
@@ -415,11 +520,19 @@ impl Case<'_> {
 
     /// A write whose value a wrong get has returned twice, with its requests. No other write has a value with the same text in it.
     fn read_twice(&self) -> Option<(&Seen, Vec<&Request>)> {
-        let wrong = self.operations.iter().filter(|seen| self.refused.contains(&seen.id));
-        let results: Vec<&str> = wrong.filter_map(|seen| Some(&*seen.ret.as_ref()?.0)).collect();
+        let wrong = self
+            .operations
+            .iter()
+            .filter(|seen| self.refused.contains(&seen.id));
+        let results: Vec<&str> = wrong
+            .filter_map(|seen| Some(&*seen.ret.as_ref()?.0))
+            .collect();
         self.writes().find(|(seen, _)| {
             let value = seen.call.what.written().unwrap_or_default();
-            self.is_unlike_others(seen) && results.iter().any(|result| result.matches(value).count() > 1)
+            self.is_unlike_others(seen)
+                && results
+                    .iter()
+                    .any(|result| result.matches(value).count() > 1)
         })
     }
 
@@ -427,7 +540,12 @@ impl Case<'_> {
     fn is_unlike_others(&self, write: &Seen) -> bool {
         let written = write.call.what.written().unwrap_or_default();
         let is_like = |other: &Seen| {
-            let mut texts = other.call.what.key().into_iter().chain(other.call.what.written());
+            let mut texts = other
+                .call
+                .what
+                .key()
+                .into_iter()
+                .chain(other.call.what.written());
             other.id != write.id
                 && !other.ends_before(write.call.at)
                 && texts.any(|text| text.contains(written))
@@ -437,34 +555,49 @@ impl Case<'_> {
 
     /// A put whose value a wrong get returns, although another put came between the two: the log has the first one again behind it.
     fn put_again(&self) -> Option<(&Seen, Vec<&Request>)> {
-        let puts = || self.writes().filter(|(seen, _)| matches!(seen.call.what, Deed::Put(..)));
-        let last = |put: &Seen| self.places(put.call.what.written()?).map(|(_, index)| index).max();
-        self.tried(|seen| self.refused.contains(&seen.id)).find_map(|(get, requests)| {
-            let (result, end) = get.ret.as_ref()?;
-            let Handling { server, answered, .. } = Handling::of(answer(&requests, *end)?)?;
-            let value = result.split('"').nth(1)?;
-            let is_own =
-                |put: &Seen| put.call.what.key() == get.call.what.key() && put.ends_before(get.call.at);
-            puts().find(|(put, _)| {
-                let written = put.call.what.written().unwrap_or_default();
-                let is_again = |other: &Seen| {
-                    is_own(other)
-                        && put.ends_before(other.call.at)
-                        && last(other).is_some_and(|index| Some(index) < last(put))
+        let puts = || {
+            self.writes()
+                .filter(|(seen, _)| matches!(seen.call.what, Deed::Put(..)))
+        };
+        let last = |put: &Seen| {
+            self.places(put.call.what.written()?)
+                .map(|(_, index)| index)
+                .max()
+        };
+        self.tried(|seen| self.refused.contains(&seen.id))
+            .find_map(|(get, requests)| {
+                let (result, end) = get.ret.as_ref()?;
+                let Handling {
+                    server, answered, ..
+                } = Handling::of(answer(&requests, *end)?)?;
+                let value = result.split('"').nth(1)?;
+                let is_own = |put: &Seen| {
+                    put.call.what.key() == get.call.what.key() && put.ends_before(get.call.at)
                 };
-                is_own(put)
-                    && value.starts_with(written)
-                    && self.is_unlike_others(put)
-                    && puts().any(|(other, _)| is_again(other))
-                    && last(put).is_some_and(|index| self.knows_committed(server, index, answered))
+                puts().find(|(put, _)| {
+                    let written = put.call.what.written().unwrap_or_default();
+                    let is_again = |other: &Seen| {
+                        is_own(other)
+                            && put.ends_before(other.call.at)
+                            && last(other).is_some_and(|index| Some(index) < last(put))
+                    };
+                    is_own(put)
+                        && value.starts_with(written)
+                        && self.is_unlike_others(put)
+                        && puts().any(|(other, _)| is_again(other))
+                        && last(put)
+                            .is_some_and(|index| self.knows_committed(server, index, answered))
+                })
             })
-        })
     }
 
     /// The appends that show a write, and its index there.
     fn places(&self, written: &str) -> impl Iterator<Item = (&Exchange, u64)> {
         self.exchanges.iter().filter_map(move |one| {
-            let place = one.entries.iter().position(|(_, command)| command.contains(written))? as u64;
+            let place = one
+                .entries
+                .iter()
+                .position(|(_, command)| command.contains(written))? as u64;
             Some((one, one.index? + 1 + place))
         })
     }
@@ -475,12 +608,17 @@ impl Case<'_> {
     }
 
     /// Those of the operations that the failure is about, each with its requests.
-    fn tried(&self, is_one: impl Fn(&Seen) -> bool) -> impl Iterator<Item = (&Seen, Vec<&Request>)> {
+    fn tried(
+        &self,
+        is_one: impl Fn(&Seen) -> bool,
+    ) -> impl Iterator<Item = (&Seen, Vec<&Request>)> {
         let ones = self.about.iter().filter(|i| is_one(&self.operations[**i]));
         let mut own: BTreeMap<usize, Vec<&Request>> = ones.map(|i| (*i, Vec::new())).collect();
         for request in &self.requests {
-            own.entry(request.operation).and_modify(|requests| requests.push(request));
+            own.entry(request.operation)
+                .and_modify(|requests| requests.push(request));
         }
-        own.into_iter().map(|(i, requests)| (&self.operations[i], requests))
+        own.into_iter()
+            .map(|(i, requests)| (&self.operations[i], requests))
     }
 }

@@ -8,24 +8,40 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 pub(super) fn leads_on(case: &Case<'_>) -> Option<Verdict> {
-    let exchanges = || case.exchanges.iter().filter(|one| one.is_leaders() && one.life.is_some());
+    let exchanges = || {
+        case.exchanges
+            .iter()
+            .filter(|one| one.is_leaders() && one.life.is_some())
+    };
     // The first reply that has told each leader of a newer term, and how many requests have left long after it.
     let mut told: BTreeMap<(usize, u64), (&Exchange, usize)> = BTreeMap::new();
     for one in exchanges().filter(|one| one.has_reply && one.reply_term > one.term) {
         let first = told.entry((one.from, one.term?)).or_insert((one, 0));
-        first.0 = if one.ended < first.0.ended { one } else { first.0 };
+        first.0 = if one.ended < first.0.ended {
+            one
+        } else {
+            first.0
+        };
     }
     exchanges().find_map(|one| {
         let (server, term) = (one.from, one.term?);
-        let (first, count) = told.get_mut(&(server, term)).filter(|(first, _)| first.life == one.life)?;
+        let (first, count) = told
+            .get_mut(&(server, term))
+            .filter(|(first, _)| first.life == one.life)?;
         *count += usize::from(first.ended? + LATE <= one.sent);
         if *count < MANY {
             return None;
         }
-        let what = format!("server {} tells leader {server} of term {}", first.to, first.reply_term?);
+        let what = format!(
+            "server {} tells leader {server} of term {}",
+            first.to, first.reply_term?
+        );
         mistake(
             first.reply(what),
-            &format!(", and server {server} still leads in term {term} at {}", s(one.sent)),
+            &format!(
+                ", and server {server} still leads in term {term} at {}",
+                s(one.sent)
+            ),
             "A server that hears of a newer term takes it over, and becomes a follower.",
             [one.request(format!("server {server} still leads in term {term}"))],
         )
@@ -67,48 +83,68 @@ pub(super) fn calls_in_turn(case: &Case<'_>) -> Option<Verdict> {
     let exchanges = case.whole()?;
     let mut sent: BTreeMap<(usize, usize), Vec<&Exchange>> = BTreeMap::new();
     for one in exchanges {
-        sent.entry((one.from, one.life.unwrap_or(usize::MAX))).or_default().push(one);
+        sent.entry((one.from, one.life.unwrap_or(usize::MAX)))
+            .or_default()
+            .push(one);
     }
     let elected = elected(case, |one| one.is_granted == Some(true));
-    sent.values().flat_map(|own| (0..own.len()).map(move |i| (own, i))).find_map(|(own, i)| {
-        let (one, next, term) = (own[i], own.get(i + 1), own[i].term?);
-        let (&Exchange { from, to, .. }, over, end) =
-            (one, one.sent + 2 * LATE, one.ended.unwrap_or(case.end));
-        if one.life.is_none() || end.min(case.end) < over || next.is_some_and(|next| next.sent < over) {
-            return None;
-        }
-        // A leader that goes on at the moment at which the wait ends has waited for that.
-        let goes_on = |next: &&Exchange| {
-            next.is_leaders()
-                && next.term == one.term
-                && next.to != to
-                && (end..end + AT_ONCE).contains(&next.sent)
-        };
-        // A candidate asks everybody, unless it crashes or hears from a leader or of a newer term.
-        let asked = own[..=i].iter().filter(|other| other.asks == Asks::Vote && other.term == one.term);
-        let asked: BTreeSet<usize> = asked.map(|other| other.to).collect();
-        let hears = |other: &Exchange| {
-            other.to == from && other.term >= one.term && other.arrived.is_some_and(|at| at <= over)
-                || other.from == from && other.reply_term > one.term && other.sent <= over
-        };
-        // If nothing happens at all, the whole machine may stand still.
-        let has_news = |at: Duration| (one.sent + LATE..over).contains(&at);
-        let is_awake = case.servers.states.iter().any(|state| has_news(state.at))
-            || exchanges.iter().any(|other| has_news(other.sent));
-        // Who has won before it asks the next server, and leads, tells the others at once.
-        let has_won = elected.get(&(from, term)).is_some_and(|won| won.ended <= Some(one.sent));
-        let is_idle = one.asks == Asks::Vote && (asked.len() + 1 < case.servers.count || has_won);
-        let is_waiting = is_idle && case.lives.at(from, over) == one.life && !exchanges.iter().any(hears);
-        if !is_awake || !(is_waiting || one.is_leaders() && next.is_some_and(goes_on)) {
-            return None;
-        }
-        mistake(
-            one.request(format!("server {from} sends server {to} a request in term {term}")),
-            &format!(", and sends the other servers nothing while it waits for the answer, until {}", s(end)),
-            "A server asks all others at once: an answer may take seconds, and may never come.",
-            [],
-        )
-    })
+    sent.values()
+        .flat_map(|own| (0..own.len()).map(move |i| (own, i)))
+        .find_map(|(own, i)| {
+            let (one, next, term) = (own[i], own.get(i + 1), own[i].term?);
+            let (&Exchange { from, to, .. }, over, end) =
+                (one, one.sent + 2 * LATE, one.ended.unwrap_or(case.end));
+            if one.life.is_none()
+                || end.min(case.end) < over
+                || next.is_some_and(|next| next.sent < over)
+            {
+                return None;
+            }
+            // A leader that goes on at the moment at which the wait ends has waited for that.
+            let goes_on = |next: &&Exchange| {
+                next.is_leaders()
+                    && next.term == one.term
+                    && next.to != to
+                    && (end..end + AT_ONCE).contains(&next.sent)
+            };
+            // A candidate asks everybody, unless it crashes or hears from a leader or of a newer term.
+            let asked = own[..=i]
+                .iter()
+                .filter(|other| other.asks == Asks::Vote && other.term == one.term);
+            let asked: BTreeSet<usize> = asked.map(|other| other.to).collect();
+            let hears = |other: &Exchange| {
+                other.to == from
+                    && other.term >= one.term
+                    && other.arrived.is_some_and(|at| at <= over)
+                    || other.from == from && other.reply_term > one.term && other.sent <= over
+            };
+            // If nothing happens at all, the whole machine may stand still.
+            let has_news = |at: Duration| (one.sent + LATE..over).contains(&at);
+            let is_awake = case.servers.states.iter().any(|state| has_news(state.at))
+                || exchanges.iter().any(|other| has_news(other.sent));
+            // Who has won before it asks the next server, and leads, tells the others at once.
+            let has_won = elected
+                .get(&(from, term))
+                .is_some_and(|won| won.ended <= Some(one.sent));
+            let is_idle =
+                one.asks == Asks::Vote && (asked.len() + 1 < case.servers.count || has_won);
+            let is_waiting =
+                is_idle && case.lives.at(from, over) == one.life && !exchanges.iter().any(hears);
+            if !is_awake || !(is_waiting || one.is_leaders() && next.is_some_and(goes_on)) {
+                return None;
+            }
+            mistake(
+                one.request(format!(
+                    "server {from} sends server {to} a request in term {term}"
+                )),
+                &format!(
+                    ", and sends the other servers nothing while it waits for the answer, until {}",
+                    s(end)
+                ),
+                "A server asks all others at once: an answer may take seconds, and may never come.",
+                [],
+            )
+        })
 }
 
 /// By candidate and term: the reply with which the candidate has the votes of more than half of all servers, its own among them.
@@ -116,9 +152,13 @@ fn elected<'a>(
     case: &'a Case<'_>,
     is_vote: impl Fn(&Exchange) -> bool,
 ) -> BTreeMap<(usize, u64), &'a Exchange> {
-    let votes = case.exchanges.iter().filter(|one| one.asks == Asks::Vote && one.to != one.from);
-    let mut votes: Vec<&Exchange> =
-        votes.filter(|one| one.life.is_some() && one.has_reply && is_vote(one)).collect();
+    let votes = case
+        .exchanges
+        .iter()
+        .filter(|one| one.asks == Asks::Vote && one.to != one.from);
+    let mut votes: Vec<&Exchange> = votes
+        .filter(|one| one.life.is_some() && one.has_reply && is_vote(one))
+        .collect();
     votes.sort_by_key(|one| one.ended);
     let (mut voters, mut elected) = (BTreeMap::<_, BTreeSet<usize>>::new(), BTreeMap::new());
     for one in votes {
@@ -134,12 +174,24 @@ fn elected<'a>(
 
 pub(super) fn wins_and_does_not_lead(case: &Case<'_>) -> Option<Verdict> {
     let exchanges = case.whole()?;
-    let last_led = exchanges.iter().filter(|one| one.is_leaders()).map(|one| one.sent).max();
-    let mut won: Vec<&Exchange> = elected(case, |one| one.is_granted == Some(true)).into_values().collect();
+    let last_led = exchanges
+        .iter()
+        .filter(|one| one.is_leaders())
+        .map(|one| one.sent)
+        .max();
+    let mut won: Vec<&Exchange> = elected(case, |one| one.is_granted == Some(true))
+        .into_values()
+        .collect();
     won.sort_by_key(|one| one.ended);
     won.retain(|one| {
         // Who crashes, or hears of a newer term, has no time to lead.
-        let Some(end) = one.ended.filter(|_| one.ended > last_led).map(|at| at + BREAK) else { return false };
+        let Some(end) = one
+            .ended
+            .filter(|_| one.ended > last_led)
+            .map(|at| at + BREAK)
+        else {
+            return false;
+        };
         let is_newer = |other: &Exchange| {
             let hears = other.to == one.from && other.arrived.is_some_and(|at| at <= end);
             other.term.max(other.reply_term) > one.term
@@ -148,7 +200,12 @@ pub(super) fn wins_and_does_not_lead(case: &Case<'_>) -> Option<Verdict> {
         case.lives.at(one.from, end) == one.life && !exchanges.iter().any(is_newer)
     });
     // A reply without a term, or with term 0, cannot show that it has an old one.
-    won.drain(..won.iter().position(|one| one.reply_term.is_some()).unwrap_or(0));
+    won.drain(
+        ..won
+            .iter()
+            .position(|one| one.reply_term.is_some())
+            .unwrap_or(0),
+    );
     let (&first, &last) = (won.first()?, won.last()?);
     // A thread may stand still before it counts a vote, but not in many terms.
     if won.len() < ROW || last.ended? < first.ended? + LATE {
@@ -187,7 +244,10 @@ pub(super) fn ask_at_once(case: &Case<'_>) -> Option<Verdict> {
         let asked = terms.entry(one.term?).or_default();
         if one.is_leaders() {
             led.insert(one.term?);
-        } else if asked.iter().all(|other| other.from != one.from && one.sent <= other.sent + AT_ONCE) {
+        } else if asked
+            .iter()
+            .all(|other| other.from != one.from && one.sent <= other.sent + AT_ONCE)
+        {
             asked.push(one);
         }
     }
@@ -197,14 +257,21 @@ pub(super) fn ask_at_once(case: &Case<'_>) -> Option<Verdict> {
     };
     // If all servers have stood still in between, their timers are over at once.
     let is_next = |one: &(u64, Vec<&Exchange>), next: &(u64, Vec<&Exchange>)| {
-        is_split(one) && is_split(next) && next.1[0].sent < one.1[0].sent + Duration::from_millis(600)
+        is_split(one)
+            && is_split(next)
+            && next.1[0].sent < one.1[0].sent + Duration::from_millis(600)
     };
-    let row = terms.chunk_by(is_next).max_by_key(|row| row.len()).filter(|row| row.len() >= ROW)?;
+    let row = terms
+        .chunk_by(is_next)
+        .max_by_key(|row| row.len())
+        .filter(|row| row.len() >= ROW)?;
     let ((first, asked), (last, _)) = (row.first()?, row.last()?);
     let names: Vec<String> = asked.iter().map(|one| one.from.to_string()).collect();
     mistake(
-        asked[0]
-            .request(format!("servers {} ask for votes in term {first} at the same time", names.join(", "))),
+        asked[0].request(format!(
+            "servers {} ask for votes in term {first} at the same time",
+            names.join(", ")
+        )),
         &format!(
             ", and most servers do so in each term up to {last}: each votes for itself, and nobody wins"
         ),
@@ -268,13 +335,16 @@ pub(super) fn keeps_old_timer(case: &Case<'_>) -> Option<Verdict> {
         return None;
     }
     let mut asked = BTreeSet::new();
-    let elections = exchanges().filter(|one| one.asks == Asks::Vote && asked.insert((one.from, one.term)));
+    let elections =
+        exchanges().filter(|one| one.asks == Asks::Vote && asked.insert((one.from, one.term)));
     // A leader has no timer.
     let sent = elections.chain(exchanges().filter(|one| one.is_leaders()));
     let sent = sent.filter_map(|one| Some((one.sent, (one.from, one.life?), one)));
     // In a newer term, it goes on with its timer.
     let is_heard = |one: &&Exchange| one.is_accepted() || case.refuses(one);
-    let got = exchanges().filter(|one| one.asks == Asks::Append).filter(is_heard);
+    let got = exchanges()
+        .filter(|one| one.asks == Asks::Append)
+        .filter(is_heard);
     let got = got.filter_map(|one| Some((one.arrived?, (one.to, one.answer_life?), one)));
     let mut news: Vec<_> = sent.chain(got).collect();
     news.sort_by_key(|(at, ..)| *at);
@@ -284,19 +354,27 @@ pub(super) fn keeps_old_timer(case: &Case<'_>) -> Option<Verdict> {
     for (at, server, one) in news {
         let (since, before, last) = heard.entry(server).or_insert((at, at, one));
         if one.asks == Asks::Vote {
-            let is_early = last.to == server.0 && last.term < one.term && at < *before + BEFORE_TIMEOUT;
+            let is_early =
+                last.to == server.0 && last.term < one.term && at < *before + BEFORE_TIMEOUT;
             early.extend((is_early && *since + LATE <= at).then_some((one, *last)));
             continue;
         }
         // The handler may stand still before it looks at the append.
-        let seen = if one.to == server.0 { one.answered? } else { at };
+        let seen = if one.to == server.0 {
+            one.answered?
+        } else {
+            at
+        };
         *since = if seen > *before + BREAK { at } else { *since };
         (*before, *last) = (at, one);
     }
     let &(one, last) = early.first().filter(|_| early.len() >= 2)?;
     let (server, arrived) = (one.from, last.arrived?);
     mistake(
-        one.request(format!("server {server} asks for votes in term {}", one.term?)),
+        one.request(format!(
+            "server {server} asks for votes in term {}",
+            one.term?
+        )),
         &format!(
             ", {} ms after it has got an append of leader {} and answered it; {} elections have begun so soon after an append",
             (one.sent - arrived).as_millis(),
@@ -305,7 +383,10 @@ pub(super) fn keeps_old_timer(case: &Case<'_>) -> Option<Verdict> {
         ),
         "A server that hears from the leader of its term, even without entries, waits for a whole election timeout again, and this is several times as \
          long as the pause between two heartbeats.",
-        [last.reply(format!("server {server} answers an append of leader {}", last.from))],
+        [last.reply(format!(
+            "server {server} answers an append of leader {}",
+            last.from
+        ))],
     )
 }
 
@@ -314,11 +395,20 @@ const BEFORE_TIMEOUT: Duration = Duration::from_millis(75);
 
 pub(super) fn asks_without_log(case: &Case<'_>) -> Option<Verdict> {
     let exchanges = &case.exchanges;
-    let has_entries = exchanges.iter().find(|one| one.asks == Asks::Append && one.count > Some(0))?;
-    let is_short =
-        |one: &&Exchange| one.asks == Asks::Vote && matches!(one.numbers, Some(1 | 2)) && one.is_accepted();
-    let one = exchanges.iter().filter(|one| one.sent > has_entries.sent).find(is_short)?;
-    let what = format!("server {} asks for votes without a word on where its log ends", one.from);
+    let has_entries = exchanges
+        .iter()
+        .find(|one| one.asks == Asks::Append && one.count > Some(0))?;
+    let is_short = |one: &&Exchange| {
+        one.asks == Asks::Vote && matches!(one.numbers, Some(1 | 2)) && one.is_accepted()
+    };
+    let one = exchanges
+        .iter()
+        .filter(|one| one.sent > has_entries.sent)
+        .find(is_short)?;
+    let what = format!(
+        "server {} asks for votes without a word on where its log ends",
+        one.from
+    );
     let rule = "A server votes only for a candidate whose log is at least as up to date as its own (section 5.4.1 of the Raft paper).";
     mistake(one.request(what), "", rule, [])
 }

@@ -30,7 +30,10 @@ impl<'a> Deref for Evidence<'_, 'a> {
 
 impl<'c, 'a> Evidence<'c, 'a> {
     pub(super) fn of(case: &'c Case<'a>) -> Evidence<'c, 'a> {
-        Evidence { case, logs: OnceCell::new() }
+        Evidence {
+            case,
+            logs: OnceCell::new(),
+        }
     }
 
     pub(super) fn logs(&self) -> &Logs<'a> {
@@ -87,7 +90,11 @@ pub(super) fn rise(known: &mut u64, to: Option<u64>) -> bool {
 impl<'a> Logs<'a> {
     fn of(case: &Case<'a>) -> Logs<'a> {
         let none = vec![0; case.servers.count];
-        let mut logs = Logs { told: none.clone(), led: none, ..Logs::default() };
+        let mut logs = Logs {
+            told: none.clone(),
+            led: none,
+            ..Logs::default()
+        };
         for (at, server, news) in case.news() {
             logs.learn(case, *at, *server, news);
             if logs.unfounded.is_none() {
@@ -98,12 +105,19 @@ impl<'a> Logs<'a> {
     }
 
     fn learn(&mut self, case: &Case<'a>, at: Duration, server: usize, news: &News<'a>) {
-        let (News::Sent(one) | News::Got(one) | News::Answered(one) | News::Heard(one)) = *news else {
+        let (News::Sent(one) | News::Got(one) | News::Answered(one) | News::Heard(one)) = *news
+        else {
             return;
         };
         let Some(term) = one.term else { return };
         let same = |last: Option<u64>, life: Option<usize>, how| {
-            Some(Same { last: last?, told: one, at, life: life?, how })
+            Some(Same {
+                last: last?,
+                told: one,
+                at,
+                life: life?,
+                how,
+            })
         };
         match news {
             News::Sent(_) if one.is_leaders() => {
@@ -125,14 +139,20 @@ impl<'a> Logs<'a> {
                     self.get(case, at, term, one);
                 }
             }
-            News::Answered(_) => {
-                self.note(server, term, same(one.confirmed(), one.answer_life, How::Confirmed))
-            }
+            News::Answered(_) => self.note(
+                server,
+                term,
+                same(one.confirmed(), one.answer_life, How::Confirmed),
+            ),
             News::Heard(_) => {
                 rise(&mut self.told[server], one.reply_commit);
                 if one.is_leaders() && one.from != one.to && one.is_granted != Some(false) {
                     // A number in the answer may tell of more than the request had.
-                    let got = self.got.get(&term).map(|got| got[one.to]).filter(|got| *got > 0);
+                    let got = self
+                        .got
+                        .get(&term)
+                        .map(|got| got[one.to])
+                        .filter(|got| *got > 0);
                     let last = if one.taken.is_some() { got } else { one.last() };
                     let heard = self.heard.at(term, || vec![0; case.servers.count]);
                     rise(&mut heard[one.to], last.or(Some(u64::MAX)));
@@ -145,27 +165,45 @@ impl<'a> Logs<'a> {
     }
 
     /// What is wrong if a server takes entries for committed.
-    fn commits(&self, case: &Case<'a>, at: Duration, server: usize, news: &News<'a>) -> Option<Verdict> {
+    fn commits(
+        &self,
+        case: &Case<'a>,
+        at: Duration,
+        server: usize,
+        news: &News<'a>,
+    ) -> Option<Verdict> {
         let (index, place) = match news {
-            News::Sent(one) if one.is_leaders() => {
-                (one.commit.filter(|index| *index > 0)?, Place::Rpc(server, one.number, false))
-            }
+            News::Sent(one) if one.is_leaders() => (
+                one.commit.filter(|index| *index > 0)?,
+                Place::Rpc(server, one.number, false),
+            ),
             News::Did(mark) if mark.is_applied() => (mark.index, Place::Of(Focus::Mark(mark.id))),
             _ => return None,
         };
-        let since = self.committed.iter().find(|(_, last)| *last >= index).map(|(term, _)| *term);
+        let since = self
+            .committed
+            .iter()
+            .find(|(_, last)| *last >= index)
+            .map(|(term, _)| *term);
         let event = |how| {
             let what = format!("server {server} takes index {index} for committed{how}");
             Event::new(at, place, what).about(index)
         };
         if let Some(since) = since {
             // A leader has all that is committed; a follower has it if it has compared its log with such a leader's.
-            let ends = self.got.range(since..).map(|(_, got)| got[server]).max().unwrap_or(0);
+            let ends = self
+                .got
+                .range(since..)
+                .map(|(_, got)| got[server])
+                .max()
+                .unwrap_or(0);
             if !matches!(news, News::Did(_)) || self.led[server] >= since || ends >= index {
                 return None;
             }
             let told = case.exchanges.iter().rfind(|one| {
-                one.to == server && one.arrived.is_some_and(|came| came <= at) && one.commit >= Some(index)
+                one.to == server
+                    && one.arrived.is_some_and(|came| came <= at)
+                    && one.commit >= Some(index)
             })?;
             let details = format!(
                 ": leader {} had told it so at {}, but what it has accepted of this leader ends at index {}, and beyond, the two logs may differ",
@@ -173,8 +211,10 @@ impl<'a> Logs<'a> {
                 s(told.sent),
                 ends
             );
-            let proof =
-                told.request(format!("leader {} sends that index {} is committed", told.from, told.commit?));
+            let proof = told.request(format!(
+                "leader {} sends that index {} is committed",
+                told.from, told.commit?
+            ));
             let rule = "A follower commits only what an append that it accepts has confirmed.";
             return mistake(event(""), &details, rule, [proof]);
         }
@@ -195,7 +235,11 @@ impl<'a> Logs<'a> {
                  the paper).",
             )
         } else {
-            let count = if others == 0 { "none".to_string() } else { format!("only {others}") };
+            let count = if others == 0 {
+                "none".to_string()
+            } else {
+                format!("only {others}")
+            };
             (
                 format!(": {count} of the other servers had got the entries up to there"),
                 "More than half of all servers must have an entry, the leader among them; and an answer confirms, in the term of its request, \
@@ -209,7 +253,11 @@ impl<'a> Logs<'a> {
         let Some(same) = same else { return };
         let own = self.same.at((server, term), Vec::new);
         let is_as_good = |other: &&Same<'_>| other.how != How::Sent || same.how == How::Sent;
-        if own.iter().rfind(is_as_good).is_none_or(|other| other.last < same.last) {
+        if own
+            .iter()
+            .rfind(is_as_good)
+            .is_none_or(|other| other.last < same.last)
+        {
             own.push(same);
         }
     }
@@ -241,7 +289,8 @@ impl<'a> Logs<'a> {
         // What a majority has is committed if it ends with an entry of the leader's term. What all servers have stays, whatever its term is.
         let count = case.servers.count;
         let by_majority = others.get((count / 2).saturating_sub(1)).copied();
-        let by_majority = by_majority.filter(|last| case.term_of(one, *last).is_none_or(|of| of == term));
+        let by_majority =
+            by_majority.filter(|last| case.term_of(one, *last).is_none_or(|of| of == term));
         let by_all = others.get(count.saturating_sub(2)).copied();
         rise(committed, by_majority.max(by_all));
     }
@@ -258,7 +307,8 @@ impl<'a> Logs<'a> {
         until: Duration,
     ) -> Option<Has<'a>> {
         let newest = self.same.range((server, 0)..=(server, term)).rev().take(8);
-        let mut known = newest.flat_map(|((_, of), own)| own.iter().rev().map(move |same| (*of, same)));
+        let mut known =
+            newest.flat_map(|((_, of), own)| own.iter().rev().map(move |same| (*of, same)));
         known.find_map(|(of, same)| {
             // Of a long append, the record has only the first entries.
             let log = case.logs.get(&(of, same.told.from))?;
@@ -266,11 +316,13 @@ impl<'a> Logs<'a> {
             let is_kept = same.life == life || same.how != How::Sent && same.life < life;
             let mut later = self.replaced.range((server, of + 1)..=(server, u64::MAX));
             let may_replace = |((_, newer), (first, since)): &((usize, u64), (u64, Duration))| {
-                let has_same = |log: &Told<'_>| log.get(&index).is_some_and(|(known, _)| *known == entry);
+                let has_same =
+                    |log: &Told<'_>| log.get(&index).is_some_and(|(known, _)| *known == entry);
                 let mut logs = case.logs.range((*newer, 0)..=(*newer, usize::MAX));
                 *since <= until && *first <= index && !logs.any(|(_, log)| has_same(log))
             };
-            (is_kept && same.at < before && !later.any(may_replace)).then_some((index, entry, *same))
+            (is_kept && same.at < before && !later.any(may_replace))
+                .then_some((index, entry, *same))
         })
     }
 }

@@ -17,7 +17,9 @@ impl<'a> Case<'a> {
         });
         let (server, life) = (one.to, one.answer_life?);
         let mut newer = terms.range((server, life, one.term? + 1)..=(server, life, u64::MAX));
-        newer.find(|(_, fact)| Some(fact.at) < one.arrived).map(|(_, fact)| fact)
+        newer
+            .find(|(_, fact)| Some(fact.at) < one.arrived)
+            .map(|(_, fact)| fact)
     }
 
     /// Whether the receiver has said no for another reason than its newer term, which its answer may hide.
@@ -26,10 +28,18 @@ impl<'a> Case<'a> {
     }
 
     /// The last start of a server after a crash, from one time to another.
-    pub(super) fn restart(&self, server: usize, begin: Duration, end: Duration) -> Option<Duration> {
+    pub(super) fn restart(
+        &self,
+        server: usize,
+        begin: Duration,
+        end: Duration,
+    ) -> Option<Duration> {
         let lives = self.trace.servers.lives.iter();
         let own = lives.filter(|life| life.server == server && (begin..=end).contains(&life.at));
-        own.skip_while(|life| life.is_up).filter(|life| life.is_up).last().map(|life| life.at)
+        own.skip_while(|life| life.is_up)
+            .filter(|life| life.is_up)
+            .last()
+            .map(|life| life.at)
     }
 
     /// The messages that have come to a server by then, each with the last entry that it calls committed.
@@ -41,17 +51,23 @@ impl<'a> Case<'a> {
         let has_come = move |at: Option<Duration>| at.is_some_and(|at| at <= by);
         self.trace.exchanges.iter().filter_map(move |one| {
             let snapshot = one.index.filter(|_| one.asks == Asks::Snapshot);
-            let request = one.commit.max(snapshot).filter(|_| one.to == server && has_come(one.arrived));
-            let reply =
-                one.reply_commit.filter(|_| one.from == server && one.has_reply && has_come(one.ended));
+            let request = one
+                .commit
+                .max(snapshot)
+                .filter(|_| one.to == server && has_come(one.arrived));
+            let reply = one
+                .reply_commit
+                .filter(|_| one.from == server && one.has_reply && has_come(one.ended));
             Some((one, request.max(reply)?))
         })
     }
 
     /// Whether a server knows that an entry is committed: it has heard it from others, or has told them.
     pub(super) fn knows_committed(&self, server: usize, index: u64, by: Duration) -> bool {
-        let tells = |one: &Exchange| one.from == server && one.sent <= by && one.commit >= Some(index);
-        self.told_committed(server, by).any(|(_, commit)| commit >= index)
+        let tells =
+            |one: &Exchange| one.from == server && one.sent <= by && one.commit >= Some(index);
+        self.told_committed(server, by)
+            .any(|(_, commit)| commit >= index)
             || self.trace.exchanges.iter().any(tells)
     }
 
@@ -74,7 +90,8 @@ impl<'a> Case<'a> {
             let is_own = (one.from, one.term) == (refused.from, refused.term);
             // What it has confirmed to another leader may be another entry.
             let term = self.term_of(one, index);
-            let is_same = one.asks == Asks::Snapshot || term.is_some() && term == refused.index_term;
+            let is_same =
+                one.asks == Asks::Snapshot || term.is_some() && term == refused.index_term;
             let has = match one.asks {
                 Asks::Snapshot => one.index,
                 // A leader may count an answer to an append without entries, although the follower need not have compared its log.
@@ -99,7 +116,10 @@ mod tests {
     use crate::samples::{MS, sample};
 
     /// What a question about a script is answered with.
-    fn answers<const N: usize>(scripts: [&str; N], question: impl Fn(&Case<'_>) -> bool) -> [bool; N] {
+    fn answers<const N: usize>(
+        scripts: [&str; N],
+        question: impl Fn(&Case<'_>) -> bool,
+    ) -> [bool; N] {
         scripts.map(|script| question(&Case::of(&sample(script))))
     }
 
@@ -120,9 +140,15 @@ mod tests {
         ];
         let scripts = scripts.map(|before| format!("{before}; 10 0>1 append 2 7/2 [2] no"));
         let had = answers(scripts.each_ref().map(|script| &**script), |case| {
-            case.had_entry_before(case.exchanges.last().unwrap()).is_some()
+            case.had_entry_before(case.exchanges.last().unwrap())
+                .is_some()
         });
-        assert_eq!(had, [true, true, true, true, false, false, false, false, false, false]);
+        assert_eq!(
+            had,
+            [
+                true, true, true, true, false, false, false, false, false, false
+            ]
+        );
     }
 
     #[test]
@@ -141,15 +167,28 @@ mod tests {
             "1 1>0 append 2 4/2 [2] no",
         ];
         let knows = answers(scripts, |case| case.knows_committed(1, 5, 10 * MS));
-        assert_eq!(knows, [true, true, true, true, false, false, false, false, false]);
+        assert_eq!(
+            knows,
+            [true, true, true, true, false, false, false, false, false]
+        );
         let may_know = answers(scripts, |case| case.may_know_committed(1, 5, 10 * MS));
-        assert_eq!(may_know, [true, true, true, true, true, false, false, false, false]);
+        assert_eq!(
+            may_know,
+            [true, true, true, true, true, false, false, false, false]
+        );
     }
 
     #[test]
     fn a_restart_is_a_start_after_a_crash() {
-        let restart = |script, server| Case::of(&sample(script)).restart(server, Duration::ZERO, 40 * MS);
+        let restart =
+            |script, server| Case::of(&sample(script)).restart(server, Duration::ZERO, 40 * MS);
         assert_eq!(restart("10 down 1; 20 up 1", 1), Some(20 * MS));
-        assert_eq!([restart("10 down 1; 20 up 1", 0), restart("10 down 1; 50 up 1", 1)], [None, None]);
+        assert_eq!(
+            [
+                restart("10 down 1; 20 up 1", 0),
+                restart("10 down 1; 50 up 1", 1)
+            ],
+            [None, None]
+        );
     }
 }

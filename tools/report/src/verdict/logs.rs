@@ -31,7 +31,9 @@ fn votes_count_as_appends(exchanges: &[Exchange]) -> bool {
 }
 
 pub(super) fn loses_entries(case: &Evidence<'_, '_>) -> Option<Verdict> {
-    let exchanges = case.whole().filter(|exchanges| votes_count_as_appends(exchanges))?;
+    let exchanges = case
+        .whole()
+        .filter(|exchanges| votes_count_as_appends(exchanges))?;
     let logs = case.logs();
     let has_trials = exchanges.iter().any(|one| one.asks == Asks::Trial);
     exchanges.iter().filter(|one| one.asks == Asks::Vote).find_map(|one| {
@@ -112,15 +114,21 @@ pub(super) fn leaves_gaps(case: &Case<'_>) -> Option<Verdict> {
     case.whole().filter(|_| case.counts_as_tests())?;
     // What comes at the same moment as an answer may come before it.
     let is_answer = |news: &News<'_>| matches!(news, News::Answered(_));
-    let mut news = case.news().chunk_by(|(at, ..), (next, ..)| at == next).flat_map(|now| {
-        let first = now.iter().filter(move |(.., news)| !is_answer(news));
-        first.chain(now.iter().filter(move |(.., news)| is_answer(news)))
-    });
+    let mut news = case
+        .news()
+        .chunk_by(|(at, ..), (next, ..)| at == next)
+        .flat_map(|now| {
+            let first = now.iter().filter(move |(.., news)| !is_answer(news));
+            first.chain(now.iter().filter(move |(.., news)| is_answer(news)))
+        });
     // By server: the indexes and terms of the entries that it was sent, the last index at which it may have got any entry, and the terms in which
     // it may have led. A leader gets entries from clients.
     let count = case.servers.count;
-    let (mut sent, mut unknown, mut led) =
-        (vec![Sorted::default(); count], vec![0; count], vec![Sorted::default(); count]);
+    let (mut sent, mut unknown, mut led) = (
+        vec![Sorted::default(); count],
+        vec![0; count],
+        vec![Sorted::default(); count],
+    );
     news.find_map(|&(_, server, news)| {
         let one = match news {
             News::Got(one) if one.is_leaders() => {
@@ -165,27 +173,55 @@ fn lacks(
     let Same { told, at, how, .. } = same;
     let server = cause.server(&case.servers)?;
     let (how, proof) = match how {
-        How::Sent => ("sent", told.request(format!("server {server} sends entry {last}"))),
-        How::Confirmed => ("confirmed", told.reply(format!("server {server} confirms entry {last}"))),
-        How::Counted => {
-            ("counted itself for", told.request(format!("server {server} takes entry {last} for committed")))
-        }
+        How::Sent => (
+            "sent",
+            told.request(format!("server {server} sends entry {last}")),
+        ),
+        How::Confirmed => (
+            "confirmed",
+            told.reply(format!("server {server} confirms entry {last}")),
+        ),
+        How::Counted => (
+            "counted itself for",
+            told.request(format!("server {server} takes entry {last} for committed")),
+        ),
     };
     let (since, broken) = loss(case, server, at, cause.at).unwrap_or_default();
-    let details = format!("{details} it had {how} entry {last} of term {of} at {}{since}", s(at));
-    mistake(cause.about(last), &details, if broken.is_empty() { rule } else { broken }, [proof.about(last)])
+    let details = format!(
+        "{details} it had {how} entry {last} of term {of} at {}{since}",
+        s(at)
+    );
+    mistake(
+        cause.about(last),
+        &details,
+        if broken.is_empty() { rule } else { broken },
+        [proof.about(last)],
+    )
 }
 
 /// How a server may have lost an entry in this time, and which rule it has broken then.
-fn loss(case: &Case<'_>, server: usize, from: Duration, to: Duration) -> Option<(String, &'static str)> {
+fn loss(
+    case: &Case<'_>,
+    server: usize,
+    from: Duration,
+    to: Duration,
+) -> Option<(String, &'static str)> {
     if let Some(restart) = case.restart(server, from, to) {
         return Some((format!(", and restarted at {}", s(restart)), SAVES));
     }
     let exchanges = case.exchanges.iter();
     let mut snapshots = exchanges.filter(|one| (one.asks, one.to) == (Asks::Snapshot, server));
-    let one = snapshots.rfind(|one| one.answered.is_some_and(|taken| from < taken && taken < to))?;
-    let since = format!(", and took a snapshot up to index {} at {}", one.index?, s(one.answered?));
-    Some((since, "A snapshot replaces the entries up to its end alone."))
+    let one =
+        snapshots.rfind(|one| one.answered.is_some_and(|taken| from < taken && taken < to))?;
+    let since = format!(
+        ", and took a snapshot up to index {} at {}",
+        one.index?,
+        s(one.answered?)
+    );
+    Some((
+        since,
+        "A snapshot replaces the entries up to its end alone.",
+    ))
 }
 
 const SAVES: &str = "A server saves entries before it confirms them.";
@@ -233,11 +269,17 @@ pub(super) fn has_terms_of_the_future(case: &Case<'_>) -> Option<Verdict> {
 }
 
 pub(super) fn commits_without_majority(case: &Evidence<'_, '_>) -> Option<Verdict> {
-    let mut leaders = case.whole()?.iter().filter(|one| one.is_leaders()).peekable();
+    let mut leaders = case
+        .whole()?
+        .iter()
+        .filter(|one| one.is_leaders())
+        .peekable();
     // Everything must be known of each append, and a leader must count as the paper does: up to its last entry.
     let is_usual = |one: &Exchange| {
         let log = one.term.and_then(|term| case.logs.get(&(term, one.from)));
-        let end = log.and_then(|log| log.iter().next_back()).map(|(last, _)| *last);
+        let end = log
+            .and_then(|log| log.iter().next_back())
+            .map(|(last, _)| *last);
         one.last().is_some()
             && one.term.is_some()
             && (one.life.is_none() || one.commit.unwrap_or(0) <= end.unwrap_or(0))
@@ -261,13 +303,21 @@ pub(super) fn applies_another(case: &Case<'_>) -> Option<Verdict> {
     differ.iter().next()?;
     // The term of each command that servers got. None: it has come twice.
     let mut terms: Sorted<(u64, &str), Option<u64>> = Sorted::default();
-    for Mark { index, command, step, .. } in marks.iter() {
+    for Mark {
+        index,
+        command,
+        step,
+        ..
+    } in marks.iter()
+    {
         if let Step::Started(term) = step {
             let known = terms.at((*index, command), || Some(*term));
             *known = known.filter(|known| known == term);
         }
     }
-    let applied = marks.iter().filter(|mark| mark.is_applied() && differ.get(&mark.index).is_some());
+    let applied = marks
+        .iter()
+        .filter(|mark| mark.is_applied() && differ.get(&mark.index).is_some());
     let is_known = marks.dropped() == 0 && case.counts_as_tests();
     applied.take_while(|_| is_known).find_map(|mark| {
         let &Mark { server, index, at, id, .. } = mark;

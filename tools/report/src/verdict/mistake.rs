@@ -26,7 +26,13 @@ pub(super) fn mistake<const N: usize>(
     Some(Verdict {
         why,
         rule,
-        steps: [Event { is_cause: true, ..cause }].into_iter().chain(proofs).collect(),
+        steps: [Event {
+            is_cause: true,
+            ..cause
+        }]
+        .into_iter()
+        .chain(proofs)
+        .collect(),
     })
 }
 

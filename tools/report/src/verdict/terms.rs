@@ -36,26 +36,52 @@ pub(super) fn goes_back(case: &Case<'_>) -> Option<Verdict> {
         first.at((fact.server, fact.term, fact.life, fact.is_saved), || fact);
     }
     let (fact, before, told) = old.into_iter().find_map(|fact| {
-        let told = fact.told.filter(|told| fact.is_saved || told.from == fact.server)?;
-        let newer = first.range((fact.server, fact.term + 1, 0, false)..(fact.server + 1, 0, 0, false));
+        let told = fact
+            .told
+            .filter(|told| fact.is_saved || told.from == fact.server)?;
+        let newer =
+            first.range((fact.server, fact.term + 1, 0, false)..(fact.server + 1, 0, 0, false));
         let is_before = |other: &Fact<'_>| {
-            other.at < fact.from && (other.life == fact.life || other.life < fact.life && other.is_saved)
+            other.at < fact.from
+                && (other.life == fact.life || other.life < fact.life && other.is_saved)
         };
-        newer.map(|(_, other)| *other).find(|other| is_before(other)).map(|before| (fact, before, told))
+        newer
+            .map(|(_, other)| *other)
+            .find(|other| is_before(other))
+            .map(|before| (fact, before, told))
     })?;
     let (server, term, newer) = (fact.server, fact.term, before.term);
     let proof = before.event(format!("server {server} is in term {newer}"));
     if before.life < fact.life {
         let start = s(case.lives.start(server, fact.life));
-        let details =
-            format!(": it had told others of term {newer} at {}, and restarted at {start}", s(before.at));
-        let cause = fact.event(format!("server {server} goes back from term {newer} to {term}"));
-        return mistake(cause, &details, "A server saves its term before it tells anybody.", [proof]);
+        let details = format!(
+            ": it had told others of term {newer} at {}, and restarted at {start}",
+            s(before.at)
+        );
+        let cause = fact.event(format!(
+            "server {server} goes back from term {newer} to {term}"
+        ));
+        return mistake(
+            cause,
+            &details,
+            "A server saves its term before it tells anybody.",
+            [proof],
+        );
     }
-    let request = if told.asks == Asks::Vote { "a request for its vote" } else { "an append" };
+    let request = if told.asks == Asks::Vote {
+        "a request for its vote"
+    } else {
+        "an append"
+    };
     mistake(
-        fact.event(format!("server {server} accepts {request} of server {} in term {term}", told.from)),
-        &format!(", although it has been in term {newer} since {} or longer", s(before.at)),
+        fact.event(format!(
+            "server {server} accepts {request} of server {} in term {term}",
+            told.from
+        )),
+        &format!(
+            ", although it has been in term {newer} since {} or longer",
+            s(before.at)
+        ),
         "A server refuses what comes from an older term.",
         [proof],
     )
@@ -63,28 +89,45 @@ pub(super) fn goes_back(case: &Case<'_>) -> Option<Verdict> {
 
 pub(super) fn accepts_old_entries(case: &Case<'_>) -> Option<Verdict> {
     let exchanges = case.exchanges.iter();
-    let mut accepted = exchanges
-        .filter(|one| one.count > Some(0) && one.is_granted == Some(true) && one.reply_term > one.term);
+    let mut accepted = exchanges.filter(|one| {
+        one.count > Some(0) && one.is_granted == Some(true) && one.reply_term > one.term
+    });
     accepted.find_map(|one| {
         let before = case.newer(one)?;
-        let what = format!("server {} accepts entries of server {} in term {}", one.to, one.from, one.term?);
-        let details =
-            format!(", although it has been in term {} since {} or longer", before.term, s(before.at));
+        let what = format!(
+            "server {} accepts entries of server {} in term {}",
+            one.to, one.from, one.term?
+        );
+        let details = format!(
+            ", although it has been in term {} since {} or longer",
+            before.term,
+            s(before.at)
+        );
         let proof = before.event(format!("server {} is in term {}", one.to, before.term));
-        mistake(one.reply(what), &details, "A server refuses what comes from an older term.", [proof])
+        mistake(
+            one.reply(what),
+            &details,
+            "A server refuses what comes from an older term.",
+            [proof],
+        )
     })
 }
 
 /// When each leader was first known to lead in a term.
 fn leaders<'f, 'a>(case: &'f Case<'a>) -> impl Iterator<Item = &'f Fact<'a>> {
     let mut known = Sorted::default();
-    let leaders = case.facts.iter().filter(|fact| fact.role == Role::Leader && fact.is_sure);
+    let leaders = case
+        .facts
+        .iter()
+        .filter(|fact| fact.role == Role::Leader && fact.is_sure);
     leaders.filter(move |fact| known.add((fact.server, fact.term)))
 }
 
 /// What a leader has sent to get votes in its term.
 fn asked<'f>(case: &'f Case<'_>, leader: &'f Fact<'_>) -> impl Iterator<Item = &'f Exchange> {
-    let &Fact { server, life, term, .. } = leader;
+    let &Fact {
+        server, life, term, ..
+    } = leader;
     let votes = case.exchanges.iter().filter(|one| one.asks == Asks::Vote);
     votes.filter(move |one| (one.from, one.life, one.term) == (server, Some(life), Some(term)))
 }
@@ -99,15 +142,21 @@ fn voters(case: &Case<'_>, leader: &Fact<'_>) -> Vec<usize> {
 
 pub(super) fn votes_twice(case: &Case<'_>) -> Option<Verdict> {
     let given = case.exchanges.iter().filter(|one| {
-        one.asks == Asks::Vote && one.to != one.from && one.answer_life.is_some() && one.is_accepted()
+        one.asks == Asks::Vote
+            && one.to != one.from
+            && one.answer_life.is_some()
+            && one.is_accepted()
     });
     // Who asks for votes need not have voted for itself. But a leader with too few other votes has counted its own, and has saved it.
     let is_needed = |leader: &&Fact<'_>| 2 * voters(case, leader).len() <= case.servers.count;
-    let counted = leaders(case).filter(|_| case.whole().is_some()).filter(is_needed);
+    let counted = leaders(case)
+        .filter(|_| case.whole().is_some())
+        .filter(is_needed);
     let counted = counted.filter_map(|leader| asked(case, leader).next());
-    let mut votes: Vec<(Option<Duration>, usize, &Exchange)> = (given.map(|one| (one.answered, one.to, one)))
-        .chain(counted.map(|one| (Some(one.sent), one.from, one)))
-        .collect();
+    let mut votes: Vec<(Option<Duration>, usize, &Exchange)> = (given
+        .map(|one| (one.answered, one.to, one)))
+    .chain(counted.map(|one| (Some(one.sent), one.from, one)))
+    .collect();
     votes.sort_by_key(|(at, ..)| *at);
     let mut first = Sorted::default();
     let (before, second) = votes.iter().find_map(|vote| {
@@ -115,23 +164,40 @@ pub(super) fn votes_twice(case: &Case<'_>) -> Option<Verdict> {
         (before.2.from != vote.2.from).then_some((before, vote))
     })?;
     let [(whom, first), (_, second)] = [before, second].map(|&(_, voter, one)| {
-        let whom = if voter == one.from { "itself".to_string() } else { format!("server {}", one.from) };
-        let what = format!("server {voter} votes for {whom} in term {}", one.term.unwrap_or(0));
-        (whom, if voter == one.from { one.request(what) } else { one.reply(what) })
+        let whom = if voter == one.from {
+            "itself".to_string()
+        } else {
+            format!("server {}", one.from)
+        };
+        let what = format!(
+            "server {voter} votes for {whom} in term {}",
+            one.term.unwrap_or(0)
+        );
+        (
+            whom,
+            if voter == one.from {
+                one.request(what)
+            } else {
+                one.reply(what)
+            },
+        )
     });
     let restart = case.restart(before.1, first.at, second.at);
     let restart = restart.map_or(String::new(), |at| format!("; it restarted at {}", s(at)));
     let details = format!(", although it voted for {whom} at {}{restart}", s(first.at));
-    let rule = "A server has one vote in a term, also after a restart: a candidate gives it to itself.";
+    let rule =
+        "A server has one vote in a term, also after a restart: a candidate gives it to itself.";
     mistake(second, &details, rule, [first])
 }
 
 pub(super) fn leads_without_majority(case: &Case<'_>) -> Option<Verdict> {
     let votes = || case.exchanges.iter().filter(|one| one.asks == Asks::Vote);
     // If nobody ever got a vote, the replies say it in a way that is not understood here.
-    case.whole().filter(|_| votes().any(|one| one.is_granted == Some(true)))?;
+    case.whole()
+        .filter(|_| votes().any(|one| one.is_granted == Some(true)))?;
     // Of a term without any message, nothing is known.
-    let is_known = |fact: &&Fact<'_>| fact.told.is_some() || votes().any(|one| one.term == Some(fact.term));
+    let is_known =
+        |fact: &&Fact<'_>| fact.told.is_some() || votes().any(|one| one.term == Some(fact.term));
     leaders(case).filter(is_known).find_map(|leader| {
         let (Fact { server, term, .. }, voters) = (leader, voters(case, leader));
         if 2 * (voters.len() + 1) > case.servers.count {

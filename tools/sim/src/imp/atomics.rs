@@ -53,8 +53,9 @@ macro_rules! operation {
                 _: c_int,
                 caller: usize,
             ) -> $int {
-                let site =
-                    |word| sites::reached(caller.wrapping_sub(__tsan_init as *const () as usize), word);
+                let site = |word| {
+                    sites::reached(caller.wrapping_sub(__tsan_init as *const () as usize), word)
+                };
                 match $takes {
                     Some(true) => scheduler::at_site(site(Some(from_ref($word).addr()))),
                     Some(false) => {}

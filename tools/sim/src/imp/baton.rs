@@ -85,7 +85,11 @@ pub(crate) unsafe fn start(
         unsafe { slots::begin(&thread.context, stack, function, argument)? };
         return Ok(None);
     }
-    let first = Box::into_raw(Box::new(First { top: stack.top(), function, argument }));
+    let first = Box::into_raw(Box::new(First {
+        top: stack.top(),
+        function,
+        argument,
+    }));
     match stack.start(on_kernel_thread, first.cast()) {
         Ok(kernel_thread) => Ok(Some(kernel_thread)),
         Err(error) => {
@@ -106,7 +110,11 @@ struct First {
 /// The first function of such a kernel thread.
 extern "C" fn on_kernel_thread(first: *mut c_void) -> *mut c_void {
     // SAFETY: this is the box that `start` made for this thread, and nobody else has it.
-    let First { top, function, argument } = *unsafe { Box::from_raw(first.cast::<First>()) };
+    let First {
+        top,
+        function,
+        argument,
+    } = *unsafe { Box::from_raw(first.cast::<First>()) };
     // SAFETY: the caller of `start` vouches for the stack, of which this thread uses only the part above `top`.
     unsafe { context::call_on(top, function, argument) };
     std::ptr::null_mut()

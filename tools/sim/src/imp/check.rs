@@ -28,7 +28,13 @@ pub(crate) fn symbols(hooks: Hooks) {
         let found = unsafe { libc::dlsym(libc::RTLD_DEFAULT, name.as_ptr()) };
         if found as usize != (call.address)() {
             let how = "Was it linked in an unusual way (statically, or with -C prefer-dynamic)?";
-            fail(hooks, &format!("the program does not use the simulator's {}. {how}", call.name));
+            fail(
+                hooks,
+                &format!(
+                    "the program does not use the simulator's {}. {how}",
+                    call.name
+                ),
+            );
         }
     }
 }
@@ -60,12 +66,18 @@ pub(crate) fn replay(hooks: Hooks) {
     for (i, call) in CALLS.iter().enumerate() {
         let is_needed = call.is_simulated && !(has_slept && sleeps(call));
         if is_needed && !is_called(i) {
-            fail(hooks, &format!("std does not call {} as it is expected to", call.name));
+            fail(
+                hooks,
+                &format!("std does not call {} as it is expected to", call.name),
+            );
         }
     }
     let second = sample(hooks);
     if first != second {
-        fail(hooks, &format!("a sample program does not replay: {first:?}, and then {second:?}"));
+        fail(
+            hooks,
+            &format!("a sample program does not replay: {first:?}, and then {second:?}"),
+        );
     }
     arena::turn_page();
 }
@@ -144,10 +156,16 @@ fn program() -> Vec<u64> {
     let detached = std::thread::spawn(|| {});
     drop(detached);
     let mut seen: Vec<u64> = rx.iter().collect();
-    threads.into_iter().for_each(|thread| thread.join().expect("nobody panics"));
+    threads
+        .into_iter()
+        .for_each(|thread| thread.join().expect("nobody panics"));
     std::thread::sleep(Duration::from_secs(3600));
     seen.append(&mut shared.lock().expect("nobody panics"));
     seen.push(begun.elapsed().as_nanos() as u64);
-    seen.push(SystemTime::UNIX_EPOCH.elapsed().map_or(0, |time| time.as_nanos() as u64));
+    seen.push(
+        SystemTime::UNIX_EPOCH
+            .elapsed()
+            .map_or(0, |time| time.as_nanos() as u64),
+    );
     seen
 }

@@ -34,9 +34,12 @@ pub fn copy(input: OwnedFd, output: OwnedFd, f: impl FnOnce()) -> Result<u32> {
                 for (from, to) in [(&input, 0), (&output, 1), (&output, 2)] {
                     libc::dup2(from.as_raw_fd(), to);
                 }
-                open_files().into_iter().filter(|file| *file > 2).for_each(|file| {
-                    libc::close(file);
-                });
+                open_files()
+                    .into_iter()
+                    .filter(|file| *file > 2)
+                    .for_each(|file| {
+                        libc::close(file);
+                    });
             }
             f();
             std::process::exit(0)
@@ -48,5 +51,7 @@ pub fn copy(input: OwnedFd, output: OwnedFd, f: impl FnOnce()) -> Result<u32> {
 /// The numbers of all open files, and of one that was open.
 fn open_files() -> Vec<c_int> {
     let files = read_dir("/proc/self/fd").into_iter().flatten().flatten();
-    files.filter_map(|file| file.file_name().to_str()?.parse().ok()).collect()
+    files
+        .filter_map(|file| file.file_name().to_str()?.parse().ok())
+        .collect()
 }

@@ -41,24 +41,42 @@ static END: AtomicUsize = AtomicUsize::new(0);
 
 /// Notes that `destructor(value)` is to be called when the calling thread ends.
 pub(crate) fn register(destructor: Destructor, value: *mut c_void) {
-    let registered = Registered { destructor, value, is_outside: current().is_none(), before: LAST.get() };
+    let registered = Registered {
+        destructor,
+        value,
+        is_outside: current().is_none(),
+        before: LAST.get(),
+    };
     LAST.set(outside(|| Box::into_raw(Box::new(registered))));
 }
 
 /// Notes a key of thread-specific values.
 pub(crate) fn add_key(key: libc::pthread_key_t, destructor: Option<Destructor>) {
     // The C library has no more keys than there is room for. It gives the number of a deleted key to a new one.
-    KEYS[key as usize].store(destructor.map_or(WITHOUT, |destructor| destructor as usize), Ordering::Release);
+    KEYS[key as usize].store(
+        destructor.map_or(WITHOUT, |destructor| destructor as usize),
+        Ordering::Release,
+    );
     END.fetch_max(key as usize + 1, Ordering::Release);
 }
 
 /// Calls the destructors of the calling thread's values: first those of its thread-local values, the newest first, then
 /// those of its thread-specific values.
 pub(crate) fn run() {
-    while let Some(Registered { destructor, value, is_outside, .. }) = take_last() {
+    while let Some(Registered {
+        destructor,
+        value,
+        is_outside,
+        ..
+    }) = take_last()
+    {
         // SAFETY: whoever registered the destructor vouches for this one call of it.
         let destroy = || unsafe { destructor(value) };
-        if is_outside { outside(destroy) } else { destroy() }
+        if is_outside {
+            outside(destroy)
+        } else {
+            destroy()
+        }
     }
     let mut round = 0;
     while round < ROUNDS && destroy_specific_values() {

@@ -56,7 +56,11 @@ calls! {
 impl Call {
     /// The calling thread, if the call is simulated; counts the call.
     fn simulated(&self) -> Option<&'static Thread> {
-        if self.is_simulated_now() { current() } else { None }
+        if self.is_simulated_now() {
+            current()
+        } else {
+            None
+        }
     }
 
     /// Whether the call is simulated; counts it.
@@ -65,7 +69,8 @@ impl Call {
         let is_simulated = are_calls_simulated();
         if is_simulated {
             // Simulated threads run one at a time, so no increment is lost.
-            self.count.store(self.count.load(Ordering::Relaxed) + 1, Ordering::Relaxed);
+            self.count
+                .store(self.count.load(Ordering::Relaxed) + 1, Ordering::Relaxed);
         }
         is_simulated
     }
@@ -96,7 +101,9 @@ fn id(handle: libc::pthread_t) -> Option<usize> {
 unsafe fn nanoseconds(time: *const libc::timespec) -> u64 {
     // SAFETY: the caller vouches for it.
     let time = unsafe { &*time };
-    (time.tv_sec.max(0) as u64).saturating_mul(SECOND).saturating_add(time.tv_nsec.max(0) as u64)
+    (time.tv_sec.max(0) as u64)
+        .saturating_mul(SECOND)
+        .saturating_add(time.tv_nsec.max(0) as u64)
 }
 
 /// How many threads that are not simulated may wait for the futex at this address, or for some others.
@@ -180,7 +187,10 @@ unsafe extern "C" fn clock_gettime(clock: libc::clockid_t, time: *mut libc::time
 }
 
 fn timespec(time: u64) -> libc::timespec {
-    libc::timespec { tv_sec: (time / SECOND) as i64, tv_nsec: (time % SECOND) as i64 }
+    libc::timespec {
+        tv_sec: (time / SECOND) as i64,
+        tv_nsec: (time % SECOND) as i64,
+    }
 }
 
 /// # Safety
@@ -291,9 +301,15 @@ unsafe extern "C" fn pthread_create(
 ) -> c_int {
     let begin = heirs::heir();
     let Some(me) = PTHREAD_CREATE.simulated() else {
-        let start = Box::into_raw(Box::new(Start { thread: (), begin, routine, argument }));
+        let start = Box::into_raw(Box::new(Start {
+            thread: (),
+            begin,
+            routine,
+            argument,
+        }));
         // SAFETY: the caller vouches for the arguments. `begin` takes this box.
-        let error = unsafe { real::pthread_create()(created, attributes, self::begin, start.cast()) };
+        let error =
+            unsafe { real::pthread_create()(created, attributes, self::begin, start.cast()) };
         if error != 0 {
             // SAFETY: no thread was started, so nobody else has the box.
             drop(unsafe { Box::from_raw(start) });
@@ -307,7 +323,12 @@ unsafe extern "C" fn pthread_create(
     }
     let (thread, stack) = scheduler::new_thread(me, stack_size);
     let started = outside(|| {
-        let start = Box::into_raw(Box::new(Start { thread, begin, routine, argument }));
+        let start = Box::into_raw(Box::new(Start {
+            thread,
+            begin,
+            routine,
+            argument,
+        }));
         // SAFETY: `run` takes this box, and ends with the end of the thread. The stack is the new thread's.
         let started = unsafe { baton::start(thread, stack, run, start.cast()) };
         if started.is_err() {
@@ -333,7 +354,12 @@ unsafe extern "C" fn pthread_create(
 /// The first function of a thread that is not simulated.
 extern "C" fn begin(start: *mut c_void) -> *mut c_void {
     // SAFETY: this is the box that `pthread_create` made for this thread, and nobody else has it.
-    let Start { begin, routine, argument, .. } = *unsafe { Box::from_raw(start.cast::<Start<()>>()) };
+    let Start {
+        begin,
+        routine,
+        argument,
+        ..
+    } = *unsafe { Box::from_raw(start.cast::<Start<()>>()) };
     // SAFETY: gettid takes no argument and always succeeds.
     let id = unsafe { libc::gettid() } as usize;
     begin.into_iter().for_each(|begin| begin(id));
@@ -345,7 +371,12 @@ extern "C" fn begin(start: *mut c_void) -> *mut c_void {
 unsafe extern "C" fn run(start: *mut c_void) {
     // SAFETY: this is the box that `pthread_create` made for this thread, and nobody else has it.
     let start = *unsafe { Box::from_raw(start.cast::<Start<&'static Thread>>()) };
-    let Start { thread, begin, routine, argument } = start;
+    let Start {
+        thread,
+        begin,
+        routine,
+        argument,
+    } = start;
     let _stack = baton::on_kernel_threads().then(SignalStack::new);
     scheduler::enter(thread);
     outside(|| begin.into_iter().for_each(|begin| begin(thread.id)));
@@ -448,7 +479,11 @@ unsafe extern "C" fn pthread_getattr_np(
     let own = unsafe { libc::pthread_self() } == thread;
     let simulated = PTHREAD_GETATTR_NP.simulated();
     // The C library cannot answer for a thread without a kernel thread, so this holds inside `outside` too.
-    let id = if own { this().map(|me| me.id) } else { simulated.and(id(thread)) };
+    let id = if own {
+        this().map(|me| me.id)
+    } else {
+        simulated.and(id(thread))
+    };
     let Some(stack) = id.and_then(scheduler::stack) else {
         // SAFETY: the caller vouches for the arguments.
         return unsafe { real::pthread_getattr_np()(thread, attributes) };

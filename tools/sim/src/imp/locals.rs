@@ -37,7 +37,10 @@ impl Locals {
 
     /// The size of all objects' parts together, at most.
     pub(crate) fn size_of_all() -> usize {
-        Locals::all().iter().map(|locals| locals.size + locals.align).sum()
+        Locals::all()
+            .iter()
+            .map(|locals| locals.size + locals.align)
+            .sum()
     }
 
     /// Where the object's part is: the distances of its words from the thread pointer.
@@ -55,23 +58,38 @@ impl Locals {
         // SAFETY: the caller vouches for the storage, and the part has this size.
         unsafe {
             copy_nonoverlapping(self.initial.as_ptr(), part, self.initial.len());
-            write_bytes(part.add(self.initial.len()), 0, self.size - self.initial.len());
+            write_bytes(
+                part.add(self.initial.len()),
+                0,
+                self.size - self.initial.len(),
+            );
         }
     }
 }
 
 /// Adds an object's locals, which is empty if the object has no thread-local values.
-unsafe extern "C" fn read(object: *mut libc::dl_phdr_info, _size: libc::size_t, all: *mut c_void) -> c_int {
+unsafe extern "C" fn read(
+    object: *mut libc::dl_phdr_info,
+    _size: libc::size_t,
+    all: *mut c_void,
+) -> c_int {
     // SAFETY: the C library passes a valid object and the argument of the caller, who waits.
     let (object, all) = unsafe { (&*object, &mut *all.cast::<Vec<Locals>>()) };
     // SAFETY: the object's headers are in memory, and never change.
-    let headers = unsafe { std::slice::from_raw_parts(object.dlpi_phdr, usize::from(object.dlpi_phnum)) };
+    let headers =
+        unsafe { std::slice::from_raw_parts(object.dlpi_phdr, usize::from(object.dlpi_phnum)) };
     let header = headers.iter().find(|header| header.p_type == libc::PT_TLS);
-    let mut locals = Locals { offset: 0, size: 0, align: 0, initial: &[] };
+    let mut locals = Locals {
+        offset: 0,
+        size: 0,
+        align: 0,
+        initial: &[],
+    };
     if let Some(header) = header.filter(|_| !object.dlpi_tls_data.is_null()) {
         let initial = object.dlpi_addr.wrapping_add(header.p_vaddr) as *const u8;
         locals = Locals {
-            offset: (object.dlpi_tls_data as isize).wrapping_sub_unsigned(context::thread_pointer()),
+            offset: (object.dlpi_tls_data as isize)
+                .wrapping_sub_unsigned(context::thread_pointer()),
             size: header.p_memsz as usize,
             align: header.p_align as usize,
             // SAFETY: the header says that the initial values are there, and they never change.

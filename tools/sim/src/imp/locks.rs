@@ -36,7 +36,10 @@ pub(super) const HELD: usize = 7;
 /// # Safety
 /// The word must lie in the storage of the program's thread-local values.
 unsafe fn word(thread: &Thread, distance: isize) -> usize {
-    let address = thread.context.thread_pointer().wrapping_add_signed(distance);
+    let address = thread
+        .context
+        .thread_pointer()
+        .wrapping_add_signed(distance);
     // SAFETY: the caller vouches for the place. The thread has begun, so its storage is there, and it does not run meanwhile: the calling
     // thread has the baton.
     unsafe { std::ptr::with_exposed_provenance::<usize>(address).read_volatile() }
@@ -48,14 +51,18 @@ pub(super) fn find(holder: &Thread, locks: [usize; HELD], waiter: &Thread, futex
     let places = Locals::of_program().places();
     // SAFETY: all these places lie in the program's part of the storage.
     let find = |thread, is_it: &dyn Fn(usize) -> bool, places: Range<isize>| {
-        let mut found = places.step_by(WORD).filter(|place| is_it(unsafe { word(thread, *place) }));
+        let mut found = places
+            .step_by(WORD)
+            .filter(|place| is_it(unsafe { word(thread, *place) }));
         found.next().filter(|_| found.next().is_none())
     };
     let is_list = |address: usize| {
         let is_block = ARENA.contains(&address) && address.is_multiple_of(WORD);
         // SAFETY: an address in the arena that a thread keeps is that of a block. The arena grows by more than the size of this list at a time.
         is_block
-            && unsafe { std::ptr::with_exposed_provenance::<[usize; HELD]>(address).read_volatile() } == locks
+            && unsafe {
+                std::ptr::with_exposed_provenance::<[usize; HELD]>(address).read_volatile()
+            } == locks
     };
     let notes = || {
         let held = find(holder, &is_list, places.clone())?;
@@ -67,7 +74,12 @@ pub(super) fn find(holder: &Thread, locks: [usize; HELD], waiter: &Thread, futex
         };
         let wanted = find(waiter, &|word| word == locks[0], places.clone())?;
         let futex = futex.wrapping_sub(waiter.context.thread_pointer()) as isize;
-        places.contains(&futex).then_some(Notes { futex, wanted, held, count })
+        places.contains(&futex).then_some(Notes {
+            futex,
+            wanted,
+            held,
+            count,
+        })
     };
     if let Some(notes) = notes() {
         // Ignore the error: they are known.
@@ -78,7 +90,11 @@ pub(super) fn find(holder: &Thread, locks: [usize; HELD], waiter: &Thread, futex
 /// The lock for which a thread waits that waits at this futex. None: it waits for something else.
 pub(super) fn wanted(thread: &Thread, futex: usize) -> Option<usize> {
     let notes = NOTES.get()?;
-    let is_it = futex == thread.context.thread_pointer().wrapping_add_signed(notes.futex);
+    let is_it = futex
+        == thread
+            .context
+            .thread_pointer()
+            .wrapping_add_signed(notes.futex);
     // SAFETY: the notes lie in the program's part of the storage.
     is_it.then(|| unsafe { word(thread, notes.wanted) })
 }
@@ -86,17 +102,22 @@ pub(super) fn wanted(thread: &Thread, futex: usize) -> Option<usize> {
 /// Whether a thread, which has begun and has not ended, holds a lock.
 pub(super) fn holds_any(thread: &Thread) -> bool {
     // SAFETY: the notes lie in the program's part of the storage.
-    NOTES.get().is_some_and(|notes| unsafe { word(thread, notes.count) } > 0)
+    NOTES
+        .get()
+        .is_some_and(|notes| unsafe { word(thread, notes.count) } > 0)
 }
 
 /// Whether a thread, which has begun and has not ended, holds this lock.
 pub(super) fn holds(thread: &Thread, lock: usize) -> bool {
-    let Some(notes) = NOTES.get() else { return false };
+    let Some(notes) = NOTES.get() else {
+        return false;
+    };
     // SAFETY: the notes lie in the program's part of the storage. The list has as many elements as they say, and does not change meanwhile:
     // the calling thread has the baton.
     unsafe {
         let (list, count) = (word(thread, notes.held), word(thread, notes.count));
-        (0..count)
-            .any(|i| std::ptr::with_exposed_provenance::<usize>(list + i * WORD).read_volatile() == lock)
+        (0..count).any(|i| {
+            std::ptr::with_exposed_provenance::<usize>(list + i * WORD).read_volatile() == lock
+        })
     }
 }

@@ -55,7 +55,8 @@ pub(crate) fn economise() {
 
 /// Maps memory at a fixed address. Returns false when there is no memory, or when something is mapped there already.
 pub(crate) fn map(address: usize, size: usize) -> bool {
-    let flags = libc::MAP_PRIVATE | libc::MAP_ANONYMOUS | libc::MAP_NORESERVE | libc::MAP_FIXED_NOREPLACE;
+    let flags =
+        libc::MAP_PRIVATE | libc::MAP_ANONYMOUS | libc::MAP_NORESERVE | libc::MAP_FIXED_NOREPLACE;
     let access = libc::PROT_READ | libc::PROT_WRITE;
     // SAFETY: MAP_FIXED_NOREPLACE makes the kernel refuse to replace a mapping that exists.
     let got = unsafe { libc::mmap(address as *mut c_void, size, access, flags, -1, 0) };

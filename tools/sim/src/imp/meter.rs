@@ -33,7 +33,8 @@ pub(crate) fn step() -> Option<Noted> {
 /// The wait that began with this step is over.
 #[inline]
 pub(crate) fn end(step: Option<Noted>) {
-    if let (Some(Noted(step, Some(begun))), Some(meter), Some(now)) = (step, METER.get(), progress::elapsed())
+    if let (Some(Noted(step, Some(begun))), Some(meter), Some(now)) =
+        (step, METER.get(), progress::elapsed())
     {
         outside(|| meter.waited(step, Duration::from_nanos(now - begun)));
     }

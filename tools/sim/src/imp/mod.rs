@@ -125,25 +125,36 @@ pub fn run(options: Options, name: &str, f: impl FnOnce() + Send + 'static) -> O
     }
     let (done, finished) = channel();
     let name = name.to_string();
-    let first = std::thread::Builder::new().name("simulation".to_string()).spawn(move || {
-        baton::choose_switcher(options.switcher);
-        try_once(hooks);
-        let Options { seed, strategy, trace, sites, .. } = options;
-        if let Some(file) = sites
-            && let Err(e) = sites::keep(&file)
-        {
-            (hooks.fail)(&format!("cannot use the file of sites: {e}"));
-        }
-        let outcome = scheduler::simulate(seed, strategy, trace, hooks, || {
-            // `f` does not run on this thread, whose stack is where the kernel put it.
-            let thread = std::thread::Builder::new().name(name).spawn(f).expect("a thread can be started");
-            if thread.join().is_err() {
-                (hooks.fail)("the simulation's first thread panicked");
+    let first = std::thread::Builder::new()
+        .name("simulation".to_string())
+        .spawn(move || {
+            baton::choose_switcher(options.switcher);
+            try_once(hooks);
+            let Options {
+                seed,
+                strategy,
+                trace,
+                sites,
+                ..
+            } = options;
+            if let Some(file) = sites
+                && let Err(e) = sites::keep(&file)
+            {
+                (hooks.fail)(&format!("cannot use the file of sites: {e}"));
             }
+            let outcome = scheduler::simulate(seed, strategy, trace, hooks, || {
+                // `f` does not run on this thread, whose stack is where the kernel put it.
+                let thread = std::thread::Builder::new()
+                    .name(name)
+                    .spawn(f)
+                    .expect("a thread can be started");
+                if thread.join().is_err() {
+                    (hooks.fail)("the simulation's first thread panicked");
+                }
+            });
+            // Ignore the error: the receiver exists, because the thread that started this one waits for the message.
+            let _ = done.send(outcome);
         });
-        // Ignore the error: the receiver exists, because the thread that started this one waits for the message.
-        let _ = done.send(outcome);
-    });
     if let Err(e) = first {
         (hooks.fail)(&format!("cannot start a thread: {e}"));
     }
@@ -151,7 +162,9 @@ pub fn run(options: Options, name: &str, f: impl FnOnce() + Send + 'static) -> O
     loop {
         match finished.recv_timeout(watch::INTERVAL) {
             Ok(outcome) => return outcome,
-            Err(RecvTimeoutError::Disconnected) => (hooks.fail)("the simulation ended without a result"),
+            Err(RecvTimeoutError::Disconnected) => {
+                (hooks.fail)("the simulation ended without a result")
+            }
             Err(RecvTimeoutError::Timeout) => {}
         }
         if let Some(places) = overflow() {
@@ -272,7 +285,11 @@ pub fn watch_locks() {
 
 /// The waits that were noted since [`watch_locks`], in the order in which they began; the first [`MOST_LOCK_WAITS`](crate::MOST_LOCK_WAITS). Nothing more is noted.
 pub fn lock_waits() -> Vec<LockWait> {
-    if current().is_some() { scheduler::lock_waits() } else { Vec::new() }
+    if current().is_some() {
+        scheduler::lock_waits()
+    } else {
+        Vec::new()
+    }
 }
 
 /// The places where other threads are, the innermost first. On a simulated thread, `ids` are numbers that [`threads`] gives;

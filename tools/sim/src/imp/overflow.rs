@@ -31,7 +31,8 @@ extern "C" fn aborts(_signal: c_int) {
     // SAFETY: all zeros is a valid `stack_t`, to which the call writes.
     let is_on_signal_stack = unsafe {
         let mut stack: libc::stack_t = std::mem::zeroed();
-        libc::sigaltstack(std::ptr::null(), &mut stack) == 0 && stack.ss_flags & libc::SS_ONSTACK != 0
+        libc::sigaltstack(std::ptr::null(), &mut stack) == 0
+            && stack.ss_flags & libc::SS_ONSTACK != 0
     };
     if !is_on_signal_stack || HAS_HAPPENED.load(Ordering::Relaxed) {
         return;
@@ -53,7 +54,10 @@ impl SignalStack {
 
     /// Gives the calling thread a stack for signals, until this value is dropped. None: there is no memory for it.
     pub(crate) fn new() -> Option<SignalStack> {
-        let (access, kind) = (libc::PROT_READ | libc::PROT_WRITE, libc::MAP_PRIVATE | libc::MAP_ANONYMOUS);
+        let (access, kind) = (
+            libc::PROT_READ | libc::PROT_WRITE,
+            libc::MAP_PRIVATE | libc::MAP_ANONYMOUS,
+        );
         // SAFETY: the kernel chooses the address.
         let address = unsafe { libc::mmap(std::ptr::null_mut(), Self::SIZE, access, kind, -1, 0) };
         (address != libc::MAP_FAILED).then(|| {
@@ -72,12 +76,18 @@ impl Drop for SignalStack {
 }
 
 fn set(address: *mut c_void, flags: c_int) {
-    let stack = libc::stack_t { ss_sp: address, ss_flags: flags, ss_size: SignalStack::SIZE };
+    let stack = libc::stack_t {
+        ss_sp: address,
+        ss_flags: flags,
+        ss_size: SignalStack::SIZE,
+    };
     // SAFETY: the memory is mapped, and has this size.
     unsafe { libc::sigaltstack(&stack, std::ptr::null_mut()) };
 }
 
 /// The places where a thread has overflowed its stack, the innermost first. None: no thread has.
 pub fn overflow() -> Option<Vec<Place>> {
-    HAS_HAPPENED.load(Ordering::Acquire).then(|| places::of_addresses(watch::frames()))
+    HAS_HAPPENED
+        .load(Ordering::Acquire)
+        .then(|| places::of_addresses(watch::frames()))
 }

@@ -14,9 +14,15 @@ pub fn of_addresses(addresses: impl Iterator<Item = usize>) -> Vec<Place> {
     let mut places = Vec::new();
     for address in addresses {
         backtrace::resolve(address as *mut c_void, |symbol| {
-            let function = symbol.name().map_or(String::new(), |name| format!("{name:#}"));
+            let function = symbol
+                .name()
+                .map_or(String::new(), |name| format!("{name:#}"));
             if let (Some(file), Some(line)) = (symbol.filename(), symbol.lineno()) {
-                places.push(Place { file: file.to_path_buf(), line, function });
+                places.push(Place {
+                    file: file.to_path_buf(),
+                    line,
+                    function,
+                });
             }
         });
     }

@@ -59,7 +59,13 @@ pub(crate) fn wait(word: &AtomicU32, value: u32) {
     let operation = libc::FUTEX_WAIT | libc::FUTEX_PRIVATE_FLAG;
     // SAFETY: the word lives as long as the call. The call may end for any reason: callers look at the word again.
     unsafe {
-        syscall()(libc::SYS_futex, word.as_ptr(), operation, value, std::ptr::null::<libc::timespec>())
+        syscall()(
+            libc::SYS_futex,
+            word.as_ptr(),
+            operation,
+            value,
+            std::ptr::null::<libc::timespec>(),
+        )
     };
 }
 

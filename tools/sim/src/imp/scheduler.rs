@@ -127,7 +127,9 @@ fn glance<T>(f: impl FnOnce(&mut Simulation) -> T) -> T {
     // here twice either: `f` does not call `with` directly, and calls inside `outside` are real, so no call of `f`
     // enters the scheduler.
     let simulation = unsafe { &mut *SIMULATION.0.get() };
-    let simulation = simulation.as_mut().expect("a simulated thread runs in a simulation");
+    let simulation = simulation
+        .as_mut()
+        .expect("a simulated thread runs in a simulation");
     let result = f(simulation);
     progress::set_elapsed(simulation.clock.elapsed());
     result
@@ -163,7 +165,9 @@ impl Simulation {
     fn next(&mut self) -> Option<&'static Thread> {
         self.clock.charge(STEP);
         self.reads = 0;
-        TAKEN.iter().for_each(|taken| taken.store(0, Ordering::Relaxed));
+        TAKEN
+            .iter()
+            .for_each(|taken| taken.store(0, Ordering::Relaxed));
         self.threads.ring_timers(self.clock.now());
         while self.threads.ready().is_empty() {
             let deadline = self.threads.next_deadline()?;
@@ -178,7 +182,10 @@ impl Simulation {
             .rotate_left(23);
         if self.steps.is_multiple_of(STEPS_PER_TRACE_LINE) {
             let (steps, fingerprint) = (self.steps, self.fingerprint);
-            self.trace(id, format_args!("{steps} steps, fingerprint {fingerprint:016x}"));
+            self.trace(
+                id,
+                format_args!("{steps} steps, fingerprint {fingerprint:016x}"),
+            );
         }
         Some(self.threads.get(id).thread)
     }
@@ -211,7 +218,10 @@ impl Simulation {
     /// The threads that have not ended, except the first one. The program does not know of that thread: it only waits
     /// for the second one, which is the program's first.
     fn others(&self) -> impl Iterator<Item = &Record> {
-        self.threads.iter().skip(1).filter(|record| record.is_alive())
+        self.threads
+            .iter()
+            .skip(1)
+            .filter(|record| record.is_alive())
     }
 
     /// Takes back the stack of the thread that has ended.
@@ -235,7 +245,9 @@ impl Simulation {
 
 /// Passes the baton to `next` and waits until it comes back.
 fn switch(me: &'static Thread, next: Option<&'static Thread>) {
-    let Some(next) = next else { report_deadlock(me) };
+    let Some(next) = next else {
+        report_deadlock(me)
+    };
     if next.id != me.id {
         obey(me, baton::pass(me, next, Message::Run));
     } else {
@@ -275,7 +287,10 @@ fn report_deadlock(me: &'static Thread) -> ! {
     flush_trace();
     let (waiting, hooks) = with(|s| {
         s.reporter = Some(me);
-        let records = s.threads.iter().filter(|r| r.thread.id == me.id || (r.thread.id > 0 && r.is_alive()));
+        let records = s
+            .threads
+            .iter()
+            .filter(|r| r.thread.id == me.id || (r.thread.id > 0 && r.is_alive()));
         let waiting = records.map(|record| Waiting {
             thread: record.thread,
             name: record.name.clone(),
@@ -326,7 +341,12 @@ fn note_lock_waits(me: &'static Thread) {
         let (mut new, mut room) = (Vec::new(), MOST_LOCK_WAITS.saturating_sub(noted.len()));
         for (id, keeper) in s.threads.kept_waiting() {
             let who = (id, s.threads.get(id).waits, keeper);
-            match noted.iter_mut().rev().take(RECENT).find(|noted| noted.who == who) {
+            match noted
+                .iter_mut()
+                .rev()
+                .take(RECENT)
+                .find(|noted| noted.who == who)
+            {
                 Some(noted) => noted.until = until.max(since),
                 None if room > 0 => {
                     room -= 1;
@@ -340,7 +360,14 @@ fn note_lock_waits(me: &'static Thread) {
     for who in new {
         let threads = [who.0, who.2].map(|id| with(|s| s.threads.get(id).thread));
         let statements = outside(|| threads.map(|thread| deadlock::ask(me, thread, describe)));
-        with(|s| s.lock_waits.get_or_insert_default().push(Noted { who, since, until, statements }));
+        with(|s| {
+            s.lock_waits.get_or_insert_default().push(Noted {
+                who,
+                since,
+                until,
+                statements,
+            })
+        });
     }
     with(|s| s.reporter = None);
     progress::set_holder(me.kernel_id());
@@ -357,13 +384,31 @@ pub(crate) fn lock_waits() -> Vec<LockWait> {
     let mut found: HashMap<usize, Vec<Place>> = HashMap::new();
     let mut stand = |Statement { task, backtrace }: Statement| {
         let addresses = backtrace.frames().iter().map(|frame| frame.ip() as usize);
-        let places =
-            |address| found.entry(address).or_insert_with(|| places::of_addresses(once(address))).clone();
-        (task.unwrap_or_default(), addresses.flat_map(places).collect())
+        let places = |address| {
+            found
+                .entry(address)
+                .or_insert_with(|| places::of_addresses(once(address)))
+                .clone()
+        };
+        (
+            task.unwrap_or_default(),
+            addresses.flat_map(places).collect(),
+        )
     };
-    let wait = |Noted { since, until, statements: [waiter, holder], .. }| {
-        let [since, until] = [since, until].map(|time| Duration::from_nanos(Clock::elapsed_at(time)));
-        Some(LockWait { since, until, waiter: stand(waiter?), holder: stand(holder?) })
+    let wait = |Noted {
+                    since,
+                    until,
+                    statements: [waiter, holder],
+                    ..
+                }| {
+        let [since, until] =
+            [since, until].map(|time| Duration::from_nanos(Clock::elapsed_at(time)));
+        Some(LockWait {
+            since,
+            until,
+            waiter: stand(waiter?),
+            holder: stand(holder?),
+        })
     };
     outside(|| noted.into_iter().filter_map(wait).collect())
 }
@@ -482,7 +527,10 @@ fn counts() -> Option<[u64; 4]> {
 
 fn reset(counts: Option<[u64; 4]>) {
     if let Some(counts) = counts {
-        COUNTS.iter().zip(counts).for_each(|(part, value)| part.store(value, Ordering::Relaxed));
+        COUNTS
+            .iter()
+            .zip(counts)
+            .for_each(|(part, value)| part.store(value, Ordering::Relaxed));
     }
 }
 
@@ -536,7 +584,11 @@ pub(crate) fn read_clock() -> u64 {
         s.reads += 1;
         (s.clock.now(), s.reads)
     });
-    if reads < READS_IN_A_ROW { now } else { defer_reader(now) }
+    if reads < READS_IN_A_ROW {
+        now
+    } else {
+        defer_reader(now)
+    }
 }
 
 /// Lets others run, and returns `now`.
@@ -585,7 +637,10 @@ pub(crate) fn fill_random(bytes: &mut [u8]) {
 /// Adds a thread, which the caller is about to start, and returns it with its stack of at least `stack_size` bytes.
 pub(crate) fn new_thread(me: &Thread, stack_size: usize) -> (&'static Thread, Stack) {
     let new = with(|s| {
-        let stack = s.stacks.take(stack_size).map_err(|e| (e, s.others().count(), s.hooks))?;
+        let stack = s
+            .stacks
+            .take(stack_size)
+            .map_err(|e| (e, s.others().count(), s.hooks))?;
         let thread = s.add_thread(State::Ready);
         // As in Linux, a new thread has its parent's name until it gets a name of its own.
         let name = s.threads.get(me.id).name.clone();
@@ -605,7 +660,11 @@ pub(crate) fn new_thread(me: &Thread, stack_size: usize) -> (&'static Thread, St
 }
 
 /// Notes that a new thread has been started.
-pub(crate) fn started(me: &'static Thread, thread: &'static Thread, kernel_thread: Option<libc::pthread_t>) {
+pub(crate) fn started(
+    me: &'static Thread,
+    thread: &'static Thread,
+    kernel_thread: Option<libc::pthread_t>,
+) {
     let offer = with(|s| {
         s.threads.get_mut(thread.id).kernel_thread = kernel_thread;
         s.offer(me.id, START_ODDS)
@@ -667,7 +726,9 @@ pub(crate) fn set_name(id: usize, name: &str) {
 pub(crate) fn alive() -> Vec<(usize, String)> {
     with(|s| {
         let alive = s.threads.iter().filter(|record| record.is_alive());
-        alive.map(|record| (record.thread.id, record.name.clone())).collect()
+        alive
+            .map(|record| (record.thread.id, record.name.clone()))
+            .collect()
     })
 }
 
@@ -675,18 +736,30 @@ pub(crate) fn alive() -> Vec<(usize, String)> {
 pub(crate) fn locate(me: &'static Thread, ids: &[usize]) -> Vec<Vec<Place>> {
     let alive: Vec<(usize, &'static Thread)> = with(|s| {
         s.reporter = Some(me);
-        let records = ids.iter().enumerate().map(|(i, id)| (i, s.threads.get(*id)));
-        let threads = records.filter(|(_, r)| r.is_alive()).map(|(i, r)| (i, r.thread));
-        threads.filter(|(_, thread)| thread.has_begun() && thread.id != me.id).collect()
+        let records = ids
+            .iter()
+            .enumerate()
+            .map(|(i, id)| (i, s.threads.get(*id)));
+        let threads = records
+            .filter(|(_, r)| r.is_alive())
+            .map(|(i, r)| (i, r.thread));
+        threads
+            .filter(|(_, thread)| thread.has_begun() && thread.id != me.id)
+            .collect()
     });
     let mut places: Vec<Vec<Place>> = ids.iter().map(|_| Vec::new()).collect();
     let threads: Vec<&Thread> = alive.iter().map(|(_, thread)| *thread).collect();
     let describe = with(|s| s.hooks.describe);
     let located = outside(|| {
-        let statements = threads.iter().map(|thread| deadlock::ask(me, thread, describe));
-        let place =
-            |statement: Option<Statement>| statement.map(|found| places::of_backtrace(&found.backtrace));
-        statements.map(|statement| place(statement).unwrap_or_default()).collect::<Vec<_>>()
+        let statements = threads
+            .iter()
+            .map(|thread| deadlock::ask(me, thread, describe));
+        let place = |statement: Option<Statement>| {
+            statement.map(|found| places::of_backtrace(&found.backtrace))
+        };
+        statements
+            .map(|statement| place(statement).unwrap_or_default())
+            .collect::<Vec<_>>()
     });
     for ((i, _), found) in alive.into_iter().zip(located) {
         places[i] = found;
@@ -697,11 +770,20 @@ pub(crate) fn locate(me: &'static Thread, ids: &[usize]) -> Vec<Vec<Place>> {
 }
 
 /// Pauses the threads that `is_chosen` chooses by number and name, except `me`.
-pub(crate) fn pause(me: &'static Thread, duration: u64, mut is_chosen: impl FnMut(usize, &str) -> bool) {
+pub(crate) fn pause(
+    me: &'static Thread,
+    duration: u64,
+    mut is_chosen: impl FnMut(usize, &str) -> bool,
+) {
     with(|s| {
-        let alive = s.threads.iter().filter(|record| record.is_alive() && record.thread.id != me.id);
-        let chosen: Vec<usize> =
-            alive.filter(|r| is_chosen(r.thread.id, &r.name)).map(|r| r.thread.id).collect();
+        let alive = s
+            .threads
+            .iter()
+            .filter(|record| record.is_alive() && record.thread.id != me.id);
+        let chosen: Vec<usize> = alive
+            .filter(|r| is_chosen(r.thread.id, &r.name))
+            .map(|r| r.thread.id)
+            .collect();
         let until = s.clock.now() + duration;
         chosen.into_iter().for_each(|id| s.threads.pause(id, until));
     });
@@ -760,7 +842,10 @@ pub(crate) fn simulate(
     assert!(!is_simulated(), "a simulation is begun in another");
     let mut simulation = Simulation::new(seed, strategy, trace, hooks);
     let me = simulation.add_thread(State::Running);
-    ALLOCATIONS_LEFT.store(simulation.choices.below(ALLOCATIONS_BETWEEN), Ordering::Relaxed);
+    ALLOCATIONS_LEFT.store(
+        simulation.choices.below(ALLOCATIONS_BETWEEN),
+        Ordering::Relaxed,
+    );
     SITES_LEFT.store(simulation.choices.below(SITES_BETWEEN), Ordering::Relaxed);
     OPERATIONS_LEFT.store(OPERATIONS_IN_A_LOOP, Ordering::Relaxed);
     sites::ask_everywhere(Asked::Strategy);
@@ -798,7 +883,9 @@ mod tests {
     fn simulate_priorities(seed: u64, f: impl FnOnce() + Send + 'static) -> Duration {
         /// Held by the only simulation of the process.
         static ALONE: std::sync::Mutex<()> = std::sync::Mutex::new(());
-        let _alone = ALONE.lock().unwrap_or_else(std::sync::PoisonError::into_inner);
+        let _alone = ALONE
+            .lock()
+            .unwrap_or_else(std::sync::PoisonError::into_inner);
         let hooks = Hooks {
             describe: || None,
             fail: |why| panic!("{why}"),
@@ -807,8 +894,14 @@ mod tests {
             overflown: |_| unreachable!(),
         };
         let strategy = Strategy::Priorities;
-        let options =
-            Options { seed, strategy, trace: None, sites: None, switcher: Switcher::Registers, hooks };
+        let options = Options {
+            seed,
+            strategy,
+            trace: None,
+            sites: None,
+            switcher: Switcher::Registers,
+            hooks,
+        };
         run(options, "test", f).elapsed
     }
 
@@ -839,21 +932,41 @@ mod tests {
                 start("c", &[1], ms(20), ms(0)),
             ];
             std::thread::sleep(ms(30));
-            let names: Vec<String> = crate::threads().into_iter().flatten().map(|(_, name)| name).collect();
+            let names: Vec<String> = crate::threads()
+                .into_iter()
+                .flatten()
+                .map(|(_, name)| name)
+                .collect();
             let id = |name: &str| names.iter().position(|other| other == name);
-            let numbers: Vec<usize> = crate::threads().into_iter().flatten().map(|(id, _)| id).collect();
+            let numbers: Vec<usize> = crate::threads()
+                .into_iter()
+                .flatten()
+                .map(|(id, _)| id)
+                .collect();
             let holder = |name| crate::lock_holder(numbers[id(name)?]);
             assert_eq!(
                 [holder("a"), holder("b"), holder("c")],
-                [None, id("a").map(|i| numbers[i]), id("b").map(|i| numbers[i])]
+                [
+                    None,
+                    id("a").map(|i| numbers[i]),
+                    id("b").map(|i| numbers[i])
+                ]
             );
-            threads.into_iter().for_each(|thread| thread.join().expect("nobody panics"));
+            threads
+                .into_iter()
+                .for_each(|thread| thread.join().expect("nobody panics"));
             assert!(begun.elapsed() < ms(52));
             let waits = crate::lock_waits();
-            let times = waits.iter().map(|wait| ((wait.until - wait.since).as_secs_f64() * 1e3).round());
+            let times = waits
+                .iter()
+                .map(|wait| ((wait.until - wait.since).as_secs_f64() * 1e3).round());
             assert_eq!(times.collect::<Vec<_>>(), [40.0, 30.0]);
-            let is_asleep =
-                |wait: &LockWait| wait.holder.1.iter().any(|place| place.function.contains("sleep"));
+            let is_asleep = |wait: &LockWait| {
+                wait.holder
+                    .1
+                    .iter()
+                    .any(|place| place.function.contains("sleep"))
+            };
             assert!(waits.iter().all(is_asleep));
         });
     }
@@ -886,9 +999,14 @@ mod tests {
                         })
                     };
                     let threads: Vec<_> = (0..60).map(work).collect();
-                    threads.into_iter().for_each(|thread| thread.join().expect("nobody panics"));
+                    threads
+                        .into_iter()
+                        .for_each(|thread| thread.join().expect("nobody panics"));
                 });
-                assert!(elapsed < Duration::from_millis(100), "seed {seed}: {elapsed:?}");
+                assert!(
+                    elapsed < Duration::from_millis(100),
+                    "seed {seed}: {elapsed:?}"
+                );
             }
         }
     }

@@ -53,7 +53,10 @@ pub(super) fn reached(caller: usize, word: Option<usize>) -> Site {
     }
     let own = ((caller as u32).wrapping_mul(0x9e37_79b1) >> 20 << 1) as u16;
     let number = REACHED.get().map_or(own, |reached| next_kept(reached, own));
-    Site { number: usize::from(number) | usize::from(is_again), is_again }
+    Site {
+        number: usize::from(number) | usize::from(is_again),
+        is_again,
+    }
 }
 
 #[cold]
@@ -79,7 +82,16 @@ pub(super) fn keep(file: &File) -> std::io::Result<()> {
     file.set_len(size as u64)?;
     let (access, flags) = (libc::PROT_READ | libc::PROT_WRITE, libc::MAP_SHARED);
     // SAFETY: the kernel chooses an address where nothing is.
-    let address = unsafe { libc::mmap(std::ptr::null_mut(), size, access, flags, file.as_raw_fd(), 0) };
+    let address = unsafe {
+        libc::mmap(
+            std::ptr::null_mut(),
+            size,
+            access,
+            flags,
+            file.as_raw_fd(),
+            0,
+        )
+    };
     if address == libc::MAP_FAILED {
         return Err(std::io::Error::last_os_error());
     }
@@ -110,7 +122,10 @@ pub(super) fn rest(site: Site, until: u64) {
 /// The strategy must be asked again wherever it did not say `Never`.
 pub(super) fn end_rests() {
     // In a copy of a process, to write to a page takes long.
-    RESTS_UNTIL.iter().filter(|until| until.load(Relaxed) != 0).for_each(|until| until.store(0, Relaxed));
+    RESTS_UNTIL
+        .iter()
+        .filter(|until| until.load(Relaxed) != 0)
+        .for_each(|until| until.store(0, Relaxed));
 }
 
 pub(super) fn asks(site: Site, whom: Asked) -> bool {

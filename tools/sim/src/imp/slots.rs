@@ -77,8 +77,11 @@ struct Making {
 
 /// Makes a slot, and waits until its kernel thread has ended. Returns its thread pointer.
 fn make(stack: Stack) -> Result<usize, c_int> {
-    let making =
-        Making { thread_pointer: AtomicUsize::new(0), kernel_id: AtomicI32::new(0), runs: AtomicU32::new(1) };
+    let making = Making {
+        thread_pointer: AtomicUsize::new(0),
+        kernel_id: AtomicI32::new(0),
+        runs: AtomicU32::new(1),
+    };
     stack.start(become_slot, (&raw const making).cast_mut().cast())?;
     while making.runs.load(Ordering::Acquire) != 0 {
         // The kernel wakes this word as one that processes share.
@@ -107,7 +110,9 @@ fn make(stack: Stack) -> Result<usize, c_int> {
 extern "C" fn become_slot(making: *mut c_void) -> *mut c_void {
     // SAFETY: this is the maker's `Making`, which lives until the kernel has set `runs` to 0.
     let making = unsafe { &*making.cast::<Making>() };
-    making.thread_pointer.store(context::thread_pointer(), Ordering::Relaxed);
+    making
+        .thread_pointer
+        .store(context::thread_pointer(), Ordering::Relaxed);
     // SAFETY: gettid takes no argument. The maker keeps `runs` until the kernel has set it to 0.
     unsafe {
         making.kernel_id.store(libc::gettid(), Ordering::Relaxed);

@@ -30,12 +30,18 @@ pub(crate) fn shorten() {
 }
 
 /// Finds the code of the program, which is the first object.
-unsafe extern "C" fn read(object: *mut libc::dl_phdr_info, _size: libc::size_t, code: *mut c_void) -> c_int {
+unsafe extern "C" fn read(
+    object: *mut libc::dl_phdr_info,
+    _size: libc::size_t,
+    code: *mut c_void,
+) -> c_int {
     // SAFETY: the C library passes a valid object and the argument of the caller, who waits. The object's headers are in memory.
     let (object, code) = unsafe { (&*object, &mut *code.cast::<Range<usize>>()) };
-    let headers = unsafe { std::slice::from_raw_parts(object.dlpi_phdr, usize::from(object.dlpi_phnum)) };
-    let is_code =
-        |header: &&libc::Elf64_Phdr| header.p_type == libc::PT_LOAD && header.p_flags & libc::PF_X != 0;
+    let headers =
+        unsafe { std::slice::from_raw_parts(object.dlpi_phdr, usize::from(object.dlpi_phnum)) };
+    let is_code = |header: &&libc::Elf64_Phdr| {
+        header.p_type == libc::PT_LOAD && header.p_flags & libc::PF_X != 0
+    };
     if let Some(header) = headers.iter().find(is_code) {
         let begin = (object.dlpi_addr + header.p_vaddr) as usize;
         *code = begin..begin + header.p_memsz as usize;
@@ -55,7 +61,9 @@ fn shorten_in(code: Range<usize>) {
         if protect(libc::PROT_WRITE) {
             for pause in near {
                 // SAFETY: the page can be written now. A thread that runs this code finds one of the two instructions, whole.
-                unsafe { std::ptr::with_exposed_provenance_mut::<u8>(*pause).write_volatile(NOTHING) };
+                unsafe {
+                    std::ptr::with_exposed_provenance_mut::<u8>(*pause).write_volatile(NOTHING)
+                };
             }
             protect(0);
         }
@@ -66,7 +74,10 @@ fn shorten_in(code: Range<usize>) {
 fn pauses(code: &Range<usize>) -> Vec<usize> {
     // SAFETY: the code is mapped, and nobody changes it before this function returns.
     let bytes = unsafe {
-        std::slice::from_raw_parts(std::ptr::with_exposed_provenance::<u8>(code.start), code.len())
+        std::slice::from_raw_parts(
+            std::ptr::with_exposed_provenance::<u8>(code.start),
+            code.len(),
+        )
     };
     let (mut found, mut at) = (Vec::new(), BEFORE);
     while at + BEHIND < bytes.len() {
@@ -89,7 +100,11 @@ fn pauses(code: &Range<usize>) -> Vec<usize> {
 /// `pause` in a row, because the compiler has unrolled the loop, or one, and a jump back to it behind a `test` or `dec` of a register.
 fn spins(code: &[u8]) -> bool {
     let is_pause = |at: usize| code[at] == PAUSE && code[at + 1] == SECOND;
-    let in_a_row = || (0..=BEFORE).step_by(2).any(|first| (0..4).all(|i| is_pause(first + 2 * i)));
+    let in_a_row = || {
+        (0..=BEFORE)
+            .step_by(2)
+            .any(|first| (0..4).all(|i| is_pause(first + 2 * i)))
+    };
     let loops = || {
         (BEFORE + 4..BEHIND + BEFORE - 1).any(|jump| {
             let is_back = matches!(code[jump], 0x74 | 0x75)
@@ -114,8 +129,9 @@ mod tests {
         let page = memory::STACKS.end + (32 + number) * memory::PAGE;
         assert!(memory::map(page, memory::PAGE));
         // SAFETY: the page was mapped for this call alone.
-        let code =
-            unsafe { std::slice::from_raw_parts_mut(std::ptr::with_exposed_provenance_mut::<u8>(page), 300) };
+        let code = unsafe {
+            std::slice::from_raw_parts_mut(std::ptr::with_exposed_provenance_mut::<u8>(page), 300)
+        };
         code[..text.len()].copy_from_slice(text);
         shorten_in(page..page + memory::PAGE);
         let changed: Vec<usize> = (0..text.len()).filter(|i| code[*i] != text[*i]).collect();
@@ -128,10 +144,20 @@ mod tests {
         let pause = [PAUSE, SECOND];
         let unrolled = pause.repeat(20);
         // Each with the instructions behind `pause`, as compilers write them.
-        let crossbeam =
-            [&pause[..], &[0x89, 0xc2, 0x89, 0xe9, 0xd3, 0xea, 0xff, 0xc0, 0x85, 0xd2, 0x74, 0xf2]].concat();
-        let lock =
-            [&pause[..], &[0x8b, 3, 0x83, 0xf8, 1, 0x75, 7, 0x85, 0xc9, 0x8d, 0x49, 1, 0x75, 0xf0]].concat();
+        let crossbeam = [
+            &pause[..],
+            &[
+                0x89, 0xc2, 0x89, 0xe9, 0xd3, 0xea, 0xff, 0xc0, 0x85, 0xd2, 0x74, 0xf2,
+            ],
+        ]
+        .concat();
+        let lock = [
+            &pause[..],
+            &[
+                0x8b, 3, 0x83, 0xf8, 1, 0x75, 7, 0x85, 0xc9, 0x8d, 0x49, 1, 0x75, 0xf0,
+            ],
+        ]
+        .concat();
         let channel = [&pause[..], &[0xff, 0xc8, 0x75, 0xfa]].concat();
         // No loop; a jump to another place; a jump that nothing counts for; and numbers that look like `pause`.
         let others = [
@@ -146,14 +172,25 @@ mod tests {
         ];
         let mut text = vec![0x55; 9];
         let mut expected = Vec::new();
-        for (part, pauses) in [(unrolled, 20), (crossbeam, 1), (lock, 1), (channel, 1), (others.concat(), 0)]
-        {
+        for (part, pauses) in [
+            (unrolled, 20),
+            (crossbeam, 1),
+            (lock, 1),
+            (channel, 1),
+            (others.concat(), 0),
+        ] {
             expected.extend((0..pauses).map(|i| text.len() + 2 * i));
             text.extend(part);
             text.push(0xc3);
         }
         assert_eq!(changed(0, &text), expected);
         // One alone is replaced too.
-        assert_eq!(changed(1, &[&[0x55; 9], &pause[..], &[0xff, 0xc8, 0x75, 0xfa, 0xc3]].concat()), [9]);
+        assert_eq!(
+            changed(
+                1,
+                &[&[0x55; 9], &pause[..], &[0xff, 0xc8, 0x75, 0xfa, 0xc3]].concat()
+            ),
+            [9]
+        );
     }
 }

@@ -11,7 +11,11 @@ const DEFAULT_SIZE: usize = 2 << 20;
 
 /// The distance in bytes from one stack of the default size to the next. The memory between two stacks is never mapped:
 /// a stack overflow ends the program, as it does without simulation.
-const DISTANCE: usize = if cfg!(target_arch = "aarch64") { 4 << 20 } else { 16 << 20 };
+const DISTANCE: usize = if cfg!(target_arch = "aarch64") {
+    4 << 20
+} else {
+    16 << 20
+};
 /// There are this many sizes, each twice as large as the one before.
 const SIZES: usize = 10;
 /// All stacks of one size lie in a range of addresses that is as long as this.
@@ -58,7 +62,11 @@ impl Stack {
             libc::pthread_attr_destroy(&mut attributes);
             error
         };
-        if error == 0 { Ok(kernel_thread) } else { Err(error) }
+        if error == 0 {
+            Ok(kernel_thread)
+        } else {
+            Err(error)
+        }
     }
 }
 
@@ -98,7 +106,11 @@ impl Stacks {
     /// # Errors
     /// When there is no memory for it.
     pub(crate) fn take(&mut self, size: usize) -> Result<Stack, NoStack> {
-        let rank = size.div_ceil(DEFAULT_SIZE).max(1).next_power_of_two().trailing_zeros() as usize;
+        let rank = size
+            .div_ceil(DEFAULT_SIZE)
+            .max(1)
+            .next_power_of_two()
+            .trailing_zeros() as usize;
         let error = NoStack { size };
         if rank >= SIZES {
             return Err(error);
@@ -123,6 +135,10 @@ impl Stacks {
 
     /// Takes back the stack of a thread that has ended.
     pub(crate) fn give(&mut self, stack: Stack) {
-        self.sizes.entry(stack.size).or_default().addresses.push(stack.address);
+        self.sizes
+            .entry(stack.size)
+            .or_default()
+            .addresses
+            .push(stack.address);
     }
 }

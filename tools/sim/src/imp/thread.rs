@@ -48,7 +48,10 @@ pub(crate) struct Mode {
 impl Mode {
     #[inline]
     pub(crate) fn now() -> Mode {
-        Mode { simulated: SIMULATED.load(Ordering::Relaxed), beside: BESIDE.load(Ordering::Relaxed) }
+        Mode {
+            simulated: SIMULATED.load(Ordering::Relaxed),
+            beside: BESIDE.load(Ordering::Relaxed),
+        }
     }
 
     #[inline]
@@ -73,9 +76,14 @@ impl Thread {
     pub(crate) fn enter(&'static self) {
         self.context.note_thread_pointer();
         // SAFETY: gettid takes no argument and always succeeds.
-        self.kernel_id.store(unsafe { libc::gettid() }, Ordering::Relaxed);
+        self.kernel_id
+            .store(unsafe { libc::gettid() }, Ordering::Relaxed);
         SELF.set(Some(self));
-        Mode { simulated: context::thread_pointer(), beside: 0 }.set();
+        Mode {
+            simulated: context::thread_pointer(),
+            beside: 0,
+        }
+        .set();
     }
 
     /// Whether the thread has run. Before that, nothing may be called on it: std refuses to start a thread on which
@@ -93,13 +101,21 @@ impl Thread {
 /// The calling thread, if it is simulated and in `aside`, and not in a call of `outside` in there.
 #[inline]
 pub(crate) fn beside() -> Option<&'static Thread> {
-    if BESIDE.load(Ordering::Relaxed) == context::thread_pointer() { SELF.get() } else { None }
+    if BESIDE.load(Ordering::Relaxed) == context::thread_pointer() {
+        SELF.get()
+    } else {
+        None
+    }
 }
 
 /// Makes the calling thread, which has the baton, one that is not simulated.
 pub(crate) fn leave() {
     SELF.set(None);
-    Mode { simulated: 0, beside: 0 }.set();
+    Mode {
+        simulated: 0,
+        beside: 0,
+    }
+    .set();
 }
 
 /// The calling thread, if it is simulated, even inside `outside`.
@@ -117,7 +133,11 @@ pub(crate) fn are_calls_simulated() -> bool {
 /// The calling thread, if its calls are simulated.
 #[inline]
 pub(crate) fn current() -> Option<&'static Thread> {
-    if are_calls_simulated() { SELF.get() } else { None }
+    if are_calls_simulated() {
+        SELF.get()
+    } else {
+        None
+    }
 }
 
 /// True if the calling thread belongs to a simulation.
@@ -148,7 +168,11 @@ fn leave_for<T>(f: impl FnOnce() -> T, beside: usize) -> T {
     let (before, me) = (Mode::now(), context::thread_pointer());
     // All other threads are outside already, and must not touch what belongs to the thread with the baton.
     let _back = (before.simulated == me || before.beside == me).then(|| {
-        Mode { simulated: 0, beside }.set();
+        Mode {
+            simulated: 0,
+            beside,
+        }
+        .set();
         Back(before)
     });
     f()

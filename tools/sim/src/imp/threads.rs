@@ -149,14 +149,24 @@ impl Threads {
 
     /// The threads that hold a lock: few, although there may be thousands.
     fn holders(&self) -> Vec<&'static Thread> {
-        let others = self.iter().filter(|other| other.is_alive()).map(|other| other.thread);
-        others.filter(|thread| thread.has_begun() && locks::holds_any(thread)).collect()
+        let others = self
+            .iter()
+            .filter(|other| other.is_alive())
+            .map(|other| other.thread);
+        others
+            .filter(|thread| thread.has_begun() && locks::holds_any(thread))
+            .collect()
     }
 
     fn holder_among(&self, holders: &[&Thread], id: usize) -> Option<usize> {
-        let State::Futex(futex) = self.get(id).state else { return None };
+        let State::Futex(futex) = self.get(id).state else {
+            return None;
+        };
         let lock = locks::wanted(self.get(id).thread, futex)?;
-        holders.iter().find(|holder| locks::holds(holder, lock)).map(|holder| holder.id)
+        holders
+            .iter()
+            .find(|holder| locks::holds(holder, lock))
+            .map(|holder| holder.id)
     }
 
     /// The threads that wait for a lock, each with the one that keeps it waiting: that one holds the lock, or another lock for which the
@@ -169,10 +179,17 @@ impl Threads {
             // Threads in a deadlock wait for each other in a circle.
             let chain = successors(Some(first), |id| holder(*id)).take(self.alive);
             let keeper = chain.last().filter(|keeper| holder(*keeper).is_none())?;
-            let waits = matches!(self.get(keeper).state, State::Sleep | State::Futex(_) | State::Join(_));
+            let waits = matches!(
+                self.get(keeper).state,
+                State::Sleep | State::Futex(_) | State::Join(_)
+            );
             waits.then_some((record.thread.id, keeper))
         };
-        if holders.is_empty() { Vec::new() } else { self.iter().filter_map(keeper).collect() }
+        if holders.is_empty() {
+            Vec::new()
+        } else {
+            self.iter().filter_map(keeper).collect()
+        }
     }
 
     /// Makes the ready thread at this index of `ready` the running one, and returns its number.
@@ -297,7 +314,8 @@ impl Threads {
     /// The earliest deadline and its thread, even if that thread's deadline does not count.
     fn first_timer(&mut self) -> Option<(u64, usize)> {
         let records = &self.records;
-        self.timers.first(|id, wait| records[id].deadline.is_some() && records[id].waits == wait)
+        self.timers
+            .first(|id, wait| records[id].deadline.is_some() && records[id].waits == wait)
     }
 }
 
@@ -327,11 +345,15 @@ impl Waiters {
     }
 
     fn remove(&mut self, address: usize, thread: usize) {
-        self.list(address).retain(|waiter| *waiter != (address, thread));
+        self.list(address)
+            .retain(|waiter| *waiter != (address, thread));
     }
 
     /// The thread that has waited longest for the futex at this address.
     fn first(&mut self, address: usize) -> Option<usize> {
-        self.list(address).iter().find(|(waited_for, _)| *waited_for == address).map(|(_, thread)| *thread)
+        self.list(address)
+            .iter()
+            .find(|(waited_for, _)| *waited_for == address)
+            .map(|(_, thread)| *thread)
     }
 }

@@ -22,18 +22,28 @@ pub(crate) struct Timers {
 impl Timers {
     /// Adds a timer for a thread's wait. `wait` is the number of that wait among the thread's waits.
     pub(crate) fn add(&mut self, deadline: u64, thread: usize, wait: u64) {
-        self.heap.push(Reverse(Timer { deadline, number: self.added, thread, wait }));
+        self.heap.push(Reverse(Timer {
+            deadline,
+            number: self.added,
+            thread,
+            wait,
+        }));
         self.added += 1;
     }
 
     /// False if no deadline has come, whether somebody still waits for it or not.
     pub(crate) fn may_ring(&self, now: u64) -> bool {
-        self.heap.peek().is_some_and(|Reverse(timer)| timer.deadline <= now)
+        self.heap
+            .peek()
+            .is_some_and(|Reverse(timer)| timer.deadline <= now)
     }
 
     /// The earliest deadline and its thread. Removes timers of waits that are over. `is_waiting` gets a thread and the
     /// number of a wait, and returns false if that wait is over.
-    pub(crate) fn first(&mut self, is_waiting: impl Fn(usize, u64) -> bool) -> Option<(u64, usize)> {
+    pub(crate) fn first(
+        &mut self,
+        is_waiting: impl Fn(usize, u64) -> bool,
+    ) -> Option<(u64, usize)> {
         while let Some(Reverse(timer)) = self.heap.peek() {
             if is_waiting(timer.thread, timer.wait) {
                 return Some((timer.deadline, timer.thread));

@@ -14,7 +14,10 @@ pub(crate) struct Trace {
 
 impl Trace {
     pub(crate) fn new(file: File) -> Trace {
-        Trace { file, buffer: String::new() }
+        Trace {
+            file,
+            buffer: String::new(),
+        }
     }
 
     pub(crate) fn add_line(&mut self, line: fmt::Arguments<'_>) {

@@ -41,7 +41,14 @@ impl Trap {
         let only_again = choices.one_in(2);
         let odds = if only_again { ONE_AGAIN_IN } else { ONE_IN };
         let one_in = odds[choices.below(odds.len() as u64) as usize];
-        Trap::Set { server, one_in, lot: choices.next() | 1, until: now + PATIENCE, longest, only_again }
+        Trap::Set {
+            server,
+            one_in,
+            lot: choices.next() | 1,
+            until: now + PATIENCE,
+            longest,
+            only_again,
+        }
     }
 
     /// What this thread, the calling one, does at the place to which it has come. `runs` says whether it runs the code of a server.
@@ -53,10 +60,16 @@ impl Trap {
         runs: fn(Option<usize>) -> bool,
     ) -> AtSite {
         match *self {
-            Trap::Set { server, one_in, lot, until, longest, only_again }
-                if now < until
-                    && (site.is_again || !only_again)
-                    && ((site.number as u64 + 1).wrapping_mul(lot) >> 32).is_multiple_of(one_in) =>
+            Trap::Set {
+                server,
+                one_in,
+                lot,
+                until,
+                longest,
+                only_again,
+            } if now < until
+                && (site.is_again || !only_again)
+                && ((site.number as u64 + 1).wrapping_mul(lot) >> 32).is_multiple_of(one_in) =>
             {
                 if !runs(Some(server)) {
                     return AtSite::GoOnUntil(now);
@@ -85,7 +98,10 @@ mod tests {
     const LONGEST: u64 = 3_000_000_000;
 
     fn holds(trap: &mut Trap, number: usize, now: u64, runs: fn(Option<usize>) -> bool) -> bool {
-        let site = Site { number, is_again: number % 2 == 1 };
+        let site = Site {
+            number,
+            is_again: number % 2 == 1,
+        };
         trap.at_site(site, 5, now, runs) == AtSite::PauseUntil(now + LONGEST)
     }
 
@@ -109,7 +125,9 @@ mod tests {
     fn every_other_trap_holds_only_threads_that_take_something_again() {
         let holds_others = |seed| {
             let mut trap = Trap::new(2, LONGEST, 0, &mut Rng::new(seed, 1));
-            (0..2000).step_by(2).any(|site| holds(&mut trap, site, 1, |_| true))
+            (0..2000)
+                .step_by(2)
+                .any(|site| holds(&mut trap, site, 1, |_| true))
         };
         let count = (0..200).filter(|seed| holds_others(*seed)).count();
         assert!((70..130).contains(&count), "{count}");

@@ -34,12 +34,18 @@ impl Watch {
         let processor_time = processor_time();
         let progress = progress::count();
         if progress != self.progress {
-            *self = Watch { progress, processor_time, stuck: Duration::ZERO };
+            *self = Watch {
+                progress,
+                processor_time,
+                stuck: Duration::ZERO,
+            };
             return None;
         }
         // The time since the last look is not measured: when a debugger stops the process, real time passes.
         self.stuck += if others_run() {
-            processor_time.saturating_sub(self.processor_time).min(interval)
+            processor_time
+                .saturating_sub(self.processor_time)
+                .min(interval)
         } else if waits_for_its_reader() {
             Duration::ZERO
         } else {
@@ -52,7 +58,10 @@ impl Watch {
 
 /// The processor time that this process has used.
 fn processor_time() -> Duration {
-    let mut time = libc::timespec { tv_sec: 0, tv_nsec: 0 };
+    let mut time = libc::timespec {
+        tv_sec: 0,
+        tv_nsec: 0,
+    };
     // SAFETY: the pointer is valid for writing.
     unsafe { libc::clock_gettime(libc::CLOCK_PROCESS_CPUTIME_ID, &mut time) };
     Duration::new(time.tv_sec.max(0) as u64, time.tv_nsec.max(0) as u32)
@@ -63,11 +72,16 @@ fn processor_time() -> Duration {
 fn others_run() -> bool {
     // SAFETY: gettid takes no argument and always succeeds.
     let own = unsafe { libc::gettid() }.to_string();
-    let tasks = std::fs::read_dir("/proc/self/task").into_iter().flatten().flatten();
-    tasks.filter(|task| task.file_name() != own.as_str()).any(|task| {
-        // The file of a thread that has just ended cannot be read.
-        is_running(&std::fs::read_to_string(task.path().join("stat")).unwrap_or_default())
-    })
+    let tasks = std::fs::read_dir("/proc/self/task")
+        .into_iter()
+        .flatten()
+        .flatten();
+    tasks
+        .filter(|task| task.file_name() != own.as_str())
+        .any(|task| {
+            // The file of a thread that has just ended cannot be read.
+            is_running(&std::fs::read_to_string(task.path().join("stat")).unwrap_or_default())
+        })
 }
 
 /// True if standard output or standard error is full: whoever reads it does not get on.
@@ -77,7 +91,11 @@ fn waits_for_its_reader() -> bool {
 
 /// True if a thread that writes to the file now would wait.
 fn is_full(file: c_int) -> bool {
-    let mut wanted = libc::pollfd { fd: file, events: libc::POLLOUT, revents: 0 };
+    let mut wanted = libc::pollfd {
+        fd: file,
+        events: libc::POLLOUT,
+        revents: 0,
+    };
     // SAFETY: the pointer is valid for one element. The call does not wait.
     unsafe { libc::poll(&mut wanted, 1, 0) == 0 }
 }
@@ -85,7 +103,8 @@ fn is_full(file: c_int) -> bool {
 /// True if the thread with this `stat` file runs or waits for a disk: its third field is R or D. The second field is a
 /// name in brackets, which may contain anything.
 fn is_running(stat: &str) -> bool {
-    stat.rsplit_once(')').is_some_and(|(_, rest)| matches!(rest.split_whitespace().next(), Some("R" | "D")))
+    stat.rsplit_once(')')
+        .is_some_and(|(_, rest)| matches!(rest.split_whitespace().next(), Some("R" | "D")))
 }
 
 /// Return addresses of the thread that got the signal, the innermost first; 0 after the last one.
@@ -120,7 +139,10 @@ pub(crate) fn note_frames() {
 
 /// The return addresses that were stored last.
 pub(crate) fn frames() -> impl Iterator<Item = usize> {
-    FRAMES.iter().map(|frame| frame.load(Ordering::Relaxed)).take_while(|ip| *ip != 0)
+    FRAMES
+        .iter()
+        .map(|frame| frame.load(Ordering::Relaxed))
+        .take_while(|ip| *ip != 0)
 }
 
 /// The places where the thread with the baton is. A signal asks the thread, because it makes no call in which the
@@ -134,7 +156,9 @@ fn places_of_holder() -> Vec<Place> {
 /// threads from the first one on that does not answer.
 pub(crate) fn places_of_threads(kernel_ids: &[usize]) -> Vec<Vec<Place>> {
     let _asking = ASKING.lock().unwrap_or_else(PoisonError::into_inner);
-    let answers = kernel_ids.iter().map(|id| ask(libc::pid_t::try_from(*id).ok()?, 0));
+    let answers = kernel_ids
+        .iter()
+        .map(|id| ask(libc::pid_t::try_from(*id).ok()?, 0));
     let mut places: Vec<Vec<Place>> = answers.map_while(|answer| answer).collect();
     places.resize_with(kernel_ids.len(), Vec::new);
     places
@@ -185,7 +209,10 @@ mod tests {
         let (mut reader, mut writer) = std::io::pipe().unwrap();
         let file = writer.as_raw_fd();
         // SAFETY: the file is open; only its flags change.
-        assert_eq!(unsafe { libc::fcntl(file, libc::F_SETFL, libc::O_NONBLOCK) }, 0);
+        assert_eq!(
+            unsafe { libc::fcntl(file, libc::F_SETFL, libc::O_NONBLOCK) },
+            0
+        );
         assert!(!is_full(file));
         let mut written = 0;
         while let Ok(count) = writer.write(&[0; 4096]) {
@@ -203,8 +230,11 @@ mod tests {
             let stop = stop.clone();
             move || while !stop.load(Ordering::Relaxed) {}
         });
-        let mut watch =
-            Watch { progress: progress::count(), processor_time: processor_time(), ..Watch::default() };
+        let mut watch = Watch {
+            progress: progress::count(),
+            processor_time: processor_time(),
+            ..Watch::default()
+        };
         let (interval, patience) = (Duration::from_secs(5), Duration::from_secs(10));
         // During three looks the thread cannot have used ten seconds of processor time.
         assert!((0..3).all(|_| watch.look(interval, patience).is_none()));

@@ -55,7 +55,11 @@ impl FromStr for Strategy {
 
     fn from_str(name: &str) -> Result<Strategy, UnknownStrategy> {
         let found = Strategy::ALL.iter().find(|(known, _)| *known == name);
-        found.map(|(_, strategy)| *strategy).ok_or_else(|| UnknownStrategy { name: name.to_string() })
+        found
+            .map(|(_, strategy)| *strategy)
+            .ok_or_else(|| UnknownStrategy {
+                name: name.to_string(),
+            })
     }
 }
 
@@ -84,7 +88,10 @@ mod tests {
     const MILLISECOND: u64 = 1_000_000;
 
     fn site(number: usize) -> Site {
-        Site { number, is_again: false }
+        Site {
+            number,
+            is_again: false,
+        }
     }
 
     /// A chooser that knows `threads` threads, and the choices of a seed.
@@ -98,7 +105,9 @@ mod tests {
     fn runs(strategy: Strategy) -> Vec<usize> {
         let (mut chooser, mut choices) = chooser(strategy, 4);
         let ready = [3, 1, 0, 2];
-        (0..4000).map(|_| ready[chooser.choose(&ready, &mut choices)]).collect()
+        (0..4000)
+            .map(|_| ready[chooser.choose(&ready, &mut choices)])
+            .collect()
     }
 
     #[test]
@@ -120,7 +129,10 @@ mod tests {
             let runs = runs(strategy);
             for thread in 0..4 {
                 let count = runs.iter().filter(|run| **run == thread).count();
-                assert!((900..1100).contains(&count), "{strategy:?} runs thread {thread} {count} times");
+                assert!(
+                    (900..1100).contains(&count),
+                    "{strategy:?} runs thread {thread} {count} times"
+                );
             }
         }
         // The thread with the highest priority runs until a priority changes.
@@ -134,7 +146,11 @@ mod tests {
         for (_, strategy) in Strategy::ALL {
             let (mut chooser, mut choices) = chooser(strategy, 1);
             let passes = |number| chooser.at_site(site(number), 0, &mut choices) == AtSite::Never;
-            assert_eq!((0..1000).all(passes), strategy != Strategy::SlowPlaces, "{strategy:?}");
+            assert_eq!(
+                (0..1000).all(passes),
+                strategy != Strategy::SlowPlaces,
+                "{strategy:?}"
+            );
         }
     }
 
@@ -170,9 +186,15 @@ mod tests {
             assert!((1..=150).contains(&percent), "seed {seed}: {percent} %");
             assert!(longest < 20 * MILLISECOND, "seed {seed}: {longest} ns");
             // Of 100 visits to a site where threads seldom come, many lead to a pause.
-            let seldom: Vec<u64> =
-                slow.iter().filter(|site| *site % 2 == 1).map(|site| pauses[*site]).collect();
-            assert!(seldom.iter().all(|count| *count >= 3), "seed {seed}: {seldom:?}");
+            let seldom: Vec<u64> = slow
+                .iter()
+                .filter(|site| *site % 2 == 1)
+                .map(|site| pauses[*site])
+                .collect();
+            assert!(
+                seldom.iter().all(|count| *count >= 3),
+                "seed {seed}: {seldom:?}"
+            );
         }
     }
 
@@ -184,15 +206,24 @@ mod tests {
                 chooser.calm();
             }
             const TIME: u64 = 100_000 * MILLISECOND;
-            let pauses =
-                (0..TIME).step_by(MILLISECOND as usize / 10).enumerate().filter_map(|(i, now)| match chooser
-                    .at_site(site(i % 3000), now, &mut choices)
-                {
-                    AtSite::PauseUntil(until) => Some(until - now),
-                    _ => None,
-                });
+            let pauses = (0..TIME)
+                .step_by(MILLISECOND as usize / 10)
+                .enumerate()
+                .filter_map(
+                    |(i, now)| match chooser.at_site(site(i % 3000), now, &mut choices) {
+                        AtSite::PauseUntil(until) => Some(until - now),
+                        _ => None,
+                    },
+                );
             let percent = pauses.sum::<u64>() * 100 / TIME;
-            assert!(if is_calm { (5..=25).contains(&percent) } else { percent > 50 }, "{percent} %");
+            assert!(
+                if is_calm {
+                    (5..=25).contains(&percent)
+                } else {
+                    percent > 50
+                },
+                "{percent} %"
+            );
         }
     }
 
@@ -222,11 +253,19 @@ mod tests {
             let (mut chooser, mut choices) = chooser(strategy, 1);
             // The scheduler asks every 10 us, for ten seconds.
             let times = (0..1_000_000).map(|i| i * MILLISECOND / 100);
-            let pauses: Vec<_> =
-                times.filter_map(|now| chooser.pause(now, &mut choices).map(|until| until - now)).collect();
-            assert!(counts.contains(&pauses.len()), "{strategy:?}: {} pauses", pauses.len());
+            let pauses: Vec<_> = times
+                .filter_map(|now| chooser.pause(now, &mut choices).map(|until| until - now))
+                .collect();
+            assert!(
+                counts.contains(&pauses.len()),
+                "{strategy:?}: {} pauses",
+                pauses.len()
+            );
             let max = pauses.iter().copied().max().unwrap_or(0);
-            assert!(max <= longest && max >= longest * 4 / 5, "{strategy:?}: {max} ns");
+            assert!(
+                max <= longest && max >= longest * 4 / 5,
+                "{strategy:?}: {max} ns"
+            );
         }
     }
 }

@@ -53,7 +53,8 @@ struct Budget {
 impl Budget {
     /// When the next pause may begin. `places`: how many slow places there are.
     fn next_pause(&self, places: u64, longest: u64) -> u64 {
-        self.paid_at.saturating_sub((AT_ONCE - 1) * places * longest / 2)
+        self.paid_at
+            .saturating_sub((AT_ONCE - 1) * places * longest / 2)
     }
 
     fn spend(&mut self, now: u64, places: u64, pause: u64) {
@@ -78,13 +79,20 @@ impl Chooser for SlowPlaces {
         });
         // A place that is not known to be slow is reached for the first time.
         let is_new = !self.slow.contains_key(&site.number);
-        let one_in = if site.is_again { one_in.div_ceil(MORE_AGAIN) } else { one_in };
+        let one_in = if site.is_again {
+            one_in.div_ceil(MORE_AGAIN)
+        } else {
+            one_in
+        };
         if is_new && !choices.one_in(one_in) {
             return AtSite::Never;
         }
         let places = self.slow.len() as u64 + u64::from(is_new);
         if let Some(rest_until) = &mut self.rest_until {
-            let place = self.slow.entry(site.number).or_insert(Budget { paid_at: 0 });
+            let place = self
+                .slow
+                .entry(site.number)
+                .or_insert(Budget { paid_at: 0 });
             let rests_until = (*rest_until).max(place.paid_at);
             if now < rests_until {
                 return AtSite::GoOnUntil(rests_until);

@@ -11,16 +11,29 @@ use zip::write::{SimpleFileOptions, ZipWriter};
 const SCRIPTS: &str = "course/tools/autolab/gradescope";
 
 pub fn write(options: &Options) -> Result<()> {
-    let Options { out, grading, as_given, .. } = options;
+    let Options {
+        out,
+        grading,
+        as_given,
+        ..
+    } = options;
     let workspace = &grading.workspace;
     let scripts = workspace.join(SCRIPTS);
     let cannot_write = || format!("cannot write {}", out.display());
     let mut zip = ZipWriter::new(File::create(out).with_context(cannot_write)?);
     for (name, content, mode) in [
         ("setup.sh", read(&scripts.join("setup.sh"))?, 0o755),
-        ("run_autograder", read(&scripts.join("run_autograder"))?, 0o755),
+        (
+            "run_autograder",
+            read(&scripts.join("run_autograder"))?,
+            0o755,
+        ),
         ("options", as_given.clone().into_bytes(), 0o644),
-        ("autograde-Makefile", job::makefile(options, options.job())?.into_bytes(), 0o644),
+        (
+            "autograde-Makefile",
+            job::makefile(options, options.job())?.into_bytes(),
+            0o644,
+        ),
         ("autograde.tar", job::autograde_tar(workspace)?, 0o644),
     ] {
         zip.start_file(name, SimpleFileOptions::default().unix_permissions(mode))

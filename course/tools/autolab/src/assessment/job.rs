@@ -24,12 +24,19 @@ const MAKEFILE: &str = "course/tools/autolab/autograde-Makefile";
 const TARGETS: [&str; 2] = ["x86_64-unknown-linux-gnu", "aarch64-unknown-linux-gnu"];
 
 /// The job's Makefile, behind the options that the instructor has given. The grader prints the scores so many seconds after its start.
-pub fn makefile(Options { grading, as_given, .. }: &Options, seconds: u64) -> Result<String> {
+pub fn makefile(
+    Options {
+        grading, as_given, ..
+    }: &Options,
+    seconds: u64,
+) -> Result<String> {
     let path = grading.workspace.join(MAKEFILE);
     let text = fs::read_to_string(&path);
     let text = text.with_context(|| format!("cannot read {} (--workspace)", path.display()))?;
     let handin = grading.part.handin();
-    Ok(format!("HANDIN = {handin}\nSECONDS = {seconds}\nOPTIONS = {as_given}\n\n{text}"))
+    Ok(format!(
+        "HANDIN = {handin}\nSECONDS = {seconds}\nOPTIONS = {as_given}\n\n{text}"
+    ))
 }
 
 /// autograde.tar. It holds one file, lab.tar.gz, which holds the workspace without the four files. Autolab wants a plain
@@ -77,7 +84,10 @@ fn vendor(lab: &Path) -> Result<()> {
         .stdout(Stdio::null())
         .status()
         .context("cannot start cargo; install Rust with rustup")?;
-    ensure!(status.success(), "cargo vendor failed (see above); it needs the network");
+    ensure!(
+        status.success(),
+        "cargo vendor failed (see above); it needs the network"
+    );
     workspace::use_vendored_sources(lab, Path::new("vendor"))
 }
 
@@ -95,7 +105,8 @@ fn thin_out(lab: &Path) -> Result<()> {
 
 /// Leaves the manifest and an empty library.
 fn empty(dependency: &Path) -> Result<()> {
-    let [manifest, checksums] = ["Cargo.toml", ".cargo-checksum.json"].map(|name| dependency.join(name));
+    let [manifest, checksums] =
+        ["Cargo.toml", ".cargo-checksum.json"].map(|name| dependency.join(name));
     let text = fs::read(&manifest)?;
     let mut sums: Value = serde_json::from_slice(&fs::read(&checksums)?)?;
     sums["files"] = Value::Object(Map::new());
@@ -111,9 +122,15 @@ fn needed_on_linux(lab: &Path) -> Result<BTreeSet<PathBuf>> {
     let mut needed = BTreeSet::new();
     for target in TARGETS {
         let options = ["--offline", "--filter-platform", target].map(str::to_string);
-        let metadata = MetadataCommand::new().current_dir(lab).other_options(options).exec()?;
+        let metadata = MetadataCommand::new()
+            .current_dir(lab)
+            .other_options(options)
+            .exec()?;
         // The graph has only what this target needs; the list of packages has all.
-        let graph = metadata.resolve.as_ref().context("cargo metadata gives no graph")?;
+        let graph = metadata
+            .resolve
+            .as_ref()
+            .context("cargo metadata gives no graph")?;
         for node in &graph.nodes {
             needed.extend(metadata[&node.id].manifest_path.parent().map(PathBuf::from));
         }
@@ -142,7 +159,10 @@ mod tests {
         fs::create_dir(dependency.join("src")).unwrap();
         for (name, text) in [
             ("Cargo.toml", "[package]"),
-            (".cargo-checksum.json", r#"{"files":{"src/lib.rs":"1"},"package":"2"}"#),
+            (
+                ".cargo-checksum.json",
+                r#"{"files":{"src/lib.rs":"1"},"package":"2"}"#,
+            ),
             ("src/lib.rs", "fn f() {}"),
             ("README.md", "much"),
         ] {
@@ -151,7 +171,13 @@ mod tests {
         empty(dependency).unwrap();
         let read = |name: &str| fs::read_to_string(dependency.join(name)).unwrap_or_default();
         assert_eq!(read("Cargo.toml"), "[package]");
-        assert_eq!(read(".cargo-checksum.json"), r#"{"files":{},"package":"2"}"#);
-        assert_eq!((read("src/lib.rs"), dependency.join("README.md").exists()), (String::new(), false));
+        assert_eq!(
+            read(".cargo-checksum.json"),
+            r#"{"files":{},"package":"2"}"#
+        );
+        assert_eq!(
+            (read("src/lib.rs"), dependency.join("README.md").exists()),
+            (String::new(), false)
+        );
     }
 }

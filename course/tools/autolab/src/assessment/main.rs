@@ -68,17 +68,26 @@ struct Options {
 impl Options {
     fn parse(words: impl IntoIterator<Item = String>) -> Result<Options, clap::Error> {
         let matches = Options::command().try_get_matches_from(words)?;
-        Ok(Options { as_given: grade::as_given(&matches), ..Options::from_arg_matches(&matches)? })
+        Ok(Options {
+            as_given: grade::as_given(&matches),
+            ..Options::from_arg_matches(&matches)?
+        })
     }
 
     /// The name: Autolab knows the assessment and its image by it.
     fn name(&self) -> String {
-        self.name.clone().unwrap_or_else(|| format!("lab{}", self.grading.part.lab().number()))
+        self.name
+            .clone()
+            .unwrap_or_else(|| format!("lab{}", self.grading.part.lab().number()))
     }
 
     /// How many seconds a job may take.
     fn job(&self) -> u64 {
-        self.timeout.unwrap_or(if self.gradescope { USUAL_ON_GRADESCOPE } else { LONGEST_JOB })
+        self.timeout.unwrap_or(if self.gradescope {
+            USUAL_ON_GRADESCOPE
+        } else {
+            LONGEST_JOB
+        })
     }
 
     /// The file that tells students what to do: "lab3.html".
@@ -102,7 +111,9 @@ impl Options {
         self.zone()?;
         let is_plain = |c: char| c.is_ascii_alphanumeric() || "-=.,_".contains(c);
         ensure!(
-            self.as_given.split_whitespace().all(|word| word.starts_with("--") && word.chars().all(is_plain)),
+            self.as_given
+                .split_whitespace()
+                .all(|word| word.starts_with("--") && word.chars().all(is_plain)),
             "a job's options have letters, digits and \"-=.,_\" only, and these have others: {}",
             self.as_given
         );
@@ -112,8 +123,16 @@ impl Options {
             "--timeout {job}: Autolab stops a job after {LONGEST_JOB} s"
         );
         let time = job - LAST_SECONDS - LATE_START;
-        self.grading.within(time).check().with_context(|| format!("a job may take {job} s"))?;
-        let usual: f64 = self.grading.tests()?.iter().map(|(test, _)| test.seconds).sum();
+        self.grading
+            .within(time)
+            .check()
+            .with_context(|| format!("a job may take {job} s"))?;
+        let usual: f64 = self
+            .grading
+            .tests()?
+            .iter()
+            .map(|(test, _)| test.seconds)
+            .sum();
         ensure!(
             self.grading.time == Clock::Simulated || usual < time as f64,
             "a job of {job} s has no time for these tests in real time; use --time simulated"
@@ -128,7 +147,11 @@ fn main() -> ExitCode {
         eprintln!("assessment: {why:#}");
         return ExitCode::from(2);
     }
-    let written = if options.gradescope { gradescope::write(&options) } else { write(&options) };
+    let written = if options.gradescope {
+        gradescope::write(&options)
+    } else {
+        write(&options)
+    };
     match written {
         Ok(()) => ExitCode::SUCCESS,
         Err(why) => {
@@ -139,19 +162,32 @@ fn main() -> ExitCode {
 }
 
 fn write(options: &Options) -> Result<()> {
-    let Options { out, handout, grading, .. } = options;
+    let Options {
+        out,
+        handout,
+        grading,
+        ..
+    } = options;
     let (name, workspace) = (options.name(), &grading.workspace);
     let now = Timestamp::now().to_zoned_datetime(options.zone()?);
-    let handout =
-        handout.as_ref().map(|path| Ok::<_, anyhow::Error>((file_name(path)?, read(path)?))).transpose()?;
+    let handout = handout
+        .as_ref()
+        .map(|path| Ok::<_, anyhow::Error>((file_name(path)?, read(path)?)))
+        .transpose()?;
     let writeup = options.writeup();
     let task = read(&workspace.join("docs").join(&writeup).with_extension("md"))?;
     let task = String::from_utf8(task).context("the assignment")?;
     let yml = settings::yml(options, &now, handout.as_ref().map(|(name, _)| *name))?;
     let mut files = vec![
         (format!("{name}.yml"), yml.into_bytes()),
-        (format!("{name}.rb"), settings::config(&name, grading.full_marks()?).into_bytes()),
-        (writeup, writeup::html(&writeup::with_points(&task, grading)?).into_bytes()),
+        (
+            format!("{name}.rb"),
+            settings::config(&name, grading.full_marks()?).into_bytes(),
+        ),
+        (
+            writeup,
+            writeup::html(&writeup::with_points(&task, grading)?).into_bytes(),
+        ),
         (
             "autograde-Makefile".to_string(),
             job::makefile(options, options.job() - LAST_SECONDS)?.into_bytes(),
@@ -178,7 +214,10 @@ fn read(path: &Path) -> Result<Vec<u8>> {
 
 /// The name of a file, which goes into the settings.
 fn file_name(path: &Path) -> Result<&str> {
-    let name = path.file_name().and_then(|name| name.to_str()).unwrap_or_default();
+    let name = path
+        .file_name()
+        .and_then(|name| name.to_str())
+        .unwrap_or_default();
     let is_plain = |c: char| c.is_ascii_alphanumeric() || "._-".contains(c);
     ensure!(
         name.starts_with(|c: char| c.is_ascii_alphabetic()) && name.chars().all(is_plain),
@@ -190,9 +229,19 @@ fn file_name(path: &Path) -> Result<&str> {
 
 /// Docker takes no capitals in the name of an image, and Autolab's Tango cuts it at a `-`.
 fn check_name(name: &str) -> Result<()> {
-    let plain = |c: char| if c.is_ascii_alphanumeric() { c.to_ascii_lowercase() } else { '_' };
-    let better: String =
-        name.chars().map(plain).skip_while(|c| !c.is_ascii_alphabetic()).take(LONGEST_NAME).collect();
+    let plain = |c: char| {
+        if c.is_ascii_alphanumeric() {
+            c.to_ascii_lowercase()
+        } else {
+            '_'
+        }
+    };
+    let better: String = name
+        .chars()
+        .map(plain)
+        .skip_while(|c| !c.is_ascii_alphabetic())
+        .take(LONGEST_NAME)
+        .collect();
     let better = better.trim_end_matches('_');
     ensure!(
         name == better && !name.is_empty(),
@@ -224,20 +273,34 @@ mod tests {
     }
 
     pub(crate) fn options(words: &str) -> Options {
-        let words = ["assessment", "lab.tar"].into_iter().chain(words.split_whitespace());
+        let words = ["assessment", "lab.tar"]
+            .into_iter()
+            .chain(words.split_whitespace());
         Options::parse(words.map(str::to_string)).unwrap()
     }
 
     #[test]
     fn a_job_is_not_given_more_than_it_has_time_for() {
         for (words, says) in [
-            ("--seeds 1000 --part both", "a job may take 900 s: --seeds 1000: "),
-            ("--seeds 3 --timeout 180", "a job may take 180 s: --seeds 3: "),
+            (
+                "--seeds 1000 --part both",
+                "a job may take 900 s: --seeds 1000: ",
+            ),
+            (
+                "--seeds 3 --timeout 180",
+                "a job may take 180 s: --seeds 3: ",
+            ),
             ("--hunt 1000", "a job may take 900 s: --hunt 1000: "),
             ("--zone Nowhere/Town", "--zone Nowhere/Town: "),
-            ("--timeout 2400", "--timeout 2400: Autolab stops a job after 900 s"),
+            (
+                "--timeout 2400",
+                "--timeout 2400: Autolab stops a job after 900 s",
+            ),
             ("--tests one,$HOME", "a job's options have letters"),
-            ("--part both --timeout 300", "a job of 300 s has no time for these tests"),
+            (
+                "--part both --timeout 300",
+                "a job of 300 s has no time for these tests",
+            ),
         ] {
             let error = format!("{:#}", options(words).check().unwrap_err());
             assert!(error.starts_with(says), "{error}");
@@ -258,6 +321,9 @@ mod tests {
     #[test]
     fn the_usual_name_is_that_of_the_lab() {
         let name = |words| options(words).name();
-        assert_eq!([name(""), name("--part 3B"), name("--part 2A --name raft")], ["lab3", "lab3", "raft"]);
+        assert_eq!(
+            [name(""), name("--part 3B"), name("--part 2A --name raft")],
+            ["lab3", "lab3", "raft"]
+        );
     }
 }

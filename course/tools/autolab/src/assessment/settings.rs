@@ -38,11 +38,16 @@ pub fn yml(options: &Options, now: &ZonedDateTime, handout: Option<&str>) -> Res
     let description = writeup::full_marks(&options.grading)?;
     let start = now.start_of_day().context("the start date")?;
     let (late_percent, late_days) = LATE;
-    let due = now.checked_add(DAYS.days()).and_then(|day| day.with().time(time(23, 59, 0, 0)).build());
+    let due = now
+        .checked_add(DAYS.days())
+        .and_then(|day| day.with().time(time(23, 59, 0, 0)).build());
     let due = due.context("the due date")?;
-    let end = due.checked_add(i64::from(late_days).days()).context("the end date")?;
+    let end = due
+        .checked_add(i64::from(late_days).days())
+        .context("the end date")?;
     // As "2026-03-01 23:59:00 +0100": the offset says which instant is meant, whatever zone Autolab's server has.
-    let [start, due, end] = [start, due, end].map(|time| time.strftime("%Y-%m-%d %H:%M:%S %z").to_string());
+    let [start, due, end] =
+        [start, due, end].map(|time| time.strftime("%Y-%m-%d %H:%M:%S %z").to_string());
     let (handin, writeup, handout) = (part.handin(), options.writeup(), handout.unwrap_or("''"));
     Ok(format!(
         "---
@@ -118,7 +123,10 @@ mod tests {
     /// Summer time begins between the first day and the due date.
     fn settings(words: &str) -> String {
         let zone = TimeZone::posix("CET-1CEST,M3.5.0,M10.5.0/3").unwrap();
-        let now = date(2026, 3, 10).at(12, 30, 0, 0).to_zoned_datetime(zone).unwrap();
+        let now = date(2026, 3, 10)
+            .at(12, 30, 0, 0)
+            .to_zoned_datetime(zone)
+            .unwrap();
         yml(&options(words), &now, Some("lab.tar")).unwrap()
     }
 
@@ -141,7 +149,10 @@ mod tests {
     fn the_module_has_the_name_of_the_assessment_and_its_full_marks() {
         for (name, module) in [("lab_3a", "module Lab3a\n"), ("lab2", "module Lab2\n")] {
             let text = config(name, 34.5);
-            assert!(text.contains(module) && text.contains("  def max_score\n    34.5\n"), "{text}");
+            assert!(
+                text.contains(module) && text.contains("  def max_score\n    34.5\n"),
+                "{text}"
+            );
         }
     }
 
@@ -160,10 +171,16 @@ mod tests {
             ),
         ] {
             let (text, options) = (settings(words), options(words));
-            for line in [format!("  display_name: '{title}'\n"), format!("- name: \"{problem}\n")] {
+            for line in [
+                format!("  display_name: '{title}'\n"),
+                format!("- name: \"{problem}\n"),
+            ] {
                 assert!(text.contains(&line), "{line}\n{text}");
             }
-            assert_eq!(text.matches("- name: \"").count(), options.grading.tests().unwrap().len());
+            assert_eq!(
+                text.matches("- name: \"").count(),
+                options.grading.tests().unwrap().len()
+            );
         }
     }
 }

@@ -21,14 +21,25 @@ const POINTS: &str = "\n## Points\n";
 /// Says what full marks are.
 pub fn full_marks(grading: &grade::Options) -> Result<String> {
     let full = grading.full_marks()?;
-    let more = grading.tests()?.iter().map(|(_, points)| points).sum::<f64>() - full;
-    let extra = if more > 0.0 { format!("; {more} more are extra credit") } else { String::new() };
+    let more = grading
+        .tests()?
+        .iter()
+        .map(|(_, points)| points)
+        .sum::<f64>()
+        - full;
+    let extra = if more > 0.0 {
+        format!("; {more} more are extra credit")
+    } else {
+        String::new()
+    };
     Ok(format!("{full} points are full marks{extra}."))
 }
 
 /// The assignment with the points that its tests have in this grading.
 pub fn with_points(markdown: &str, grading: &grade::Options) -> Result<String> {
-    let (before, rest) = markdown.split_once(POINTS).context("the assignment has no section \"Points\"")?;
+    let (before, rest) = markdown
+        .split_once(POINTS)
+        .context("the assignment has no section \"Points\"")?;
     let after = rest.find("\n## ").map_or("", |at| &rest[at..]);
     let tests = grading.tests()?;
     let rows = tests.iter().map(|(test, points)| {
@@ -70,8 +81,10 @@ mod tests {
 
     #[test]
     fn the_assignments_say_in_one_section_what_tests_are_worth_and_the_page_has_the_real_points() {
-        let [lab2, lab3] =
-            [include_str!("../../../../../docs/lab2.md"), include_str!("../../../../../docs/lab3.md")];
+        let [lab2, lab3] = [
+            include_str!("../../../../../docs/lab2.md"),
+            include_str!("../../../../../docs/lab3.md"),
+        ];
         for (page, words, says) in [
             (
                 lab3,
@@ -83,10 +96,17 @@ mod tests {
                 "--part 3B --extra gate",
                 "| x4 crash after any save | none, but no test counts if this one fails |",
             ),
-            (lab2, "--part 2A --points 7,2.5", "| 02 election after network failure | 2.5 |"),
+            (
+                lab2,
+                "--part 2A --points 7,2.5",
+                "| 02 election after network failure | 2.5 |",
+            ),
         ] {
             let page = with_points(page, &options(words).grading).unwrap();
-            assert!(page.contains(says) && !page.contains("Unless your course"), "{page}");
+            assert!(
+                page.contains(says) && !page.contains("Unless your course"),
+                "{page}"
+            );
             let (before, rest) = page.split_once(POINTS).unwrap();
             let after = rest.split_once("\n## ").map_or("", |(_, after)| after);
             for place in [before, after] {
@@ -101,6 +121,9 @@ mod tests {
     #[test]
     fn a_page_has_tables_and_links_that_lead_somewhere() {
         let page = html("# A\n\n| b |\n| --- |\n| [c](lab2.md), [d](https://e.org) |\n");
-        assert!(page.contains("<td>c, <a href=\"https://e.org\">d</a></td>"), "{page}");
+        assert!(
+            page.contains("<td>c, <a href=\"https://e.org\">d</a></td>"),
+            "{page}"
+        );
     }
 }

@@ -23,32 +23,60 @@ fn a_missing_append_is_named() {
     wrong("", &[1], "missing element \"x 0 0 y\"");
     wrong("x 0 0 y", &[2], "missing element \"x 0 1 y\"");
     wrong("x 0 1 y", &[2], "missing element \"x 0 0 y\"");
-    wrong("x 0 0 yx 0 2 yx 1 0 y", &[3, 1], "missing element \"x 0 1 y\"");
+    wrong(
+        "x 0 0 yx 0 2 yx 1 0 y",
+        &[3, 1],
+        "missing element \"x 0 1 y\"",
+    );
     wrong("x 0 0 y", &[1, 1], "missing element \"x 1 0 y\"");
 }
 
 #[test]
 fn a_doubled_append_is_named() {
     wrong("x 0 0 yx 0 0 y", &[1], "duplicate element \"x 0 0 y\"");
-    wrong("x 0 0 yx 1 0 yx 0 1 yx 1 0 y", &[2, 1], "duplicate element \"x 1 0 y\"");
+    wrong(
+        "x 0 0 yx 1 0 yx 0 1 yx 1 0 y",
+        &[2, 1],
+        "duplicate element \"x 1 0 y\"",
+    );
 }
 
 #[test]
 fn a_wrong_order_is_named() {
-    wrong("x 0 1 yx 0 0 y", &[2], "wrong order: \"x 0 1 y\" comes before it");
+    wrong(
+        "x 0 1 yx 0 0 y",
+        &[2],
+        "wrong order: \"x 0 1 y\" comes before it",
+    );
 }
 
 #[test]
 fn what_nobody_appended_is_named() {
     wrong("x 1 0 y", &[1], "nobody appended \"x 1 0 y\"");
     wrong("x 0 1 y", &[1], "nobody appended \"x 0 1 y\"");
-    wrong("x 0 0 y ", &[1], "nobody appended what the value has at byte 7: \" \"");
-    for value in
-        ["x", "x 0", "x 0 0", "x 0 0 ", "x  0 y", "x 00 0 y", "x 0 +0 y", "x 0 0 x 0 0 y", "é", "x é 0 y"]
-    {
+    wrong(
+        "x 0 0 y ",
+        &[1],
+        "nobody appended what the value has at byte 7: \" \"",
+    );
+    for value in [
+        "x",
+        "x 0",
+        "x 0 0",
+        "x 0 0 ",
+        "x  0 y",
+        "x 00 0 y",
+        "x 0 +0 y",
+        "x 0 0 x 0 0 y",
+        "é",
+        "x é 0 y",
+    ] {
         wrong(value, &[1], "nobody appended what the value has at byte 0");
     }
     // Only the beginning of a long value is shown, whatever its letters.
     let shown = fault(&"é".repeat(1000), &[1]).expect("nobody appends such");
-    assert!(shown.len() < 300 && shown.contains("(2000 bytes)"), "{shown}");
+    assert!(
+        shown.len() < 300 && shown.contains("(2000 bytes)"),
+        "{shown}"
+    );
 }

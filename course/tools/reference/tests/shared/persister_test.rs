@@ -7,8 +7,14 @@ use std::sync::Arc;
 /// Checks the state, the snapshot and their sizes.
 #[track_caller]
 fn holds(saved: &Persister, state: &[u8], snapshot: &[u8]) {
-    assert_eq!((&*saved.read_raft_state(), &*saved.read_snapshot()), (state, snapshot));
-    assert_eq!((saved.raft_state_size(), saved.snapshot_size()), (state.len(), snapshot.len()));
+    assert_eq!(
+        (&*saved.read_raft_state(), &*saved.read_snapshot()),
+        (state, snapshot)
+    );
+    assert_eq!(
+        (saved.raft_state_size(), saved.snapshot_size()),
+        (state.len(), snapshot.len())
+    );
 }
 
 #[test]
@@ -34,7 +40,8 @@ fn a_hook_sees_what_was_saved_before_and_the_other_all_of_it() {
         let (seen, saved) = (seen.clone(), Arc::downgrade(&saved));
         move || {
             let saved = saved.upgrade().expect("the test has it");
-            seen.lock().push((saved.raft_state_size(), saved.snapshot_size()));
+            seen.lock()
+                .push((saved.raft_state_size(), saved.snapshot_size()));
         }
     };
     saved.before_save(look());
@@ -44,5 +51,8 @@ fn a_hook_sees_what_was_saved_before_and_the_other_all_of_it() {
     saved.save_state_and_snapshot(vec![0; 3], vec![0; 4]);
     // A copy has no hooks.
     saved.copy().save_raft_state(Vec::new());
-    assert_eq!(*seen.lock(), [(0, 0), (1, 0), (1, 0), (2, 0), (2, 0), (3, 4)]);
+    assert_eq!(
+        *seen.lock(),
+        [(0, 0), (1, 0), (1, 0), (2, 0), (2, 0), (3, 4)]
+    );
 }

@@ -4,8 +4,9 @@ use super::traffic::remarks;
 
 #[test]
 fn a_server_without_a_message_is_named() {
-    let remarks =
-        |messages: &[(usize, usize)]| remarks(3, 0, |from, to| usize::from(messages.contains(&(from, to))));
+    let remarks = |messages: &[(usize, usize)]| {
+        remarks(3, 0, |from, to| usize::from(messages.contains(&(from, to))))
+    };
     assert_eq!(
         remarks(&[]),
         [
@@ -15,7 +16,9 @@ fn a_server_without_a_message_is_named() {
     // A message to oneself is none from another server.
     assert_eq!(
         remarks(&[(0, 1), (2, 2)]),
-        ["server 2 has exchanged no message with another server: look at how the servers communicate"]
+        [
+            "server 2 has exchanged no message with another server: look at how the servers communicate"
+        ]
     );
     // Server 0 leads all the time: nobody sends it a request.
     assert!(remarks(&[(0, 1), (0, 2)]).is_empty());
@@ -24,7 +27,13 @@ fn a_server_without_a_message_is_named() {
 #[test]
 fn each_lone_write_costs_half_of_the_others_a_message() {
     let remarks = |sent: usize| {
-        remarks(5, 3, |from, to| if (from, to) == (0, 1) { sent } else { usize::from(from == 0) })
+        remarks(5, 3, |from, to| {
+            if (from, to) == (0, 1) {
+                sent
+            } else {
+                usize::from(from == 0)
+            }
+        })
     };
     assert_eq!(
         remarks(2),

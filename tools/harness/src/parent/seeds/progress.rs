@@ -35,8 +35,15 @@ impl Progress {
     /// `wanted`: how many seeds are to run, in all tests together. `counted`: what the line calls them. `prints_log`: whether
     /// the tests write to standard error too; then no line can change in place.
     pub(super) fn new(wanted: u64, counted: &'static str, prints_log: bool) -> Progress {
-        let state = Mutex::new(State { wanted, ..State::default() });
-        Progress { counted, line: StatusLine::new(prints_log), state }
+        let state = Mutex::new(State {
+            wanted,
+            ..State::default()
+        });
+        Progress {
+            counted,
+            line: StatusLine::new(prints_log),
+            state,
+        }
     }
 
     /// A test begins.
@@ -84,7 +91,9 @@ impl Progress {
 
     fn show(&self) {
         let state = self.state.lock();
-        let Some(begun) = state.begun.filter(|_| !state.running.is_empty()) else { return };
+        let Some(begun) = state.begun.filter(|_| !state.running.is_empty()) else {
+            return;
+        };
         self.line.show(|| state.line(self.counted, begun.elapsed()));
     }
 }
@@ -92,14 +101,24 @@ impl Progress {
 impl State {
     /// For example "  120 of 1000 seeds, 0 failed, 41/s, 22 s left; running: test_basic_3a".
     fn line(&self, counted: &str, elapsed: Duration) -> String {
-        let State { wanted, done, failed, ref running, .. } = *self;
+        let State {
+            wanted,
+            done,
+            failed,
+            ref running,
+            ..
+        } = *self;
         let mut line = format!("  {done} of {wanted} {counted}, {failed} failed");
         let rate = done as f64 / elapsed.as_secs_f64();
         // One test takes many times as long as another: only seeds have a rate.
         if counted == "seeds" && done > 0 && rate.is_finite() {
             let left = span(wanted.saturating_sub(done) as f64 / rate);
             let digits = if rate < 10.0 { 1 } else { 0 };
-            let rate = if rate < 0.1 { String::new() } else { format!(", {rate:.digits$}/s") };
+            let rate = if rate < 0.1 {
+                String::new()
+            } else {
+                format!(", {rate:.digits$}/s")
+            };
             line += &format!("{rate}, {left} left");
         }
         line + "; running: " + &running.join(", ")
@@ -122,18 +141,37 @@ mod tests {
 
     #[test]
     fn a_line_says_what_is_done_and_what_is_left() {
-        let state = State { wanted: 1000, done: 120, failed: 3, running: vec!["a", "b"], ..State::default() };
+        let state = State {
+            wanted: 1000,
+            done: 120,
+            failed: 3,
+            running: vec!["a", "b"],
+            ..State::default()
+        };
         let told = |counted, seconds| state.line(counted, Duration::from_secs(seconds));
-        assert_eq!(told("seeds", 3), "  120 of 1000 seeds, 3 failed, 40/s, 22 s left; running: a, b");
-        assert_eq!(told("seeds", 50), "  120 of 1000 seeds, 3 failed, 2.4/s, 7 min left; running: a, b");
-        assert_eq!(told("tests", 3), "  120 of 1000 tests, 3 failed; running: a, b");
+        assert_eq!(
+            told("seeds", 3),
+            "  120 of 1000 seeds, 3 failed, 40/s, 22 s left; running: a, b"
+        );
+        assert_eq!(
+            told("seeds", 50),
+            "  120 of 1000 seeds, 3 failed, 2.4/s, 7 min left; running: a, b"
+        );
+        assert_eq!(
+            told("tests", 3),
+            "  120 of 1000 tests, 3 failed; running: a, b"
+        );
     }
 
     #[test]
     fn a_span_is_a_short_number() {
-        for (seconds, text) in
-            [(0.2, "1 s"), (99.0, "99 s"), (99.5, "2 min"), (5999.0, "100 min"), (6001.0, "2 h")]
-        {
+        for (seconds, text) in [
+            (0.2, "1 s"),
+            (99.0, "99 s"),
+            (99.5, "2 min"),
+            (5999.0, "100 min"),
+            (6001.0, "2 h"),
+        ] {
             assert_eq!(span(seconds), text, "{seconds}");
         }
     }

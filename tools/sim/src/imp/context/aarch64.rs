@@ -13,7 +13,9 @@ pub(crate) fn can_switch() -> bool {
 pub(crate) fn thread_pointer() -> usize {
     let pointer;
     // SAFETY: the instruction only reads the register.
-    unsafe { asm!("mrs {}, tpidr_el0", out(reg) pointer, options(nostack, preserves_flags, nomem)) };
+    unsafe {
+        asm!("mrs {}, tpidr_el0", out(reg) pointer, options(nostack, preserves_flags, nomem))
+    };
     pointer
 }
 

@@ -33,7 +33,10 @@ unsafe impl Sync for Context {}
 impl Context {
     /// The context of a thread that has not run yet.
     pub(crate) const fn new() -> Context {
-        Context { stack_pointer: Cell::new(0), thread_pointer: Cell::new(0) }
+        Context {
+            stack_pointer: Cell::new(0),
+            thread_pointer: Cell::new(0),
+        }
     }
 
     /// Notes the calling thread's thread pointer. This never changes.
@@ -60,7 +63,8 @@ impl Context {
     ) {
         self.thread_pointer.set(thread_pointer);
         // SAFETY: the caller vouches for the stack.
-        self.stack_pointer.set(unsafe { processor::prepare(top, function, argument) });
+        self.stack_pointer
+            .set(unsafe { processor::prepare(top, function, argument) });
     }
 }
 

@@ -17,7 +17,9 @@ pub(crate) fn can_switch() -> bool {
 pub(crate) fn thread_pointer() -> usize {
     let pointer;
     // SAFETY: the first word at the thread pointer is the thread pointer itself, as the ABI demands.
-    unsafe { asm!("mov {}, fs:[0]", out(reg) pointer, options(nostack, preserves_flags, readonly)) };
+    unsafe {
+        asm!("mov {}, fs:[0]", out(reg) pointer, options(nostack, preserves_flags, readonly))
+    };
     pointer
 }
 
@@ -56,7 +58,15 @@ pub(super) unsafe fn prepare(
     argument: *mut c_void,
 ) -> usize {
     let [r15, r14, r13, rbp] = [0; 4];
-    let frame = [r15, r14, r13, argument as usize, function as usize, rbp, begin as *const () as usize];
+    let frame = [
+        r15,
+        r14,
+        r13,
+        argument as usize,
+        function as usize,
+        rbp,
+        begin as *const () as usize,
+    ];
     let stack_pointer = top - size_of_val(&frame);
     // SAFETY: the caller vouches for the memory below `top`.
     unsafe { (stack_pointer as *mut [usize; 7]).write(frame) };
@@ -67,7 +77,15 @@ pub(super) unsafe fn prepare(
 /// the stack from which `call_on` came, and to its caller.
 #[unsafe(naked)]
 unsafe extern "C" fn begin() {
-    naked_asm!("mov rdi, r12", "call rbx", "mov rsp, rbp", "pop r12", "pop rbx", "pop rbp", "ret")
+    naked_asm!(
+        "mov rdi, r12",
+        "call rbx",
+        "mov rsp, rbp",
+        "pop r12",
+        "pop rbx",
+        "pop rbp",
+        "ret"
+    )
 }
 
 /// Calls `function(argument)` on the stack with the upper end `top`. The function finds the stack as `prepare` makes it.
