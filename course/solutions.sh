@@ -123,7 +123,7 @@ tool() { CARGO_TARGET_DIR=$root/target cargo run -q --manifest-path "$root/Cargo
 # pack FILE PART: packs the solution in the copy as it is handed in.
 pack() {
   local places place
-  mapfile -t places < <(grep "^$([[ $2 != 2* ]] || echo raft/)" tools/handin/files)
+  mapfile -t places < <(grep "^$([[ $2 != 2* ]] || echo raft/)" tools/grading/handin/files)
   mkdir flat
   for place in "${places[@]}"; do tool handin -- --fold "$place" >"flat/${place##*/}"; done
   course/ustar "$1" flat "${places[@]##*/}"

@@ -1,6 +1,6 @@
 //! Draws a history and its explanation as the page that the lab's tests leave when they fail.
 
-#[path = "../../../tools/report/src/page/script.rs"]
+#[path = "../../../tools/debugging/report/src/page/script.rs"]
 mod script;
 
 use linearizability::{CheckResult, Explanation, Model, Operation};
@@ -23,7 +23,7 @@ pub fn html<M: Model>(
     page.replace("@MESSAGES@", "[]").replace("@DATA@", &data)
 }
 
-/// The data of the page; tools/report/src/page.rs says what its fields are.
+/// The data of the page; tools/debugging/report/src/page.rs says what its fields are.
 fn data<M: Model>(
     title: &str,
     model: &M,

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 const PAGE: &str = include_str!("../../../../docs/go-to-rust.md");
 const GO_NAMES: &str = include_str!("../go-names.txt");
 /// The places of the files that a student writes. Students get the starter's files of the same names.
-const STUDENT_FILES: &str = include_str!("../../../../tools/handin/files");
+const STUDENT_FILES: &str = include_str!("../../../../tools/grading/handin/files");
 
 fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../../..")

@@ -131,7 +131,7 @@ fn the_pages_need_no_newer_browser_than_safari_15_0() {
     // In a regular expression a lookbehind; and what came with Safari 15.4 and later.
     let newer = "(?<= (?<! :has( .at( .findLast .hasOwn( .toReversed( .toSorted( .toSpliced( .with( structuredClone( groupBy(";
     let tools = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../tools");
-    let folders = ["report/src/page", "play/src"]
+    let folders = ["debugging/report/src/page", "debugging/play/src"]
         .map(|folder| std::fs::read_dir(tools.join(folder)).unwrap());
     let files = folders
         .into_iter()
