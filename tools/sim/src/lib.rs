@@ -16,7 +16,7 @@
 //! | [`threads`], [`peak`] | lists the simulated threads; the largest number of them |
 //! | [`whereabouts`] | finds where other threads are, simulated or not |
 //! | [`lock_holder`], [`watch_locks`], [`lock_waits`] | tell who holds the lock that a thread waits for |
-//! | [`set_meter`], [`places`] | tell a [`Meter`] what simulated threads do; find the lines of its backtraces |
+//! | [`set_meter`], [`places`] | tell a [`Profiler`] what simulated threads do; find the lines of its backtraces |
 //! | [`stand_by`] | marks a thread that only watches the others |
 //! | [`pause`] | keeps other threads from running for a while |
 //! | [`stop_if`], [`stop_at_failure`] | stop in a debugger when a function says so, and when the test fails |
@@ -51,20 +51,26 @@ mod imp;
     any(target_arch = "x86_64", target_arch = "aarch64"),
     target_env = "gnu"
 )))]
-#[path = "none.rs"]
+#[path = "unsupported.rs"]
 mod imp;
 
+mod compat;
 mod options;
 mod rng;
 mod strategy;
 
+pub use compat::*;
 pub use imp::{
-    SUPPORTED, aside, at_each_start, calm, catch, catch_overflows, copy, elapsed, flush_trace,
-    is_instrumented, is_simulated, is_tracing, let_go, lock_holder, lock_waits, outside, overflow,
-    pause, peak, places, prepare_copies, run, set_meter, stand_by, stop_at_failure, stop_if,
-    threads, trace, watch_locks, whereabouts,
+    SUPPORTED, aside as with_sim_clock_only, at_each_start as set_spawn_hook, calm as limit_pauses,
+    catch as stall_thread, catch_overflows as catch_stack_overflows, copy as fork, elapsed,
+    flush_trace, is_instrumented, is_simulated, is_tracing, let_go as release_thread, lock_holder,
+    lock_waits as take_lock_waits, outside as unsimulated, overflow as stack_overflow_backtrace,
+    pause as pause_threads, peak as peak_thread_count, places as symbolize,
+    prepare_copies as prepare_fork, run, set_meter as set_profiler, stand_by as mark_daemon,
+    stop_at_failure as break_at_failure, stop_if as set_break_condition, threads as live_threads,
+    trace, watch_locks as record_lock_waits, whereabouts as thread_backtraces,
 };
 pub use options::{
-    Begin, Hooks, LockWait, MOST_LOCK_WAITS, Meter, Options, Outcome, Place, Switcher,
+    Frame, Hooks, LockWait, MAX_LOCK_WAITS, Options, Outcome, Profiler, Switcher, ThreadInit,
 };
 pub use strategy::{Strategy, UnknownStrategy};

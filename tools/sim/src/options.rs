@@ -44,17 +44,17 @@ pub struct Hooks {
     /// Ends the process with this message, because the simulation cannot go on.
     pub fail: fn(&str) -> !,
     /// Ends the process, because a thread has overflowed its stack there (see [`catch_overflows`](crate::catch_overflows)).
-    pub overflown: fn(Vec<Place>) -> !,
+    pub overflown: fn(Vec<Frame>) -> !,
     /// Writes a backtrace: a line of text for each place that the reader should see.
-    pub places: fn(&[Place]) -> String,
+    pub places: fn(&[Frame]) -> String,
 }
 
 /// What a new thread calls before anything else (see [`at_each_start`](crate::at_each_start)).
-pub type Begin = Box<dyn FnOnce(usize) + Send>;
+pub type ThreadInit = Box<dyn FnOnce(usize) + Send>;
 
 /// Hears what simulated threads do, each time on the thread that does it. Its functions are called outside of the simulation: they
 /// change nothing in the run, and must not wait for another thread.
-pub trait Meter: Sync {
+pub trait Profiler: Sync {
     /// The thread waits, yields, wakes others or looks at the clock. Returns a number if it wants to know how long a wait takes.
     fn step(&self) -> Option<usize>;
 
@@ -70,7 +70,7 @@ pub trait Meter: Sync {
 
 /// One line of a backtrace.
 #[derive(Clone)]
-pub struct Place {
+pub struct Frame {
     /// The file, by the path that the compiler was given.
     pub file: PathBuf,
     /// The line in the file.
@@ -80,7 +80,7 @@ pub struct Place {
 }
 
 /// How many waits for locks are noted at most: each takes some microseconds.
-pub const MOST_LOCK_WAITS: usize = 10_000;
+pub const MAX_LOCK_WAITS: usize = 10_000;
 
 /// A wait for a lock that goes on because the thread that holds the lock waits for something else, or sleeps.
 pub struct LockWait {
@@ -89,9 +89,9 @@ pub struct LockWait {
     /// When it was over.
     pub until: Duration,
     /// The thread that waits, as [`Hooks::describe`] names it, and where it is.
-    pub waiter: (String, Vec<Place>),
+    pub waiter: (String, Vec<Frame>),
     /// The same of the thread that holds the lock, or a lock for which the holder waits.
-    pub holder: (String, Vec<Place>),
+    pub holder: (String, Vec<Frame>),
 }
 
 /// How a simulation ended.

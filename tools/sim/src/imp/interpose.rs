@@ -7,7 +7,7 @@ use super::overflow::SignalStack;
 use super::thread::{Thread, are_calls_simulated, beside, current, is_simulated, outside, this};
 use super::threads::State;
 use super::{baton, clock, heirs, real, scheduler};
-use crate::options::Begin;
+use crate::options::ThreadInit;
 use clock::SECOND;
 use std::ffi::{CStr, c_char, c_int, c_long, c_void};
 use std::sync::atomic::{AtomicU32, AtomicU64, Ordering, fence};
@@ -285,7 +285,7 @@ unsafe extern "C" fn getrandom(bytes: *mut c_void, count: usize, flags: u32) -> 
 struct Start<T> {
     /// The simulated thread that it becomes.
     thread: T,
-    begin: Option<Begin>,
+    begin: Option<ThreadInit>,
     routine: extern "C" fn(*mut c_void) -> *mut c_void,
     argument: *mut c_void,
 }

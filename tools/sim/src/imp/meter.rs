@@ -2,14 +2,14 @@
 
 use super::progress;
 use super::thread::outside;
-use crate::options::Meter;
+use crate::options::Profiler;
 use std::sync::OnceLock;
 use std::time::Duration;
 
-static METER: OnceLock<&'static dyn Meter> = OnceLock::new();
+static METER: OnceLock<&'static dyn Profiler> = OnceLock::new();
 
 /// Sets this process's meter. Only the first call counts.
-pub fn set(meter: &'static dyn Meter) {
+pub fn set(meter: &'static dyn Profiler) {
     // Ignore the error: there is a meter.
     let _ = METER.set(meter);
 }
@@ -24,7 +24,7 @@ pub(crate) struct Noted(usize, Option<u64>);
 pub(crate) fn step() -> Option<Noted> {
     #[cold]
     #[inline(never)]
-    fn tell(meter: &dyn Meter) -> Option<Noted> {
+    fn tell(meter: &dyn Profiler) -> Option<Noted> {
         outside(|| meter.step()).map(|step| Noted(step, progress::elapsed()))
     }
     METER.get().and_then(|meter| tell(*meter))

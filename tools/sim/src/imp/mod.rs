@@ -61,7 +61,7 @@ mod trace;
 mod trap;
 mod watch;
 
-use crate::options::{Hooks, LockWait, Options, Outcome, Place, Switcher};
+use crate::options::{Frame, Hooks, LockWait, Options, Outcome, Switcher};
 use std::fmt;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{RecvTimeoutError, channel};
@@ -283,7 +283,7 @@ pub fn watch_locks() {
     }
 }
 
-/// The waits that were noted since [`watch_locks`], in the order in which they began; the first [`MOST_LOCK_WAITS`](crate::MOST_LOCK_WAITS). Nothing more is noted.
+/// The waits that were noted since [`watch_locks`], in the order in which they began; the first [`MAX_LOCK_WAITS`](crate::MAX_LOCK_WAITS). Nothing more is noted.
 pub fn lock_waits() -> Vec<LockWait> {
     if current().is_some() {
         scheduler::lock_waits()
@@ -295,7 +295,7 @@ pub fn lock_waits() -> Vec<LockWait> {
 /// The places where other threads are, the innermost first. On a simulated thread, `ids` are numbers that [`threads`] gives;
 /// otherwise they are the kernel's ids of threads of this process, which a signal (SIGUSR2) asks. Empty for a thread that has
 /// not begun, has ended or does not answer, and where there is no simulator.
-pub fn whereabouts(ids: &[usize]) -> Vec<Vec<Place>> {
+pub fn whereabouts(ids: &[usize]) -> Vec<Vec<Frame>> {
     match current() {
         Some(me) => scheduler::locate(me, ids),
         None => watch::places_of_threads(ids),

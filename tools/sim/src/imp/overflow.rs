@@ -4,7 +4,7 @@
 //! the thread has one, and std's is too small to find out where the thread is.
 
 use super::{places, watch};
-use crate::options::Place;
+use crate::options::Frame;
 use std::ffi::{c_int, c_void};
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -86,7 +86,7 @@ fn set(address: *mut c_void, flags: c_int) {
 }
 
 /// The places where a thread has overflowed its stack, the innermost first. None: no thread has.
-pub fn overflow() -> Option<Vec<Place>> {
+pub fn overflow() -> Option<Vec<Frame>> {
     HAS_HAPPENED
         .load(Ordering::Acquire)
         .then(|| places::of_addresses(watch::frames()))

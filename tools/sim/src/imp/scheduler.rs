@@ -16,7 +16,7 @@ use super::threads::{Record, State, Threads};
 use super::trace::Trace;
 use super::trap::Trap;
 use super::{baton, locks, places, progress, real};
-use crate::options::{Hooks, LockWait, MOST_LOCK_WAITS, Outcome, Place};
+use crate::options::{Frame, Hooks, LockWait, MAX_LOCK_WAITS, Outcome};
 use crate::rng::Rng;
 use crate::strategy::Strategy;
 use crate::strategy::chooser::{AtSite, Chooser, Site};
@@ -338,7 +338,7 @@ fn note_lock_waits(me: &'static Thread) {
         s.reporter = Some(me);
         let (since, until) = (s.clock.now(), s.threads.next_deadline().unwrap_or(0));
         let noted = s.lock_waits.get_or_insert_default();
-        let (mut new, mut room) = (Vec::new(), MOST_LOCK_WAITS.saturating_sub(noted.len()));
+        let (mut new, mut room) = (Vec::new(), MAX_LOCK_WAITS.saturating_sub(noted.len()));
         for (id, keeper) in s.threads.kept_waiting() {
             let who = (id, s.threads.get(id).waits, keeper);
             match noted
@@ -381,7 +381,7 @@ pub(crate) fn watch_locks() {
 pub(crate) fn lock_waits() -> Vec<LockWait> {
     let noted = with(|s| s.lock_waits.take()).unwrap_or_default();
     // It takes long to find the places of an address, and most waits are at the same ones.
-    let mut found: HashMap<usize, Vec<Place>> = HashMap::new();
+    let mut found: HashMap<usize, Vec<Frame>> = HashMap::new();
     let mut stand = |Statement { task, backtrace }: Statement| {
         let addresses = backtrace.frames().iter().map(|frame| frame.ip() as usize);
         let places = |address| {
@@ -733,7 +733,7 @@ pub(crate) fn alive() -> Vec<(usize, String)> {
 }
 
 /// The places where these threads are, by their numbers. Empty for a thread that has not begun or has ended, and for `me`.
-pub(crate) fn locate(me: &'static Thread, ids: &[usize]) -> Vec<Vec<Place>> {
+pub(crate) fn locate(me: &'static Thread, ids: &[usize]) -> Vec<Vec<Frame>> {
     let alive: Vec<(usize, &'static Thread)> = with(|s| {
         s.reporter = Some(me);
         let records = ids
@@ -747,7 +747,7 @@ pub(crate) fn locate(me: &'static Thread, ids: &[usize]) -> Vec<Vec<Place>> {
             .filter(|(_, thread)| thread.has_begun() && thread.id != me.id)
             .collect()
     });
-    let mut places: Vec<Vec<Place>> = ids.iter().map(|_| Vec::new()).collect();
+    let mut places: Vec<Vec<Frame>> = ids.iter().map(|_| Vec::new()).collect();
     let threads: Vec<&Thread> = alive.iter().map(|(_, thread)| *thread).collect();
     let describe = with(|s| s.hooks.describe);
     let located = outside(|| {
@@ -910,7 +910,7 @@ mod tests {
     fn it_is_known_who_keeps_threads_waiting_for_a_lock() {
         simulate_priorities(1, || {
             let locks = [(), ()].map(|()| Arc::new(parking_lot::Mutex::new(())));
-            crate::watch_locks();
+            crate::record_lock_waits();
             let begun = Instant::now();
             let ms = Duration::from_millis;
             let start = |name: &str, take: &[usize], first: Duration, last: Duration| {
@@ -932,13 +932,13 @@ mod tests {
                 start("c", &[1], ms(20), ms(0)),
             ];
             std::thread::sleep(ms(30));
-            let names: Vec<String> = crate::threads()
+            let names: Vec<String> = crate::live_threads()
                 .into_iter()
                 .flatten()
                 .map(|(_, name)| name)
                 .collect();
             let id = |name: &str| names.iter().position(|other| other == name);
-            let numbers: Vec<usize> = crate::threads()
+            let numbers: Vec<usize> = crate::live_threads()
                 .into_iter()
                 .flatten()
                 .map(|(id, _)| id)
@@ -956,7 +956,7 @@ mod tests {
                 .into_iter()
                 .for_each(|thread| thread.join().expect("nobody panics"));
             assert!(begun.elapsed() < ms(52));
-            let waits = crate::lock_waits();
+            let waits = crate::take_lock_waits();
             let times = waits
                 .iter()
                 .map(|wait| ((wait.until - wait.since).as_secs_f64() * 1e3).round());

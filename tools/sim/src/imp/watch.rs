@@ -1,7 +1,7 @@
 //! Watches from outside whether the simulation makes progress. If not, finds out where its running thread is.
 
 use super::{places, progress, real};
-use crate::options::Place;
+use crate::options::Frame;
 use std::ffi::c_int;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Mutex, PoisonError};
@@ -30,7 +30,7 @@ pub(crate) struct Watch {
 impl Watch {
     /// Looks whether the simulation makes progress. The caller calls this once in each `interval`. If there has been no
     /// progress for as long as `patience`, returns the places where the thread with the baton is.
-    pub(crate) fn look(&mut self, interval: Duration, patience: Duration) -> Option<Vec<Place>> {
+    pub(crate) fn look(&mut self, interval: Duration, patience: Duration) -> Option<Vec<Frame>> {
         let processor_time = processor_time();
         let progress = progress::count();
         if progress != self.progress {
@@ -147,26 +147,26 @@ pub(crate) fn frames() -> impl Iterator<Item = usize> {
 
 /// The places where the thread with the baton is. A signal asks the thread, because it makes no call in which the
 /// simulator could ask it. The signal's handler runs on the stack for signals, because the thread's own may be full.
-fn places_of_holder() -> Vec<Place> {
+fn places_of_holder() -> Vec<Frame> {
     let _asking = ASKING.lock().unwrap_or_else(PoisonError::into_inner);
     ask(progress::holder(), libc::SA_ONSTACK).unwrap_or_default()
 }
 
 /// The places where real threads of this process are, by their kernel ids. Empty for a thread that has ended, and for all
 /// threads from the first one on that does not answer.
-pub(crate) fn places_of_threads(kernel_ids: &[usize]) -> Vec<Vec<Place>> {
+pub(crate) fn places_of_threads(kernel_ids: &[usize]) -> Vec<Vec<Frame>> {
     let _asking = ASKING.lock().unwrap_or_else(PoisonError::into_inner);
     let answers = kernel_ids
         .iter()
         .map(|id| ask(libc::pid_t::try_from(*id).ok()?, 0));
-    let mut places: Vec<Vec<Place>> = answers.map_while(|answer| answer).collect();
+    let mut places: Vec<Vec<Frame>> = answers.map_while(|answer| answer).collect();
     places.resize_with(kernel_ids.len(), Vec::new);
     places
 }
 
 /// Asks a thread by a signal where it is. None: it does not answer. Then nobody may be asked any more, because the answer
 /// may still come.
-fn ask(kernel_id: libc::pid_t, flags: c_int) -> Option<Vec<Place>> {
+fn ask(kernel_id: libc::pid_t, flags: c_int) -> Option<Vec<Frame>> {
     ANSWERED.store(false, Ordering::Release);
     // SAFETY: all zeros is a valid `sigaction`, and the handler that is put there has the right type. The signal goes
     // to a thread of this process, or to none if that thread has ended.

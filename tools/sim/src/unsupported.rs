@@ -1,7 +1,7 @@
 //! The same functions as the simulator's, for programs that are built without it.
 #![allow(missing_docs, reason = "the simulator's have the same docs")]
 
-use crate::{Begin, Hooks, LockWait, Meter, Options, Outcome, Place};
+use crate::{Frame, Hooks, LockWait, Options, Outcome, Profiler, ThreadInit};
 use std::fmt;
 use std::os::fd::OwnedFd;
 use std::time::Duration;
@@ -72,9 +72,9 @@ pub fn is_instrumented() -> bool {
     false
 }
 
-pub fn set_meter(_meter: &'static dyn Meter) {}
+pub fn set_meter(_meter: &'static dyn Profiler) {}
 
-pub fn places(_addresses: impl Iterator<Item = usize>) -> Vec<Place> {
+pub fn places(_addresses: impl Iterator<Item = usize>) -> Vec<Frame> {
     Vec::new()
 }
 
@@ -88,14 +88,14 @@ pub fn lock_waits() -> Vec<LockWait> {
     Vec::new()
 }
 
-pub fn at_each_start(_heir: fn() -> Option<Begin>) {}
+pub fn at_each_start(_heir: fn() -> Option<ThreadInit>) {}
 
 pub fn catch_overflows(_note: fn()) {}
 
-pub fn overflow() -> Option<Vec<Place>> {
+pub fn overflow() -> Option<Vec<Frame>> {
     None
 }
 
-pub fn whereabouts(ids: &[usize]) -> Vec<Vec<Place>> {
+pub fn whereabouts(ids: &[usize]) -> Vec<Vec<Frame>> {
     ids.iter().map(|_| Vec::new()).collect()
 }

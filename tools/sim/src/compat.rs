@@ -1,0 +1,148 @@
+//! Deprecated aliases that keep programs written against earlier releases compiling.
+
+use crate::imp;
+use crate::options::{Frame, Hooks, LockWait, MAX_LOCK_WAITS, Profiler, ThreadInit};
+use std::io;
+use std::os::fd::OwnedFd;
+use std::time::Duration;
+
+#[doc(hidden)]
+pub use crate::options::Profiler as Meter;
+
+#[doc(hidden)]
+#[deprecated(note = "renamed to `ThreadInit`")]
+pub type Begin = ThreadInit;
+
+#[doc(hidden)]
+#[deprecated(note = "renamed to `Frame`")]
+pub type Place = Frame;
+
+#[doc(hidden)]
+#[deprecated(note = "renamed to `MAX_LOCK_WAITS`")]
+pub const MOST_LOCK_WAITS: usize = MAX_LOCK_WAITS;
+
+#[doc(hidden)]
+#[deprecated(note = "renamed to `with_sim_clock_only`")]
+pub fn aside<T>(f: impl FnOnce() -> T) -> T {
+    imp::aside(f)
+}
+
+#[doc(hidden)]
+#[deprecated(note = "renamed to `set_spawn_hook`")]
+pub fn at_each_start(hook: fn() -> Option<ThreadInit>) {
+    imp::at_each_start(hook);
+}
+
+#[doc(hidden)]
+#[deprecated(note = "renamed to `limit_pauses`")]
+pub fn calm() {
+    imp::calm();
+}
+
+#[doc(hidden)]
+#[deprecated(note = "renamed to `stall_thread`")]
+pub fn catch(server: usize, max_duration: Duration) -> Option<usize> {
+    imp::catch(server, max_duration)
+}
+
+#[doc(hidden)]
+#[deprecated(note = "renamed to `catch_stack_overflows`")]
+pub fn catch_overflows(on_overflow: fn()) {
+    imp::catch_overflows(on_overflow);
+}
+
+#[doc(hidden)]
+#[deprecated(note = "renamed to `fork`")]
+pub fn copy(input: OwnedFd, output: OwnedFd, f: impl FnOnce()) -> io::Result<u32> {
+    imp::copy(input, output, f)
+}
+
+#[doc(hidden)]
+#[deprecated(note = "renamed to `release_thread`")]
+pub fn let_go(thread: usize) {
+    imp::let_go(thread);
+}
+
+#[doc(hidden)]
+#[deprecated(note = "renamed to `take_lock_waits`")]
+pub fn lock_waits() -> Vec<LockWait> {
+    imp::lock_waits()
+}
+
+#[doc(hidden)]
+#[deprecated(note = "renamed to `unsimulated`")]
+pub fn outside<T>(f: impl FnOnce() -> T) -> T {
+    imp::outside(f)
+}
+
+#[doc(hidden)]
+#[deprecated(note = "renamed to `stack_overflow_backtrace`")]
+pub fn overflow() -> Option<Vec<Frame>> {
+    imp::overflow()
+}
+
+#[doc(hidden)]
+#[deprecated(note = "renamed to `pause_threads`")]
+pub fn pause(duration: Duration, is_selected: impl FnMut(usize, &str) -> bool) {
+    imp::pause(duration, is_selected);
+}
+
+#[doc(hidden)]
+#[deprecated(note = "renamed to `peak_thread_count`")]
+pub fn peak() -> usize {
+    imp::peak()
+}
+
+#[doc(hidden)]
+#[deprecated(note = "renamed to `symbolize`")]
+pub fn places(addresses: impl Iterator<Item = usize>) -> Vec<Frame> {
+    imp::places(addresses)
+}
+
+#[doc(hidden)]
+#[deprecated(note = "renamed to `prepare_fork`")]
+pub fn prepare_copies(hooks: Hooks) {
+    imp::prepare_copies(hooks);
+}
+
+#[doc(hidden)]
+#[deprecated(note = "renamed to `set_profiler`")]
+pub fn set_meter(profiler: &'static dyn Profiler) {
+    imp::set_meter(profiler);
+}
+
+#[doc(hidden)]
+#[deprecated(note = "renamed to `mark_daemon`")]
+pub fn stand_by() {
+    imp::stand_by();
+}
+
+#[doc(hidden)]
+#[deprecated(note = "renamed to `break_at_failure`")]
+pub fn stop_at_failure() {
+    imp::stop_at_failure();
+}
+
+#[doc(hidden)]
+#[deprecated(note = "renamed to `set_break_condition`")]
+pub fn stop_if(condition: fn() -> bool) {
+    imp::stop_if(condition);
+}
+
+#[doc(hidden)]
+#[deprecated(note = "renamed to `live_threads`")]
+pub fn threads() -> Option<Vec<(usize, String)>> {
+    imp::threads()
+}
+
+#[doc(hidden)]
+#[deprecated(note = "renamed to `record_lock_waits`")]
+pub fn watch_locks() {
+    imp::watch_locks();
+}
+
+#[doc(hidden)]
+#[deprecated(note = "renamed to `thread_backtraces`")]
+pub fn whereabouts(ids: &[usize]) -> Vec<Vec<Frame>> {
+    imp::whereabouts(ids)
+}
