@@ -405,19 +405,13 @@ impl Outcome {
     ) -> (Outcome, Option<String>) {
         match result {
             // Not any warning in the output: the code under test may print some of its own.
-            Ok(pass) => {
-                let output = String::from_utf8_lossy(output);
-                let late = output
-                    .find("after the test had passed, thread")
-                    .map(|at| output[at..].trim_end().to_string());
-                (
-                    Outcome {
-                        warning: pass.remarks.into_iter().next().or(late),
-                        ..Outcome::default()
-                    },
-                    None,
-                )
-            }
+            Ok(pass) => (
+                Outcome {
+                    warning: pass.remarks.into_iter().next(),
+                    ..Outcome::default()
+                },
+                None,
+            ),
             Err(TestFailure::Failed {
                 message,
                 mistake,

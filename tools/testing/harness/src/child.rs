@@ -15,18 +15,20 @@ mod session;
 mod simulation;
 mod tasks;
 mod threads;
+mod wait_reason;
 mod watch;
 mod whereabouts;
 
-pub use locks::LockWatch;
-pub use pauses::{Held, end_pause, pause_server};
-pub use peak::busy_threads;
-pub use player::{perform, steps};
-pub use session::{is_graded, measured, passed, remark};
-pub use simulation::{latency, prepare_copies, scenario};
+pub use locks::LockMonitor;
+pub use pauses::{StallGuard, pause_server, resume_server};
+pub use peak::busy_thread_count;
+pub use player::{set_step_handler, steps};
+pub use session::{is_graded, mark_passed, send_metrics, warn};
+pub use simulation::{latency, prepare_to_fork, scenario};
 pub use tasks::{Task, spawn, spawn_client};
-pub use watch::{check_rules, fail};
-pub use whereabouts::in_solution;
+pub use wait_reason::WaitReason;
+pub use watch::{check_raft_rules, fail};
+pub use whereabouts::{SolutionLocation, solution_location};
 
 use crate::protocol::{CHILD_VARIABLE, Start};
 use crate::test::Test;
@@ -38,7 +40,7 @@ use std::time::Duration;
 const COUNT_INTERVAL: Duration = Duration::from_millis(5);
 
 /// Prints a test's first line, as the Go lab does: "Test: one client (3A) ...".
-pub fn begin(title: &str) {
+pub fn begin_test(title: &str) {
     record::set_title(title);
     println!("{title} ...");
 }

@@ -259,7 +259,7 @@ impl Environment {
 ///
 /// # Errors
 /// When it names none.
-pub fn strategy() -> Result<sim::Strategy> {
+pub fn strategy_from_env() -> Result<sim::Strategy> {
     let values = [
         ("LAB_SIM", Some("1".to_string())),
         ("LAB_STRATEGY", variable("LAB_STRATEGY")),

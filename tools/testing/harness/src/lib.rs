@@ -45,6 +45,7 @@
 #![forbid(unsafe_code)]
 
 mod child;
+mod compat;
 mod environment;
 mod parent;
 mod protocol;
@@ -54,24 +55,26 @@ mod test;
 mod thread_limit;
 
 pub use child::{
-    Held, LockWatch, Task, begin, busy_threads, check_rules, end_pause, fail, in_solution,
-    is_graded, latency, measured, passed, pause_server, perform, prepare_copies, remark, scenario,
-    spawn, spawn_client, steps, time_left,
+    LockMonitor, SolutionLocation, StallGuard, Task, WaitReason, begin_test, busy_thread_count,
+    check_raft_rules, fail, is_graded, latency, mark_passed, pause_server, prepare_to_fork,
+    resume_server, scenario, send_metrics, set_step_handler, solution_location, spawn,
+    spawn_client, steps, time_left, warn,
 };
-pub use environment::{VARIABLES, Variable, strategy};
+pub use compat::*;
+pub use environment::{VARIABLES, Variable, strategy_from_env};
 pub use lab::LIMIT;
 pub use labrpc::{OTHERS_HAVE_THREADS_CODE, cgroup_limit, throttled_time};
 pub use lines::PassedLine;
-pub use parent::{Launch, TestFailure, TestPass, TestRun, Trust, fresh_seed, run_test};
-pub use protocol::LeftThreads;
+pub use parent::{Launcher, TestFailure, TestPass, TestRun, TrustLevel, random_seed, run_test};
+pub use protocol::LeakPolicy;
 pub use record;
 pub use record::{Operation, elapsed, excerpt, observe, operation};
 pub use report::{Drawing, SimulatedRun, Stop, WHY, appended, replay};
 pub use sim::{Strategy, calm};
 pub use status_line::StatusLine;
-pub use terminal::fitted;
+pub use terminal::format_for_terminal;
 pub use test::Test;
-pub use thread_limit::threads_of_user;
+pub use thread_limit::user_thread_count;
 
 use std::process::ExitCode;
 use std::time::Duration;
@@ -81,7 +84,7 @@ pub const CAN_SIMULATE: bool = sim::SUPPORTED;
 
 /// The `main` of a test binary: runs the tests that the command line asks for.
 pub fn run(tests: &'static [Test]) -> ExitCode {
-    run_within(LIMIT, tests, &[])
+    run_with_time_limit(LIMIT, tests, &[])
 }
 
 /// Whether this process runs one test for another process of the same program. [`run`] then does what that process wants.
@@ -92,11 +95,15 @@ pub fn is_child() -> bool {
 /// As [`run`], with more tests: `simulated` are always simulated, even without `LAB_SIM`. They measure time, which only
 /// virtual time allows on a busy machine. On a system without simulator they are listed as ignored.
 pub fn run_with_simulated(tests: &'static [Test], simulated: &'static [Test]) -> ExitCode {
-    run_within(LIMIT, tests, simulated)
+    run_with_time_limit(LIMIT, tests, simulated)
 }
 
 /// As [`run_with_simulated`], with another limit for each test that has none in the table of graded tests.
-pub fn run_within(limit: Duration, tests: &'static [Test], simulated: &'static [Test]) -> ExitCode {
+pub fn run_with_time_limit(
+    limit: Duration,
+    tests: &'static [Test],
+    simulated: &'static [Test],
+) -> ExitCode {
     if is_child() {
         child::run(limit, &[tests, simulated].concat())
     } else {

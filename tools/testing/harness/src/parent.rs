@@ -8,8 +8,8 @@ mod process;
 mod seeds;
 mod stream;
 
-pub use process::{Launch, TestFailure, TestPass, TestRun, Trust, run_test};
-pub use seeds::fresh as fresh_seed;
+pub use process::{Launcher, TestFailure, TestPass, TestRun, TrustLevel, run_test};
+pub use seeds::fresh as random_seed;
 
 use crate::environment::Environment;
 use crate::protocol::Start;
@@ -136,12 +136,12 @@ fn run_trial(limit: Duration, start: Start) -> Result<(), Failed> {
         std::env::current_exe().map_err(|e| format!("cannot find the test binary: {e}"))?;
     let result = process::run(
         &mut Command::new(program).into(),
-        Trust::Own,
+        TrustLevel::Own,
         start,
         limit + GRACE,
         &mut process::print,
     );
-    result
-        .map(drop)
-        .map_err(|failure| crate::terminal::fitted(&failure.in_short(), std::io::stdout()))
+    result.map(drop).map_err(|failure| {
+        crate::terminal::format_for_terminal(&failure.in_short(), std::io::stdout())
+    })
 }

@@ -38,7 +38,7 @@ pub(crate) struct Start {
     /// Whether a simulation records its messages and its log, which only the report of a failure needs. The run is the same without.
     pub(crate) records: bool,
     pub(crate) wishes: Wishes,
-    pub(crate) left_threads: LeftThreads,
+    pub(crate) left_threads: LeakPolicy,
 }
 
 /// What the environment asks of each test, in real time or in a simulation.
@@ -61,7 +61,7 @@ impl Start {
             workspace: None,
             simulation: None,
             records: true,
-            left_threads: LeftThreads::usual(test, wishes.is_strict),
+            left_threads: LeakPolicy::for_test(test, wishes.is_strict),
             wishes,
         }
     }
@@ -79,7 +79,7 @@ pub(crate) enum Pictures {
 
 /// What to do about threads that are left when a test has killed its servers and cleaned up.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum LeftThreads {
+pub enum LeakPolicy {
     /// The test fails.
     Fail,
     /// A warning names the threads.
@@ -88,14 +88,14 @@ pub enum LeftThreads {
     Ignore,
 }
 
-impl LeftThreads {
+impl LeakPolicy {
     /// What the lab does with a test of this name: an extra test fails. `is_strict`: every test does. A run of `make play` may end while an
     /// operation is pending.
-    pub fn usual(test: &str, is_strict: bool) -> LeftThreads {
+    pub fn for_test(test: &str, is_strict: bool) -> LeakPolicy {
         match test {
-            _ if test.starts_with("play_") => LeftThreads::Ignore,
-            _ if is_strict || test.ends_with("_extra") => LeftThreads::Fail,
-            _ => LeftThreads::Warn,
+            _ if test.starts_with("play_") => LeakPolicy::Ignore,
+            _ if is_strict || test.ends_with("_extra") => LeakPolicy::Fail,
+            _ => LeakPolicy::Warn,
         }
     }
 }
@@ -125,6 +125,8 @@ pub(crate) enum Report {
     },
     /// Something that does not fail the test, and that whoever judges it should know.
     Remark { text: String },
+    /// The warning about a thread that panicked after the test passed.
+    LatePanic { text: String },
     /// What the test has measured, for the caller of [`run_test`](crate::run_test).
     Measured { figures: String },
     /// What was done to the servers of a test that fails.
@@ -136,7 +138,9 @@ pub(crate) enum Report {
 impl Report {
     /// The report as a line. Cuts a text that is too long for one.
     pub(crate) fn encode(mut self) -> serde_json::Result<Vec<u8>> {
-        if let Report::Failed { message: text, .. } | Report::Remark { text } = &mut self
+        if let Report::Failed { message: text, .. }
+        | Report::Remark { text }
+        | Report::LatePanic { text } = &mut self
             && text.len() > LONGEST_TEXT
         {
             let end = (0..=LONGEST_TEXT)

@@ -7,7 +7,7 @@ use std::os::fd::AsFd;
 use textwrap::{Options, WordSplitter};
 
 /// The text as a terminal shows it well: no word is broken, and a failure has a colour. As it is if `to` is no terminal.
-pub fn fitted(text: &str, to: impl AsFd) -> String {
+pub fn format_for_terminal(text: &str, to: impl AsFd) -> String {
     if !to.as_fd().is_terminal() {
         return text.to_string();
     }

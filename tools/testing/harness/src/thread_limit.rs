@@ -25,12 +25,12 @@ fn room_of_user() -> Option<u64> {
         return None;
     }
     // There is at least this process.
-    let used = Some(threads_of_user(user.as_raw())).filter(|used| *used > 0)?;
+    let used = Some(user_thread_count(user.as_raw())).filter(|used| *used > 0)?;
     Some(getrlimit(Resource::Nproc).current?.saturating_sub(used))
 }
 
 /// The number of processes and threads of a user, as far as they can be seen from here; 0 where there is no /proc.
-pub fn threads_of_user(user: u32) -> u64 {
+pub fn user_thread_count(user: u32) -> u64 {
     let user = user.to_string();
     let processes = std::fs::read_dir("/proc").into_iter().flatten().flatten();
     let threads = processes.filter_map(|process| {

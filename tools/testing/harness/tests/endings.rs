@@ -8,7 +8,7 @@
 mod samples;
 
 use harness::{
-    LeftThreads, SimulatedRun, TestFailure, TestPass, TestRun, Trust, Variable, run_test,
+    LeakPolicy, SimulatedRun, TestFailure, TestPass, TestRun, TrustLevel, Variable, run_test,
 };
 use samples::{copy, run, sample, samples};
 use std::os::unix::process::CommandExt;
@@ -211,10 +211,10 @@ fn foreign_in(command: Command, test: &str) -> TestRun<'_> {
         launch: command.into(),
         test,
         limit: Duration::from_secs(60),
-        trust: Trust::Foreign,
+        trust: TrustLevel::Foreign,
         workspace: None,
         simulation: None,
-        left_threads: LeftThreads::usual(test, false),
+        left_threads: LeakPolicy::for_test(test, false),
     }
 }
 
@@ -247,12 +247,9 @@ fn a_grader_gets_the_last_line_or_the_reason() {
             ],
         ),
         (foreign("no such test"), vec!["before the test did"]),
-        (left(LeftThreads::Fail), vec!["\nErr: 1 thread is left"]),
-        (
-            left(LeftThreads::Warn),
-            vec!["remarks: [\"1 thread is left"],
-        ),
-        (left(LeftThreads::Ignore), vec!["remarks: []"]),
+        (left(LeakPolicy::Fail), vec!["\nErr: 1 thread is left"]),
+        (left(LeakPolicy::Warn), vec!["remarks: [\"1 thread is left"]),
+        (left(LeakPolicy::Ignore), vec!["remarks: []"]),
     ];
     if harness::CAN_SIMULATE {
         let simulated = |judged, run| {

@@ -1,7 +1,7 @@
 //! The end of a test: what is printed and drawn when it passes or fails, and what the parent is told.
 
 use super::peak;
-use super::session::{draws, last_line, print, remark, say, start, tell};
+use super::session::{draws, last_line, print, say, start, tell, warn};
 use crate::protocol::{Pictures, Report};
 use record::Focus;
 use report::{Case, Drawing, Outcome, Story, Trace};
@@ -19,7 +19,7 @@ pub(super) fn conclude(time: &str, warnings: &[String]) {
         print(&format!("{line}{time}\n"));
     }
     print_peak();
-    warnings.iter().for_each(|warning| remark(warning));
+    warnings.iter().for_each(|warning| warn(warning));
     let Some(start) = start() else { return };
     if draws(start) && start.wishes.pictures == Pictures::Always {
         let message = line.map_or(String::new(), |line| line.to_string());

@@ -5,7 +5,8 @@
 
 use super::groups::{self, Group};
 use super::threads;
-use super::whereabouts::{ASKS, IS_BLOCKED, SENDS, lock_at};
+use super::wait_reason::WaitReason;
+use super::whereabouts::lock_at;
 use record::{Rpc, Sender};
 use report::WHY;
 use std::cmp::Reverse;
@@ -27,18 +28,23 @@ impl Group {
         };
         match self.stand.as_ref().map(|stand| stand.does) {
             _ if suspicions.iter().any(holds) => 0,
-            Some(IS_BLOCKED | SENDS) => 1,
-            Some(ASKS) if self.servers.is_empty() => 2,
-            Some(ASKS) => 4,
+            Some(WaitReason::Lock | WaitReason::ChannelSend) => 1,
+            Some(WaitReason::RpcReply) if self.servers.is_empty() => 2,
+            Some(WaitReason::RpcReply) => 4,
             _ => 3,
         }
     }
 
     /// Whether a hang can be about these threads.
     fn is_of_interest(&self) -> bool {
-        self.stand
-            .as_ref()
-            .is_some_and(|stand| [IS_BLOCKED, ASKS, SENDS].contains(&stand.does))
+        self.stand.as_ref().is_some_and(|stand| {
+            [
+                WaitReason::Lock,
+                WaitReason::RpcReply,
+                WaitReason::ChannelSend,
+            ]
+            .contains(&stand.does)
+        })
     }
 
     /// The lock for which these threads wait.
@@ -46,7 +52,7 @@ impl Group {
         let stand = self
             .stand
             .as_ref()
-            .filter(|stand| stand.does == IS_BLOCKED)?;
+            .filter(|stand| stand.does == WaitReason::Lock)?;
         Some(Lock {
             file: stand.at.file.clone(),
             name: lock_at(&stand.at.file, stand.at.line),
@@ -271,8 +277,8 @@ fn suspicion(
     open: impl Fn(usize) -> Option<Open>,
 ) -> Option<Suspicion> {
     let (server, stand) = (group.server()?, group.stand.as_ref()?);
-    let asks = stand.does == ASKS;
-    if !asks && stand.does != SENDS {
+    let asks = stand.does == WaitReason::RpcReply;
+    if !asks && stand.does != WaitReason::ChannelSend {
         return None;
     }
     let mut locks: BTreeMap<Lock, Vec<&Group>> = BTreeMap::new();
@@ -389,7 +395,7 @@ mod tests {
     const SERVICE: &str = "kvraft/src/server.rs";
 
     /// Threads of a server, which their name tells: they wait at the first of these lines, and were called from the others.
-    fn group(name: &str, does: &'static str, lines: &[(&str, u32)], count: usize) -> Group {
+    fn group(name: &str, does: WaitReason, lines: &[(&str, u32)], count: usize) -> Group {
         let server = name["server ".len()..]
             .split(':')
             .next()
@@ -419,21 +425,26 @@ mod tests {
     fn the_holder_of_each_of_two_locks_is_named() {
         let waits = group(
             "server 2: KVServer.PutAppend handler",
-            IS_BLOCKED,
+            WaitReason::Lock,
             &[(SERVICE, 2)],
             4,
         );
         // It has the service's lock, and waits for Raft's.
         let has = group(
             "server 2: KVServer.Get handler",
-            IS_BLOCKED,
+            WaitReason::Lock,
             &[(RAFT, 8), (SERVICE, 3)],
             1,
         );
         let groups = [
             waits,
             has,
-            group("server 2: raft main loop", ASKS, &[(RAFT, 9)], 1),
+            group(
+                "server 2: raft main loop",
+                WaitReason::RpcReply,
+                &[(RAFT, 9)],
+                1,
+            ),
         ];
         let found = suspicions(&groups, |_| None);
         let [Suspicion { text, .. }] = &found[..] else {
@@ -460,12 +471,12 @@ mod tests {
         let blocked = || {
             group(
                 "server 1: Raft.RequestVote handler",
-                IS_BLOCKED,
+                WaitReason::Lock,
                 &[(RAFT, 7)],
                 213,
             )
         };
-        let asks = |name| group(name, ASKS, &[(RAFT, 40)], 1);
+        let asks = |name| group(name, WaitReason::RpcReply, &[(RAFT, 40)], 1);
         let found = suspicions(&[blocked(), asks("server 1: ticker")], |_| {
             let ms = Duration::from_millis;
             let earlier = Some((0, ms(200), ms(370)));
@@ -488,7 +499,12 @@ mod tests {
         assert_eq!(
             found(&[
                 blocked(),
-                group("server 1: applier", SENDS, &[(RAFT, 50)], 1)
+                group(
+                    "server 1: applier",
+                    WaitReason::ChannelSend,
+                    &[(RAFT, 50)],
+                    1
+                )
             ]),
             1
         );
@@ -515,12 +531,12 @@ mod tests {
             lock_holder: Some(holder.to_string()),
             ..group(
                 "server 1: Raft.RequestVote handler",
-                IS_BLOCKED,
+                WaitReason::Lock,
                 &[(RAFT, 7)],
                 3,
             )
         };
-        let asks = |name| group(name, ASKS, &[(RAFT, 40)], 1);
+        let asks = |name| group(name, WaitReason::RpcReply, &[(RAFT, 40)], 1);
         let groups = [
             blocked("server 1: ticker"),
             asks("server 1: ticker"),
@@ -552,7 +568,7 @@ mod tests {
     #[test]
     fn each_line_at_which_threads_wait_is_told() {
         let [few, many] = [(7, 1), (9, 5)]
-            .map(|(line, count)| group("server 1: a", IS_BLOCKED, &[(RAFT, line)], count));
+            .map(|(line, count)| group("server 1: a", WaitReason::Lock, &[(RAFT, line)], count));
         assert_eq!(
             places(&[&few, &many, &few]),
             "raft/src/raft.rs:9 f and raft/src/raft.rs:7 f"
@@ -561,8 +577,8 @@ mod tests {
 
     #[test]
     fn only_servers_that_wait_for_each_other_are_in_a_deadlock() {
-        let blocked = |name: &str| group(name, IS_BLOCKED, &[(RAFT, 7)], 1);
-        let asks = |name: &str| group(name, ASKS, &[(RAFT, 40)], 1);
+        let blocked = |name: &str| group(name, WaitReason::Lock, &[(RAFT, 7)], 1);
+        let asks = |name: &str| group(name, WaitReason::RpcReply, &[(RAFT, 40)], 1);
         // The thread of server 2 that waits for its lock, and whom each server asks.
         let is_found = |thread: &str, to: [usize; 3]| {
             let first = blocked("server 0: Raft.RequestVote handler");

@@ -1,6 +1,7 @@
 //! Who keeps threads waiting for a lock, in a simulation.
 
-use super::whereabouts::{IS_BLOCKED, Line, lines_of_solution};
+use super::wait_reason::WaitReason;
+use super::whereabouts::{Line, lines_of_solution};
 use sim::LockWait;
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -9,7 +10,7 @@ use std::time::Duration;
 const PART: f64 = 0.5;
 
 /// Watches who waits for a lock that another thread holds while it sleeps, or waits for something else.
-pub struct LockWatch {
+pub struct LockMonitor {
     since: Duration,
 }
 
@@ -19,18 +20,18 @@ type Kind = (String, String, String);
 /// Their times, and the longest with the thread that held the lock.
 type Waits = (Vec<Duration>, (Duration, String));
 
-impl LockWatch {
+impl LockMonitor {
     /// Watches from now on.
-    pub fn begin() -> LockWatch {
+    pub fn start() -> LockMonitor {
         sim::watch_locks();
-        LockWatch {
+        LockMonitor {
             since: sim::elapsed().unwrap_or_default(),
         }
     }
 
     /// The lock that has slowed the solution down since then, in a sentence without a full stop. None: threads have waited for locks less than
     /// half of the time, or it is not known who held them.
-    pub fn end(self) -> Option<String> {
+    pub fn finish(self) -> Option<String> {
         let waits = sim::lock_waits();
         // When there are enough, no more are noted.
         let last = waits
@@ -81,7 +82,7 @@ fn kind(
         ..
     }: &LockWait,
 ) -> Option<Kind> {
-    let (IS_BLOCKED, lines) = lines_of_solution(at)? else {
+    let (WaitReason::Lock, lines) = lines_of_solution(at)? else {
         return None;
     };
     let (deed, held_at) = lines_of_solution(holds)?;

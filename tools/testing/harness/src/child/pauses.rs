@@ -5,17 +5,17 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 /// A thread that stands still at a random place in a server's code, until this value is dropped or its time is over.
-pub struct Held(usize);
+pub struct StallGuard(usize);
 
-impl Held {
+impl StallGuard {
     /// Holds a thread that runs the code of server `i`, but not for longer than `longest`. None: no thread has come to such a place. Holds
     /// none in real time, nor in code that was not built for hunting.
-    pub fn of_server(i: usize, longest: Duration) -> Option<Held> {
-        sim::catch(i, longest).map(Held)
+    pub fn for_server(i: usize, longest: Duration) -> Option<StallGuard> {
+        sim::catch(i, longest).map(StallGuard)
     }
 }
 
-impl Drop for Held {
+impl Drop for StallGuard {
     fn drop(&mut self) {
         sim::let_go(self.0);
     }
@@ -32,7 +32,7 @@ pub fn pause_server(i: usize, duration: Duration) {
 }
 
 /// Lets all threads go on that work for server `i`.
-pub fn end_pause(i: usize) {
+pub fn resume_server(i: usize) {
     let threads = threads_of(i);
     sim::pause(Duration::ZERO, |id, _| threads.contains(&id));
     threads.into_iter().for_each(sim::let_go);

@@ -78,7 +78,7 @@ fn most_frequent(names: impl Iterator<Item = String>) -> Vec<String> {
 }
 
 /// How many threads a simulation has that have not ended. Those of labrpc that wait for a task are not counted.
-pub fn busy_threads() -> usize {
+pub fn busy_thread_count() -> usize {
     sim::threads()
         .map_or(0, |threads| threads.len())
         .saturating_sub(labrpc::idle_threads())

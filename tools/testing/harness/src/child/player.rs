@@ -22,7 +22,10 @@ pub fn steps() -> &'static Steps {
 ///
 /// # Panics
 /// When a step names a server that the run does not have.
-pub fn perform(servers: usize, perform: impl Fn(&'static Act) -> bool + Send + Sync + 'static) {
+pub fn set_step_handler(
+    servers: usize,
+    perform: impl Fn(&'static Act) -> bool + Send + Sync + 'static,
+) {
     if let Err(e) = sim::outside(|| steps().check(servers)) {
         watch::fail(&e.to_string());
     }

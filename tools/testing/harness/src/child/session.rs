@@ -1,7 +1,7 @@
 //! The child's connection to its parent: receives the order, and sends reports.
 
 use crate::protocol::{self, Pictures, Report, Start};
-use crate::terminal::fitted;
+use crate::terminal::format_for_terminal;
 use anyhow::{Result, anyhow};
 use lines::PassedLine;
 use std::fs::File;
@@ -81,7 +81,7 @@ pub(super) fn draws(start: &Start) -> bool {
 
 /// Sets a test's last line. It is printed when the test has returned. From now on, nothing but the test's own thread can fail
 /// the test, unless the test is strict.
-pub fn passed(line: PassedLine) {
+pub fn mark_passed(line: PassedLine) {
     *last_line() = Some(line);
 }
 
@@ -102,7 +102,7 @@ pub(super) fn announce_pass() {
 
 /// Notes something that does not fail the test, and that whoever judges it should know: prints it as a warning, and gives it
 /// to the caller of [`run_test`](crate::run_test).
-pub fn remark(text: &str) {
+pub fn warn(text: &str) {
     print(&format!("warning: {text}\n"));
     tell(Report::Remark {
         text: text.to_string(),
@@ -110,7 +110,7 @@ pub fn remark(text: &str) {
 }
 
 /// Gives the caller of [`run_test`](crate::run_test) what the test has measured, as [`TestPass::figures`](crate::TestPass).
-pub fn measured(figures: String) {
+pub fn send_metrics(figures: String) {
     tell(Report::Measured { figures });
 }
 
@@ -136,7 +136,7 @@ pub(super) fn print(text: &str) {
 pub(super) fn say(text: &str) {
     // Ignore the error: without standard error, nobody could read a message about it.
     if let Ok(stderr) = stderr() {
-        let _ = (&stderr).write_all(fitted(text, &stderr).as_bytes());
+        let _ = (&stderr).write_all(format_for_terminal(text, &stderr).as_bytes());
     }
 }
 

@@ -46,8 +46,8 @@ const HOOKS: sim::Hooks = sim::Hooks {
     places: whereabouts::lines_of_the_lab,
 };
 
-/// Makes this process ready for [`Launch::Copy`](crate::Launch). Call this before it has any other thread.
-pub fn prepare_copies() {
+/// Makes this process ready for [`Launcher::Copy`](crate::Launcher). Call this before it has any other thread.
+pub fn prepare_to_fork() {
     sim::prepare_copies(HOOKS);
 }
 

@@ -2,7 +2,7 @@
 
 use super::leftovers::Own;
 use super::{ending, hang, session, threads, whereabouts};
-use crate::protocol::LeftThreads;
+use crate::protocol::{LeakPolicy, Report};
 use backtrace::Backtrace;
 use labrpc::TaskName;
 use record::Focus;
@@ -21,11 +21,11 @@ const GRACE: Duration = Duration::from_secs(1);
 
 /// Whether the test has passed all its checks, and what its threads still do does not matter.
 pub(super) fn is_over() -> bool {
-    session::last_line().is_some() && left_threads() != LeftThreads::Fail
+    session::last_line().is_some() && left_threads() != LeakPolicy::Fail
 }
 
-fn left_threads() -> LeftThreads {
-    session::start().map_or(LeftThreads::Ignore, |start| start.left_threads)
+fn left_threads() -> LeakPolicy {
+    session::start().map_or(LeakPolicy::Ignore, |start| start.left_threads)
 }
 
 /// Fails the test with this message, and ends this process. A panic does the same, and adds the thread and its lines.
@@ -43,7 +43,7 @@ fn fail_about(server: Option<usize>, message: &str) -> ! {
 
 /// Fails the test if `breaks_rule` says that a server has broken a rule of Raft: with less luck, that does harm. Does nothing unless the
 /// run is [`judged`](crate::SimulatedRun::judged). A right solution passes: no right one can have sent and answered the same.
-pub fn check_rules(breaks_rule: impl FnOnce() -> bool) {
+pub fn check_raft_rules(breaks_rule: impl FnOnce() -> bool) {
     let run = session::start().and_then(|start| start.simulation.as_ref());
     if run.is_some_and(|run| run.judged) && sim::outside(breaks_rule) {
         fail("Rules of Raft: a server has broken one, although nothing came of it in this run");
@@ -93,9 +93,10 @@ pub(super) fn fail_by_panic(info: &PanicHookInfo<'_>) {
         format!("\n  at {}:{}", l.file(), l.line())
     });
     if is_over() && !threads::is_test() {
-        session::say(&format!(
-            "warning: after the test had passed, thread \"{thread}\" panicked: {message}{place}\n"
-        ));
+        let text =
+            format!("after the test had passed, thread \"{thread}\" panicked: {message}{place}");
+        session::say(&format!("warning: {text}\n"));
+        sim::outside(|| session::tell(Report::LatePanic { text: text.clone() }));
         // The thread goes no further: the pool ends the process when one of its threads panics.
         loop {
             std::thread::sleep(Duration::MAX);
@@ -162,10 +163,10 @@ pub(super) fn look(limit: Duration) {
 }
 
 /// Waits for the test's threads to end or to return to labrpc's pool. If some do not, fails the test, or returns a warning
-/// that names them, or does neither: see [`LeftThreads`]. The test's function has returned.
+/// that names them, or does neither: see [`LeakPolicy`]. The test's function has returned.
 pub(super) fn wait_for_the_others(own: &Own) -> Option<String> {
     match left_threads() {
-        LeftThreads::Fail => {
+        LeakPolicy::Fail => {
             let left = own.wait_for_the_others(STRICT_GRACE)?;
             fail_about(
                 left.server,
@@ -175,7 +176,7 @@ pub(super) fn wait_for_the_others(own: &Own) -> Option<String> {
                 ),
             )
         }
-        LeftThreads::Warn => {
+        LeakPolicy::Warn => {
             sim::outside(session::announce_pass);
             let left = own.wait_for_the_others(GRACE)?;
             let text = left.text;
@@ -183,6 +184,6 @@ pub(super) fn wait_for_the_others(own: &Own) -> Option<String> {
                 "{text}\n  The test has passed: as in Go, the threads of a killed server may stay."
             ))
         }
-        LeftThreads::Ignore => None,
+        LeakPolicy::Ignore => None,
     }
 }

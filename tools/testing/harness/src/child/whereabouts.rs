@@ -1,6 +1,7 @@
 //! Where threads are: the lines of the lab in their backtraces, and what the threads do there.
 
 use super::session;
+use super::wait_reason::WaitReason;
 use backtrace::Backtrace;
 use std::ffi::OsStr;
 use std::fmt;
@@ -168,7 +169,7 @@ pub(super) fn short(file: &Path) -> String {
 /// What a thread does, and at which line of the lab: the first one that is not labrpc's.
 pub(super) struct Stand {
     /// What the thread does: "sleeps".
-    pub(super) does: &'static str,
+    pub(super) does: WaitReason,
     pub(super) at: Line,
     /// Who called that, the innermost first: all lines of the lab.
     pub(super) callers: Vec<Line>,
@@ -229,13 +230,6 @@ fn known_function(name: &str) -> &str {
     if is_closure { "" } else { bare }
 }
 
-/// What a thread does that waits for the reply of an RPC.
-pub(super) const ASKS: &str = "waits for the reply of an RPC";
-/// What a thread does that waits for a mutex, or another lock.
-pub(super) const IS_BLOCKED: &str = "waits for a lock";
-/// What a thread does that waits for a channel.
-pub(super) const SENDS: &str = "waits until a channel takes what it sends";
-
 impl fmt::Display for Stand {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Stand { does, at, .. } = self;
@@ -277,24 +271,32 @@ fn stand_in(lab: &Path, places: &[sim::Place], started_at: Option<(&Path, u32)>)
     let mut callers: Vec<Line> = lines.filter(|line| *line != at).collect();
     callers.dedup();
     Some(Stand {
-        does: deed(&places[..innermost]),
+        does: WaitReason::from_frames(&places[..innermost]),
         at,
         callers,
     })
 }
 
-/// What a thread with this backtrace does, and at which line of a file that students write: "sleeps", "raft/src/raft.rs:410". None: it
-/// is in no such line.
-pub fn in_solution(places: &[sim::Place]) -> Option<(String, String)> {
-    let (does, lines) = lines_of_solution(places)?;
-    Some((
-        does.to_string(),
-        format!("{}:{}", lines[0].file, lines[0].line),
-    ))
+/// The innermost line of the student's code in a thread's backtrace.
+#[derive(Clone, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
+pub struct SolutionLocation {
+    /// Why the thread is waiting at that line.
+    pub wait_reason: WaitReason,
+    /// The file and line number, such as `raft/src/raft.rs:410`.
+    pub source_line: String,
+}
+
+/// Finds the innermost frame that is in a file that students write, if there is one.
+pub fn solution_location(frames: &[sim::Place]) -> Option<SolutionLocation> {
+    let (wait_reason, lines) = lines_of_solution(frames)?;
+    Some(SolutionLocation {
+        wait_reason,
+        source_line: format!("{}:{}", lines[0].file, lines[0].line),
+    })
 }
 
 /// What a thread with this backtrace does, and the lines of files that students write, the innermost first. None: there is no such line.
-pub(super) fn lines_of_solution(places: &[sim::Place]) -> Option<(&'static str, Vec<Line>)> {
+pub(super) fn lines_of_solution(places: &[sim::Place]) -> Option<(WaitReason, Vec<Line>)> {
     let stand = stand_in_the_lab(places, None)?;
     let is_given = |line: &Line| {
         let given = ["/tests/", "raft/src/persister.rs", "raft/src/util.rs"];
@@ -326,48 +328,6 @@ pub(super) fn lock_at(file: &str, line: u32) -> Option<String> {
     // After a bracket that is not closed, such as that of a call.
     let name = line.get(begin..end)?.rsplit('(').next()?;
     (!name.is_empty() && !name.contains(')')).then(|| name.to_string())
-}
-
-/// What a thread does in these calls.
-fn deed(calls: &[sim::Place]) -> &'static str {
-    // A word of a call's file and one of its function, and what the call does. The first that fits counts: a call of the
-    // network waits with a condition, and a channel with a lock.
-    const CALLS: [(&str, &str, &str); 13] = [
-        ("labrpc/src/client_end", "", ASKS),
-        (
-            "labrpc/src/network",
-            "cleanup",
-            "waits for the network's end",
-        ),
-        ("crossbeam-channel", "select", "waits in a select"),
-        ("crossbeam-channel", "send", SENDS),
-        (
-            "crossbeam-channel",
-            "recv",
-            "waits for a message of a channel",
-        ),
-        ("mpmc", "send", SENDS),
-        ("mpmc", "recv", "waits for a message of a channel"),
-        ("condvar", "", "waits for a condition"),
-        ("mutex", "", IS_BLOCKED),
-        ("rwlock", "", IS_BLOCKED),
-        ("thread", "join", "waits for a thread's end"),
-        ("", "sleep", "sleeps"),
-        ("", "park", "is parked"),
-    ];
-    let is_in = |file: &str, function: &str| {
-        let is_it = |call: &sim::Place| {
-            call.file.to_string_lossy().contains(file) && call.function.contains(function)
-        };
-        calls.iter().any(is_it)
-    };
-    let found = CALLS
-        .iter()
-        .find(|(file, function, _)| is_in(file, function));
-    found.map_or(
-        if calls.is_empty() { "runs" } else { "waits" },
-        |(_, _, does)| *does,
-    )
 }
 
 #[cfg(test)]

@@ -7,7 +7,7 @@
 //! cheat.
 
 use super::stream::Stream;
-use crate::protocol::{self, CHILD_VARIABLE, LeftThreads, Pictures, Report, Start, Wishes};
+use crate::protocol::{self, CHILD_VARIABLE, LeakPolicy, Pictures, Report, Start, Wishes};
 use crate::test::Test;
 use lines::PassedLine;
 use record::acts::Steps;
@@ -48,7 +48,7 @@ const LAST_LOOK_INTERVAL: Duration = Duration::from_millis(1);
 
 /// Whose code runs in the test's process.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub enum Trust {
+pub enum TrustLevel {
     /// The user's own: standard error stays where it is, and debuggers can attach.
     Own,
     /// The user's own, in one of many processes at a time: standard error is part of the output.
@@ -59,32 +59,37 @@ pub enum Trust {
 }
 
 /// Where a test's process comes from.
-pub enum Launch {
+pub enum Launcher {
     /// This command starts the test binary. [`run_test`] adds standard input and standard output.
     Program(Command),
-    /// It is a copy of this process, which has these tests, and no other threads (see [`prepare_copies`](crate::prepare_copies)).
+    /// It is a copy of this process, which has these tests, and no other threads (see [`prepare_to_fork`](crate::prepare_to_fork)).
     Copy(&'static [Test]),
 }
 
-impl From<Command> for Launch {
-    fn from(command: Command) -> Launch {
-        Launch::Program(command)
+impl From<Command> for Launcher {
+    fn from(command: Command) -> Launcher {
+        Launcher::Program(command)
     }
 }
 
-impl Launch {
+impl Launcher {
     /// Starts the process, in a group of its own.
-    fn start(&mut self, input: OwnedFd, output: PipeWriter, trust: Trust) -> std::io::Result<Pid> {
+    fn start(
+        &mut self,
+        input: OwnedFd,
+        output: PipeWriter,
+        trust: TrustLevel,
+    ) -> std::io::Result<Pid> {
         let command = match self {
-            Launch::Program(command) => command,
-            Launch::Copy(tests) => {
+            Launcher::Program(command) => command,
+            Launcher::Copy(tests) => {
                 let copy = sim::copy(input, output.into(), || {
                     crate::child::run(lab::LIMIT, tests);
                 })?;
                 return Pid::from_raw(copy as i32).ok_or(ErrorKind::Other.into());
             }
         };
-        if trust != Trust::Own {
+        if trust != TrustLevel::Own {
             command.stderr(output.try_clone()?);
         }
         let child = command
@@ -95,7 +100,7 @@ impl Launch {
             .spawn();
         // This process's copies of the child's ends end here.
         command.stdin(Stdio::null()).stdout(Stdio::null());
-        if trust != Trust::Own {
+        if trust != TrustLevel::Own {
             command.stderr(Stdio::null());
         }
         Ok(Pid::from_child(&child?))
@@ -105,20 +110,20 @@ impl Launch {
 /// The arguments of [`run_test`].
 pub struct TestRun<'a> {
     /// Where its process comes from.
-    pub launch: Launch,
+    pub launch: Launcher,
     /// The name of the test's function.
     pub test: &'a str,
     /// The time after which the process is killed if it has not reported. The test has a limit of its own
     /// ([`lab::Test::limit`]), whose message says what hangs: this limit should be longer.
     pub limit: Duration,
     /// Whose code it is.
-    pub trust: Trust,
+    pub trust: TrustLevel,
     /// The workspace that the test binary was compiled in. None: the one in which this crate was compiled.
     pub workspace: Option<&'a Path>,
     /// None: the test runs in real time.
     pub simulation: Option<SimulatedRun>,
     /// What to do about threads of killed servers.
-    pub left_threads: LeftThreads,
+    pub left_threads: LeakPolicy,
 }
 
 /// What is known of a test that has passed.
@@ -323,8 +328,8 @@ pub(super) const WENT_ANOTHER_WAY: &str =
 
 /// Runs a test once. `start` need not have a token. As [`run_test`].
 pub(super) fn run(
-    launch: &mut Launch,
-    trust: Trust,
+    launch: &mut Launcher,
+    trust: TrustLevel,
     start: Start,
     limit: Duration,
     output: &mut dyn FnMut(&[u8]),
@@ -332,8 +337,8 @@ pub(super) fn run(
     let deadline = Instant::now() + limit;
     // The code under test could find the token in its process's memory, but nowhere else.
     let token = format!("{:032x}", rand::random::<u128>());
-    let sealed = trust == Trust::Foreign;
-    if let (Some(_), Launch::Program(command)) = (&start.simulation, &mut *launch) {
+    let sealed = trust == TrustLevel::Foreign;
+    if let (Some(_), Launcher::Program(command)) = (&start.simulation, &mut *launch) {
         // A library that is loaded first, such as another allocator, makes calls that are no part of the simulation.
         command.env_remove("LD_PRELOAD");
     }
@@ -345,6 +350,10 @@ pub(super) fn run(
     if !start.records {
         start.wishes.pictures = Pictures::Never;
     }
+    let is_hunt_trial = start
+        .simulation
+        .as_ref()
+        .is_some_and(|run| run.hunted.is_some());
     let start = protocol::encode(&start);
     let start = start.map_err(|e| TestFailure::NotStarted(e.into()))?;
     let mut process =
@@ -383,6 +392,9 @@ pub(super) fn run(
                     format!("the test has passed, but its process {how} {while_waiting}"),
                     output,
                 );
+            }
+            if is_hunt_trial {
+                process.heard.remarks.extend(process.heard.late_panic);
             }
             Ok(TestPass {
                 line,
@@ -427,6 +439,7 @@ struct Heard {
     /// With whether it is a last one. The first last verdict counts. If there is none, a failure counts more than a pass.
     verdict: Option<(Verdict, bool)>,
     remarks: Vec<String>,
+    late_panic: Option<String>,
     figures: Option<String>,
     acts: Steps,
     /// What became of the child's picture.
@@ -457,6 +470,10 @@ impl Heard {
             Some(Report::Remark { text }) if self.remarks.len() < MOST_REMARKS => {
                 return self.remarks.push(text);
             }
+            Some(Report::LatePanic { text }) => {
+                self.late_panic.get_or_insert(text);
+                return;
+            }
             Some(Report::Measured { figures }) => return self.figures = Some(figures),
             Some(Report::Acts(acts)) => return self.acts = acts,
             Some(Report::Picture(drawing)) => return self.drawing = Some(drawing),
@@ -479,8 +496,8 @@ struct Process {
 
 impl Process {
     fn start(
-        launch: &mut Launch,
-        trust: Trust,
+        launch: &mut Launcher,
+        trust: TrustLevel,
         start: &[u8],
         token: String,
     ) -> std::io::Result<Process> {

@@ -5,9 +5,9 @@ mod progress;
 mod traces;
 
 use super::libtest::{Failed, Trial};
-use super::process::{self, TestFailure, Trust};
+use super::process::{self, TestFailure, TrustLevel};
 use crate::environment::{Environment, Simulations};
-use crate::protocol::{LeftThreads, Pictures, Start, Wishes};
+use crate::protocol::{LeakPolicy, Pictures, Start, Wishes};
 use crate::test::Test;
 use anyhow::Result;
 use crossbeam_channel::{Receiver, Sender, bounded};
@@ -251,9 +251,9 @@ impl Plan {
         if !draws {
             start.wishes.pictures = Pictures::Never;
         }
-        if start.left_threads == LeftThreads::Warn && self.wanted.runs > 1 {
+        if start.left_threads == LeakPolicy::Warn && self.wanted.runs > 1 {
             // Of many seeds that pass, only the number is printed.
-            start.left_threads = LeftThreads::Ignore;
+            start.left_threads = LeakPolicy::Ignore;
         }
         Start {
             simulation: Some(SimulatedRun {
@@ -279,9 +279,9 @@ impl Plan {
         // A log that `RUST_LOG` asks for goes to standard error as always. Otherwise standard error is part of the output,
         // so that tests that run at the same time do not mix their lines.
         let trust = if self.environment.prints_log {
-            Trust::Own
+            TrustLevel::Own
         } else {
-            Trust::OneOfMany
+            TrustLevel::OneOfMany
         };
         let mut program =
             Command::new(std::env::current_exe().map_err(TestFailure::NotStarted)?).into();
@@ -321,7 +321,7 @@ impl Plan {
             );
         }
         self.replays.lock().push(replay);
-        crate::terminal::fitted(&text, std::io::stdout())
+        crate::terminal::format_for_terminal(&text, std::io::stdout())
     }
 }
 

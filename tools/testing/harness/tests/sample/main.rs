@@ -2,7 +2,7 @@
 
 use crossbeam_channel::bounded;
 use harness::record::{self, Deed, Finding};
-use harness::{Launch, LeftThreads, PassedLine, SimulatedRun, TestRun, Trust};
+use harness::{Launcher, LeakPolicy, PassedLine, SimulatedRun, TestRun, TrustLevel};
 use labrpc::{ClientEnd, Network, Server, Service};
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
@@ -59,7 +59,7 @@ fn main() -> ExitCode {
     let limit = std::env::var(LIMIT)
         .ok()
         .and_then(|seconds| seconds.parse().ok());
-    harness::run_within(
+    harness::run_with_time_limit(
         limit.map_or(harness::LIMIT, Duration::from_secs),
         &TESTS,
         const { &tests!(measures_time is_too_slow) },
@@ -68,21 +68,21 @@ fn main() -> ExitCode {
 
 /// Simulates a test with some seeds in copies of this process, and in new processes. Prints how each run ends.
 fn compare_copies() {
-    harness::prepare_copies();
+    harness::prepare_to_fork();
     for seed in 1..=4 {
         let program = Command::new(std::env::current_exe().expect("it has a file"));
-        for launch in [Launch::Copy(&TESTS), Launch::Program(program)] {
+        for launch in [Launcher::Copy(&TESTS), Launcher::Program(program)] {
             let run = TestRun {
                 launch,
                 test: "shares_a_lock",
                 limit: FOREVER,
-                trust: Trust::OneOfMany,
+                trust: TrustLevel::OneOfMany,
                 workspace: None,
                 simulation: Some(SimulatedRun {
                     seed,
                     ..SimulatedRun::default()
                 }),
-                left_threads: LeftThreads::Ignore,
+                left_threads: LeakPolicy::Ignore,
             };
             let mut output = Vec::new();
             let result = harness::run_test(run, &mut |text| output.extend_from_slice(text));
@@ -92,9 +92,9 @@ fn compare_copies() {
 }
 
 fn sample(test: fn()) {
-    harness::begin("Test: sample");
+    harness::begin_test("Test: sample");
     test();
-    harness::passed(PASSED);
+    harness::mark_passed(PASSED);
 }
 
 fn dies_not() {
@@ -172,7 +172,7 @@ fn leaves_a_thread_that_aborts() {
 }
 
 fn panics() {
-    harness::passed(PASSED);
+    harness::mark_passed(PASSED);
     panic!("expected one leader, got none");
 }
 
@@ -399,7 +399,7 @@ fn elects_two_leaders() {
         end.call("Sample.AppendEntries", &TermArgs { term: 5 }, &mut 0u64);
     }
     sleep(PAUSE);
-    harness::check_rules(report::breaks_rule);
+    harness::check_raft_rules(report::breaks_rule);
     record::about_server(1);
     panic!("election safety: servers 0 and 1 lead in term 5");
 }
@@ -733,7 +733,7 @@ fn leaves_a_thread_that_spins() {
             std::hint::spin_loop();
         }
     });
-    harness::passed(PASSED);
+    harness::mark_passed(PASSED);
     SPINS.store(true, Ordering::SeqCst);
 }
 
@@ -745,7 +745,7 @@ fn leaves_a_thread_that_panics() {
         let _panics = panics;
         tx.send(()).expect("the service is there");
     });
-    harness::passed(PASSED);
+    harness::mark_passed(PASSED);
     drop(rx);
     // The thread keeps the channel: a panic does not unwind it.
     let _ = wait.recv_timeout(Duration::from_millis(100));
@@ -895,7 +895,7 @@ fn leaves_a_process() {
 /// The process that is left holds standard input and output.
 fn leaves_a_process_and_exits() {
     leaves_a_process();
-    harness::passed(PASSED);
+    harness::mark_passed(PASSED);
     std::process::exit(0);
 }
 

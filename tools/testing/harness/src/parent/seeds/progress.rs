@@ -2,7 +2,7 @@
 
 use crate::parent::process::print;
 use crate::status_line::StatusLine;
-use crate::terminal::fitted;
+use crate::terminal::format_for_terminal;
 use parking_lot::Mutex;
 use std::sync::mpsc::{RecvTimeoutError, channel};
 use std::time::{Duration, Instant};
@@ -68,7 +68,7 @@ impl Progress {
         // libtest prints its own line about the test soon, too.
         self.line.clear();
         match std::str::from_utf8(output) {
-            Ok(text) => print(fitted(text, std::io::stdout()).as_bytes()),
+            Ok(text) => print(format_for_terminal(text, std::io::stdout()).as_bytes()),
             Err(_) => print(output),
         }
     }
