@@ -1,8 +1,9 @@
 //! What the page draws: a lane for the network, for each client and for each server, with what happened there.
 
-use super::case::Case;
-use super::outcome::Outcome;
-use super::{clients, operation, story};
+use super::partitions;
+use super::report_input::ReportInput;
+use crate::analysis::client_requests;
+use crate::analysis::inference::Analysis;
 use lines::{LogLine, Who};
 use record::{Call, Focus, Messages, Seen, Step};
 use serde::Serialize;
@@ -141,8 +142,8 @@ pub(super) fn micros(time: Duration) -> u64 {
 
 impl Lanes {
     pub(super) fn of<'a>(
-        case: &Case<'_>,
-        outcome: &Outcome<'_>,
+        case: &Analysis<'_>,
+        outcome: &ReportInput<'_>,
         lines: impl Iterator<Item = &'a LogLine>,
         messages: &Messages,
     ) -> Lanes {
@@ -155,7 +156,7 @@ impl Lanes {
             .iter()
             .filter_map(|rpc| rpc.sender.client_name())
             .collect();
-        if !senders.is_empty() || !case.exchanges.is_empty() {
+        if !senders.is_empty() || !case.rpcs.is_empty() {
             add(key(Whose::Messages, "messages"), Vec::new());
         }
         senders
@@ -214,7 +215,7 @@ pub(super) fn server(server: usize) -> String {
 }
 
 /// The operations, each with the name of its client.
-fn operations<'a>(case: &'a Case<'_>) -> impl Iterator<Item = (&'a str, Item)> {
+fn operations<'a>(case: &'a Analysis<'_>) -> impl Iterator<Item = (&'a str, Item)> {
     let mut requests = vec![Vec::new(); case.operations.len()];
     case.requests
         .iter()
@@ -235,7 +236,7 @@ fn operations<'a>(case: &'a Case<'_>) -> impl Iterator<Item = (&'a str, Item)> {
                 pending: ret.is_none(),
                 answer: ret
                     .as_ref()
-                    .and_then(|_| clients::answer(&requests, returned))
+                    .and_then(|_| client_requests::final_request(&requests, returned))
                     .map(|one| one.number),
                 rpcs: requests.iter().map(|request| request.number).collect(),
             };
@@ -247,8 +248,8 @@ fn operations<'a>(case: &'a Case<'_>) -> impl Iterator<Item = (&'a str, Item)> {
 }
 
 /// What happened to a server.
-fn of_server(case: &Case<'_>, server: usize) -> Vec<Item> {
-    let (servers, silent) = (&case.servers, case.silent);
+fn of_server(case: &Analysis<'_>, server: usize) -> Vec<Item> {
+    let (servers, silent) = (&case.servers, case.unresponsive);
     let marks = servers
         .marks
         .iter()
@@ -274,17 +275,17 @@ fn of_server(case: &Case<'_>, server: usize) -> Vec<Item> {
             Item::new(life.at, what, kind)
         });
     let states = case
-        .roles()
+        .role_changes()
         .iter()
         .filter(|known| known.server == server)
         .map(|known| {
             let hearsay = silent.is_some_and(|(_, since)| known.at >= since);
             let kind = Kind::State {
                 term: known.term,
-                leads: known.leads(),
+                leads: known.is_leader(),
                 hearsay,
             };
-            Item::new(known.at, operation::noun(known), kind)
+            Item::new(known.at, known.describe(), kind)
         });
     let is_mute = silent.is_some_and(|(silent, _)| silent == server);
     let silence = silent.map(|(silent, since)| {
@@ -319,7 +320,7 @@ fn of_server(case: &Case<'_>, server: usize) -> Vec<Item> {
 }
 
 /// The network's faults, and which servers reach each other.
-fn network(case: &Case<'_>) -> Vec<Item> {
+fn network(case: &Analysis<'_>) -> Vec<Item> {
     let servers = &case.servers;
     let modes = servers.networks.iter().map(|(at, network)| {
         let mode = if network.is_unreliable {
@@ -340,24 +341,26 @@ fn network(case: &Case<'_>) -> Vec<Item> {
             },
         )
     });
-    let groups = story::groups(servers).into_iter().map(|(at, groups)| {
-        let letter = |server: usize| {
-            let group = groups.iter().position(|group| group.contains(&server))?;
-            let is_alone = groups[group].len() == 1;
-            Some(if is_alone {
-                "alone".to_string()
+    let groups = partitions::partition_changes(servers)
+        .into_iter()
+        .map(|(at, groups)| {
+            let letter = |server: usize| {
+                let group = groups.iter().position(|group| group.contains(&server))?;
+                let is_alone = groups[group].len() == 1;
+                Some(if is_alone {
+                    "alone".to_string()
+                } else {
+                    char::from(b'A' + group as u8).to_string()
+                })
+            };
+            let letters = (!groups.is_empty()).then(|| (0..servers.count).map(letter).collect());
+            let what = if groups.is_empty() {
+                "all connected".to_string()
             } else {
-                char::from(b'A' + group as u8).to_string()
-            })
-        };
-        let letters = (!groups.is_empty()).then(|| (0..servers.count).map(letter).collect());
-        let what = if groups.is_empty() {
-            "all connected".to_string()
-        } else {
-            story::divided(&groups)
-        };
-        Item::new(at, what, Kind::Groups { letters })
-    });
+                partitions::format_partition(&groups)
+            };
+            Item::new(at, what, Kind::Groups { letters })
+        });
     let mut all = [modes.collect::<Vec<_>>(), groups.collect()];
     for items in &mut all {
         let mut until = micros(case.end);

@@ -1,49 +1,42 @@
-//! What led to the end of a test, and why it has failed: for a terminal, as a log, and as a page.
+//! Explains why a test failed.
 //!
-//! | module | task |
-//! | --- | --- |
-//! | `exchange`, `entries` | what servers say to each other, in the terms of the paper's Figure 2 |
-//! | `clients` | what clients ask servers for |
-//! | `trace`, `read`, `case` | all that is known of a test that has ended, and what follows from it: everything below is made from it |
-//! | `verdict` | why it has failed |
-//! | `story`, `event`, `operation` | what happened before, in words |
-//! | `text`, `log_file`, `page` | the report for a terminal, the log, the page; `files`: where the last two are |
-//! | `lanes`, `messages`, `logs` | what the page draws |
-//! | `outcome` | a test, and how it ended: what the log and the page are about |
-//! | `run` | a simulated run, and the commands that make it again |
-//! | `sorted` | the map that judges use |
+//! The data flows in one direction:
+//!
+//! 1. A [`Recording`] is a snapshot of the `record` crate's data, with the RPCs decoded.
+//! 2. An [`Analysis`] adds the facts that follow from it, such as each server's term and role.
+//! 3. [`event_history()`] runs the checkers, each of which recognizes one kind of bug. The
+//!    resulting [`EventHistory`] holds their diagnosis and the events that led to the failure.
+//! 4. [`format_event_history`] formats these for the terminal. [`write_artifacts`] writes the log
+//!    file and the failure report, which is an HTML page.
+//!
+//! The crate also defines [`SimulatedRun`], the settings of a simulation, because failure messages
+//! include the commands that replay it.
 #![forbid(unsafe_code)]
 
-mod case;
-mod clients;
-mod entries;
-mod event;
-mod exchange;
-mod files;
+mod analysis;
+mod artifacts;
+mod compat;
+mod event_history;
 mod lanes;
 mod log_file;
 mod logs;
 mod messages;
-mod names;
-mod operation;
-mod outcome;
 mod page;
-mod read;
-mod run;
-#[cfg(test)]
-mod samples;
-mod sorted;
-mod story;
-mod text;
-mod trace;
-mod verdict;
+mod partitions;
+mod report_input;
+mod simulated_run;
+mod terminal;
 
-pub use case::Case;
-pub use exchange::appended;
-pub use files::{Drawing, draw};
-pub use outcome::Outcome;
-pub use run::{SimulatedRun, Stop, package, replay};
-pub use story::{Mistake, Story, of as story};
-pub use text::{TOO_LONG, WHY, head, list, operations, with_reason};
-pub use trace::Trace;
-pub use verdict::breaks_rule;
+pub use analysis::checkers::has_safety_violation;
+pub use analysis::decode::appended_entries;
+pub use analysis::inference::Analysis;
+pub use analysis::recording::Recording;
+pub use artifacts::{Artifacts, write_artifacts};
+pub use compat::*;
+pub use event_history::{EventHistory, Mistake, event_history};
+pub use report_input::ReportInput;
+pub use simulated_run::{DebuggerStop, SimulatedRun, package_name, replay_command};
+pub use terminal::{
+    DIAGNOSIS_PREFIX, TIMEOUT_MESSAGE_PREFIX, failure_summary, format_event_history,
+    format_operations, with_diagnosis,
+};

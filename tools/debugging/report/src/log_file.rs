@@ -1,16 +1,16 @@
 //! The log of a test as a file.
 
-use super::case::Case;
-use super::outcome::Outcome;
-use super::story::partitions;
+use super::partitions::partitions;
+use super::report_input::ReportInput;
+use crate::analysis::inference::Analysis;
 use lines::{LogLine, Who};
 use record::{Call, Life, Log, Seen};
 use std::time::Duration;
 
 /// The log as `RUST_LOG` would have printed it.
 pub(super) fn text(
-    case: &Case<'_>,
-    outcome: &Outcome<'_>,
+    case: &Analysis<'_>,
+    outcome: &ReportInput<'_>,
     Log {
         lines,
         dropped,
@@ -20,7 +20,7 @@ pub(super) fn text(
 ) -> String {
     let mut text = format!("# {} ({})\n", case.test.title, outcome.test);
     if let Some(run) = outcome.run {
-        let command = run.replay(outcome.test);
+        let command = run.replay_command(outcome.test);
         text += &format!(
             "# simulation, seed {}; this replays it:\n#   {command}\n",
             run.seed
@@ -53,13 +53,13 @@ pub(super) fn text(
 }
 
 /// What the test did, as lines in the order of their times: operations, crashes and partitions.
-fn events(case: &Case<'_>) -> Vec<LogLine> {
+fn events(case: &Analysis<'_>) -> Vec<LogLine> {
     let life = |Life { at, server, is_up }: &Life| {
         let what = if *is_up { "starts" } else { "crashes" };
         event(*at, Who::Server(*server), "test", what.to_string())
     };
     let groups = partitions(&case.servers).into_iter();
-    let groups = groups.map(|groups| event(groups.at, Who::Other, "network", groups.what));
+    let groups = groups.map(|groups| event(groups.at, Who::Other, "network", groups.description));
     let mut events: Vec<LogLine> = case.servers.lives.iter().map(life).chain(groups).collect();
     for Seen {
         call: Call { who, what, at },

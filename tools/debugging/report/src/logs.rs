@@ -8,8 +8,9 @@
 #[cfg(test)]
 mod truth;
 
-use super::case::{Case, News};
-use super::exchange::{Asks, Exchange};
+use crate::analysis::inference::Analysis;
+use crate::analysis::raft_rpc::{RaftRpc, RpcKind};
+use crate::analysis::server_events::{ServerEvent, ServerEventKind};
 use record::{Mark, Step};
 use serde_json::{Value, json};
 use std::collections::HashMap;
@@ -58,7 +59,7 @@ struct Known<'a> {
     at: HashMap<u64, Vec<Entry>>,
 }
 
-pub(super) fn replay(case: &Case<'_>) -> Logs {
+pub(super) fn replay(case: &Analysis<'_>) -> Logs {
     let mut known = Known {
         list: vec![(None, "")],
         at: HashMap::new(),
@@ -68,40 +69,47 @@ pub(super) fn replay(case: &Case<'_>) -> Logs {
     let mut brought: HashMap<usize, Vec<Entry>> = HashMap::new();
     let mut changes = Vec::new();
     // Of indexes that are not those of the tests, nobody knows which entries they mean.
-    let has_indexes = case.counts_as_tests();
+    let has_indexes = case.indexes_match_tests();
     let has_starts = case
         .servers
         .marks
         .iter()
         .any(|mark| matches!(mark.step, Step::Started(_)));
-    let place = |one: &Exchange| {
+    let place = |one: &RaftRpc| {
         one.index.filter(|before| {
-            has_indexes && one.is_leaders() && before + one.count.unwrap_or(0) <= MOST
+            has_indexes && one.is_from_leader() && before + one.entry_count.unwrap_or(0) <= MOST
         })
     };
-    for &(at, server, news) in case.news() {
+    for &ServerEvent {
+        at,
+        server,
+        kind: news,
+    } in case.server_events()
+    {
         let mut log = std::mem::take(&mut logs[server]);
         let before = log.state();
         log.same = log.entries.len();
         match news {
-            News::Lives(false) => {}
-            News::Lives(true) => (log.commit, log.applied) = (log.snapshot, log.snapshot),
-            News::Did(mark) => match mark.step {
+            ServerEventKind::Crashed => {}
+            ServerEventKind::Started => (log.commit, log.applied) = (log.snapshot, log.snapshot),
+            ServerEventKind::Command(mark) => match mark.step {
                 Step::Started(term) => log.start(mark, term, &mut known),
                 Step::Applied => log.apply(mark, &mut known),
             },
-            News::Sent(one) => {
+            ServerEventKind::SentRequest(one) => {
                 if let Some(before) = place(one) {
                     brought.insert(one.number, log.send(one, before, &mut known));
-                } else if case.names.may_bring(one) && (log.entries.is_empty() || !has_starts) {
+                } else if case.naming.may_carry_entries(one)
+                    && (log.entries.is_empty() || !has_starts)
+                {
                     // It has entries, and nobody knows where.
                     log.open = MOST;
                 }
             }
-            News::Heard(one) => log.count(one, &logs, &known),
-            News::Got(one) if one.answer_life.is_some() => {}
-            News::Got(one) | News::Answered(one)
-                if place(one).is_some() || case.names.may_bring(one) =>
+            ServerEventKind::ReceivedReply(one) => log.count(one, &logs, &known),
+            ServerEventKind::ReceivedRequest(one) if one.receiver_incarnation.is_some() => {}
+            ServerEventKind::ReceivedRequest(one) | ServerEventKind::SentReply(one)
+                if place(one).is_some() || case.naming.may_carry_entries(one) =>
             {
                 let entries = place(one).map(|before| {
                     // Nobody was left to know what a server that had crashed still sent.
@@ -113,7 +121,7 @@ pub(super) fn replay(case: &Case<'_>) -> Logs {
                 });
                 log.answer(one, entries, &logs[one.from], &mut known);
             }
-            News::Got(_) | News::Answered(_) => {}
+            ServerEventKind::ReceivedRequest(_) | ServerEventKind::SentReply(_) => {}
         }
         let after = log.state();
         if after != before || log.same < log.entries.len() {
@@ -132,7 +140,7 @@ pub(super) fn replay(case: &Case<'_>) -> Logs {
         }
         logs[server] = log;
     }
-    let mut unclear = case.names.cures.clone();
+    let mut unclear = case.naming.hints.clone();
     if !has_indexes {
         unclear.push("Leaders send other indexes than start() has returned".to_string());
     }
@@ -291,7 +299,7 @@ impl Log {
     }
 
     /// A leader has what it sends. Returns the entries of an append, which follow the one at `before`.
-    fn send<'a>(&mut self, one: &'a Exchange, before: u64, known: &mut Known<'a>) -> Vec<Entry> {
+    fn send<'a>(&mut self, one: &'a RaftRpc, before: u64, known: &mut Known<'a>) -> Vec<Entry> {
         self.term = self.term.max(one.term);
         // Of an entry in its snapshot, a leader may say that it is of term 0.
         if let Some(term) = one
@@ -300,7 +308,7 @@ impl Log {
         {
             self.lead(before, Some(term), "", known);
         }
-        if one.asks == Asks::Snapshot {
+        if one.kind == RpcKind::Snapshot {
             self.install(before);
             return Vec::new();
         }
@@ -311,7 +319,7 @@ impl Log {
                 .get(i as usize)
                 .map_or((None, ""), |(term, command)| (*term, &**command))
         };
-        let entries = (0..one.count.unwrap_or(0)).map(|i| (before + 1 + i, entry(i)));
+        let entries = (0..one.entry_count.unwrap_or(0)).map(|i| (before + 1 + i, entry(i)));
         entries
             .map(|(index, (term, command))| self.lead(index, term, command, known))
             .collect()
@@ -324,10 +332,10 @@ impl Log {
     }
 
     /// Commits what a majority has confirmed of the leader's own term.
-    fn count(&mut self, one: &Exchange, logs: &[Log], known: &Known<'_>) {
+    fn count(&mut self, one: &RaftRpc, logs: &[Log], known: &Known<'_>) {
         let Some(last) = one
-            .last()
-            .filter(|_| one.asks == Asks::Append && one.is_accepted())
+            .last_index()
+            .filter(|_| one.kind == RpcKind::Append && one.is_accepted())
         else {
             return;
         };
@@ -345,7 +353,7 @@ impl Log {
     /// tells.
     fn answer<'a>(
         &mut self,
-        one: &'a Exchange,
+        one: &'a RaftRpc,
         brought: Option<(u64, Vec<Entry>)>,
         leader: &Log,
         known: &mut Known<'a>,
@@ -356,9 +364,11 @@ impl Log {
             return;
         }
         self.term = self.term.max(one.term);
-        let is_accepted = one.asks == Asks::Snapshot || one.is_granted == Some(true);
+        let is_accepted = one.kind == RpcKind::Snapshot || one.is_granted == Some(true);
         match brought {
-            Some((before, _)) if one.answer_life.is_some() && one.is_granted == Some(false) => {
+            Some((before, _))
+                if one.receiver_incarnation.is_some() && one.is_granted == Some(false) =>
+            {
                 // The log lacks the entry before, although it was known to have it.
                 let own = known.list[self.get(before) as usize].0;
                 if before > self.commit && own.is_some() && own == one.index_term {
@@ -366,11 +376,11 @@ impl Log {
                 }
             }
             Some((before, entries))
-                if one.answer_life.is_some() && one.term.is_some() && is_accepted =>
+                if one.receiver_incarnation.is_some() && one.term.is_some() && is_accepted =>
             {
                 self.accept(one, before, &entries, leader, known);
             }
-            Some((before, entries)) if one.asks == Asks::Append => {
+            Some((before, entries)) if one.kind == RpcKind::Append => {
                 let last = before + entries.len() as u64;
                 let is_new = |(index, entry): &(u64, Entry)| {
                     known.are_same(self.get(*index), *entry) != Some(true)
@@ -380,7 +390,7 @@ impl Log {
                     self.forget(index, last);
                 }
             }
-            _ if one.answer_life.is_some() && one.is_granted == Some(false) => {}
+            _ if one.receiver_incarnation.is_some() && one.is_granted == Some(false) => {}
             _ => self.forget(self.applied + 1, MOST),
         }
     }
@@ -388,14 +398,14 @@ impl Log {
     /// Changes the log as Figure 2 says, or Figure 13.
     fn accept<'a>(
         &mut self,
-        one: &'a Exchange,
+        one: &'a RaftRpc,
         before: u64,
         entries: &[Entry],
         leader: &Log,
         known: &mut Known<'a>,
     ) {
         let last = before + entries.len() as u64;
-        let is_snapshot = one.asks == Asks::Snapshot;
+        let is_snapshot = one.kind == RpcKind::Snapshot;
         if is_snapshot && before > self.snapshot {
             let entry = known.entry(before, one.index_term.filter(|term| *term > 0), "");
             let is_same = known.are_same(self.get(before), entry);
@@ -457,13 +467,13 @@ impl Log {
 
 #[cfg(test)]
 mod tests {
-    use super::super::samples::sample;
     use super::*;
+    use crate::analysis::test_fixtures::recording_from_script;
 
     #[test]
     fn a_late_answer_brings_no_replaced_entry_back() {
         let script = "10 0>1 append 3 1/1 [3,3] yes; 20 0>1 append 3 3/3 yes ~20; 30 2>1 append 6 1/1 [2] yes";
-        let changes = replay(&Case::of(&sample(script))).changes;
+        let changes = replay(&Analysis::new(&recording_from_script(script))).changes;
         let last = changes.iter().rfind(|change| change[1] == 1).unwrap();
         assert_eq!(
             (&last[0], &last[2], last[3].as_array().unwrap().len()),
@@ -473,9 +483,9 @@ mod tests {
 
     #[test]
     fn a_leader_whose_indexes_are_unknown_has_no_empty_log() {
-        let mut trace = sample("10 0>1 append 1 0/0 [1] yes");
-        trace.exchanges[0].index = None;
-        let changes = replay(&Case::of(&trace)).changes;
+        let mut trace = recording_from_script("10 0>1 append 1 0/0 [1] yes");
+        trace.rpcs[0].index = None;
+        let changes = replay(&Analysis::new(&trace)).changes;
         let open: Vec<Value> = changes
             .iter()
             .filter(|change| change[7] == 1)
@@ -492,7 +502,7 @@ mod tests {
                       30 1>2 append 0 1/1 [2,2] c1 yes; 40 1>2 append 0 1/1 [2] c2 yes; \
                       45 down 2; 50 up 2; 60 1>2 append 0 3/2 c2 no; 70 1>2 snapshot 0 6/2 yes; \
                       80 1>2 append 0 6/2 [2] c7 yes";
-        let logs = replay(&Case::of(&sample(script)));
+        let logs = replay(&Analysis::new(&recording_from_script(script)));
         let of_2: Vec<Value> = logs
             .changes
             .into_iter()

@@ -1,10 +1,10 @@
 //! The messages on the page. There can be hundreds of thousands, so that their times are one long list of numbers, and only
 //! those nearest to the failure have their contents on the page.
 
-use super::case::Case;
-use super::exchange::Asks;
 use super::lanes::{micros, server};
-use super::story::AT_ONCE;
+use super::partitions::SAME_EVENT_WINDOW;
+use crate::analysis::inference::Analysis;
+use crate::analysis::raft_rpc::RpcKind;
 use labrpc::Failure;
 use record::{Life, Messages, Rpc, Sender, Servers};
 use serde::Serialize;
@@ -57,7 +57,7 @@ struct Contents {
 }
 
 /// Draws the messages. The contents are those of RPCs that were sent at about the time `at`.
-pub(super) fn draw(messages: &Messages, case: &Case<'_>, at: Duration) -> Drawn {
+pub(super) fn draw(messages: &Messages, case: &Analysis<'_>, at: Duration) -> Drawn {
     let rpcs: Vec<&Rpc> = messages.iter().collect();
     let (mut parties, mut outcomes, mut columns) =
         (Numbered::default(), Numbered::default(), Vec::new());
@@ -72,8 +72,8 @@ pub(super) fn draw(messages: &Messages, case: &Case<'_>, at: Duration) -> Drawn 
         let outcome = to.as_ref().map_or(Outcome::default(), |to| {
             outcome(rpc, [&from, to], &case.servers)
         });
-        let exchange = case.exchange(number);
-        let heartbeat = exchange.is_some_and(|one| case.names.is_heartbeat(one));
+        let exchange = case.rpc(number);
+        let heartbeat = exchange.is_some_and(|one| case.naming.is_heartbeat(one));
         let sent = micros(rpc.sent());
         let since = |time: Option<Duration>| time.map_or(-1, |time| (micros(time) - sent) as i64);
         // Each with its name on the page. Times are microseconds; -1: never, or nobody. What few RPCs differ in belongs to `Outcome`.
@@ -109,9 +109,9 @@ pub(super) fn draw(messages: &Messages, case: &Case<'_>, at: Duration) -> Drawn 
     numbers.push(']');
     let (first, contents) = contents(messages, case, &rpcs, at);
     let votes = case
-        .exchanges
+        .rpcs
         .iter()
-        .filter(|one| matches!(one.asks, Asks::Vote | Asks::Trial));
+        .filter(|one| matches!(one.kind, RpcKind::Vote | RpcKind::PreVote));
     Drawn {
         numbers,
         columns,
@@ -217,7 +217,7 @@ fn crash(rpc: &Rpc, servers: &Servers) -> Option<String> {
         .into_iter()
         .chain(rpc.ended())
         .min()
-        .map_or(Duration::MAX, |at| at + AT_ONCE);
+        .map_or(Duration::MAX, |at| at + SAME_EVENT_WINDOW);
     let is_it = |life: &&Life| {
         !life.is_up && ends.contains(&Some(life.server)) && (rpc.sent()..=stop).contains(&life.at)
     };
@@ -232,7 +232,7 @@ fn crash(rpc: &Rpc, servers: &Servers) -> Option<String> {
 /// The contents of the RPCs that are nearest to a time, and the number of the first of them.
 fn contents(
     messages: &Messages,
-    case: &Case<'_>,
+    case: &Analysis<'_>,
     rpcs: &[&Rpc],
     at: Duration,
 ) -> (usize, VecDeque<Contents>) {
@@ -243,9 +243,9 @@ fn contents(
             .map_or(Duration::MAX, |rpc| rpc.sent().abs_diff(at))
     };
     let describe = |number: usize| {
-        let first = case.exchange(number).and_then(|one| {
+        let first = case.rpc(number).and_then(|one| {
             // An append begins behind the entry that it follows.
-            Some(one.index? + u64::from(one.asks == Asks::Append))
+            Some(one.index? + u64::from(one.kind == RpcKind::Append))
         });
         Contents {
             args: messages.args(rpcs[number]),
@@ -275,23 +275,23 @@ fn contents(
 
 #[cfg(test)]
 mod tests {
-    use super::super::samples::MS;
     use super::*;
+    use crate::analysis::test_fixtures::MILLISECOND;
     use labrpc::Step;
 
     #[test]
     fn a_crash_is_named_that_cuts_an_rpc_off() {
         let mut messages = Messages::default();
         messages.end("0 to 1", Sender::Server(0));
-        let rpc = messages.send(10 * MS, "0 to 1", Some(1), "Raft.X", &[], None);
-        messages.happens(11 * MS, rpc, Step::Arrives);
-        messages.happens(20 * MS, rpc, Step::Fails(Failure::CutOff));
-        messages.happens(21 * MS, rpc, Step::Ends(false));
+        let rpc = messages.send(10 * MILLISECOND, "0 to 1", Some(1), "Raft.X", &[], None);
+        messages.happens(11 * MILLISECOND, rpc, Step::Arrives);
+        messages.happens(20 * MILLISECOND, rpc, Step::Fails(Failure::CutOff));
+        messages.happens(21 * MILLISECOND, rpc, Step::Ends(false));
         let said = |at: u32, server| {
             let rpc = messages.iter().next().unwrap();
             let mut servers = Servers::default();
             servers.live(Duration::ZERO, server, true);
-            servers.live(at * MS, server, false);
+            servers.live(at * MILLISECOND, server, false);
             outcome(rpc, ["server 0", "server 1"], &servers).what
         };
         let begin = "\u{2717} Cut off while server 1 handled it: server";

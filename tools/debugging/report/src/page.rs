@@ -5,11 +5,12 @@
 
 mod script;
 
-use super::case::Case;
-use super::event::{Event, Place};
 use super::lanes::{Lanes, micros};
-use super::outcome::Outcome;
-use super::{clients, logs, messages};
+use super::report_input::ReportInput;
+use super::{logs, messages};
+use crate::analysis::client_requests;
+use crate::analysis::event::{Anchor, Event};
+use crate::analysis::inference::Analysis;
 use record::{Finding, Focus, Log};
 use script::{PAGE, SCRIPT};
 use serde_json::{Value, json};
@@ -18,7 +19,7 @@ use serde_json::{Value, json};
 const LINES: usize = 30_000;
 
 /// The whole page.
-pub(super) fn html(case: &Case<'_>, outcome: &Outcome<'_>, kept: &Log) -> String {
+pub(super) fn html(case: &Analysis<'_>, outcome: &ReportInput<'_>, kept: &Log) -> String {
     let seed = outcome
         .run
         .map_or(String::new(), |run| format!(", seed {}", run.seed));
@@ -39,7 +40,7 @@ fn escaped(text: &str) -> String {
 }
 
 /// The data of the page, and the numbers of its messages.
-fn data(case: &Case<'_>, outcome: &Outcome<'_>, kept: &Log) -> (Value, String) {
+fn data(case: &Analysis<'_>, outcome: &ReportInput<'_>, kept: &Log) -> (Value, String) {
     let at = match case.focus {
         Some(Focus::Operation(id)) => case
             .operations
@@ -70,7 +71,7 @@ fn data(case: &Case<'_>, outcome: &Outcome<'_>, kept: &Log) -> (Value, String) {
             messages::draw(messages, case, at),
         )
     });
-    let ids = clients::ids(&case.requests).into_iter();
+    let ids = client_requests::client_ids(&case.requests).into_iter();
     let ids: Vec<_> = ids.map(|(id, client)| (id.to_string(), client)).collect();
     let logs = logs::replay(case);
     let data = json!({
@@ -79,13 +80,13 @@ fn data(case: &Case<'_>, outcome: &Outcome<'_>, kept: &Log) -> (Value, String) {
         "failed": outcome.has_failed,
         "message": outcome.message.trim(),
         // The commands that replay the run, and that stop it in a debugger if " AT=9.2006 SERVER=3" stands behind it.
-        "simulation": outcome.run.map(|run| json!({ "replay": run.replay(outcome.test), "debug": run.debug(outcome.test) })),
+        "simulation": outcome.run.map(|run| json!({ "replay": run.replay_command(outcome.test), "debug": run.debug_command(outcome.test) })),
         "end": micros(case.end),
         "remarks": remarks(case, outcome, kept, shown),
         // What the failure is about.
         "focus": case.focus.map(focus),
         "story": outcome.story.events.iter().map(event).collect::<Vec<Value>>(),
-        "storyLeftOut": outcome.story.left_out,
+        "storyLeftOut": outcome.story.omitted_events,
         // The number of the event that the failure comes from, or null.
         "cause": outcome.story.events.iter().position(|event| event.is_cause),
         "lanes": lanes,
@@ -115,15 +116,20 @@ fn finding(
 }
 
 /// What a reader of the page has to know about it, in sentences. `shown`: how many lines of the log the page has.
-fn remarks(case: &Case<'_>, outcome: &Outcome<'_>, kept: &Log, shown: usize) -> Vec<String> {
+fn remarks(
+    case: &Analysis<'_>,
+    outcome: &ReportInput<'_>,
+    kept: &Log,
+    shown: usize,
+) -> Vec<String> {
     let mut remarks = Vec::new();
     if let Some(run) = outcome.run {
-        let replay = run.replay(outcome.test);
+        let replay = run.replay_command(outcome.test);
         remarks.push(format!(
             "simulation, seed {}: all times are virtual. This replays it:\n  {replay}",
             run.seed
         ));
-        remarks.extend(run.play(outcome.test).map(|play| {
+        remarks.extend(run.play_command(outcome.test).map(|play| {
             format!("This opens it for steps of yours (crash a server, lose a message):\n  {play}")
         }));
     }
@@ -160,7 +166,7 @@ fn remarks(case: &Case<'_>, outcome: &Outcome<'_>, kept: &Log, shown: usize) -> 
             .filter(|(count, _)| *count > 0)
             .map(|(count, what)| format!("{count} {what}")),
     );
-    remarks.extend(case.silent.map(|(server, since)| {
+    remarks.extend(case.unresponsive.map(|(server, since)| {
         format!(
             "Server {server} has not answered get_state() since {:.6} s. The others were not asked from then on; a term with a question \
              mark is what their messages tell.",
@@ -182,25 +188,27 @@ fn focus(focus: Focus) -> Value {
 fn event(
     Event {
         at,
-        what,
-        place,
+        description: what,
+        anchor: place,
         index,
         ..
     }: &Event,
 ) -> Value {
     let place = match *place {
-        Place::Of(about) => focus(about),
-        Place::Start(server) => json!({ "kind": "up", "of": server }),
-        Place::Crash(server) => json!({ "kind": "down", "of": server }),
-        Place::Role(server) => json!({ "kind": "state", "of": server }),
-        Place::Silence(server) => json!({ "kind": "silent", "of": server }),
-        Place::Message(server) => json!({ "kind": "message", "of": server }),
+        Anchor::Focus(about) => focus(about),
+        Anchor::Start(server) => json!({ "kind": "up", "of": server }),
+        Anchor::Crash(server) => json!({ "kind": "down", "of": server }),
+        Anchor::Role(server) => json!({ "kind": "state", "of": server }),
+        Anchor::Unresponsive(server) => json!({ "kind": "silent", "of": server }),
+        Anchor::Message(server) => json!({ "kind": "message", "of": server }),
         // A message's key.
-        Place::Rpc(_, number, is_reply) => {
+        Anchor::Rpc {
+            number, is_reply, ..
+        } => {
             json!({ "kind": "rpc", "of": 2 * number + usize::from(is_reply) })
         }
-        Place::Groups => json!({ "kind": "groups" }),
-        Place::Network => json!({ "kind": "mode" }),
+        Anchor::Partition => json!({ "kind": "groups" }),
+        Anchor::Network => json!({ "kind": "mode" }),
     };
     json!({ "t": micros(*at), "what": what, "place": place, "index": index })
 }

@@ -1,11 +1,11 @@
 //! Whatever the fields of the RPCs are called, no row of the logs shows an entry that its server does not have, and none ends where its log
 //! goes on: servers that do what Figure 2 says, with names drawn from lists, are compared with what is replayed of them.
 
-use super::super::case::Case;
-use super::super::exchange::exchanges;
-use super::super::names::Names;
-use super::super::trace::Trace;
 use super::replay;
+use crate::analysis::decode::decode_rpcs;
+use crate::analysis::inference::Analysis;
+use crate::analysis::naming_hints::NamingHints;
+use crate::analysis::recording::Recording;
 use labgob::{Field, Scalar};
 use labrpc::{Failure, Fields, Step as Of};
 use rand::rngs::StdRng;
@@ -300,7 +300,7 @@ impl Run {
             .push((self.now, self.servers.clone().map(|server| server.log)));
     }
 
-    fn go(mut self) -> (Trace, Vec<(Duration, [Log; 3])>) {
+    fn go(mut self) -> (Recording, Vec<(Duration, [Log; 3])>) {
         for _ in 0..120 {
             let [one, other] = [0; 2].map(|_| self.random.random_range(0..3));
             match self.random.random_range(0..40) {
@@ -313,12 +313,12 @@ impl Run {
             }
             self.truth_is();
         }
-        let (exchanges, is_all) = exchanges(&self.messages, true);
-        let names = Names::of(&self.messages, &exchanges);
+        let (exchanges, is_all) = decode_rpcs(&self.messages, true);
+        let names = NamingHints::new(&self.messages, &exchanges);
         (
-            Trace {
-                names,
-                ..Trace::of(self.record, exchanges, is_all)
+            Recording {
+                naming: names,
+                ..Recording::new(self.record, exchanges, is_all)
             },
             self.truth,
         )
@@ -353,7 +353,7 @@ fn no_row_shows_an_entry_that_its_server_does_not_have() {
     let (mut shown, mut all) = ([0, 0], [0, 0]);
     for seed in 0..3000 {
         let (trace, truth) = Run::new(seed).go();
-        let logs = replay(&Case::of(&trace));
+        let logs = replay(&Analysis::new(&trace));
         for (at, servers) in truth {
             for (server, ((row, is_open), log)) in rows(&logs, at).iter().zip(&servers).enumerate()
             {
@@ -368,7 +368,7 @@ fn no_row_shows_an_entry_that_its_server_does_not_have() {
                     is_right && is_whole,
                     "seed {seed} ({names}), server {server} at {at:?}: shown {row:?} ({is_open}), but it has {log:?}"
                 );
-                let is_own = usize::from(!trace.names.cures.is_empty());
+                let is_own = usize::from(!trace.naming.hints.is_empty());
                 shown[is_own] += row.iter().filter(|entry| !entry.1.is_empty()).count();
                 all[is_own] += log.len();
             }

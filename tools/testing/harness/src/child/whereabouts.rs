@@ -141,12 +141,13 @@ pub(super) fn is_support(file: &str) -> bool {
 }
 
 /// What runs in each test, and is neither a test nor code under test.
-const TOOLS: [&str; 7] = [
+const TOOLS: [&str; 8] = [
     "tools/testing/cluster/src",
     "tools/cost/core/src",
     "tools/testing/harness/src",
     "tools/testing/history/src",
     "tools/testing/record/src",
+    "tools/debugging/judge/src",
     "tools/debugging/report/src",
     "tools/sim/src",
 ];

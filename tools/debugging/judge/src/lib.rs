@@ -1,0 +1,18 @@
+//! Raft's safety checkers, compiled with optimizations for `make hunt`.
+//!
+//! The hunt runs the safety checkers on each of its thousands of trials, so they must be fast. A
+//! failed test runs them only once, and optimizing `report` would make a student's first build a
+//! third longer. This crate therefore compiles the `analysis` module of `report` a second time,
+//! and the workspace's profile optimizes only this copy.
+//!
+//! The module is private here, so the compiler generates code only for the functions that
+//! [`has_safety_violation`] calls. As a library crate of its own, all of it would be optimized.
+#![forbid(unsafe_code)]
+
+#[path = "../../report/src/analysis/mod.rs"]
+#[allow(dead_code, reason = "the rest of the module is used by `report`")]
+mod analysis;
+mod compat;
+
+pub use analysis::checkers::has_safety_violation;
+pub use compat::*;

@@ -1,0 +1,21 @@
+//! Infers facts from the recording of a test, and diagnoses bugs from those facts.
+//!
+//! The `judge` crate compiles this directory too, so the code here may use only `labgob`, `record`
+//! and other modules under `crate::analysis`.
+
+pub(crate) mod checkers;
+pub(crate) mod client_requests;
+pub(crate) mod decode;
+mod entries;
+pub(crate) mod event;
+pub(crate) mod facts;
+pub(crate) mod inference;
+pub(crate) mod naming_hints;
+pub(crate) mod operation;
+pub(crate) mod raft_rpc;
+pub(crate) mod recording;
+pub(crate) mod roles;
+pub(crate) mod server_events;
+#[cfg(test)]
+pub(crate) mod test_fixtures;
+mod vec_map;

@@ -1,0 +1,146 @@
+//! Deprecated aliases for public items that were renamed.
+
+use crate::{
+    Analysis, Artifacts, DebuggerStop, EventHistory, Recording, ReportInput, SimulatedRun,
+};
+use labgob::Field;
+use record::Focus;
+use std::time::Duration;
+
+#[doc(hidden)]
+#[deprecated(note = "renamed to `Analysis`")]
+pub type Case<'a> = Analysis<'a>;
+
+#[doc(hidden)]
+#[deprecated(note = "renamed to `Artifacts`")]
+pub type Drawing = Artifacts;
+
+#[doc(hidden)]
+#[deprecated(note = "renamed to `ReportInput`")]
+pub type Outcome<'a> = ReportInput<'a>;
+
+#[doc(hidden)]
+#[deprecated(note = "renamed to `DebuggerStop`")]
+pub type Stop = DebuggerStop;
+
+#[doc(hidden)]
+#[deprecated(note = "renamed to `EventHistory`")]
+pub type Story = EventHistory;
+
+#[doc(hidden)]
+#[deprecated(note = "renamed to `Recording`")]
+pub type Trace = Recording;
+
+#[doc(hidden)]
+#[deprecated(note = "renamed to `TIMEOUT_MESSAGE_PREFIX`")]
+pub const TOO_LONG: &str = crate::TIMEOUT_MESSAGE_PREFIX;
+
+#[doc(hidden)]
+#[deprecated(note = "renamed to `DIAGNOSIS_PREFIX`")]
+pub const WHY: &str = crate::DIAGNOSIS_PREFIX;
+
+#[doc(hidden)]
+#[deprecated(note = "renamed to `appended_entries`")]
+pub fn appended(method: &str, args: Vec<Field>) -> (usize, usize) {
+    crate::appended_entries(method, args)
+}
+
+#[doc(hidden)]
+#[deprecated(note = "renamed to `has_safety_violation`")]
+pub fn breaks_rule() -> bool {
+    crate::has_safety_violation()
+}
+
+#[doc(hidden)]
+#[deprecated(note = "renamed to `write_artifacts`")]
+pub fn draw(analysis: &Analysis<'_>, input: &ReportInput<'_>) -> Artifacts {
+    crate::write_artifacts(analysis, input)
+}
+
+#[doc(hidden)]
+#[deprecated(note = "renamed to `failure_summary`")]
+pub fn head(message: &str) -> String {
+    crate::failure_summary(message)
+}
+
+#[doc(hidden)]
+#[deprecated(note = "renamed to `format_event_history`")]
+pub fn list(
+    analysis: &Analysis<'_>,
+    history: &EventHistory,
+    debug_command: Option<&str>,
+) -> String {
+    crate::format_event_history(analysis, history, debug_command)
+}
+
+#[doc(hidden)]
+#[deprecated(note = "renamed to `format_operations`")]
+pub fn operations() -> String {
+    crate::format_operations()
+}
+
+#[doc(hidden)]
+#[deprecated(note = "renamed to `package_name`")]
+pub fn package() -> Option<String> {
+    crate::package_name()
+}
+
+#[doc(hidden)]
+#[deprecated(note = "renamed to `replay_command`")]
+pub fn replay(package: &str, test_binary: &str, test: &str, seed: u64) -> String {
+    crate::replay_command(package, test_binary, test, seed)
+}
+
+#[doc(hidden)]
+#[deprecated(note = "renamed to `event_history`")]
+pub fn story(analysis: &Analysis<'_>, server_thread_failed: bool) -> EventHistory {
+    crate::event_history(analysis, server_thread_failed)
+}
+
+#[doc(hidden)]
+#[deprecated(note = "renamed to `with_diagnosis`")]
+pub fn with_reason(message: &str, history: &EventHistory) -> String {
+    crate::with_diagnosis(message, history)
+}
+
+impl<'a> Analysis<'a> {
+    #[doc(hidden)]
+    #[deprecated(note = "renamed to `new`")]
+    pub fn of(recording: &'a Recording) -> Analysis<'a> {
+        Analysis::new(recording)
+    }
+}
+
+impl Recording {
+    #[doc(hidden)]
+    #[deprecated(note = "renamed to `capture`")]
+    pub fn read(end: Duration, focus: Option<Focus>) -> Recording {
+        Recording::capture(end, focus)
+    }
+}
+
+impl SimulatedRun {
+    #[doc(hidden)]
+    #[deprecated(note = "renamed to `hunt_make_command`")]
+    pub fn by_make(&self, target: &str) -> Option<String> {
+        self.hunt_make_command(target)
+    }
+
+    #[doc(hidden)]
+    #[deprecated(note = "renamed to `debug_command`")]
+    pub fn debug(&self, test: &str) -> Option<String> {
+        self.debug_command(test)
+    }
+
+    #[doc(hidden)]
+    #[deprecated(note = "renamed to `play_command`")]
+    pub fn play(&self, test: &str) -> Option<String> {
+        self.play_command(test)
+    }
+
+    #[doc(hidden)]
+    #[deprecated(note = "renamed to `replay_command`")]
+    pub fn replay(&self, test: &str) -> String {
+        self.replay_command(test)
+    }
+}
