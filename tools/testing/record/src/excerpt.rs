@@ -1,42 +1,48 @@
-//! Long texts, shortened.
+//! Quotes strings, and shortens long ones.
 
-/// How many bytes of a text's beginning are kept.
-const HEAD: usize = 24;
+/// The number of bytes kept from the start of a long string.
+const HEAD_BYTES: usize = 24;
 
-/// How many bytes of a text's end are kept.
-const TAIL: usize = 56;
+/// The number of bytes kept from the end of a long string.
+const TAIL_BYTES: usize = 56;
 
-/// A text in quotes. A long text is shortened to its beginning and its end.
+/// The room to reserve for the quotes, the ellipsis and the byte count.
+const DECORATION_BYTES: usize = 32;
+
+/// Returns `text` in quotes. If it is long, its middle is left out and its length is added.
 pub fn excerpt(text: &str) -> String {
-    behind("", text)
+    prefixed_excerpt("", text)
 }
 
-/// `first`, and then the excerpt of a text.
-pub(crate) fn behind(first: &str, text: &str) -> String {
-    const OTHER_PARTS: usize = 32;
-    let bytes = text.len();
-    let mut told = String::with_capacity(first.len() + bytes.min(HEAD + TAIL) + OTHER_PARTS);
-    told.push_str(first);
-    if bytes <= HEAD + TAIL {
-        quote(text, &mut told);
-        return told;
+/// Returns `prefix` followed by the [`excerpt`] of `text`.
+pub(crate) fn prefixed_excerpt(prefix: &str, text: &str) -> String {
+    let len = text.len();
+    let capacity = prefix.len() + len.min(HEAD_BYTES + TAIL_BYTES) + DECORATION_BYTES;
+    let mut output = String::with_capacity(capacity);
+    output.push_str(prefix);
+    if len <= HEAD_BYTES + TAIL_BYTES {
+        push_quoted(text, &mut output);
+        return output;
     }
-    // A character that does not fit wholly into the head or into the tail is left out.
+    // A character that straddles either cut is left out.
     let is_boundary = |at: &usize| text.is_char_boundary(*at);
-    let head = (0..=HEAD).rev().find(is_boundary).unwrap_or(0);
-    let tail = (bytes - TAIL..bytes).find(is_boundary).unwrap_or(bytes);
-    quote(&text[..head], &mut told);
-    told.push_str(" ... ");
-    quote(&text[tail..], &mut told);
-    told + &format!(" ({bytes} bytes)")
+    let head_end = (0..=HEAD_BYTES).rfind(is_boundary).unwrap_or(0);
+    let tail_start = (len - TAIL_BYTES..len).find(is_boundary).unwrap_or(len);
+    push_quoted(&text[..head_end], &mut output);
+    output.push_str(" ... ");
+    push_quoted(&text[tail_start..], &mut output);
+    output + &format!(" ({len} bytes)")
 }
 
-/// Adds a text as `{:?}` writes it. The result of each get is quoted, and few need an escape.
-fn quote(text: &str, told: &mut String) {
+/// Appends `text` to `output` as `{:?}` would format it.
+///
+/// This runs for the result of every get, so it has a fast path for text that needs no escapes.
+fn push_quoted(text: &str, output: &mut String) {
     let is_plain = |byte: u8| matches!(byte, b' '..=b'~') && byte != b'"' && byte != b'\\';
-    match text.bytes().all(is_plain) {
-        true => told.extend(["\"", text, "\""]),
-        false => told.push_str(&format!("{text:?}")),
+    if text.bytes().all(is_plain) {
+        output.extend(["\"", text, "\""]);
+    } else {
+        output.push_str(&format!("{text:?}"));
     }
 }
 
@@ -45,11 +51,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_text_is_quoted_as_rust_does_it() {
+    fn excerpt_quotes_like_debug_and_shortens_long_text() {
         for text in ('\0'..'\u{200}').map(|c| format!("a{c}b")) {
             assert_eq!(excerpt(&text), format!("{text:?}"));
         }
-        let (head, tail) = ("h".repeat(HEAD), "\n".repeat(TAIL));
+        let head = "h".repeat(HEAD_BYTES);
+        let tail = "\n".repeat(TAIL_BYTES);
         assert_eq!(
             excerpt(&format!("{head}left out{tail}")),
             format!("{head:?} ... {tail:?} (88 bytes)")

@@ -1,98 +1,104 @@
-//! What the test does: the operations that are pending, and the last ones that ended.
+//! The history of client operations: those that are pending, and the latest ones that ended.
 
-use super::ring::Ring;
+use crate::ring::Ring;
 use std::collections::BTreeMap;
 use std::fmt;
 use std::time::Duration;
 
-/// How many ended operations the report of a test that hangs lists.
-const REPORTED: usize = 8;
+/// The number of ended operations that are listed when a test hangs.
+const RECENT_OPERATIONS: usize = 8;
 
-/// How many ended operations are kept for a picture: more than most tests have.
-const KEPT: usize = 60_000;
+/// The number of ended operations kept for a failure report. Most tests have fewer.
+const HISTORY_CAPACITY: usize = 60_000;
 
-/// The operations that are pending, and the newest that have ended.
+/// The pending client operations, and the latest ones that ended.
 pub struct Operations {
-    next: u64,
-    /// With whether no other operation was pending when it began.
-    pending: BTreeMap<u64, (Call, bool)>,
-    /// How many puts and appends were lone: no other operation was under way while they were.
+    next_id: u64,
+    pending: BTreeMap<u64, PendingOperation>,
+    /// The number of puts and appends that did not overlap with any other operation.
     pub lone_writes: usize,
-    ended: Ring<Seen>,
+    ended: Ring<HistoryEntry>,
 }
 
-/// What an operation does. Displays as the call: `put("x", "1")`.
+struct PendingOperation {
+    call: Invocation,
+    /// Whether no other operation was pending when this one began.
+    began_alone: bool,
+}
+
+/// The kind of a client operation, with its arguments. Displays as a call: `put("x", "1")`.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Deed {
-    /// Gets the value of this key.
+pub enum OpKind {
+    /// `get(key)`.
     Get(String),
-    /// Puts under this key this value.
+    /// `put(key, value)`.
     Put(String, String),
-    /// Appends to the value of this key this value.
+    /// `append(key, value)`.
     Append(String, String),
-    /// Anything else, in words.
+    /// Any other operation, described in words.
     Other(String),
 }
 
-impl Deed {
-    /// The key that it reads or writes.
+impl OpKind {
+    /// Returns the key that the operation reads or writes.
     pub fn key(&self) -> Option<&str> {
         match self {
-            Deed::Get(key) | Deed::Put(key, _) | Deed::Append(key, _) => Some(key),
-            Deed::Other(_) => None,
+            OpKind::Get(key) | OpKind::Put(key, _) | OpKind::Append(key, _) => Some(key),
+            OpKind::Other(_) => None,
         }
     }
 
-    /// The value that it writes.
-    pub fn written(&self) -> Option<&str> {
+    /// Returns the value of a put or an append.
+    pub fn written_value(&self) -> Option<&str> {
         match self {
-            Deed::Put(_, value) | Deed::Append(_, value) => Some(value),
-            Deed::Get(_) | Deed::Other(_) => None,
+            OpKind::Put(_, value) | OpKind::Append(_, value) => Some(value),
+            OpKind::Get(_) | OpKind::Other(_) => None,
         }
     }
 }
 
-impl fmt::Display for Deed {
+impl fmt::Display for OpKind {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Deed::Get(key) => write!(f, "get({key:?})"),
-            Deed::Put(key, value) => write!(f, "put({key:?}, {value:?})"),
-            Deed::Append(key, value) => write!(f, "append({key:?}, {value:?})"),
-            Deed::Other(what) => f.write_str(what),
+            OpKind::Get(key) => write!(f, "get({key:?})"),
+            OpKind::Put(key, value) => write!(f, "put({key:?}, {value:?})"),
+            OpKind::Append(key, value) => write!(f, "append({key:?}, {value:?})"),
+            OpKind::Other(description) => f.write_str(description),
         }
     }
 }
 
-impl<T: Into<String>> From<T> for Deed {
-    fn from(what: T) -> Deed {
-        Deed::Other(what.into())
+impl<T: Into<String>> From<T> for OpKind {
+    fn from(description: T) -> OpKind {
+        OpKind::Other(description.into())
     }
 }
 
-/// The beginning of an operation.
+/// The start of a client operation.
 #[derive(Clone)]
-pub struct Call {
-    /// The client: "client 3".
+pub struct Invocation {
+    /// The name of the client, such as "client 3".
     pub who: String,
-    /// What it does.
-    pub what: Deed,
-    /// The time of the call, since the test began.
+    /// The operation and its arguments.
+    pub what: OpKind,
+    /// When the operation was invoked, measured from the start of the test.
     pub at: Duration,
 }
 
-/// An operation that has ended, or is pending.
+/// A client operation's invocation, and its result if it has ended.
 #[derive(Clone)]
-pub struct Seen {
+pub struct HistoryEntry {
     /// The operation's [`id`](crate::Operation::id).
     pub id: u64,
-    /// The operation's beginning.
-    pub call: Call,
-    /// The result behind an arrow, and when it came. None: the operation is pending.
+    /// The start of the operation.
+    pub call: Invocation,
+    /// The result and the time of the return, or `None` if the operation is pending. The result is
+    /// formatted for display, as in `→ "x"`, and is empty if the operation returned no value.
     pub ret: Option<(String, Duration)>,
 }
 
-impl Seen {
-    /// Whether the operation has returned by then.
+impl HistoryEntry {
+    /// Returns whether the operation ended at or before `time`.
     pub fn ends_before(&self, time: Duration) -> bool {
         self.ret.as_ref().is_some_and(|(_, end)| *end <= time)
     }
@@ -101,105 +107,99 @@ impl Seen {
 impl Operations {
     pub(crate) const fn new() -> Operations {
         Operations {
-            next: 0,
+            next_id: 0,
             pending: BTreeMap::new(),
             lone_writes: 0,
-            ended: Ring::new(REPORTED),
+            ended: Ring::new(RECENT_OPERATIONS),
         }
     }
 
-    /// From now on, keeps as many ended operations as a picture needs.
-    pub(crate) fn keep_many(&mut self) {
-        self.ended = Ring::new(KEPT);
+    /// Starts keeping as many ended operations as a failure report needs. Forgets earlier ones.
+    pub(crate) fn keep_full_history(&mut self) {
+        self.ended = Ring::new(HISTORY_CAPACITY);
     }
 
-    /// Notes that an operation begins, and returns its id.
-    pub(crate) fn begin(&mut self, call: Call) -> u64 {
-        let id = self.next;
-        self.next += 1;
-        self.pending.insert(id, (call, self.pending.is_empty()));
+    /// Records the start of an operation, and returns its ID.
+    pub(crate) fn begin(&mut self, call: Invocation) -> u64 {
+        let id = self.next_id;
+        self.next_id += 1;
+        let began_alone = self.pending.is_empty();
+        self.pending
+            .insert(id, PendingOperation { call, began_alone });
         id
     }
 
-    /// Notes that an operation ends, and returns its beginning.
-    pub(crate) fn end(&mut self, id: u64, result: String, at: Duration) -> Option<&Call> {
-        let (call, began_alone) = self.pending.remove(&id)?;
-        self.lone_writes +=
-            usize::from(began_alone && self.next == id + 1 && call.what.written().is_some());
-        self.ended.push(Seen {
+    /// Records the end of an operation, and returns its invocation.
+    pub(crate) fn end(&mut self, id: u64, result: String, at: Duration) -> Option<&Invocation> {
+        let PendingOperation { call, began_alone } = self.pending.remove(&id)?;
+        let is_newest = self.next_id == id + 1;
+        if began_alone && is_newest && call.what.written_value().is_some() {
+            self.lone_writes += 1;
+        }
+        self.ended.push(HistoryEntry {
             id,
             call,
             ret: Some((result, at)),
         });
-        self.ended.iter().last().map(|ended| &ended.call)
+        self.ended.iter().last().map(|entry| &entry.call)
     }
 
     pub(crate) fn is_pending(&self, id: u64) -> bool {
         self.pending.contains_key(&id)
     }
 
-    /// The last operation of a client: one that is pending, or the last that ended.
-    pub(crate) fn last_of(&self, who: &str) -> Option<u64> {
-        let pending = self
-            .pending
-            .iter()
-            .rev()
-            .find(|(_, (call, _))| call.who == who)
-            .map(|(id, _)| *id);
-        pending.or_else(|| {
-            self.ended
-                .iter()
-                .rev()
-                .find(|ended| ended.call.who == who)
-                .map(|ended| ended.id)
-        })
+    /// Returns the ID of the client's newest pending operation or, if it has none, of its last
+    /// ended one.
+    pub(crate) fn latest_by_client(&self, client: &str) -> Option<u64> {
+        for (id, pending) in self.pending.iter().rev() {
+            if pending.call.who == client {
+                return Some(*id);
+            }
+        }
+        let entry = self.ended.iter().rfind(|entry| entry.call.who == client)?;
+        Some(entry.id)
     }
 
-    /// When an operation ended. None: it has not, or is no longer kept.
+    /// Returns when an operation ended, or `None` if it is pending or has been dropped.
     pub fn ended_at(&self, id: u64) -> Option<Duration> {
-        self.ended
-            .iter()
-            .rev()
-            .find(|ended| ended.id == id)?
-            .ret
-            .as_ref()
-            .map(|(_, at)| *at)
+        let entry = self.ended.iter().rfind(|entry| entry.id == id)?;
+        entry.ret.as_ref().map(|(_, at)| *at)
     }
 
-    /// The operation that has been pending for the longest time.
+    /// Returns the ID of the operation that has been pending the longest.
     pub fn oldest_pending(&self) -> Option<u64> {
         self.pending.keys().next().copied()
     }
 
-    /// The pending operations, the oldest first.
-    pub fn pending(&self) -> impl Iterator<Item = &Call> {
-        self.pending.values().map(|(call, _)| call)
+    /// Iterates over the pending operations, oldest first.
+    pub fn pending(&self) -> impl Iterator<Item = &Invocation> {
+        self.pending.values().map(|pending| &pending.call)
     }
 
-    /// The last operations that ended, the oldest first: enough for a report.
-    pub fn last_ended(&self) -> impl Iterator<Item = &Seen> {
-        let surplus = self.ended.iter().len().saturating_sub(REPORTED);
-        self.ended.iter().skip(surplus)
+    /// Iterates over the last few operations that ended, oldest first.
+    pub fn recently_ended(&self) -> impl Iterator<Item = &HistoryEntry> {
+        let older = self.ended.iter().len().saturating_sub(RECENT_OPERATIONS);
+        self.ended.iter().skip(older)
     }
 
-    /// All operations that are kept or pending, in the order of their calls.
-    pub fn seen(&self) -> Vec<Seen> {
-        let pending = self.pending.iter().map(|(id, (call, _))| Seen {
+    /// Returns all pending operations and all ended ones that are still kept, in invocation order.
+    pub fn history(&self) -> Vec<HistoryEntry> {
+        let pending = self.pending.iter().map(|(id, pending)| HistoryEntry {
             id: *id,
-            call: call.clone(),
+            call: pending.call.clone(),
             ret: None,
         });
-        let mut seen: Vec<Seen> = self.ended.iter().cloned().chain(pending).collect();
-        seen.sort_by_key(|operation| operation.id);
-        seen
+        let mut history: Vec<HistoryEntry> = self.ended.iter().cloned().chain(pending).collect();
+        history.sort_by_key(|entry| entry.id);
+        history
     }
 
-    /// How many operations have ended.
-    pub fn ended(&self) -> u64 {
-        self.next - self.pending.len() as u64
+    /// Returns the number of operations that have ended, including the dropped ones.
+    pub fn ended_count(&self) -> u64 {
+        self.next_id - self.pending.len() as u64
     }
 
-    /// How many operations are no longer kept.
+    /// Returns the number of ended operations that were dropped to make room.
     pub fn dropped(&self) -> u64 {
         self.ended.dropped()
     }
@@ -209,31 +209,33 @@ impl Operations {
 mod tests {
     use super::*;
 
+    fn begin_at_time_zero(operations: &mut Operations, kind: OpKind) -> u64 {
+        operations.begin(Invocation {
+            who: "client 0".to_string(),
+            what: kind,
+            at: Duration::ZERO,
+        })
+    }
+
+    fn end_at_time_zero(operations: &mut Operations, id: u64) {
+        operations.end(id, String::new(), Duration::ZERO);
+    }
+
     #[test]
-    fn a_write_is_lone_if_no_other_operation_overlaps_it() {
+    fn lone_writes_counts_only_writes_that_overlap_no_other_operation() {
         let mut operations = Operations::new();
-        let begin = |operations: &mut Operations, what: Deed| {
-            operations.begin(Call {
-                who: "client 0".to_string(),
-                what,
-                at: Duration::ZERO,
-            })
-        };
-        let write = || Deed::Put("k".to_string(), "v".to_string());
-        let end =
-            |operations: &mut Operations, id| _ = operations.end(id, String::new(), Duration::ZERO);
-        let (first, second) = (
-            begin(&mut operations, write()),
-            begin(&mut operations, write()),
-        );
-        [first, second]
-            .into_iter()
-            .for_each(|id| end(&mut operations, id));
-        let read = begin(&mut operations, Deed::Get("k".to_string()));
-        end(&mut operations, read);
+        let put = || OpKind::Put("k".to_string(), "v".to_string());
+
+        let first = begin_at_time_zero(&mut operations, put());
+        let second = begin_at_time_zero(&mut operations, put());
+        end_at_time_zero(&mut operations, first);
+        end_at_time_zero(&mut operations, second);
+        let read = begin_at_time_zero(&mut operations, OpKind::Get("k".to_string()));
+        end_at_time_zero(&mut operations, read);
         assert_eq!(operations.lone_writes, 0);
-        let alone = begin(&mut operations, write());
-        end(&mut operations, alone);
+
+        let alone = begin_at_time_zero(&mut operations, put());
+        end_at_time_zero(&mut operations, alone);
         assert_eq!(operations.lone_writes, 1);
     }
 }

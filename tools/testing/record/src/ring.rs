@@ -1,54 +1,54 @@
-//! A list that keeps only its newest items.
+//! A ring buffer that counts the items it drops.
 
-use std::collections::VecDeque;
+use std::collections::{VecDeque, vec_deque};
 
-/// A list that keeps only its newest items.
+/// A list of bounded length. When it is full, adding an item drops the oldest one.
 #[derive(Clone)]
 pub struct Ring<T> {
     items: VecDeque<T>,
-    limit: usize,
+    capacity: usize,
     dropped: u64,
 }
 
 impl<T> Ring<T> {
-    /// Keeps at most `limit` items.
-    pub(crate) const fn new(limit: usize) -> Ring<T> {
+    /// Creates an empty buffer that keeps at most `capacity` items.
+    pub(crate) const fn new(capacity: usize) -> Ring<T> {
         Ring {
             items: VecDeque::new(),
-            limit,
+            capacity,
             dropped: 0,
         }
     }
 
     pub(crate) fn push(&mut self, item: T) {
-        if self.items.len() == self.limit {
+        if self.items.len() == self.capacity {
             self.items.pop_front();
             self.dropped += 1;
         }
         self.items.push_back(item);
     }
 
-    /// The newest item.
+    /// Returns the newest item.
     pub(crate) fn last_mut(&mut self) -> Option<&mut T> {
         self.items.back_mut()
     }
 
-    /// From the oldest to the newest.
-    pub fn iter(&self) -> std::collections::vec_deque::Iter<'_, T> {
+    /// Iterates from the oldest item to the newest.
+    pub fn iter(&self) -> vec_deque::Iter<'_, T> {
         self.items.iter()
     }
 
-    /// As [`iter`](Ring::iter), to change them.
-    pub(crate) fn iter_mut(&mut self) -> std::collections::vec_deque::IterMut<'_, T> {
+    /// Iterates mutably from the oldest item to the newest.
+    pub(crate) fn iter_mut(&mut self) -> vec_deque::IterMut<'_, T> {
         self.items.iter_mut()
     }
 
-    /// How many items there have ever been.
-    pub(crate) fn count(&self) -> u64 {
+    /// Returns the number of items ever pushed, including the dropped ones.
+    pub(crate) fn total_pushed(&self) -> u64 {
         self.dropped + self.items.len() as u64
     }
 
-    /// How many items are no longer kept.
+    /// Returns the number of items that were dropped to make room.
     pub fn dropped(&self) -> u64 {
         self.dropped
     }

@@ -1,0 +1,308 @@
+//! Parses steps from text.
+
+use super::action::{Action, CrashPoint, Endpoint, Verb};
+use super::steps::{InvalidStep, Step, Steps};
+use labrpc::Fate;
+use std::str::FromStr;
+use std::time::Duration;
+
+/// The maximum number of steps in a run.
+const MAX_STEPS: usize = 200;
+
+/// The largest time or duration in a step. Every test has ended by then.
+const MAX_STEP_TIME: Duration = Duration::from_secs(120);
+
+/// The maximum length of a key or a value.
+const MAX_WORD_BYTES: usize = 24;
+
+/// The largest number that identifies a server or a client.
+const MAX_NODE_NUMBER: usize = 99;
+
+/// The largest cluster that a `servers` step can request.
+const MAX_CLUSTER_SIZE: usize = 9;
+
+/// An error message quotes at most this much of an invalid step.
+const MAX_QUOTED_CHARS: usize = 80;
+
+/// The syntax of every action, as listed in error messages and in `docs/play.md`. Uppercase words
+/// are placeholders.
+pub const STEP_SYNTAX: [&str; 26] = [
+    "crash N",
+    "crash N before a save",
+    "crash N after a save",
+    "crash N after a reply",
+    "crash N after a request",
+    "restart N",
+    "cut N",
+    "join N",
+    "split N N | N N N",
+    "block FROM TO | FROM TO",
+    "heal",
+    "cut client CLIENT from N N",
+    "join client CLIENT",
+    "elect N",
+    "pause N SECONDS",
+    "stall N SECONDS",
+    "lose FROM TO",
+    "hold FROM TO SECONDS",
+    "hold FROM TO SECONDS given up",
+    "slow FROM TO SECONDS",
+    "start N COMMAND",
+    "put CLIENT KEY VALUE",
+    "append CLIENT KEY VALUE",
+    "get CLIENT KEY",
+    "servers N",
+    "wait",
+];
+
+impl FromStr for Steps {
+    type Err = InvalidStep;
+
+    /// Parses steps that are separated by semicolons or newlines, and sorts them by time.
+    fn from_str(text: &str) -> Result<Steps, InvalidStep> {
+        let mut steps: Vec<Step> = Vec::new();
+        for step in text.split([';', '\n']).map(str::trim) {
+            if !step.is_empty() {
+                steps.push(step.parse()?);
+            }
+        }
+        if let Some(first_excess) = steps.get(MAX_STEPS) {
+            return Err(InvalidStep {
+                step: first_excess.to_string(),
+                reason: format!("a run has at most {MAX_STEPS} steps"),
+            });
+        }
+        steps.sort_by_key(|step| step.at);
+        Ok(Steps(steps))
+    }
+}
+
+impl TryFrom<String> for Steps {
+    type Error = InvalidStep;
+
+    fn try_from(text: String) -> Result<Steps, InvalidStep> {
+        text.parse()
+    }
+}
+
+impl FromStr for Step {
+    type Err = InvalidStep;
+
+    fn from_str(text: &str) -> Result<Step, InvalidStep> {
+        parse_step(text).ok_or_else(|| InvalidStep {
+            step: text.chars().take(MAX_QUOTED_CHARS).collect(),
+            reason: format!(
+                "`;` separates steps, and a step is a time in seconds (up to {}), and one of: {}. \
+                 A KEY or a VALUE has up to {MAX_WORD_BYTES} letters, digits, `-`, `_` and `.`",
+                MAX_STEP_TIME.as_secs(),
+                STEP_SYNTAX.join(", ")
+            ),
+        })
+    }
+}
+
+fn parse_step(text: &str) -> Option<Step> {
+    let words: Vec<&str> = text.split_whitespace().collect();
+    let (time, action) = words.split_first()?;
+    Some(Step {
+        at: parse_seconds(time)?,
+        act: parse_action(action)?,
+    })
+}
+
+/// Parses the words that follow a step's time.
+fn parse_action(words: &[&str]) -> Option<Action> {
+    let is_separator = |word: &&str| *word == "|";
+    Some(match *words {
+        ["crash", server] => Action::Crash(parse_number(server)?),
+        ["crash", server, ref point @ ..] => Action::CrashAt(
+            parse_number(server)?,
+            CrashPoint::from_name(&point.join(" "))?,
+        ),
+        ["restart", server] => Action::Restart(parse_number(server)?),
+        ["cut", server] => Action::Cut(parse_number(server)?),
+        ["join", server] => Action::Join(parse_number(server)?),
+        ["split", ref groups @ ..] => {
+            let groups = groups.split(is_separator).map(parse_server_list);
+            Action::Split(groups.collect::<Option<_>>()?)
+        }
+        ["block", ref pairs @ ..] => {
+            let pairs = pairs.split(is_separator).map(parse_server_pair);
+            Action::Block(pairs.collect::<Option<_>>()?)
+        }
+        ["heal"] => Action::Heal,
+        ["cut", "client", client, "from", ref servers @ ..] => {
+            Action::CutClient(parse_number(client)?, parse_server_list(servers)?)
+        }
+        ["join", "client", client] => Action::CutClient(parse_number(client)?, Vec::new()),
+        ["elect", server] => Action::Elect(parse_number(server)?),
+        ["pause", server, time] => Action::Pause(parse_number(server)?, parse_seconds(time)?),
+        ["stall", server, time] => Action::Stall(parse_number(server)?, parse_seconds(time)?),
+        ["slow", from, to, delay] => Action::Slow(
+            parse_number(from)?,
+            parse_number(to)?,
+            parse_seconds(delay)?,
+        ),
+        ["lose", from, to] => parse_message_fault(from, to, Fate::Lost)?,
+        ["hold", from, to, delay] => {
+            parse_message_fault(from, to, Fate::Late(parse_seconds(delay)?))?
+        }
+        ["hold", from, to, delay, "given", "up"] => {
+            parse_message_fault(from, to, Fate::GivenUp(parse_seconds(delay)?))?
+        }
+        ["start", server, command] => Action::Start(parse_number(server)?, command.parse().ok()?),
+        ["put", client, key, value] => parse_client_operation(client, Verb::Put, key, value)?,
+        ["append", client, key, value] => parse_client_operation(client, Verb::Append, key, value)?,
+        ["get", client, key] => parse_client_operation(client, Verb::Get, key, "")?,
+        ["servers", count] => match parse_number(count)? {
+            count @ 1..=MAX_CLUSTER_SIZE => Action::Servers(count),
+            _ => return None,
+        },
+        ["wait"] => Action::Wait,
+        _ => return None,
+    })
+}
+
+fn parse_message_fault(from: &str, to: &str, fate: Fate) -> Option<Action> {
+    Some(Action::Decide(
+        parse_endpoint(from)?,
+        parse_endpoint(to)?,
+        fate,
+    ))
+}
+
+fn parse_client_operation(client: &str, verb: Verb, key: &str, value: &str) -> Option<Action> {
+    let client = parse_number(client)?;
+    let key = parse_key_or_value(key)?;
+    let value = parse_key_or_value(value)?;
+    Some(Action::Operate(client, verb, key, value))
+}
+
+fn parse_seconds(text: &str) -> Option<Duration> {
+    let time = Duration::try_from_secs_f64(text.parse().ok()?).ok()?;
+    (time <= MAX_STEP_TIME).then_some(time)
+}
+
+/// Parses the number of a server or a client.
+fn parse_number(text: &str) -> Option<usize> {
+    let number = text.parse().ok()?;
+    (number <= MAX_NODE_NUMBER).then_some(number)
+}
+
+fn parse_endpoint(text: &str) -> Option<Endpoint> {
+    match text {
+        "client" => Some(Endpoint::Client),
+        _ => parse_number(text).map(Endpoint::Server),
+    }
+}
+
+/// Parses one or more server numbers.
+fn parse_server_list(words: &[&str]) -> Option<Vec<usize>> {
+    if words.is_empty() {
+        return None;
+    }
+    words.iter().map(|word| parse_number(word)).collect()
+}
+
+fn parse_server_pair(words: &[&str]) -> Option<(usize, usize)> {
+    match *words {
+        [from, to] => Some((parse_number(from)?, parse_number(to)?)),
+        _ => None,
+    }
+}
+
+/// Accepts only short words that need no quoting, in a shell or anywhere else.
+fn parse_key_or_value(text: &str) -> Option<String> {
+    let is_plain = text
+        .chars()
+        .all(|c| c.is_ascii_alphanumeric() || "-_.".contains(c));
+    (is_plain && text.len() <= MAX_WORD_BYTES).then(|| text.to_string())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn parse_error_message(text: &str) -> String {
+        text.parse::<Steps>().unwrap_err().to_string()
+    }
+
+    #[test]
+    fn steps_round_trip_through_text() {
+        let text = "0 servers 5; 0.25 start 1 -17; 1.000000001 crash 1; 1.2 crash 2 before a save; \
+                    1.5 restart 1; 1.5 cut 0; 2 join 0; 2.1 split 0 1 | 2 3 4; 2.2 heal; \
+                    2.2 elect 2; 2.2 block 0 1 | 1 0 | 2 0; 2.2 cut client 1 from 0 2; \
+                    2.2 join client 1; 2.25 pause 3 1; 2.25 stall 3 0.3; 2.26 slow 0 1 0.2; \
+                    2.3 lose 0 client; 2.4 hold 1 0 0.3; 3 put 0 x a-1; 3 append 1 x b; \
+                    3 get 0 x; 4.2983 heal; 9 wait";
+        let steps: Steps = text.parse().unwrap();
+        assert_eq!(steps.to_string(), text);
+        assert_eq!(
+            " 2 wait;\n; 1 heal ".parse::<Steps>().unwrap().to_string(),
+            "1 heal; 2 wait"
+        );
+        assert_eq!("".parse(), Ok(Steps::default()));
+        assert_eq!(steps.check_server_numbers(5), Ok(()));
+        assert_eq!(
+            steps.check_server_numbers(4).unwrap_err().to_string(),
+            "the step \"2.1 split 0 1 | 2 3 4\" is not possible: the servers are 0 to 3"
+        );
+    }
+
+    #[test]
+    fn every_documented_syntax_parses() {
+        let is_placeholder = |word: &str| word.chars().all(|c| c.is_ascii_uppercase());
+        for syntax in STEP_SYNTAX {
+            let words: Vec<&str> = syntax
+                .split(' ')
+                .map(|word| if is_placeholder(word) { "2" } else { word })
+                .collect();
+            let step = format!("1 {}", words.join(" "));
+            assert_eq!(
+                step.parse::<Steps>().map(|steps| steps.to_string()),
+                Ok(step)
+            );
+        }
+    }
+
+    #[test]
+    fn invalid_step_is_quoted_in_a_one_line_error() {
+        for invalid in [
+            "crash 1",
+            "1 crash",
+            "1 crash x",
+            "1 crash 1 before",
+            "-1 crash 1",
+            "NaN heal",
+            "121 wait",
+            "1 split",
+            "1 split 0 | x",
+            "1 split 0 |",
+            "1 lose 0 me",
+            "1 block",
+            "1 block 0 1 2",
+            "1 cut client 0",
+            "1 cut client 0 from",
+            "1 put 0 x $(a)",
+            "1 put 0 x 'a'",
+            "1 get 0 aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa",
+            "0 servers 10",
+            "1 servers 0",
+            "1 jump",
+            "1 crash 1, 2 restart 1",
+        ] {
+            let error = parse_error_message(&format!("0 heal; {invalid}"));
+            assert!(
+                error.starts_with(&format!("the step {invalid:?} is not possible: ")),
+                "{error}"
+            );
+            assert!(
+                error.contains("`;` separates steps") && error.lines().count() == 1,
+                "{error}"
+            );
+        }
+        assert!("1 heal;".repeat(MAX_STEPS).parse::<Steps>().is_ok());
+        let error = parse_error_message(&"1 heal;".repeat(MAX_STEPS + 1));
+        assert!(error.ends_with("at most 200 steps"), "{error}");
+    }
+}

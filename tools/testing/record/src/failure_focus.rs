@@ -1,0 +1,139 @@
+//! Determines the focus of a failure: the operation, command or server that its report highlights.
+//!
+//! A test can set the focus just before it fails. If it does not, the focus is guessed from the
+//! failing thread's most recent activity.
+
+use crate::clock::elapsed;
+use crate::recording::{RECORDING, lock, with_cluster_events, with_operations};
+use crate::server_calls::current_server;
+use std::cell::Cell;
+use std::cmp::Reverse;
+use std::time::Duration;
+
+/// A thread's last activity becomes the focus only if it ended at most this long before the
+/// failure.
+const MAX_ACTIVITY_AGE: Duration = Duration::from_millis(200);
+
+thread_local! {
+    /// The operation or command event that this thread recorded last.
+    static LAST_ACTIVITY: Cell<Option<Focus>> = const { Cell::new(None) };
+    /// The focus that this thread set with [`set_failure_focus`].
+    static EXPLICIT_FOCUS: Cell<Option<Focus>> = const { Cell::new(None) };
+}
+
+/// The operation, command event or server that a failure report highlights.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Focus {
+    /// The client operation with this [`id`](crate::Operation::id).
+    Operation(u64),
+    /// The [`CommandEvent`](crate::CommandEvent) with this ID.
+    Mark(u64),
+    /// The server with this number.
+    Server(usize),
+}
+
+/// Sets the focus of the failure that the calling thread is about to report.
+pub fn set_failure_focus(focus: Focus) {
+    EXPLICIT_FOCUS.set(Some(focus));
+}
+
+/// Makes `server` the focus of the failure that the calling thread is about to report.
+pub fn focus_on_server(server: usize) {
+    set_failure_focus(Focus::Server(server));
+}
+
+/// Makes the command at log index `index` the focus of the failure that the calling thread is about
+/// to report. Prefers the latest event in which `server` started or applied that command.
+pub fn focus_on_index(server: usize, index: usize) {
+    let event_id = with_cluster_events(|events| {
+        // If the server skipped the index, its event at the next higher index shows the gap.
+        events
+            .marks
+            .iter()
+            .filter(|event| event.index >= index as u64)
+            .max_by_key(|event| (event.server == server, Reverse(event.index), event.id))
+            .map(|event| event.id)
+    });
+    set_failure_focus(event_id.map_or(Focus::Server(server), Focus::Mark));
+}
+
+/// Makes a client's latest operation the focus of the failure that the calling thread is about to
+/// report.
+pub fn focus_on_client(name: &str) {
+    if let Some(id) = with_operations(|operations| operations.latest_by_client(name)) {
+        set_failure_focus(Focus::Operation(id));
+    }
+}
+
+/// Makes the failure report search for `text`, such as an appended value that is missing.
+pub fn focus_on_text(text: &str) {
+    lock(&RECORDING.test_info).sought = text.to_string();
+}
+
+/// Like [`focus_on_text`], for a value that was written once but appears more than once in a read.
+pub fn focus_on_repeated_text(text: &str) {
+    focus_on_text(text);
+    lock(&RECORDING.test_info).is_repeated = true;
+}
+
+/// Records the property or rule that the upcoming failure violates, with its place in the paper.
+/// An example is "State Machine Safety (Figure 3 of the Raft paper)".
+pub fn set_violated_property(name: &'static str) {
+    lock(&RECORDING.test_info).violated = Some(name);
+}
+
+/// Remembers the operation or command event that the calling thread just recorded.
+pub(crate) fn set_last_activity(activity: Focus) {
+    LAST_ACTIVITY.set(Some(activity));
+}
+
+/// Returns whether the calling thread's last activity is an operation that has not returned yet.
+pub(crate) fn is_in_pending_operation() -> bool {
+    match LAST_ACTIVITY.get() {
+        Some(Focus::Operation(id)) => with_operations(|operations| operations.is_pending(id)),
+        _ => false,
+    }
+}
+
+/// Returns the focus of a failure on the calling thread. `server` is the server that owns the
+/// thread, if there is one.
+///
+/// In order of preference, the focus is the operation that made the history non-linearizable, the
+/// focus that the thread set, the thread's recent activity, or the thread's server.
+pub fn failure_focus(server: Option<usize>) -> Option<Focus> {
+    first_nonlinearizable_operation()
+        .or(EXPLICIT_FOCUS.get())
+        .or_else(|| recent_activity(server))
+        .or(server.or(current_server()).map(Focus::Server))
+}
+
+fn first_nonlinearizable_operation() -> Option<Focus> {
+    with_cluster_events(|events| {
+        let id = events.findings.first()?.refused.first()?;
+        Some(Focus::Operation(*id))
+    })
+}
+
+/// Returns the calling thread's last activity, unless it is too old or belongs to an earlier task.
+///
+/// Threads are reused. If the thread now belongs to `server`, then a client operation or another
+/// server's command event must come from an earlier task.
+fn recent_activity(server: Option<usize>) -> Option<Focus> {
+    let activity = LAST_ACTIVITY.get()?;
+    let now = elapsed();
+    let is_recent = |time: Duration| now <= time + MAX_ACTIVITY_AGE;
+    let is_relevant = match activity {
+        Focus::Operation(_) | Focus::Server(_) if server.is_some() => false,
+        Focus::Operation(id) => with_operations(|operations| {
+            operations.is_pending(id) || operations.ended_at(id).is_some_and(is_recent)
+        }),
+        Focus::Mark(id) => with_cluster_events(|events| {
+            let event = events.marks.iter().rfind(|event| event.id == id);
+            event.is_some_and(|event| {
+                is_recent(event.at) && server.is_none_or(|server| server == event.server)
+            })
+        }),
+        Focus::Server(_) => true,
+    };
+    is_relevant.then_some(activity)
+}

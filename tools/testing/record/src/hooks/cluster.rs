@@ -1,0 +1,192 @@
+//! Records changes to the servers and their network.
+//!
+//! These functions do not change the cluster. A test's `Config` calls them to report a change that
+//! it made or observed.
+
+use crate::clock::unique_timestamp;
+use crate::cluster_events::{CommandStage, MAX_SERVERS};
+use crate::failure_focus::{Focus, is_in_pending_operation, set_last_activity};
+use crate::recording::{is_enabled, with_cluster_events, with_rpcs};
+use crate::rpcs::Sender;
+use crate::server_calls::take_last_call;
+use lines::State;
+use std::fmt;
+use std::time::Duration;
+
+/// Records the size of the cluster. All servers start out stopped and disconnected.
+///
+/// # Panics
+/// If `count` is greater than 16.
+pub fn set_server_count(count: usize) {
+    assert!(
+        count <= MAX_SERVERS,
+        "a failure report can show at most {MAX_SERVERS} servers, but the test has {count}"
+    );
+    if is_enabled() {
+        with_cluster_events(|events| events.count = count);
+    }
+}
+
+/// Records that the servers in this test take no snapshots, so they never discard log entries.
+pub fn declare_no_snapshots() {
+    with_cluster_events(|events| events.has_snapshots = false);
+}
+
+/// Records that `server` sends RPCs through the endpoint with this name.
+pub fn register_server_endpoint(endpoint: &str, server: usize) {
+    if is_enabled() {
+        with_rpcs(|rpcs, _| rpcs.register_endpoint(endpoint, Sender::Server(server)));
+    }
+}
+
+/// Records that a client sends RPCs through the endpoint with this name. An RPC is attributed to
+/// `client` only if the thread that sends it has no name of its own.
+pub fn register_client_endpoint(endpoint: &str, client: &str) {
+    if is_enabled() {
+        with_rpcs(|rpcs, _| rpcs.register_endpoint(endpoint, Sender::client(client)));
+    }
+}
+
+/// Records that `server` was started or restarted.
+pub fn server_started(server: usize) {
+    if is_enabled() {
+        with_cluster_events(|events| events.record_lifecycle(unique_timestamp(), server, true));
+    }
+}
+
+/// Records that `server` crashed or is about to crash.
+pub fn server_crashed(server: usize) {
+    if is_enabled() {
+        with_cluster_events(|events| events.record_lifecycle(unique_timestamp(), server, false));
+        with_rpcs(|rpcs, _| rpcs.mark_crashed(server));
+    }
+}
+
+/// Records that all threads of `server` are paused for `duration`, or until [`server_resumed`].
+pub fn server_paused(server: usize, duration: Duration) {
+    if is_enabled() {
+        with_cluster_events(|events| events.record_pause(unique_timestamp(), server, duration));
+    }
+}
+
+/// Records that a pause of `server` ended early. Does nothing if the server is not paused.
+pub fn server_resumed(server: usize) {
+    if is_enabled() {
+        with_cluster_events(|events| events.end_pause(unique_timestamp(), server));
+    }
+}
+
+/// Records that servers `i` and `j` were connected to or disconnected from each other.
+pub fn link_changed(i: usize, j: usize, is_connected: bool) {
+    if is_enabled() && i != j {
+        with_cluster_events(|events| events.record_link(unique_timestamp(), i, j, is_connected));
+    }
+}
+
+/// Records whether the network drops and delays messages.
+pub fn set_unreliable(is_unreliable: bool) {
+    if is_enabled() {
+        with_cluster_events(|events| {
+            events.update_network_faults(unique_timestamp(), |faults| {
+                faults.is_unreliable = is_unreliable;
+            });
+        });
+    }
+}
+
+/// Records whether the network delays replies for long enough to reorder them.
+pub fn set_long_reordering(reorders: bool) {
+    if is_enabled() {
+        with_cluster_events(|events| {
+            events.update_network_faults(unique_timestamp(), |faults| faults.reorders = reorders);
+        });
+    }
+}
+
+/// Records that the test saw `server` claim to be the leader of `term`.
+pub fn leader_observed(server: usize, term: u64) {
+    if is_enabled() {
+        let state = State {
+            term,
+            is_leader: true,
+        };
+        with_cluster_events(|events| {
+            events.record_state(Duration::ZERO, unique_timestamp(), server, state);
+        });
+    }
+}
+
+/// Records that `start(command)` on `server` returned this index and term.
+///
+/// If the calling thread's last [`on_server`](crate::on_server) call went to the same server, it
+/// is assumed to be the call of `start`, and its start time is recorded too.
+pub fn command_started(server: usize, index: usize, term: u64, command: impl fmt::Display) {
+    record_command_event(server, CommandStage::Started(term), index, &command);
+}
+
+/// Records that `server` applied the command at this log index.
+pub fn command_applied(server: usize, index: usize, command: impl fmt::Display) {
+    record_command_event(server, CommandStage::Applied, index, &command);
+}
+
+fn record_command_event(
+    server: usize,
+    stage: CommandStage,
+    index: usize,
+    command: &dyn fmt::Display,
+) {
+    if !is_enabled() {
+        return;
+    }
+    let command = command.to_string();
+    let start_call = take_last_call()
+        .filter(|call| call.server == server && matches!(stage, CommandStage::Started(_)));
+    let id = with_cluster_events(|events| {
+        let id = events.record_command(unique_timestamp(), server, stage, index as u64, command);
+        if let Some(call) = start_call
+            && let Some(event) = events.marks.last_mut()
+        {
+            event.since = call.began_at;
+        }
+        id
+    });
+    // A pending operation is a better focus for a failure than one of the commands that it started.
+    if !is_in_pending_operation() {
+        set_last_activity(Focus::Mark(id));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::clock::start_clock;
+    use crate::failure_focus::{failure_focus, focus_on_index};
+    use crate::recording::enable;
+    use crate::server_calls::on_server;
+
+    #[test]
+    fn command_events_record_call_duration_and_reveal_a_skipped_index() {
+        start_clock();
+        enable();
+        on_server(1, || std::thread::sleep(Duration::from_millis(3)));
+        command_started(1, 1, 1, "x");
+        // No `on_server` call precedes this event, so its duration is unknown.
+        command_started(1, 2, 1, "y");
+        let durations: Vec<Duration> = with_cluster_events(|events| {
+            let commands = events.marks.iter();
+            commands.map(|event| event.at - event.since).collect()
+        });
+        assert!(
+            durations[0] >= Duration::from_millis(3) && durations[1].is_zero(),
+            "{durations:?}"
+        );
+
+        // Server 1 skips index 3, so the focus is its event at index 4.
+        for (server, index) in [(0, 3), (0, 4), (1, 4)] {
+            command_applied(server, index, "x");
+        }
+        focus_on_index(1, 3);
+        let last_id = with_cluster_events(|events| events.marks.iter().last().unwrap().id);
+        assert_eq!(failure_focus(None), Some(Focus::Mark(last_id)));
+    }
+}

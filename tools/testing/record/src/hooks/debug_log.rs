@@ -1,0 +1,30 @@
+//! Records lines of the debug log.
+
+use crate::clock::elapsed;
+use crate::log_buffer::LogBuffer;
+use crate::recording::{RECORDING, lock};
+use lines::LogLine;
+use std::time::Duration;
+
+/// Records a line of the debug log. In a simulation, call this inside [`sim::outside`].
+pub fn push_log_line(line: LogLine) {
+    lock(&RECORDING.log).push(line);
+}
+
+/// Records the line that `make_line` builds from the current time, unless logging has used up its
+/// time budget. In that case `make_line` is not called.
+pub fn push_log_line_within_budget(make_line: impl FnOnce(Duration) -> LogLine) {
+    let began_at = elapsed();
+    // `make_line` may itself log, so it must run without the lock.
+    if lock(&RECORDING.log).admit_line(began_at) {
+        let line = make_line(began_at);
+        let mut log = lock(&RECORDING.log);
+        log.push(line);
+        log.charge_time(elapsed() - began_at);
+    }
+}
+
+/// Returns a copy of the recorded debug log. In a simulation, call this inside [`sim::outside`].
+pub fn recorded_log() -> LogBuffer {
+    lock(&RECORDING.log).clone()
+}

@@ -1,0 +1,37 @@
+//! Records the actions and notes for the event history that is printed below a failure message.
+
+use crate::actions::{Action, Steps};
+use crate::clock::elapsed;
+use crate::recording::{RECORDING, lock, with_cluster_events};
+use std::time::Duration;
+
+/// Records an action as a step at the current time, so that the run can be replayed. Returns the
+/// index of the step.
+pub fn record_action(action: Action) -> usize {
+    sim::trace(format_args!("{action}"));
+    sim::outside(|| lock(&RECORDING.steps).push(elapsed(), action))
+}
+
+/// Sets the duration of a recorded pause or stall whose length was unknown when it began.
+/// `step_index` is the value that [`record_action`] returned.
+pub fn set_action_duration(step_index: usize, duration: Duration) {
+    sim::outside(|| lock(&RECORDING.steps).set_duration(step_index, duration));
+}
+
+/// Returns the actions recorded so far, with their times. In a simulation, call this inside
+/// [`sim::outside`].
+pub fn recorded_steps() -> Steps {
+    lock(&RECORDING.steps).clone()
+}
+
+/// Adds a line such as "the faults are over" to the event history. Use it for events that are
+/// neither server events nor actions.
+pub fn add_history_note(text: &'static str) {
+    sim::trace(format_args!("{text}"));
+    with_cluster_events(|events| events.notes.push((elapsed(), text)));
+}
+
+/// Adds an event on `server` that probably made the test hang to the event history.
+pub fn add_hang_suspect(at: Duration, server: usize, description: String) {
+    with_cluster_events(|events| events.suspects.push((at, server, description)));
+}

@@ -1,0 +1,55 @@
+//! The labrpc observer that adds every RPC to the recording.
+
+use crate::recording::with_rpcs;
+use labrpc::{Contents, Fields, Observer, Request, Step, TaskName};
+use std::time::Duration;
+
+struct RpcObserver;
+
+/// Starts recording every RPC.
+pub fn record_rpcs() {
+    labrpc::set_observer(&RpcObserver);
+}
+
+impl Observer for RpcObserver {
+    fn offers(&self, svc_meth: &str, contents: Contents) {
+        with_rpcs(|rpcs, _| rpcs.method_mut(svc_meth).contents = Some(contents));
+    }
+
+    fn offers_fields(&self, svc_meth: &str, fields: Fields) {
+        with_rpcs(|rpcs, _| rpcs.method_mut(svc_meth).fields = Some(fields));
+    }
+
+    fn sends(&self, request: Request<'_>) -> u64 {
+        let Request {
+            end,
+            server,
+            svc_meth,
+            args,
+        } = request;
+        let server = server.and_then(|name| name.parse().ok());
+        let client = sim::outside(current_client_name);
+        with_rpcs(|rpcs, at| rpcs.record_request(at, end, server, svc_meth, args, client))
+    }
+
+    fn happens(&self, rpc: u64, progress: Step<'_>) {
+        with_rpcs(|rpcs, at| rpcs.record_progress(at, rpc, progress));
+    }
+}
+
+/// Returns the name of the calling thread if it is a client's thread.
+fn current_client_name() -> Option<String> {
+    labrpc::current_task()
+        .filter(|task| matches!(task, TaskName::Other(_)))
+        .map(String::from)
+}
+
+/// Returns a clause to append to a "no leader" failure message. It says how many RequestVote RPCs
+/// the servers have sent since `at`, and is empty if RPCs are not being recorded.
+pub fn describe_vote_requests_since(at: Duration) -> String {
+    match with_rpcs(|rpcs, _| rpcs.count_requests_since("Raft.RequestVote", at)) {
+        None => String::new(),
+        Some(0) => ", and no server has asked another for its vote (Raft.RequestVote)".to_string(),
+        Some(count) => format!(", although servers have sent Raft.RequestVote {count} times"),
+    }
+}

@@ -1,0 +1,510 @@
+//! The recorded RPCs of clients and servers, with their timestamps and encoded payloads.
+
+use labgob::Field;
+use labrpc::{Contents, Failure, Fields, Step};
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::Arc;
+use std::time::Duration;
+
+/// The number of RPCs that are kept.
+const RPC_CAPACITY: usize = 600_000;
+
+/// The maximum total size of the kept payloads. A payload is an encoded request or reply.
+const PAYLOAD_CAPACITY_BYTES: usize = 32 << 20;
+
+/// A longer payload is truncated to this size.
+const MAX_PAYLOAD_BYTES: usize = 1000;
+
+/// Two RPCs count as consecutive if the second is sent within this time after the first ends.
+const MAX_CONSECUTIVE_GAP: Duration = Duration::from_millis(1);
+
+/// The sender of an RPC.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Sender {
+    /// The running server with this number.
+    Server(usize),
+    /// A crashed incarnation of the server with this number. Some of its threads may still run and
+    /// send RPCs, which must not be attributed to the restarted server.
+    Crashed(usize),
+    /// The client with this name. The name also labels its lane in the timeline.
+    Client(Arc<str>),
+}
+
+impl Sender {
+    /// Creates a [`Sender::Client`] with this name.
+    pub fn client(name: &str) -> Sender {
+        Sender::Client(name.into())
+    }
+
+    /// Returns the sender's name if it is a client.
+    pub fn client_name(&self) -> Option<&str> {
+        match self {
+            Sender::Client(name) => Some(name),
+            Sender::Server(_) | Sender::Crashed(_) => None,
+        }
+    }
+}
+
+/// A recorded RPC: a request, and its reply if there is one.
+pub struct Rpc {
+    /// The sender of the request.
+    pub sender: Sender,
+    /// The number of the receiving server, or `None` if its name is not a number.
+    pub server: Option<u8>,
+    /// The called method, as an index into [`RecordedRpcs::methods`].
+    pub method: u8,
+    /// The reason why the request or the reply was not delivered.
+    pub failure: Option<Failure>,
+    /// Whether the network delayed the reply in order to reorder it.
+    pub is_held_back: bool,
+    /// Whether the caller received the reply.
+    pub has_reply: bool,
+    /// When the request was sent.
+    sent: OptionalTime,
+    /// When the handler started.
+    arrived: OptionalTime,
+    /// When the handler returned.
+    answered: OptionalTime,
+    /// When the call returned to the caller.
+    ended: OptionalTime,
+    /// The encoded request, or `None` if it was evicted.
+    args: Option<Box<[u8]>>,
+    /// The encoded reply, or `None` if there is none or it was evicted.
+    reply: Option<Box<[u8]>>,
+}
+
+/// An `Option<Duration>` packed into eight bytes, as nanoseconds since the start of the test.
+#[derive(Clone, Copy, PartialEq, Eq)]
+struct OptionalTime(u64);
+
+impl OptionalTime {
+    const NONE: OptionalTime = OptionalTime(u64::MAX);
+
+    fn new(time: Duration) -> OptionalTime {
+        OptionalTime(time.as_nanos() as u64)
+    }
+
+    fn get(self) -> Option<Duration> {
+        (self != OptionalTime::NONE).then_some(Duration::from_nanos(self.0))
+    }
+}
+
+impl Rpc {
+    /// Returns whether the encoded request is kept in full, neither truncated nor evicted.
+    pub fn has_all_args(&self) -> bool {
+        self.args
+            .as_ref()
+            .is_some_and(|args| args.len() < MAX_PAYLOAD_BYTES)
+    }
+
+    /// Returns the encoded request, which may be truncated. Equal requests have equal encodings.
+    pub fn raw_args(&self) -> Option<&[u8]> {
+        self.args.as_deref()
+    }
+
+    /// Returns the encoded reply, which may be truncated. Equal replies have equal encodings.
+    pub fn raw_reply(&self) -> Option<&[u8]> {
+        self.reply.as_deref()
+    }
+
+    /// Returns when the request was sent.
+    pub fn sent(&self) -> Duration {
+        Duration::from_nanos(self.sent.0)
+    }
+
+    /// Returns when the handler started, if it did.
+    pub fn arrived(&self) -> Option<Duration> {
+        self.arrived.get()
+    }
+
+    /// Returns when the handler returned, if it did.
+    pub fn answered(&self) -> Option<Duration> {
+        self.answered.get()
+    }
+
+    /// Returns when the call returned to the caller, with or without a reply.
+    pub fn ended(&self) -> Option<Duration> {
+        self.ended.get()
+    }
+}
+
+/// An RPC method, with the functions that decode its payloads.
+pub struct Method {
+    /// The names of the service and the method, such as "Raft.AppendEntries".
+    pub name: String,
+    /// The functions that format a request or a reply, or `None` if no server has registered the
+    /// method.
+    pub contents: Option<Contents>,
+    /// The functions that list the fields of a request or a reply.
+    pub fields: Option<Fields>,
+}
+
+/// The newest RPCs of a test. RPCs have consecutive IDs, starting at zero.
+pub struct RecordedRpcs {
+    /// Allocated at full capacity for the first RPC, because growing it would delay a sender.
+    rpcs: VecDeque<Rpc>,
+    /// The ID of the oldest RPC in `rpcs`.
+    first_id: u64,
+    /// The total size of the kept payloads.
+    payload_bytes: usize,
+    /// The payloads of all RPCs with lower IDs have been evicted.
+    first_id_with_payload: u64,
+    /// The methods that were registered or called.
+    pub methods: Vec<Method>,
+    /// The sender that uses each endpoint. This is not a `HashMap`, because a thread's first
+    /// `HashMap` draws a random number, and recording would then change a simulated run.
+    senders: BTreeMap<String, Sender>,
+}
+
+impl Default for RecordedRpcs {
+    fn default() -> RecordedRpcs {
+        RecordedRpcs::new()
+    }
+}
+
+impl RecordedRpcs {
+    pub(crate) const fn new() -> RecordedRpcs {
+        RecordedRpcs {
+            rpcs: VecDeque::new(),
+            first_id: 0,
+            payload_bytes: 0,
+            first_id_with_payload: 0,
+            methods: Vec::new(),
+            senders: BTreeMap::new(),
+        }
+    }
+
+    /// Records that `sender` sends its RPCs through the endpoint with this name.
+    pub fn register_endpoint(&mut self, endpoint: &str, sender: Sender) {
+        self.senders.insert(endpoint.to_string(), sender);
+    }
+
+    /// Attributes any further RPCs through the current endpoints of `server` to
+    /// [`Sender::Crashed`].
+    pub fn mark_crashed(&mut self, server: usize) {
+        for sender in self.senders.values_mut() {
+            if *sender == Sender::Server(server) {
+                *sender = Sender::Crashed(server);
+            }
+        }
+    }
+
+    /// Returns the method with this name, adding it if it is new.
+    pub fn method_mut(&mut self, name: &str) -> &mut Method {
+        let index = self.intern_method(name);
+        &mut self.methods[usize::from(index)]
+    }
+
+    /// Returns the index of the method with this name, adding it if it is new. If there are more
+    /// than 256 methods, the rest share the last index.
+    fn intern_method(&mut self, name: &str) -> u8 {
+        let existing = self.methods.iter().position(|method| method.name == name);
+        let index = existing.unwrap_or(self.methods.len()).min(u8::MAX.into());
+        if index == self.methods.len() {
+            self.methods.push(Method {
+                name: name.to_string(),
+                contents: None,
+                fields: None,
+            });
+        }
+        index as u8
+    }
+
+    /// Records a request that is sent through `endpoint` to `server`, and returns the RPC's ID.
+    ///
+    /// `client_thread` is the name of the sending thread if it is a client's. Unless the endpoint
+    /// belongs to a server, that name identifies the sender.
+    pub fn record_request(
+        &mut self,
+        at: Duration,
+        endpoint: &str,
+        server: Option<usize>,
+        method: &str,
+        args: &[u8],
+        client_thread: Option<String>,
+    ) -> u64 {
+        let sender = match (self.senders.get(endpoint), client_thread) {
+            (Some(server @ (Sender::Server(_) | Sender::Crashed(_))), _) => server.clone(),
+            (_, Some(thread_name)) => Sender::client(&thread_name),
+            (Some(client), None) => client.clone(),
+            (None, None) => Sender::client(endpoint),
+        };
+        if self.rpcs.is_empty() {
+            self.rpcs.reserve_exact(RPC_CAPACITY);
+        }
+        if self.rpcs.len() == RPC_CAPACITY {
+            self.evict_payloads_through(self.first_id);
+            self.rpcs.pop_front();
+            self.first_id += 1;
+        }
+        let rpc = Rpc {
+            sender,
+            server: server.and_then(|server| u8::try_from(server).ok()),
+            method: self.intern_method(method),
+            failure: None,
+            is_held_back: false,
+            has_reply: false,
+            sent: OptionalTime::new(at),
+            arrived: OptionalTime::NONE,
+            answered: OptionalTime::NONE,
+            ended: OptionalTime::NONE,
+            args: Some(self.copy_payload(args)),
+            reply: None,
+        };
+        self.rpcs.push_back(rpc);
+        self.first_id + self.rpcs.len() as u64 - 1
+    }
+
+    /// Returns a truncated copy of `payload`, and evicts the oldest payloads to make room for it.
+    fn copy_payload(&mut self, payload: &[u8]) -> Box<[u8]> {
+        let payload = &payload[..payload.len().min(MAX_PAYLOAD_BYTES)];
+        self.payload_bytes += payload.len();
+        while self.payload_bytes > PAYLOAD_CAPACITY_BYTES {
+            self.evict_payloads_through(self.first_id_with_payload);
+        }
+        payload.into()
+    }
+
+    /// Frees the payloads of all RPCs up to and including `last_id`.
+    fn evict_payloads_through(&mut self, last_id: u64) {
+        while self.first_id_with_payload <= last_id {
+            if let Some(rpc) = self.get_mut(self.first_id_with_payload) {
+                let args_bytes = rpc.args.take().map_or(0, |args| args.len());
+                let reply_bytes = rpc.reply.take().map_or(0, |reply| reply.len());
+                self.payload_bytes -= args_bytes + reply_bytes;
+            }
+            self.first_id_with_payload += 1;
+        }
+    }
+
+    fn get_mut(&mut self, id: u64) -> Option<&mut Rpc> {
+        let index = usize::try_from(id.checked_sub(self.first_id)?).ok()?;
+        self.rpcs.get_mut(index)
+    }
+
+    /// Counts the kept requests for `method` that running servers sent at or after `at`. Returns
+    /// `None` if RPCs are not being recorded.
+    pub(crate) fn count_requests_since(&self, method: &str, at: Duration) -> Option<usize> {
+        // Even a server that sends nothing registers its methods.
+        if self.methods.is_empty() {
+            return None;
+        }
+        let is_match = |rpc: &&Rpc| {
+            rpc.sent() >= at
+                && self.called_method(rpc).name == method
+                && matches!(rpc.sender, Sender::Server(_))
+        };
+        Some(self.iter().filter(is_match).count())
+    }
+
+    /// Records that the RPC with this ID reached another stage, such as its delivery or its reply.
+    pub fn record_progress(&mut self, at: Duration, id: u64, progress: Step<'_>) {
+        let at = OptionalTime::new(at);
+        let reply = match progress {
+            // If the request was evicted, the reply is not kept either.
+            Step::Answers(reply) if id >= self.first_id_with_payload => {
+                Some(self.copy_payload(reply))
+            }
+            _ => None,
+        };
+        let Some(rpc) = self.get_mut(id) else { return };
+        match progress {
+            Step::Arrives => rpc.arrived = at,
+            Step::Answers(_) => {
+                rpc.answered = at;
+                rpc.reply = reply;
+            }
+            Step::IsHeldBack => rpc.is_held_back = true,
+            Step::Ends(has_reply) => {
+                rpc.ended = at;
+                rpc.has_reply = has_reply;
+            }
+            Step::Fails(failure) => {
+                // Only the first failure counts, and only if the call has not returned yet.
+                if rpc.failure.is_none() && rpc.ended == OptionalTime::NONE {
+                    rpc.failure = Some(failure);
+                }
+            }
+        }
+    }
+
+    /// Follows a chain of consecutive RPCs backward from `last`, and returns the newest one that
+    /// was sent at or before `sent_by`. Returns `None` if the chain does not reach back that far.
+    ///
+    /// RPCs are consecutive if they have the same sender and method, and each was sent within a
+    /// millisecond after the previous one ended.
+    pub fn first_of_consecutive<'a>(&'a self, last: &'a Rpc, sent_by: Duration) -> Option<&'a Rpc> {
+        let mut first = last;
+        while first.sent() > sent_by {
+            let is_predecessor = |rpc: &&Rpc| {
+                let gap = rpc.ended().and_then(|end| first.sent().checked_sub(end));
+                rpc.sender == first.sender
+                    && rpc.method == first.method
+                    && rpc.sent() < first.sent()
+                    && gap.is_some_and(|gap| gap <= MAX_CONSECUTIVE_GAP)
+            };
+            first = self
+                .iter()
+                .filter(is_predecessor)
+                .max_by_key(|rpc| rpc.ended())?;
+        }
+        Some(first)
+    }
+
+    /// Iterates over the kept RPCs in the order in which they were sent.
+    pub fn iter(&self) -> impl DoubleEndedIterator<Item = &Rpc> + ExactSizeIterator {
+        self.rpcs.iter()
+    }
+
+    /// Returns the number of RPCs that were dropped to make room.
+    pub fn dropped(&self) -> u64 {
+        self.first_id
+    }
+
+    /// Returns whether no request or reply has been evicted.
+    pub fn has_all_payloads(&self) -> bool {
+        self.first_id_with_payload == 0
+    }
+
+    /// Formats an RPC's request. Returns `None` if the request was evicted or no server has
+    /// registered the method.
+    pub fn describe_args(&self, rpc: &Rpc) -> Option<String> {
+        let formatters = self.called_method(rpc).contents?;
+        Some((formatters.args)(rpc.raw_args()?))
+    }
+
+    /// Formats an RPC's reply. Returns `None` if the handler has not returned or the reply was
+    /// evicted.
+    pub fn describe_reply(&self, rpc: &Rpc) -> Option<String> {
+        let formatters = self.called_method(rpc).contents?;
+        Some((formatters.reply)(rpc.raw_reply()?))
+    }
+
+    /// Decodes the fields of an RPC's request. The result is empty if they are not available.
+    pub fn args_fields(&self, rpc: &Rpc) -> Vec<Field> {
+        match (self.called_method(rpc).fields, rpc.raw_args()) {
+            (Some(decoders), Some(bytes)) => (decoders.args)(bytes),
+            _ => Vec::new(),
+        }
+    }
+
+    /// Decodes the fields of an RPC's reply. The result is empty if they are not available.
+    pub fn reply_fields(&self, rpc: &Rpc) -> Vec<Field> {
+        match (self.called_method(rpc).fields, rpc.raw_reply()) {
+            (Some(decoders), Some(bytes)) => (decoders.reply)(bytes),
+            _ => Vec::new(),
+        }
+    }
+
+    fn called_method(&self, rpc: &Rpc) -> &Method {
+        &self.methods[usize::from(rpc.method)]
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const ONE_MS: Duration = Duration::from_millis(1);
+
+    fn send_request(rpcs: &mut RecordedRpcs, args: &[u8]) -> u64 {
+        rpcs.record_request(ONE_MS, "0 to 1", Some(1), "Raft.X", args, None)
+    }
+
+    #[test]
+    fn oldest_rpcs_and_payloads_are_dropped_at_capacity() {
+        let mut rpcs = RecordedRpcs::new();
+        rpcs.method_mut("Raft.X").contents = Some(Contents {
+            args: |bytes| format!("{bytes:?}"),
+            reply: |bytes| format!("reply {bytes:?}"),
+        });
+        let long_args = [7; MAX_PAYLOAD_BYTES + 5];
+        let last_id = RPC_CAPACITY as u64 + 4;
+        for id in 0..=last_id {
+            assert_eq!(send_request(&mut rpcs, &long_args), id);
+        }
+        assert_eq!(rpcs.iter().count(), RPC_CAPACITY);
+        assert_eq!(rpcs.dropped(), 5);
+
+        // A reply to a dropped RPC changes nothing.
+        rpcs.record_progress(ONE_MS, 0, Step::Answers(&[1]));
+        rpcs.record_progress(ONE_MS, last_id, Step::Answers(&[2]));
+        let answered = rpcs.iter().filter(|rpc| rpc.answered().is_some());
+        assert_eq!(answered.count(), 1);
+
+        let newest = rpcs.iter().next_back().unwrap();
+        assert_eq!(rpcs.describe_reply(newest).unwrap(), "reply [2]");
+        assert_eq!(
+            rpcs.describe_args(newest).unwrap(),
+            format!("{:?}", [7; MAX_PAYLOAD_BYTES])
+        );
+        let oldest = rpcs.iter().next().unwrap();
+        assert_eq!(rpcs.describe_args(oldest), None, "should be evicted");
+
+        let payloads = rpcs.iter().flat_map(|rpc| [&rpc.args, &rpc.reply]);
+        let total_bytes: usize = payloads.flatten().map(|bytes| bytes.len()).sum();
+        assert_eq!(total_bytes, rpcs.payload_bytes);
+    }
+
+    #[test]
+    fn requests_from_a_crashed_incarnation_are_not_counted() {
+        let mut rpcs = RecordedRpcs::new();
+        rpcs.register_endpoint("old", Sender::Server(0));
+        rpcs.record_request(ONE_MS, "old", Some(1), "A", &[], None);
+        rpcs.mark_crashed(0);
+        rpcs.register_endpoint("new", Sender::Server(0));
+        for (ms, endpoint, method) in [(2, "old", "A"), (2, "new", "B"), (4, "new", "A")] {
+            rpcs.record_request(ms * ONE_MS, endpoint, Some(1), method, &[], None);
+        }
+        let count = |method, ms| rpcs.count_requests_since(method, ms * ONE_MS);
+        assert_eq!(
+            [count("A", 1), count("A", 2), count("B", 2), count("A", 5)],
+            [2, 1, 1, 0].map(Some)
+        );
+    }
+
+    #[test]
+    fn first_of_consecutive_follows_the_chain_until_a_gap() {
+        let mut rpcs = RecordedRpcs::new();
+        rpcs.register_endpoint("from 0", Sender::Server(0));
+        rpcs.register_endpoint("from 1", Sender::Server(1));
+        for (endpoint, sent_ms, ended_ms) in [
+            ("from 0", 1, Some(4)),
+            ("from 0", 10, Some(20)),
+            ("from 1", 12, Some(30)),
+            ("from 0", 20, Some(30)),
+            ("from 0", 31, None),
+        ] {
+            let id = rpcs.record_request(sent_ms * ONE_MS, endpoint, Some(2), "Raft.X", &[], None);
+            if let Some(ended_ms) = ended_ms {
+                rpcs.record_progress(ended_ms * ONE_MS, id, Step::Ends(false));
+            }
+        }
+        let last = rpcs.iter().last().unwrap();
+        let first_sent_by = |ms| {
+            rpcs.first_of_consecutive(last, ms * ONE_MS)
+                .map(|rpc| rpc.sent().as_millis())
+        };
+        assert_eq!(first_sent_by(40), Some(31));
+        assert_eq!(first_sent_by(21), Some(20));
+        assert_eq!(first_sent_by(10), Some(10));
+        assert_eq!(first_sent_by(9), None, "there is a gap from 4 to 10 ms");
+    }
+
+    #[test]
+    fn only_the_first_failure_before_the_call_returns_is_recorded() {
+        let mut rpcs = RecordedRpcs::new();
+        let completed = send_request(&mut rpcs, &[]);
+        let lost = send_request(&mut rpcs, &[]);
+        rpcs.record_progress(ONE_MS, completed, Step::Ends(true));
+        for (id, failure) in [
+            (completed, Failure::CutOff),
+            (lost, Failure::RequestLost),
+            (lost, Failure::CutOff),
+        ] {
+            rpcs.record_progress(ONE_MS, id, Step::Fails(failure));
+        }
+        let failures: Vec<_> = rpcs.iter().map(|rpc| rpc.failure).collect();
+        assert_eq!(failures, [None, Some(Failure::RequestLost)]);
+    }
+}

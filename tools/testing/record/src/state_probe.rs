@@ -1,0 +1,79 @@
+//! Polls the servers for their terms and roles.
+
+use crate::clock::{elapsed, unique_timestamp};
+use crate::recording::{is_enabled, lock, with_cluster_events};
+use lines::State;
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+/// A server counts as unresponsive once a probe has been waiting for it this long.
+const PROBE_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// A function that calls `get_state()` on the server with the given number.
+type StateProbe = dyn Fn(usize) -> Option<(u64, bool)> + Send + Sync;
+
+static STATE_PROBE: Mutex<Option<Arc<StateProbe>>> = Mutex::new(None);
+
+/// Installs the function with which the harness polls the servers. Given a server's number, `probe`
+/// returns its term and whether it is the leader, or `None` if the server is down.
+///
+/// `probe` runs on a harness thread and is allowed to panic or hang. It must not hold a lock that
+/// the test needs.
+pub fn set_state_probe(probe: impl Fn(usize) -> Option<(u64, bool)> + Send + Sync + 'static) {
+    if is_enabled() {
+        let probe: Arc<StateProbe> = Arc::new(probe);
+        let previous = sim::outside(|| lock(&STATE_PROBE).replace(probe));
+        // Drop the previous probe inside the simulation, because dropping the values that it
+        // captured may wake other threads.
+        drop(previous);
+    }
+}
+
+/// Asks each server for its term and role, and records the answers. If the probe panics, nothing is
+/// recorded for that server.
+pub fn probe_servers() {
+    let Some(probe) = sim::outside(|| lock(&STATE_PROBE).clone()) else {
+        return;
+    };
+    let mut answer = None;
+    while let Some(server) = advance_to_next_server(answer) {
+        let result = catch_unwind(AssertUnwindSafe(|| probe(server)));
+        answer = result
+            .ok()
+            .flatten()
+            .map(|(term, is_leader)| State { term, is_leader });
+    }
+}
+
+/// Records the answer to the probe in progress, if there is one, and returns the next server to
+/// probe. Returns `None` after the last server.
+fn advance_to_next_server(answer: Option<State>) -> Option<usize> {
+    with_cluster_events(|events| {
+        let now = unique_timestamp();
+        let mut next = 0;
+        if let Some((server, asked_at)) = events.pending_probe.take() {
+            if let Some(state) = answer {
+                events.record_state(asked_at, now, server, state);
+            }
+            next = server + 1;
+        }
+        if next >= events.count {
+            return None;
+        }
+        events.pending_probe = Some((next, now));
+        Some(next)
+    })
+}
+
+/// Returns the term and role that `server` last reported since it was started.
+pub fn latest_state(server: usize) -> Option<State> {
+    with_cluster_events(|events| events.latest_states.get(server).copied().flatten())
+}
+
+/// If a call of `get_state()` has been blocked for more than a second, returns the server and the
+/// time at which the call began.
+pub fn unresponsive_server() -> Option<(usize, Duration)> {
+    let pending_probe = with_cluster_events(|events| events.pending_probe);
+    pending_probe.filter(|(_, asked_at)| elapsed().saturating_sub(*asked_at) > PROBE_TIMEOUT)
+}
