@@ -59,18 +59,18 @@ pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 
 /// Calls `f` with the recorded client operations. The simulation is off during the call.
 pub fn with_operations<T>(f: impl FnOnce(&mut Operations) -> T) -> T {
-    sim::outside(|| f(&mut lock(&RECORDING.operations)))
+    sim::unsimulated(|| f(&mut lock(&RECORDING.operations)))
 }
 
 /// Calls `f` with the recorded server and network events. The simulation is off during the call.
 pub fn with_cluster_events<T>(f: impl FnOnce(&mut ClusterEvents) -> T) -> T {
-    sim::outside(|| f(&mut lock(&RECORDING.cluster_events)))
+    sim::unsimulated(|| f(&mut lock(&RECORDING.cluster_events)))
 }
 
 /// Calls `f` with the recorded RPCs and a timestamp that is later than all previous ones. The
 /// simulation is off during the call.
 pub fn with_rpcs<T>(f: impl FnOnce(&mut RecordedRpcs, Duration) -> T) -> T {
-    sim::outside(|| {
+    sim::unsimulated(|| {
         let mut rpcs = lock(&RECORDING.rpcs);
         f(&mut rpcs, unique_timestamp())
     })

@@ -28,7 +28,7 @@ impl Observer for RpcObserver {
             args,
         } = request;
         let server = server.and_then(|name| name.parse().ok());
-        let client = sim::outside(current_client_name);
+        let client = sim::unsimulated(current_client_name);
         with_rpcs(|rpcs, at| rpcs.record_request(at, end, server, svc_meth, args, client))
     }
 

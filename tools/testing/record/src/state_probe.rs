@@ -23,7 +23,7 @@ static STATE_PROBE: Mutex<Option<Arc<StateProbe>>> = Mutex::new(None);
 pub fn set_state_probe(probe: impl Fn(usize) -> Option<(u64, bool)> + Send + Sync + 'static) {
     if is_enabled() {
         let probe: Arc<StateProbe> = Arc::new(probe);
-        let previous = sim::outside(|| lock(&STATE_PROBE).replace(probe));
+        let previous = sim::unsimulated(|| lock(&STATE_PROBE).replace(probe));
         // Drop the previous probe inside the simulation, because dropping the values that it
         // captured may wake other threads.
         drop(previous);
@@ -33,7 +33,7 @@ pub fn set_state_probe(probe: impl Fn(usize) -> Option<(u64, bool)> + Send + Syn
 /// Asks each server for its term and role, and records the answers. If the probe panics, nothing is
 /// recorded for that server.
 pub fn probe_servers() {
-    let Some(probe) = sim::outside(|| lock(&STATE_PROBE).clone()) else {
+    let Some(probe) = sim::unsimulated(|| lock(&STATE_PROBE).clone()) else {
         return;
     };
     let mut answer = None;

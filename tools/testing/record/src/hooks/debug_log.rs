@@ -6,7 +6,7 @@ use crate::recording::{RECORDING, lock};
 use lines::LogLine;
 use std::time::Duration;
 
-/// Records a line of the debug log. In a simulation, call this inside [`sim::outside`].
+/// Records a line of the debug log. In a simulation, call this inside [`sim::unsimulated`].
 pub fn push_log_line(line: LogLine) {
     lock(&RECORDING.log).push(line);
 }
@@ -24,7 +24,7 @@ pub fn push_log_line_within_budget(make_line: impl FnOnce(Duration) -> LogLine) 
     }
 }
 
-/// Returns a copy of the recorded debug log. In a simulation, call this inside [`sim::outside`].
+/// Returns a copy of the recorded debug log. In a simulation, call this inside [`sim::unsimulated`].
 pub fn recorded_log() -> LogBuffer {
     lock(&RECORDING.log).clone()
 }

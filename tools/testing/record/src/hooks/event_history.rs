@@ -9,17 +9,17 @@ use std::time::Duration;
 /// index of the step.
 pub fn record_action(action: Action) -> usize {
     sim::trace(format_args!("{action}"));
-    sim::outside(|| lock(&RECORDING.steps).push(elapsed(), action))
+    sim::unsimulated(|| lock(&RECORDING.steps).push(elapsed(), action))
 }
 
 /// Sets the duration of a recorded pause or stall whose length was unknown when it began.
 /// `step_index` is the value that [`record_action`] returned.
 pub fn set_action_duration(step_index: usize, duration: Duration) {
-    sim::outside(|| lock(&RECORDING.steps).set_duration(step_index, duration));
+    sim::unsimulated(|| lock(&RECORDING.steps).set_duration(step_index, duration));
 }
 
 /// Returns the actions recorded so far, with their times. In a simulation, call this inside
-/// [`sim::outside`].
+/// [`sim::unsimulated`].
 pub fn recorded_steps() -> Steps {
     lock(&RECORDING.steps).clone()
 }

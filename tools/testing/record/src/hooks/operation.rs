@@ -36,7 +36,7 @@ pub fn begin_operation(client: impl Into<String>, kind: impl Into<OpKind>) -> Op
 impl Operation {
     /// Ends the operation with this result. Only the start and the end of a long result are kept.
     pub fn returned(mut self, result: &str) {
-        self.result = sim::outside(|| prefixed_excerpt("\u{2192} ", result));
+        self.result = sim::unsimulated(|| prefixed_excerpt("\u{2192} ", result));
     }
 
     /// Returns the ID by which a [`Counterexample`] or a [`Focus`] refers to this operation.
