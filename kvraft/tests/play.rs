@@ -4,7 +4,7 @@
 mod clerk;
 mod servers;
 
-use cluster::{Act, Verb};
+use cluster::{Action, Verb};
 use crossbeam_channel::{Sender, unbounded};
 use history::History;
 use hunt::{Cluster, Run};
@@ -40,12 +40,12 @@ fn play(maxraftstate: Option<usize>) {
                 return true;
             };
             let clients = &mut *clients.lock();
-            if let Act::Operate(client, ..) | Act::CutClient(client, _) = act {
+            if let Action::Operate(client, ..) | Action::CutClient(client, _) = act {
                 // In the order of their numbers: these are the cluster's too.
                 clients
                     .extend((clients.len()..=*client).map(|i| start_client(i, &cluster, &history)));
             }
-            let Act::Operate(client, verb, key, value) = act else {
+            let Action::Operate(client, verb, key, value) = act else {
                 return cluster.perform(act);
             };
             let op = match verb {

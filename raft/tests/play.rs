@@ -4,7 +4,7 @@
 mod ledger;
 mod servers;
 
-use cluster::Act;
+use cluster::Action;
 use harness::record::on_server;
 use hunt::Run;
 use ledger::{Ledger, Started};
@@ -34,7 +34,7 @@ fn play() {
             let Some(cluster) = cluster.upgrade() else {
                 return true;
             };
-            let Act::Start(server, command) = *act else {
+            let Action::Start(server, command) = *act else {
                 return cluster.perform(act);
             };
             ledger.expect(command);

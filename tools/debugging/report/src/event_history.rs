@@ -6,7 +6,7 @@ use crate::analysis::inference::Analysis;
 use crate::analysis::operation;
 use crate::analysis::roles::RoleChange;
 use crate::partitions::{SAME_EVENT_WINDOW, joined, partitions};
-use record::acts::{Act, Step, Steps};
+use record::actions::{Action, Step, Steps};
 use record::{Focus, Life, Mark, Seen, Servers};
 use serde::{Deserialize, Serialize};
 use std::collections::HashSet;
@@ -222,12 +222,12 @@ fn acts(acts: &Steps, matters: impl Fn(usize) -> bool) -> Vec<Event> {
             _ => Anchor::Partition,
         };
         // Others may have consequences long after.
-        let until = if let Act::Pause(_, time) | Act::Stall(_, time) = act {
+        let until = if let Action::Pause(_, time) | Action::Stall(_, time) = act {
             *at + *time
         } else {
             Duration::MAX
         };
-        let is_crash = matches!(act, Act::CrashAt(..));
+        let is_crash = matches!(act, Action::CrashAt(..));
         Some(Event {
             until,
             ..Event::new(*at, place, act.news().filter(|_| !is_crash)?)
@@ -272,7 +272,7 @@ fn lives(servers: &Servers, acts: &Steps, matters: impl Fn(usize) -> bool) -> Ve
     // Why a server has crashed at this moment, if it did not just happen.
     let reason = |at: Duration, server: usize| {
         let crash = |step: &&Step| {
-            matches!(step.act, Act::CrashAt(i, _) if i == server)
+            matches!(step.act, Action::CrashAt(i, _) if i == server)
                 && step.at + SAME_EVENT_WINDOW > at
                 && step.at <= at
         };

@@ -5,7 +5,7 @@ use super::report_input::ReportInput;
 use crate::analysis::client_requests;
 use crate::analysis::inference::Analysis;
 use lines::{LogLine, Who};
-use record::{Call, Focus, Messages, Seen, Step};
+use record::{Call, CommandStage, Focus, Messages, Seen};
 use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet};
 use std::mem::replace;
@@ -257,8 +257,8 @@ fn of_server(case: &Analysis<'_>, server: usize) -> Vec<Item> {
         .map(|mark| {
             let (id, index) = (mark.id, mark.index);
             let kind = match mark.step {
-                Step::Started(_) => Kind::Start { id, index },
-                Step::Applied => Kind::Apply { id, index },
+                CommandStage::Started(_) => Kind::Start { id, index },
+                CommandStage::Applied => Kind::Apply { id, index },
             };
             Item::new(mark.since, mark.to_string(), kind).lasting(mark.at)
         });

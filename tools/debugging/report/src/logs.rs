@@ -11,7 +11,7 @@ mod truth;
 use crate::analysis::inference::Analysis;
 use crate::analysis::raft_rpc::{RaftRpc, RpcKind};
 use crate::analysis::server_events::{ServerEvent, ServerEventKind};
-use record::{Mark, Step};
+use record::{CommandStage, Mark};
 use serde_json::{Value, json};
 use std::collections::HashMap;
 
@@ -74,7 +74,7 @@ pub(super) fn replay(case: &Analysis<'_>) -> Logs {
         .servers
         .marks
         .iter()
-        .any(|mark| matches!(mark.step, Step::Started(_)));
+        .any(|mark| matches!(mark.step, CommandStage::Started(_)));
     let place = |one: &RaftRpc| {
         one.index.filter(|before| {
             has_indexes && one.is_from_leader() && before + one.entry_count.unwrap_or(0) <= MOST
@@ -93,8 +93,8 @@ pub(super) fn replay(case: &Analysis<'_>) -> Logs {
             ServerEventKind::Crashed => {}
             ServerEventKind::Started => (log.commit, log.applied) = (log.snapshot, log.snapshot),
             ServerEventKind::Command(mark) => match mark.step {
-                Step::Started(term) => log.start(mark, term, &mut known),
-                Step::Applied => log.apply(mark, &mut known),
+                CommandStage::Started(term) => log.start(mark, term, &mut known),
+                CommandStage::Applied => log.apply(mark, &mut known),
             },
             ServerEventKind::SentRequest(one) => {
                 if let Some(before) = place(one) {

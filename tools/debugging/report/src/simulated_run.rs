@@ -1,6 +1,6 @@
 //! A simulated run, from the command line to the page: what makes it what it is, and the commands that make it again.
 
-use record::acts::Steps;
+use record::actions::Steps;
 use serde::{Deserialize, Serialize};
 use std::path::PathBuf;
 use std::str::FromStr;

@@ -2,7 +2,7 @@
 
 use crate::scenario::{Fault, When};
 use crate::servers::{Cluster, Demand};
-use cluster::{Act, Moment, Party};
+use cluster::{Action, CrashPoint, Endpoint};
 use harness::{Held, record};
 use labrpc::Fate;
 use rand::RngExt;
@@ -202,7 +202,7 @@ impl Adversary<'_> {
         match fault {
             Fault::OneWayCut => {
                 let from = self.some_server();
-                self.cluster.set_links(Act::Block(vec![(
+                self.cluster.set_links(Action::Block(vec![(
                     from,
                     (from + rng.random_range(1..n)) % n,
                 )]));
@@ -246,7 +246,7 @@ impl Adversary<'_> {
             Fault::BareMajority => self.leave_bare_majority(),
             Fault::ThreadPause => self.hold_threads(),
             Fault::ServerPause => {
-                self.cluster.perform(&Act::Pause(
+                self.cluster.perform(&Action::Pause(
                     self.some_server(),
                     Duration::from_millis(millis),
                 ));
@@ -261,10 +261,10 @@ impl Adversary<'_> {
                 self.cluster.bury();
             }
             Fault::CrashAll => self.crash_all(),
-            Fault::CrashBeforeSave => self.crash_at(Moment::BeforeSave),
-            Fault::CrashAfterSave => self.crash_at(Moment::AfterSave),
-            Fault::CrashAfterReply => self.crash_at(Moment::AfterReply),
-            Fault::CrashAfterRequest => self.crash_at(Moment::AfterRequest),
+            Fault::CrashBeforeSave => self.crash_at(CrashPoint::BeforeSave),
+            Fault::CrashAfterSave => self.crash_at(CrashPoint::AfterSave),
+            Fault::CrashAfterReply => self.crash_at(CrashPoint::AfterReply),
+            Fault::CrashAfterRequest => self.crash_at(CrashPoint::AfterRequest),
             // The network does these all the time.
             Fault::Loss
             | Fault::Delays
@@ -277,7 +277,7 @@ impl Adversary<'_> {
         }
     }
 
-    fn crash_at(&self, moment: Moment) {
+    fn crash_at(&self, moment: CrashPoint) {
         self.cluster
             .set_trap(self.some_server(), moment, rand::rng().random_range(0..4));
     }
@@ -333,13 +333,13 @@ impl Adversary<'_> {
             // Otherwise its heartbeats, which wait for the servers that stand still, would restart their timers.
             let others = (0..n).filter(|i| *i != leader);
             self.cluster
-                .set_links(Act::Block(others.map(|i| (leader, i)).collect()));
+                .set_links(Action::Block(others.map(|i| (leader, i)).collect()));
             self.heal_within(millis..millis + 50);
         }
         let pause = |i: &usize| {
             _ = self
                 .cluster
-                .perform(&Act::Pause(*i, Duration::from_millis(millis)))
+                .perform(&Action::Pause(*i, Duration::from_millis(millis)))
         };
         still.iter().for_each(pause);
         self.pass(millis..millis + 50);
@@ -416,7 +416,7 @@ impl Adversary<'_> {
 
     fn restore(&self) {
         self.cluster.cut_clients(|_, _| false);
-        self.cluster.set_links(Act::Heal);
+        self.cluster.set_links(Action::Heal);
     }
 
     /// Cuts three leaders off, one after the other, each just after a client has asked it. The entry may have reached the next leader already.
@@ -451,9 +451,9 @@ impl Adversary<'_> {
                 for i in &others[..self.cluster.n / 2] {
                     let fate =
                         Fate::Late(Duration::from_millis(rand::rng().random_range(200..600)));
-                    self.cluster.perform(&Act::Decide(
-                        Party::Server(*i),
-                        Party::Server(leader),
+                    self.cluster.perform(&Action::Decide(
+                        Endpoint::Server(*i),
+                        Endpoint::Server(leader),
                         fate,
                     ));
                 }
@@ -472,7 +472,7 @@ impl Adversary<'_> {
         } else {
             let next = any(&others).unwrap_or(leader);
             self.cluster
-                .set_links(Act::Block(vec![(leader, next), (next, leader)]));
+                .set_links(Action::Block(vec![(leader, next), (next, leader)]));
             vec![leader]
         };
         let stay = rand::rng().random_range(1..=self.cluster.scenario.clients);
@@ -526,9 +526,9 @@ impl Adversary<'_> {
             _ => {}
         }
         let (from, to) = match rng.random_range(0..6) {
-            0..2 => (Party::Client, Party::Server(i)),
-            2..4 => (Party::Server(i), Party::Server(other)),
-            _ => (Party::Server(other), Party::Server(i)),
+            0..2 => (Endpoint::Client, Endpoint::Server(i)),
+            2..4 => (Endpoint::Server(i), Endpoint::Server(other)),
+            _ => (Endpoint::Server(other), Endpoint::Server(i)),
         };
         // Otherwise what the messages say is soon too old to matter.
         let is_quiet = percent(50);
@@ -537,13 +537,13 @@ impl Adversary<'_> {
             // Short times are as frequent as long ones.
             let late = Duration::from_millis(1500_f64.powf(rng.random()) as u64);
             until = until.max(Instant::now() + late);
-            let is_given_up = from == Party::Client || percent(30);
+            let is_given_up = from == Endpoint::Client || percent(30);
             let fate = if is_given_up {
                 Fate::GivenUp(late)
             } else {
                 Fate::Late(late)
             };
-            self.cluster.perform(&Act::Decide(from, to, fate));
+            self.cluster.perform(&Action::Decide(from, to, fate));
             self.pass(0..20);
             if is_quiet {
                 self.cluster.set_demand(Demand::Quiet);
@@ -611,12 +611,12 @@ impl Adversary<'_> {
         let mut blocked: Vec<(usize, usize)> =
             others().flat_map(|i| [(i, next), (next, i)]).collect();
         blocked.push((leader, next));
-        self.cluster.set_links(Act::Block(blocked.clone()));
+        self.cluster.set_links(Action::Block(blocked.clone()));
         let late = rand::rng().random_range(0..150);
         let fate = Fate::Late(Duration::from_millis(late));
-        self.cluster.perform(&Act::Decide(
-            Party::Server(next),
-            Party::Server(leader),
+        self.cluster.perform(&Action::Decide(
+            Endpoint::Server(next),
+            Endpoint::Server(leader),
             fate,
         ));
         let asked = self.cluster.requests(next);
@@ -624,11 +624,14 @@ impl Adversary<'_> {
             cluster.requests(next) > asked
         });
         if !is_crowded() {
-            self.cluster
-                .set_trap(leader, Moment::AfterReply, rand::rng().random_range(0..2));
+            self.cluster.set_trap(
+                leader,
+                CrashPoint::AfterReply,
+                rand::rng().random_range(0..2),
+            );
         }
         blocked.pop();
-        self.cluster.set_links(Act::Block(blocked));
+        self.cluster.set_links(Action::Block(blocked));
         self.pass(late..late + 50);
         self.cut_off(&[next]);
         self.pass(100..700);
@@ -797,7 +800,7 @@ impl Adversary<'_> {
         let mut deposed = if before { self.cut_leader() } else { None };
         // What these threads save may be the last thing that the server saves.
         if percent(25) && !is_crowded() {
-            self.cluster.set_trap(i, Moment::AfterSave, 0);
+            self.cluster.set_trap(i, CrashPoint::AfterSave, 0);
         }
         self.let_go_at = None;
         held.shuffle(&mut rand::rng());
@@ -821,7 +824,7 @@ impl Adversary<'_> {
         Some(Still {
             _held: held,
             since: harness::elapsed(),
-            place: record::did(Act::Stall(i, LONGEST_HOLD)),
+            place: record::did(Action::Stall(i, LONGEST_HOLD)),
         })
     }
 
@@ -829,7 +832,7 @@ impl Adversary<'_> {
     fn slow_down(&self, leader: usize, followers: &[usize], millis: u64) {
         for i in followers {
             self.cluster
-                .perform(&Act::Slow(leader, *i, Duration::from_millis(millis)));
+                .perform(&Action::Slow(leader, *i, Duration::from_millis(millis)));
         }
     }
 

@@ -3,7 +3,7 @@
 use crate::adversary::{TICK, disturb, monitor};
 use crate::scenario::Scenario;
 use crate::servers::Cluster;
-use cluster::{Act, Host, Step};
+use cluster::{Action, Host, Step};
 use harness::{LockWatch, Task, WHY, record};
 use parking_lot::Mutex;
 use rand::RngExt;
@@ -74,7 +74,7 @@ impl Run {
     pub fn played(host: impl Host, title: &str) -> Run {
         harness::begin(title);
         let number = |step: &Step| {
-            if let Act::Servers(n) = step.act {
+            if let Action::Servers(n) = step.act {
                 Some(n)
             } else {
                 None
@@ -215,7 +215,7 @@ impl Run {
             }
             check();
             *self.cut.lock() = None;
-            cluster.set_links(Act::Heal);
+            cluster.set_links(Action::Heal);
             cluster.cut_clients(|_, _| false);
         }
     }

@@ -1,7 +1,7 @@
 //! The servers of a hunted run: what the adversary does to them is kept as steps, and what they say is checked.
 
 use crate::scenario::{Fault, Scenario};
-use cluster::{Act, AnyCluster, Host};
+use cluster::{Action, AnyCluster, Host};
 use harness::record;
 use labrpc::Latency;
 use parking_lot::Mutex;
@@ -17,7 +17,7 @@ pub struct Cluster {
     pub scenario: Scenario,
     servers: Arc<AnyCluster>,
     /// Who reaches whom when all servers are up: the act that has made it so.
-    links: Mutex<Act>,
+    links: Mutex<Action>,
     /// Which servers each client does not reach. A client that is not here reaches all.
     cut: Mutex<BTreeMap<usize, Vec<usize>>>,
     demand: Mutex<Demand>,
@@ -71,7 +71,7 @@ impl Cluster {
         let cluster = Arc::new(Cluster {
             scenario,
             servers,
-            links: Mutex::new(Act::Heal),
+            links: Mutex::new(Action::Heal),
             cut: Mutex::default(),
             demand: Mutex::default(),
         });
@@ -125,7 +125,7 @@ impl Cluster {
                 self.start(i);
             }
         }
-        *self.links.lock() = Act::Heal;
+        *self.links.lock() = Action::Heal;
         self.heal();
     }
 
@@ -153,7 +153,7 @@ impl Cluster {
                 .get(&client)
                 .map_or(cut.is_empty(), |now| *now == cut);
             if !is_so {
-                self.perform(&Act::CutClient(client, cut));
+                self.perform(&Action::CutClient(client, cut));
             }
         }
     }
@@ -179,14 +179,16 @@ impl Cluster {
     }
 
     /// Does something to the servers or their network.
-    pub fn perform(&self, act: &Act) -> bool {
+    pub fn perform(&self, act: &Action) -> bool {
         match act {
-            Act::Split(_) | Act::Block(_) | Act::Heal => *self.links.lock() = act.clone(),
-            Act::CutClient(client, servers) => _ = self.cut.lock().insert(*client, servers.clone()),
+            Action::Split(_) | Action::Block(_) | Action::Heal => *self.links.lock() = act.clone(),
+            Action::CutClient(client, servers) => {
+                _ = self.cut.lock().insert(*client, servers.clone())
+            }
             _ => {}
         }
         let done = self.servers.perform(act);
-        if let Act::Restart(i) = act {
+        if let Action::Restart(i) = act {
             self.check_term(*i);
         }
         done
@@ -194,7 +196,7 @@ impl Cluster {
 
     /// Starts a server that is down, and leaves it detached.
     pub(crate) fn start(&self, i: usize) {
-        record::did(Act::Restart(i));
+        record::did(Action::Restart(i));
         self.servers.start(i);
         self.check_term(i);
     }
@@ -221,14 +223,14 @@ impl Cluster {
         let links = self.links.lock().clone();
         match links {
             // A step that restarts a server attaches it.
-            Act::Heal => self.heal(),
+            Action::Heal => self.heal(),
             _ => _ = self.perform(&links),
         }
     }
 
     /// Crashes a server, if it is up. Until [`AnyCluster::bury`] kills it, its threads run.
     pub(crate) fn crash(&self, i: usize) {
-        record::did(Act::Crash(i));
+        record::did(Action::Crash(i));
         self.strike(i);
     }
 
@@ -252,7 +254,7 @@ impl Cluster {
     }
 
     /// Sets who reaches whom: a split, a block, or all.
-    pub(crate) fn set_links(&self, links: Act) {
+    pub(crate) fn set_links(&self, links: Action) {
         if *self.links.lock() != links {
             self.perform(&links);
         }
@@ -266,9 +268,9 @@ impl Cluster {
             std::mem::swap(&mut one, &mut other);
         }
         self.set_links(if other.is_empty() {
-            Act::Heal
+            Action::Heal
         } else {
-            Act::Split(vec![one, other])
+            Action::Split(vec![one, other])
         });
     }
 }

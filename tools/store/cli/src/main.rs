@@ -9,7 +9,7 @@ mod storm;
 use anyhow::{Context, Result, bail};
 use clap::{Parser, value_parser};
 use harness::record;
-use harness::record::acts::{Act, Steps};
+use harness::record::actions::{Action, Steps};
 use kvraft::make_clerk;
 use lab::Part;
 use labrpc::ClientEnd;
@@ -139,7 +139,7 @@ fn run() -> Result<()> {
 
 fn serve(processes: &Arc<Processes>, own: Range<usize>, ends: Vec<ClientEnd>) -> Result<()> {
     own.clone()
-        .try_for_each(|i| processes.perform(&Act::Restart(i)))?;
+        .try_for_each(|i| processes.perform(&Action::Restart(i)))?;
     let (orders, lines) = channel();
     let (n, (ready, is_ready)) = (ends.len(), channel());
     spawn(move || operate(ends, &lines, &ready));
@@ -158,7 +158,7 @@ fn serve(processes: &Arc<Processes>, own: Range<usize>, ends: Vec<ClientEnd>) ->
                     .status()?;
                 for i in own.clone().filter(|_| built.success()) {
                     println!("restarts server {i}");
-                    processes.perform(&Act::Restart(i))?;
+                    processes.perform(&Action::Restart(i))?;
                     sleep(Duration::from_secs(1));
                 }
             }

@@ -2,7 +2,7 @@
 
 use anyhow::{Context, Result};
 use harness::record;
-use harness::record::acts::{Act, Moment};
+use harness::record::actions::{Action, CrashPoint};
 use parking_lot::Mutex;
 use rustix::process::{Pid, Signal, kill_process};
 use std::fs::File;
@@ -83,22 +83,22 @@ impl Processes {
     }
 
     /// Does what a step of `make play` says, if it is possible with processes.
-    pub fn perform(self: &Arc<Processes>, act: &Act) -> Result<()> {
+    pub fn perform(self: &Arc<Processes>, act: &Action) -> Result<()> {
         record::did(act.clone());
         let slots = &mut self.slots.lock()[..];
         match *act {
-            Act::Crash(i) => slots[i].crash(i),
-            Act::Restart(i) => {
+            Action::Crash(i) => slots[i].crash(i),
+            Action::Restart(i) => {
                 slots[i].crash(i);
                 slots[i].process = Some(self.start(i)?);
                 slots[i].must_run = true;
                 record::up(i);
             }
-            Act::CrashAt(i, moment @ (Moment::BeforeSave | Moment::AfterSave)) => {
+            Action::CrashAt(i, moment @ (CrashPoint::BeforeSave | CrashPoint::AfterSave)) => {
                 slots[i].must_run = false;
                 slots[i].order(&format!("crash {moment}"));
             }
-            Act::Pause(i, time) => {
+            Action::Pause(i, time) => {
                 let Some(id) = slots[i].signal(None, Signal::STOP) else {
                     return Ok(());
                 };
@@ -108,20 +108,20 @@ impl Processes {
                     this.slots.lock()[i].signal(Some(id), Signal::CONT);
                 });
             }
-            Act::Cut(i) => slots[i].group = i + 1,
-            Act::Join(i) => slots[i].group = 0,
-            Act::Split(ref groups) => {
+            Action::Cut(i) => slots[i].group = i + 1,
+            Action::Join(i) => slots[i].group = 0,
+            Action::Split(ref groups) => {
                 groups.iter().zip(100..).for_each(|(group, number)| {
                     group.iter().for_each(|i| slots[*i].group = number)
                 });
             }
-            Act::Heal => slots.iter_mut().for_each(|slot| slot.group = 0),
-            Act::Slow(from, to, time) => {
+            Action::Heal => slots.iter_mut().for_each(|slot| slot.group = 0),
+            Action::Slow(from, to, time) => {
                 let slow = &mut slots[from].slow;
                 slow.resize(self.addresses.len(), 0);
                 slow[to] = time.as_micros() as u64;
             }
-            Act::Wait => {}
+            Action::Wait => {}
             _ => println!("only make play can do this: {act}"),
         }
         let groups: Vec<usize> = slots.iter().map(|slot| slot.group).collect();

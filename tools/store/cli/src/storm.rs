@@ -2,7 +2,7 @@
 
 use crate::{clerk, processes::Processes};
 use anyhow::{Result, bail};
-use harness::record::acts::{Act, Moment};
+use harness::record::actions::{Action, CrashPoint};
 use harness::record::{self, Focus};
 use history::History;
 use kvraft::make_clerk;
@@ -54,7 +54,7 @@ pub fn storm(processes: &Arc<Processes>, ends: Vec<ClientEnd>, time: Duration) -
         // Ignore the errors: there may have been no storm before.
         let _ = std::fs::remove_file(processes.log(i).with_extension(""));
         let _ = std::fs::remove_file(processes.log(i));
-        processes.perform(&Act::Restart(i))?;
+        processes.perform(&Action::Restart(i))?;
     }
     let (history, is_over) = (Arc::new(History::new()), Arc::new(AtomicBool::new(false)));
     let work = |client| {
@@ -151,59 +151,59 @@ fn disturb(processes: &Arc<Processes>, n: usize) -> Result<()> {
     servers.shuffle(&mut rand::rng());
     let (few, most) = servers.split_at((n - 1) / 2);
     let (one, others) = (most[0], &most[1..]);
-    let perform = |acts: &[Act]| acts.iter().try_for_each(|act| processes.perform(act));
-    let each = |servers: &[usize], act: fn(usize) -> Act| {
-        perform(&servers.iter().map(|i| act(*i)).collect::<Vec<Act>>())
+    let perform = |acts: &[Action]| acts.iter().try_for_each(|act| processes.perform(act));
+    let each = |servers: &[usize], act: fn(usize) -> Action| {
+        perform(&servers.iter().map(|i| act(*i)).collect::<Vec<Action>>())
     };
     let crash_at_save = |limit| {
         let moment = if random_range(0..4) > 0 {
-            Moment::BeforeSave
+            CrashPoint::BeforeSave
         } else {
-            Moment::AfterSave
+            CrashPoint::AfterSave
         };
-        perform(&[Act::CrashAt(one, moment)])?;
+        perform(&[Action::CrashAt(one, moment)])?;
         let begun = Instant::now();
         while processes.is_up(one) && begun.elapsed() < limit {
             sleep(Duration::from_millis(1));
         }
-        each(&[one], Act::Crash)
+        each(&[one], Action::Crash)
     };
     progress();
     let fault = random_range(0..12);
     match fault {
-        0 => each(&servers[..random_range(1..=n)], Act::Crash)?,
-        1 => perform(&[Act::Pause(one, millis(50..1500))])?,
-        2 => each(few, Act::Cut)?,
+        0 => each(&servers[..random_range(1..=n)], Action::Crash)?,
+        1 => perform(&[Action::Pause(one, millis(50..1500))])?,
+        2 => each(few, Action::Cut)?,
         3 => {
             for time in [millis(1..200), Duration::ZERO] {
                 perform(
                     &servers
                         .iter()
-                        .map(|i| Act::Slow(one, *i, time))
-                        .collect::<Vec<Act>>(),
+                        .map(|i| Action::Slow(one, *i, time))
+                        .collect::<Vec<Action>>(),
                 )?;
                 progress();
             }
         }
         4..8 => {
             // What a bare majority has acknowledged must survive, even if only one server of it comes back at first.
-            perform(&[Act::Split(vec![few.to_vec(), most.to_vec()])])?;
+            perform(&[Action::Split(vec![few.to_vec(), most.to_vec()])])?;
             progress();
             crash_at_save(LONGEST_SAVE)?;
-            each(others, Act::Crash)?;
-            perform(&[Act::Heal, Act::Restart(one)])?;
+            each(others, Action::Crash)?;
+            perform(&[Action::Heal, Action::Restart(one)])?;
             progress();
         }
         _ => {
             // A server that has voted must know it after a crash, or the others elect a second leader in the same term.
-            each(&servers, Act::Crash)?;
-            each(others, Act::Restart)?;
+            each(&servers, Action::Crash)?;
+            each(others, Action::Restart)?;
             sleep(millis(0..400));
-            each(&[one], Act::Restart)?;
+            each(&[one], Action::Restart)?;
             crash_at_save(ELECTION)?;
-            perform(&[Act::Split(vec![others.to_vec(), [few, &[one]].concat()])])?;
-            each(few, Act::Restart)?;
-            each(&[one], Act::Restart)?;
+            perform(&[Action::Split(vec![others.to_vec(), [few, &[one]].concat()])])?;
+            each(few, Action::Restart)?;
+            each(&[one], Action::Restart)?;
             progress();
         }
     }
@@ -211,14 +211,14 @@ fn disturb(processes: &Arc<Processes>, n: usize) -> Result<()> {
     if fault < 4 {
         sleep(millis(0..300));
     }
-    perform(&[Act::Heal])?;
+    perform(&[Action::Heal])?;
     each(
         &servers
             .iter()
             .copied()
             .filter(|i| !processes.is_up(*i))
             .collect::<Vec<usize>>(),
-        Act::Restart,
+        Action::Restart,
     )
 }
 

@@ -4,7 +4,7 @@ use super::AnyCluster;
 use crossbeam_channel::bounded;
 use harness::Held;
 use labrpc::Fate;
-use record::acts::{Act, Party};
+use record::actions::{Action, Endpoint};
 use record::on_server;
 use std::time::{Duration, Instant};
 
@@ -25,7 +25,7 @@ const FIRST_HEARTBEATS: Duration = Duration::from_millis(20);
 
 impl AnyCluster {
     /// Lets the steps of this run happen. `clients` does what a client does, and returns false if the act is no client's.
-    pub fn follow_steps(&self, clients: impl Fn(&'static Act) -> bool + Send + Sync + 'static) {
+    pub fn follow_steps(&self, clients: impl Fn(&'static Action) -> bool + Send + Sync + 'static) {
         self.observe();
         self.decide_fates();
         let me = self.me.clone();
@@ -36,39 +36,39 @@ impl AnyCluster {
     }
 
     /// Does something to the servers and their network. Returns false if it is a client's act.
-    pub fn perform(&self, act: &Act) -> bool {
+    pub fn perform(&self, act: &Action) -> bool {
         self.bury();
         match *act {
-            Act::Start(..) | Act::Operate(..) => return false,
-            Act::CutClient(client, _) if client >= self.clients() => return false,
+            Action::Start(..) | Action::Operate(..) => return false,
+            Action::CutClient(client, _) if client >= self.clients() => return false,
             // Such a crash is kept when it happens.
-            Act::CrashAt(..) => {}
+            Action::CrashAt(..) => {}
             _ => _ = record::did(act.clone()),
         }
         match *act {
-            Act::Crash(i) => self.crash(i),
-            Act::CrashAt(i, moment) => self.set_trap(i, moment, 0),
-            Act::Restart(i) => {
+            Action::Crash(i) => self.crash(i),
+            Action::CrashAt(i, moment) => self.set_trap(i, moment, 0),
+            Action::Restart(i) => {
                 self.disarm(i);
                 self.start(i);
                 self.connect(i);
             }
-            Act::Cut(i) => self.disconnect(i),
-            Act::Join(i) => self.connect(i),
-            Act::Split(ref groups) => {
+            Action::Cut(i) => self.disconnect(i),
+            Action::Join(i) => self.connect(i),
+            Action::Split(ref groups) => {
                 self.partition(&groups.iter().map(Vec::as_slice).collect::<Vec<_>>())
             }
-            Act::Block(ref pairs) => self.link(|from, to, _| !pairs.contains(&(from, to))),
-            Act::Heal => self.heal(),
-            Act::CutClient(client, ref servers) => {
+            Action::Block(ref pairs) => self.link(|from, to, _| !pairs.contains(&(from, to))),
+            Action::Heal => self.heal(),
+            Action::CutClient(client, ref servers) => {
                 (0..self.n).for_each(|j| self.link_client(client, [j], !servers.contains(&j)));
             }
-            Act::Elect(i) => self.elect(i),
-            Act::Pause(i, time) => {
+            Action::Elect(i) => self.elect(i),
+            Action::Pause(i, time) => {
                 self.paused.lock().insert(i);
                 harness::pause_server(i, time);
             }
-            Act::Stall(i, time) => {
+            Action::Stall(i, time) => {
                 let held = (0..ATTEMPTS_WITH_THREAD).find_map(|_| self.hold_thread(i, time));
                 if held.is_none() {
                     on_server(
@@ -78,9 +78,9 @@ impl AnyCluster {
                 }
                 self.held.lock().extend(held);
             }
-            Act::Slow(from, to, longest) => self.slow(from, to, longest),
-            Act::Decide(from, to, fate) => self.fates.lock().push((from, to, fate)),
-            Act::Servers(_) | Act::Wait | Act::Start(..) | Act::Operate(..) => {}
+            Action::Slow(from, to, longest) => self.slow(from, to, longest),
+            Action::Decide(from, to, fate) => self.fates.lock().push((from, to, fate)),
+            Action::Servers(_) | Action::Wait | Action::Start(..) | Action::Operate(..) => {}
         }
         true
     }
@@ -176,12 +176,12 @@ impl AnyCluster {
             .for_each(|(from, to)| self.slow(from, to, Duration::ZERO));
     }
 
-    /// From now on, messages can have other fates than usual ([`Act::Decide`]).
+    /// From now on, messages can have other fates than usual ([`Action::Decide`]).
     pub fn decide_fates(&self) {
         let fates = self.fates.clone();
         self.net.decide_fates(move |end, is_reply| {
             let fates = &mut *fates.lock();
-            let is_next = |(from, to, _): &(Party, Party, Fate)| {
+            let is_next = |(from, to, _): &(Endpoint, Endpoint, Fate)| {
                 let (client, server) = if is_reply { (*to, *from) } else { (*from, *to) };
                 joins(end, client, server)
             };
@@ -194,10 +194,10 @@ impl AnyCluster {
 }
 
 /// Whether the end of this name joins these two. Takes no memory: it is asked about each message.
-fn joins(end: &str, client: Party, server: Party) -> bool {
-    let is = |text: &str, party: Party| match party {
-        Party::Server(i) => text.parse() == Ok(i),
-        Party::Client => text.starts_with("client "),
+fn joins(end: &str, client: Endpoint, server: Endpoint) -> bool {
+    let is = |text: &str, party: Endpoint| match party {
+        Endpoint::Server(i) => text.parse() == Ok(i),
+        Endpoint::Client => text.starts_with("client "),
     };
     let parts = end.split_once(" to ");
     parts.is_some_and(|(from, to)| {

@@ -3,7 +3,7 @@
 use super::AnyCluster;
 use crate::host::Handle;
 use labrpc::Departure;
-use record::acts::{Act, Moment};
+use record::actions::{Action, CrashPoint};
 use record::on_server;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
@@ -19,7 +19,7 @@ impl AnyCluster {
     /// Crashes server `i` right after its `nth` save from now on, before anybody hears of it. If it does not save that often within a
     /// second, crashes it after that second.
     pub fn crash_at_save(&self, i: usize, nth: u32) {
-        self.set_trap(i, Moment::AfterSave, nth - 1);
+        self.set_trap(i, CrashPoint::AfterSave, nth - 1);
         let begun = Instant::now();
         while self.is_up(i) && begun.elapsed() < Duration::from_secs(1) {
             std::thread::sleep(Duration::from_millis(1));
@@ -29,8 +29,8 @@ impl AnyCluster {
     }
 
     /// Makes server `i` crash at one of the next moments of this kind.
-    pub fn set_trap(&self, i: usize, moment: Moment, passes: u32) {
-        if matches!(moment, Moment::AfterReply | Moment::AfterRequest) {
+    pub fn set_trap(&self, i: usize, moment: CrashPoint, passes: u32) {
+        if matches!(moment, CrashPoint::AfterReply | CrashPoint::AfterRequest) {
             self.watch_messages();
         }
         self.traps.lock()[i] = Some((moment, passes));
@@ -48,7 +48,7 @@ impl AnyCluster {
     }
 
     /// Called at each moment at which a server may have to crash.
-    pub(crate) fn at(&self, i: usize, moment: Moment) {
+    pub(crate) fn at(&self, i: usize, moment: CrashPoint) {
         let traps = &mut *self.traps.lock();
         let Some((_, passes)) = traps[i].as_mut().filter(|(other, _)| *other == moment) else {
             return;
@@ -58,7 +58,7 @@ impl AnyCluster {
             return;
         }
         traps[i] = None;
-        record::did(Act::CrashAt(i, moment));
+        record::did(Action::CrashAt(i, moment));
         self.strike(i);
     }
 
@@ -87,12 +87,12 @@ impl AnyCluster {
                     server
                         .parse()
                         .into_iter()
-                        .for_each(|i| cluster.at(i, Moment::AfterReply));
+                        .for_each(|i| cluster.at(i, CrashPoint::AfterReply));
                 }
                 Departure::Request { end } => {
                     if let Some(i) = cluster.sender(end) {
                         cluster.requests[i].fetch_add(1, Ordering::Relaxed);
-                        cluster.at(i, Moment::AfterRequest);
+                        cluster.at(i, CrashPoint::AfterRequest);
                     }
                 }
             }

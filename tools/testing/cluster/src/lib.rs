@@ -1,7 +1,7 @@
 //! The servers of a test and their network: starts, crashes, connects and partitions servers, makes the ends of clients, and
 //! tells the record of it. Both `config.rs` files, `make hunt` and the benchmarks use it, each with a [`Host`] of its own.
 //!
-//! [`AnyCluster::perform`] does what is an [`Act`]: a step of `make play`, or something that the hunt does.
+//! [`AnyCluster::perform`] does what is an [`Action`]: a step of `make play`, or something that the hunt does.
 #![forbid(unsafe_code)]
 
 mod acts;
@@ -10,7 +10,12 @@ mod host;
 mod links;
 
 pub use host::{Host, Life};
-pub use record::acts::{Act, FORMS, Moment, NotAStep, Party, Step, Steps, Verb};
+pub use record::actions::{
+    Action, CrashPoint, Endpoint, InvalidStep, STEP_SYNTAX, Step, Steps, Verb,
+};
+#[doc(hidden)]
+#[allow(deprecated, reason = "keeps the old paths working")]
+pub use record::acts::{Act, FORMS, Moment, NotAStep, Party};
 
 use harness::Held;
 use host::{AnyHost, Handle, Hook, owned};
@@ -79,7 +84,7 @@ pub struct AnyCluster {
     /// How many clients were made.
     clients: AtomicUsize,
     /// Who sends whom a message, and what becomes of it.
-    fates: Arc<Mutex<Vec<(Party, Party, Fate)>>>,
+    fates: Arc<Mutex<Vec<(Endpoint, Endpoint, Fate)>>>,
     /// For each server, when it is to crash. The lock is held from the look at a
     /// trap to the crash: after [`AnyCluster::undecide`], none crashes.
     traps: Arc<Mutex<Vec<Trap>>>,
@@ -98,7 +103,7 @@ pub struct AnyCluster {
 }
 
 /// The moment at which a server is to crash, and how many such moments pass before.
-type Trap = Option<(Moment, u32)>;
+type Trap = Option<(CrashPoint, u32)>;
 
 /// A place for a server.
 struct Slot {
@@ -267,8 +272,11 @@ impl AnyCluster {
                 }
             })
         };
-        self.host
-            .on_save(&disk, hook(Moment::BeforeSave), hook(Moment::AfterSave));
+        self.host.on_save(
+            &disk,
+            hook(CrashPoint::BeforeSave),
+            hook(CrashPoint::AfterSave),
+        );
         let server = on_server(i, || self.host.start(i, ends, disk, life.clone()));
         let services = self.host.services(&server);
         {

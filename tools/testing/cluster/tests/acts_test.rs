@@ -1,6 +1,6 @@
 //! Each step does something to real servers. Those of this test only answer, and one whose peers all stand still leads.
 
-use cluster::{Act, Cluster, FORMS, Host, Life, Moment, Party, Steps};
+use cluster::{Action, Cluster, CrashPoint, Endpoint, FORMS, Host, Life, Steps};
 use labrpc::{ClientEnd, Fate, Latency, Server, Service, make_service};
 use parking_lot::Mutex;
 use std::process::ExitCode;
@@ -55,54 +55,54 @@ fn example(form: &str) -> String {
 }
 
 /// Performs an act, and looks for what it is there for.
-fn has_effect(cluster: &Arc<Cluster<Echoes>>, act: &Act) -> bool {
+fn has_effect(cluster: &Arc<Cluster<Echoes>>, act: &Action) -> bool {
     let perform = || assert!(cluster.perform(act), "it is an act of a client");
     let reaches = |from, to| call(cluster, from, to).is_some();
     match act {
-        Act::Crash(i) => {
+        Action::Crash(i) => {
             perform();
             cluster.server(*i).is_none()
         }
-        Act::CrashAt(i, moment) => {
+        Action::CrashAt(i, moment) => {
             perform();
             let other = (i + 1) % SERVERS;
             match moment {
-                Moment::BeforeSave | Moment::AfterSave => cluster.disk(*i).save(*moment),
-                Moment::AfterReply => _ = reaches(other, *i),
-                Moment::AfterRequest => _ = reaches(*i, other),
+                CrashPoint::BeforeSave | CrashPoint::AfterSave => cluster.disk(*i).save(*moment),
+                CrashPoint::AfterReply => _ = reaches(other, *i),
+                CrashPoint::AfterRequest => _ = reaches(*i, other),
             }
             cluster.server(*i).is_none()
         }
-        Act::Restart(i) => {
+        Action::Restart(i) => {
             cluster.crash(*i);
             perform();
             reaches(0, *i) && reaches(*i, 0)
         }
-        Act::Cut(i) => {
+        Action::Cut(i) => {
             perform();
             !reaches(0, *i) && !reaches(*i, 0)
         }
-        Act::Join(i) => {
+        Action::Join(i) => {
             cluster.disconnect(*i);
             perform();
             reaches(0, *i) && reaches(*i, 0)
         }
-        Act::Split(groups) => {
+        Action::Split(groups) => {
             perform();
             reaches(groups[0][0], groups[0][1]) && !reaches(groups[0][0], groups[1][0])
         }
-        Act::Block(pairs) => {
+        Action::Block(pairs) => {
             perform();
             pairs
                 .iter()
                 .all(|(from, to)| !reaches(*from, *to) && reaches(*to, *from))
         }
-        Act::Heal => {
+        Action::Heal => {
             cluster.disconnect(1);
             perform();
             reaches(0, 1)
         }
-        Act::CutClient(client, cut) => {
+        Action::CutClient(client, cut) => {
             let (number, ends) = cluster.make_client();
             assert_eq!(number, *client);
             cluster.link_client(number, 0..SERVERS, !cut.is_empty());
@@ -112,12 +112,12 @@ fn has_effect(cluster: &Arc<Cluster<Echoes>>, act: &Act) -> bool {
                 .count()
                 == cut.len()
         }
-        Act::Elect(i) => {
+        Action::Elect(i) => {
             let led = cluster.state(*i);
             perform();
             (led, cluster.state(*i)) == (Some((1, false)), Some((1, true)))
         }
-        Act::Pause(i, time) => {
+        Action::Pause(i, time) => {
             let beats = || cluster.host.beats[*i].load(Ordering::SeqCst);
             perform();
             let before = beats();
@@ -127,14 +127,14 @@ fn has_effect(cluster: &Arc<Cluster<Echoes>>, act: &Act) -> bool {
             before == meanwhile && meanwhile < beats()
         }
         // Only code that was built for the hunt has places where a thread can be held.
-        Act::Stall(..) => true,
-        Act::Slow(from, to, time) => {
+        Action::Stall(..) => true,
+        Action::Slow(from, to, time) => {
             perform();
             (0..20)
                 .filter_map(|_| call(cluster, *from, *to))
                 .any(|took| took > *time / 4)
         }
-        Act::Decide(Party::Server(from), Party::Server(to), fate) => {
+        Action::Decide(Endpoint::Server(from), Endpoint::Server(to), fate) => {
             perform();
             let took = call(cluster, *from, *to);
             let has_come = || {
@@ -153,11 +153,11 @@ fn has_effect(cluster: &Arc<Cluster<Echoes>>, act: &Act) -> bool {
                 }
             }
         }
-        Act::Decide(..) => unreachable!("the example has two servers"),
+        Action::Decide(..) => unreachable!("the example has two servers"),
         // The test that has the clients performs these.
-        Act::Start(..) | Act::Operate(..) => !cluster.perform(act),
+        Action::Start(..) | Action::Operate(..) => !cluster.perform(act),
         // What reads the steps of a run looks at these.
-        Act::Servers(_) | Act::Wait => cluster.perform(act),
+        Action::Servers(_) | Action::Wait => cluster.perform(act),
     }
 }
 
@@ -170,14 +170,14 @@ fn call(cluster: &Cluster<Echoes>, from: usize, to: usize) -> Option<Duration> {
 }
 
 /// What is called at a moment.
-type Hook = (Moment, Box<dyn Fn() + Send + Sync>);
+type Hook = (CrashPoint, Box<dyn Fn() + Send + Sync>);
 
 /// Saves nothing, but calls what is to be called before and after a save.
 #[derive(Default)]
 struct Disk(Mutex<Vec<Hook>>);
 
 impl Disk {
-    fn save(&self, moment: Moment) {
+    fn save(&self, moment: CrashPoint) {
         let hooks = std::mem::take(&mut *self.0.lock());
         hooks
             .iter()
@@ -226,8 +226,8 @@ impl Host for Echoes {
         after: impl Fn() + Send + Sync + 'static,
     ) {
         *disk.0.lock() = vec![
-            (Moment::BeforeSave, Box::new(before)),
-            (Moment::AfterSave, Box::new(after)),
+            (CrashPoint::BeforeSave, Box::new(before)),
+            (CrashPoint::AfterSave, Box::new(after)),
         ];
     }
 

@@ -3,7 +3,7 @@
 
 use crate::protocol::{Pictures, Wishes};
 use anyhow::{Result, anyhow, bail, ensure};
-use record::acts::NotAStep;
+use record::actions::InvalidStep;
 use report::SimulatedRun;
 use std::collections::BTreeMap;
 use std::env::VarError;
@@ -97,7 +97,7 @@ pub const VARIABLES: &[Variable] = variables! {
 
     /// Crashes a server, loses a message or starts a command at a time, beside what the test does ([play.md](play.md#steps)).
     LAB_STEPS: SIMULATED, STEPS, "none", |_, runs, value| {
-        value.parse().map(|steps| runs.run.steps = steps).map_err(|e: NotAStep| e.to_string())
+        value.parse().map(|steps| runs.run.steps = steps).map_err(|e: InvalidStep| e.to_string())
     };
 
     /// Draws a picture of each test, even if the test passes.

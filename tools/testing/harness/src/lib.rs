@@ -68,7 +68,10 @@ pub use lines::PassedLine;
 pub use parent::{Launcher, TestFailure, TestPass, TestRun, TrustLevel, random_seed, run_test};
 pub use protocol::LeakPolicy;
 pub use record;
-pub use record::{Operation, elapsed, excerpt, observe, operation};
+pub use record::{Operation, begin_operation, elapsed, excerpt, set_state_probe};
+#[doc(hidden)]
+#[allow(deprecated, reason = "keeps the old paths working")]
+pub use record::{observe, operation};
 pub use report::{Drawing, SimulatedRun, Stop, WHY, appended, replay};
 pub use sim::{Strategy, calm};
 pub use status_line::StatusLine;

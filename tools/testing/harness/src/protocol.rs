@@ -6,7 +6,7 @@
 //! [`Report::Passed`] only if it holds the token.
 
 use lines::PassedLine;
-use record::acts::Steps;
+use record::actions::Steps;
 use report::{Drawing, Mistake, SimulatedRun};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};

@@ -227,15 +227,15 @@ pub(crate) fn client_ids(requests: &[Request]) -> Vec<(u128, &str)> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use record::{Call, Deed};
+    use record::{Call, OpKind};
 
     #[test]
     fn a_reply_means_what_most_clients_take_it_for() {
         let (put, get) = (
-            Deed::Put("k".to_string(), "v".to_string()),
-            Deed::Get("k".to_string()),
+            OpKind::Put("k".to_string(), "v".to_string()),
+            OpKind::Get("k".to_string()),
         );
-        let call = |what: &Deed| Call {
+        let call = |what: &OpKind| Call {
             who: String::new(),
             what: what.clone(),
             at: Duration::ZERO,

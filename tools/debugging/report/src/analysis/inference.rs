@@ -10,7 +10,7 @@ use super::recording::{Lives, Recording};
 use super::roles::{RoleChange, Server};
 use super::server_events::{ServerEvent, ServerEventKind};
 use super::vec_map::Sorted;
-use record::{Focus, Seen, Step};
+use record::{CommandStage, Focus, Seen};
 use std::cell::OnceCell;
 use std::ops::Deref;
 use std::time::Duration;
@@ -171,12 +171,12 @@ impl<'a> Analysis<'a> {
     /// Whether leaders count entries as the tests do: in Figure 2, the first one has index 1.
     pub(crate) fn indexes_match_tests(&self) -> bool {
         self.servers.marks.iter().all(|mark| match mark.step {
-            Step::Started(term) => {
+            CommandStage::Started(term) => {
                 let log = self.logs.get(&(term, mark.server));
                 log.and_then(|log| log.get(&mark.index))
                     .is_none_or(|(known, _)| *known == term)
             }
-            Step::Applied => true,
+            CommandStage::Applied => true,
         })
     }
 

@@ -4,7 +4,7 @@ use super::client_requests::{self, Request};
 use super::decode::decode_rpcs;
 use super::naming_hints::NamingHints;
 use super::raft_rpc::{RaftRpc, RpcKind};
-use record::acts::Steps;
+use record::actions::Steps;
 use record::{Focus, Seen, Servers, Test};
 use std::time::Duration;
 

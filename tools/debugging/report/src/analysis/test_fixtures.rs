@@ -2,7 +2,7 @@
 
 use super::raft_rpc::{RaftRpc, RpcKind};
 use super::recording::Recording;
-use record::{Servers, Step};
+use record::{CommandStage, Servers};
 use std::str::FromStr;
 use std::time::Duration;
 
@@ -32,9 +32,9 @@ pub(crate) fn recording_from_script(script: &str) -> Recording {
             "up" => servers.live(at, number(words[2]), true),
             "down" => servers.live(at, number(words[2]), false),
             "start" | "apply" => {
-                let step = words
-                    .get(5)
-                    .map_or(Step::Applied, |term| Step::Started(number(term)));
+                let step = words.get(5).map_or(CommandStage::Applied, |term| {
+                    CommandStage::Started(number(term))
+                });
                 servers.mark(
                     at,
                     number(words[2]),

@@ -10,7 +10,7 @@ use labgob::{Field, Scalar};
 use labrpc::{Failure, Fields, Step as Of};
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
-use record::{Messages, Sender, Servers, Step};
+use record::{CommandStage, Messages, Sender, Servers};
 use std::cell::RefCell;
 use std::time::Duration;
 
@@ -185,8 +185,13 @@ impl Run {
         let command = format!("c{}", self.random.random_range(0..4));
         let Server { term, log, .. } = &mut self.servers[server];
         log.push((*term, command.clone()));
-        self.record
-            .mark(at, server, Step::Started(*term), log.len() as u64, command);
+        self.record.mark(
+            at,
+            server,
+            CommandStage::Started(*term),
+            log.len() as u64,
+            command,
+        );
     }
 
     /// A leader sends entries, and perhaps they arrive, and perhaps the answer does.
@@ -288,8 +293,13 @@ impl Run {
             {
                 let i = self.servers[server].applied;
                 let at = self.wait();
-                self.record
-                    .mark(at, server, Step::Applied, i as u64 + 1, log[i].1.clone());
+                self.record.mark(
+                    at,
+                    server,
+                    CommandStage::Applied,
+                    i as u64 + 1,
+                    log[i].1.clone(),
+                );
                 self.servers[server].applied += 1;
             }
         }

@@ -1,11 +1,11 @@
 //! Carries out the steps that a person adds to a run (`LAB_STEPS`, `make play`), on a thread of its own.
 
 use super::{session, watch};
-use record::acts::{Act, Steps};
+use record::actions::{Action, Steps};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-type Perform = dyn Fn(&'static Act) -> bool + Send + Sync;
+type Perform = dyn Fn(&'static Action) -> bool + Send + Sync;
 
 /// What carries out a step. The lock is std's, for the same reason as the record's locks.
 static PERFORM: Mutex<Option<Arc<Perform>>> = Mutex::new(None);
@@ -24,7 +24,7 @@ pub fn steps() -> &'static Steps {
 /// When a step names a server that the run does not have.
 pub fn set_step_handler(
     servers: usize,
-    perform: impl Fn(&'static Act) -> bool + Send + Sync + 'static,
+    perform: impl Fn(&'static Action) -> bool + Send + Sync + 'static,
 ) {
     if let Err(e) = sim::outside(|| steps().check(servers)) {
         watch::fail(&e.to_string());

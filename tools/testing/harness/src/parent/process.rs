@@ -10,7 +10,7 @@ use super::stream::Stream;
 use crate::protocol::{self, CHILD_VARIABLE, LeakPolicy, Pictures, Report, Start, Wishes};
 use crate::test::Test;
 use lines::PassedLine;
-use record::acts::Steps;
+use record::actions::Steps;
 use report::{Drawing, Mistake, SimulatedRun};
 use rustix::event::{PollFd, Timespec, poll};
 use rustix::process::{

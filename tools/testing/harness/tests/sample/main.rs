@@ -1,7 +1,7 @@
 //! Tests that end in every way a test can end, for the tests of the harness.
 
 use crossbeam_channel::bounded;
-use harness::record::{self, Deed, Finding};
+use harness::record::{self, Finding, OpKind};
 use harness::{Launcher, LeakPolicy, PassedLine, SimulatedRun, TestRun, TrustLevel};
 use labrpc::{ClientEnd, Network, Server, Service};
 use parking_lot::Mutex;
@@ -831,7 +831,7 @@ fn breaks_a_history() {
     link(true, &[(0, 1), (0, 2), (1, 2)]);
     record::unreliable(true);
     record::long_reordering(true);
-    let done = |who: &str, what: Deed, result: &str| {
+    let done = |who: &str, what: OpKind, result: &str| {
         let operation = harness::operation(who, what);
         let id = operation.id();
         sleep(Duration::from_millis(2));
@@ -839,12 +839,12 @@ fn breaks_a_history() {
         id
     };
     let order = vec![
-        done("client 1", Deed::Put("k".into(), "a".into()), ""),
-        done("client 2", Deed::Append("k".into(), "b".into()), ""),
+        done("client 1", OpKind::Put("k".into(), "a".into()), ""),
+        done("client 2", OpKind::Append("k".into(), "b".into()), ""),
     ];
     done(
         "client 1",
-        Deed::Put("other".into(), "x </script> y".into()),
+        OpKind::Put("other".into(), "x </script> y".into()),
         "",
     );
     record::started(1, 1, 7, 1);
@@ -863,7 +863,7 @@ fn breaks_a_history() {
     }
     link(false, &[(0, 1), (1, 2)]);
     record::down(1);
-    let broken = done("client 2", Deed::Get("k".into()), "held by nobody");
+    let broken = done("client 2", OpKind::Get("k".into()), "held by nobody");
     let part = order.iter().copied().chain([broken]).collect();
     record::found(vec![Finding {
         order,

@@ -8,7 +8,7 @@ use crate::analysis::operation::Handling;
 use crate::analysis::raft_rpc::{RaftRpc, RpcKind};
 use crate::analysis::roles::RoleChange;
 use labgob::Scalar;
-use record::{Call, Deed, Focus, Seen};
+use record::{Call, Focus, OpKind, Seen};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::time::Duration;
 
@@ -259,7 +259,7 @@ pub(super) fn reads_without_write(case: &Analysis<'_>) -> Option<Verdict> {
             .is_some_and(|(result, _)| result.contains(&case.test.sought))
     };
     let is_wrong =
-        |seen: &Seen| matches!(seen.call.what, Deed::Get(_)) && case.refused.contains(&seen.id);
+        |seen: &Seen| matches!(seen.call.what, OpKind::Get(_)) && case.refused.contains(&seen.id);
     case.tried(is_wrong).find_map(|(read, requests)| {
         let Seen { call, ret, .. } = read;
         let answer = final_request(&requests, ret.as_ref()?.1).filter(|answer| answer.is_done == Some(true))?;
@@ -558,7 +558,7 @@ impl Analysis<'_> {
     fn put_again(&self) -> Option<(&Seen, Vec<&Request>)> {
         let puts = || {
             self.writes()
-                .filter(|(seen, _)| matches!(seen.call.what, Deed::Put(..)))
+                .filter(|(seen, _)| matches!(seen.call.what, OpKind::Put(..)))
         };
         let last = |put: &Seen| {
             self.places(put.call.what.written()?)

@@ -7,7 +7,7 @@ use crate::analysis::inference::{Analysis, leaders_news};
 use crate::analysis::raft_rpc::{RaftRpc, RpcKind};
 use crate::analysis::server_events::{ServerEvent, ServerEventKind};
 use crate::analysis::vec_map::Sorted;
-use record::{Focus, Mark, Step};
+use record::{CommandStage, Focus, Mark};
 use std::cmp::Reverse;
 use std::time::Duration;
 
@@ -316,7 +316,7 @@ pub(super) fn applies_another(case: &Analysis<'_>) -> Option<Verdict> {
         ..
     } in marks.iter()
     {
-        if let Step::Started(term) = step {
+        if let CommandStage::Started(term) = step {
             let known = terms.at((*index, command), || Some(*term));
             *known = known.filter(|known| known == term);
         }

@@ -4,7 +4,7 @@ use super::diagnosis::{BREAK, LATE, MANY, ROW, Verdict, mistake};
 use crate::analysis::event::{Anchor, Event, s};
 use crate::analysis::inference::Analysis;
 use crate::analysis::raft_rpc::{RaftRpc, RpcKind};
-use record::{Focus, Mark, Step};
+use record::{CommandStage, Focus, Mark};
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -202,8 +202,8 @@ pub(super) fn applies_nothing(case: &Analysis<'_>) -> Option<Verdict> {
         let commands: Vec<&Mark> = marks.iter().filter(|mark| mark.index == next).collect();
         let is_command = |one: &RaftRpc| {
             commands.iter().any(|mark| match mark.step {
-                Step::Applied => true,
-                Step::Started(term) => case.term_of(one, next) == Some(term),
+                CommandStage::Applied => true,
+                CommandStage::Started(term) => case.term_of(one, next) == Some(term),
             })
         };
         let answers = || appends().filter(|one| (one.to, one.receiver_incarnation) == (server, Some(life)));

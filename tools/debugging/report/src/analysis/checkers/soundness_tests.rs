@@ -12,7 +12,7 @@ use crate::analysis::recording::Recording;
 use lines::State;
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
-use record::{Servers, Step};
+use record::{CommandStage, Servers};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::time::Duration;
@@ -261,7 +261,7 @@ impl World {
                 self.record.mark(
                     at,
                     server,
-                    Step::Started(term),
+                    CommandStage::Started(term),
                     index as u64,
                     command(index, term),
                 );
@@ -660,7 +660,7 @@ impl World {
             self.record.mark(
                 at,
                 server,
-                Step::Applied,
+                CommandStage::Applied,
                 index as u64,
                 command(index, term),
             );

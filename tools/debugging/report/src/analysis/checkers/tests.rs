@@ -5,7 +5,7 @@ use crate::analysis::client_requests::Request;
 use crate::analysis::recording::Recording;
 use crate::analysis::test_fixtures::{MILLISECOND, number, recording_from_script, steps};
 use labgob::Scalar;
-use record::{Call, Deed, Seen, Test};
+use record::{Call, OpKind, Seen, Test};
 use std::collections::BTreeSet;
 use std::time::Duration;
 
@@ -32,9 +32,9 @@ fn clients(script: &str) -> Clients {
         let at = number::<u32>(words[0]) * MILLISECOND;
         let (key, value) = ("k".to_string(), words[2].to_string());
         let (what, result) = match words[1] {
-            "append" => (Deed::Append(key, value), String::new()),
-            "put" => (Deed::Put(key, value), String::new()),
-            "get" => (Deed::Get(key), format!("→ {value:?}")),
+            "append" => (OpKind::Append(key, value), String::new()),
+            "put" => (OpKind::Put(key, value), String::new()),
+            "get" => (OpKind::Get(key), format!("→ {value:?}")),
             "ask" => {
                 let (has_reply, seq) = (words[4] != "no", number(words[3]));
                 all.requests.push(Request {
