@@ -1,4 +1,4 @@
-//! What the pages say of the graded tests is what the table of these tests says (`tools/testing/lab/src/graded.rs`). Each failure has the line
+//! What the pages say of the graded tests is what the table of these tests says (`tools/testing/lab/src/rubric.rs`). Each failure has the line
 //! that must stand in the page.
 
 use lab::{Part, Test};

@@ -1,55 +1,114 @@
-//! Tells the Makefile and scripts what `LAB` means to them: `lab QUESTION LAB`. LAB may be empty. If it is wrong, the exit code is 2.
+//! Answers queries from the Makefile and from scripts.
+//!
+//! `lab QUERY LAB` prints one fact about a value of the `LAB` variable, which may be empty.
+//! `lab needs-simulation TARGET` prints "yes" if this system can run a `make` target that uses the
+//! simulator. On any error, the message goes to stderr and the exit code is 2.
 #![forbid(unsafe_code)]
 
-use lab::Part;
+use lab::{Part, SIMULATION_NEEDS_LINUX};
 use std::error::Error;
 use std::process::ExitCode;
 
+const USAGE: &str =
+    "usage: lab part|name|handin|tests|hunts|costs LAB\n       lab needs-simulation TARGET";
+
+/// Repeats the condition of `sim::SUPPORTED`, so that a query does not have to build the simulator.
+const IS_SIMULATION_SUPPORTED: bool = cfg!(all(
+    target_os = "linux",
+    any(target_arch = "x86_64", target_arch = "aarch64"),
+    target_env = "gnu"
+));
+
 fn main() -> ExitCode {
-    let [question, lab] = [1, 2].map(|i| std::env::args().nth(i).unwrap_or_default());
-    match Part::chosen(&lab)
-        .map_err(Box::from)
-        .and_then(|part| answer(&question, part))
-    {
-        Ok(answer) => println!("{answer}"),
-        Err(why) => {
-            eprintln!("{why}");
-            return ExitCode::from(2);
+    let mut arguments = std::env::args().skip(1);
+    let query = arguments.next().unwrap_or_default();
+    let argument = arguments.next().unwrap_or_default();
+    match answer_query(&query, &argument) {
+        Ok(answer) => {
+            println!("{answer}");
+            ExitCode::SUCCESS
+        }
+        Err(error) => {
+            eprintln!("{error}");
+            ExitCode::from(2)
         }
     }
-    ExitCode::SUCCESS
 }
 
-fn answer(question: &str, part: Option<Part>) -> Result<String, Box<dyn Error>> {
-    use Part::*;
-    Ok(match (question, part) {
-        // What is graded, and the first part of the names of files.
-        ("part", _) => part.unwrap_or(Lab3A).to_string(),
-        ("name", _) => format!("lab{}", part.unwrap_or(Lab3)).to_lowercase(),
-        ("handin", _) => part.unwrap_or(Lab3).handin(),
-        // Which tests cargo runs.
-        ("tests", None) => "-p raft -p kvraft --test test_test --no-fail-fast".to_string(),
-        ("tests", Some(part @ (Lab2 | Lab3))) => {
-            format!("-p {} --test test_test", part.lab().package())
+fn answer_query(query: &str, argument: &str) -> Result<String, Box<dyn Error>> {
+    if query == "needs-simulation" {
+        require_simulation(argument, IS_SIMULATION_SUPPORTED)?;
+        return Ok("yes".to_string());
+    }
+    let part = Part::from_lab_variable(argument)?;
+    let answer = match query {
+        // The part to grade.
+        "part" => part.unwrap_or(Part::Lab3A).to_string(),
+        // The prefix of the names of generated files.
+        "name" => format!("lab{}", part.unwrap_or(Part::Lab3)).to_lowercase(),
+        "handin" => part.unwrap_or(Part::Lab3).submission_file_name(),
+        "tests" => cargo_test_arguments(part),
+        "hunts" => hunt_arguments(part)?.to_string(),
+        "costs" => cost_arguments(part)?.to_string(),
+        _ => return Err(USAGE.into()),
+    };
+    Ok(answer)
+}
+
+/// Fails with advice for the user of `make TARGET` if simulation is not supported.
+fn require_simulation(target: &str, is_supported: bool) -> Result<(), String> {
+    if is_supported {
+        Ok(())
+    } else {
+        Err(format!("make {target}: {SIMULATION_NEEDS_LINUX}"))
+    }
+}
+
+/// Returns the arguments that make `cargo test` run the tests of `part`, or those of both labs.
+fn cargo_test_arguments(part: Option<Part>) -> String {
+    let Some(part) = part else {
+        return "-p raft -p kvraft --test test_test --no-fail-fast".to_string();
+    };
+    let whole_lab = format!("-p {} --test test_test", part.lab().package());
+    match part {
+        Part::Lab2 | Part::Lab3 => whole_lab,
+        _ => format!("{whole_lab} {}", part.as_str().to_lowercase()),
+    }
+}
+
+/// Returns one line for each hunt to run. A line has the package to test, then any options.
+fn hunt_arguments(part: Option<Part>) -> Result<&'static str, &'static str> {
+    match part {
+        None => Ok("raft\nkvraft --snapshots"),
+        Some(Part::Lab2A | Part::Lab2B) => Err("`make hunt` restarts servers, so it needs \
+            persistence. Finish 2C, then run `make hunt LAB=2`."),
+        Some(Part::Lab2 | Part::Lab2C) => Ok("raft"),
+        Some(Part::Lab3A) => Ok("kvraft"),
+        Some(Part::Lab3 | Part::Lab3B) => Ok("kvraft --snapshots"),
+    }
+}
+
+/// Returns the arguments that follow `cargo run --package` in `make cost`.
+fn cost_arguments(part: Option<Part>) -> Result<&'static str, &'static str> {
+    match part {
+        Some(Part::Lab2A) => {
+            Err("`make cost` needs log replication. Finish 2B, then run `make cost LAB=2`.")
         }
-        ("tests", Some(part)) => {
-            format!("-p {} --test test_test {part}", part.lab().package()).to_lowercase()
-        }
-        // What is hunted, in lines of a package and an option.
-        ("hunts", None) => "raft\nkvraft --snapshots".to_string(),
-        ("hunts", Some(Lab2 | Lab2C)) => "raft".to_string(),
-        ("hunts", Some(Lab2A | Lab2B)) => Err(
-            "the hunt restarts servers, which is what 2C is about: when 2C is done, type make hunt LAB=2",
-        )?,
-        ("hunts", Some(Lab3A)) => "kvraft".to_string(),
-        ("hunts", Some(Lab3 | Lab3B)) => "kvraft --snapshots".to_string(),
-        // Whose cost is measured.
-        ("costs", Some(Lab2A)) => Err(
-            "a server of 2A has no log that costs anything: when 2B is done, type make cost LAB=2",
-        )?,
-        ("costs", Some(Lab2 | Lab2B | Lab2C)) => "cost-raft --".to_string(),
-        ("costs", Some(Lab3A)) => "cost-kvraft --".to_string(),
-        ("costs", _) => "cost-kvraft -- --snapshots".to_string(),
-        _ => Err("usage: lab part|name|handin|tests|hunts|costs LAB")?,
-    })
+        Some(Part::Lab2 | Part::Lab2B | Part::Lab2C) => Ok("cost-raft --"),
+        Some(Part::Lab3A) => Ok("cost-kvraft --"),
+        None | Some(Part::Lab3 | Part::Lab3B) => Ok("cost-kvraft -- --snapshots"),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn unsupported_system_is_pointed_to_the_dev_container() {
+        assert_eq!(require_simulation("hunt", true), Ok(()));
+        let error = require_simulation("hunt", false).unwrap_err();
+        assert!(error.starts_with("make hunt: simulation needs Linux"));
+        assert!(error.contains("Reopen in Container"));
+    }
 }

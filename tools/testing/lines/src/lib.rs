@@ -1,13 +1,15 @@
-//! The lines that tests print. Each format is defined once, here.
+//! The formats of the lines that tests print.
 //!
-//! | type | line |
+//! | type | example |
 //! | --- | --- |
 //! | [`PassedLine`] | `  ... Passed --  15.5  5  4653  126` |
 //! | [`LogLine`] | `  1234.567 S2  L5   AppendEntries  text` |
 #![forbid(unsafe_code)]
 
+mod compat;
 mod log_line;
 mod passed_line;
 
-pub use log_line::{Level, LogLine, State, Who, continuation};
+pub use compat::*;
+pub use log_line::{Level, LogLine, LogSource, ServerState, strip_continuation_prefix};
 pub use passed_line::PassedLine;

@@ -1,91 +1,87 @@
-//! A line of a test's log.
+//! The format of a line in a test's debug log.
 
 use std::fmt;
 use std::time::Duration;
 
-/// The beginning of the second and each further line of a text that has several lines.
-const CONTINUATION: &str = "             | ";
+/// Starts every line but the first of a multi-line message.
+const CONTINUATION_PREFIX: &str = "             | ";
 
-/// A line of a test's log, such as `  1234.567 S2  L5   AppendEntries  text`.
+/// One message in a test's debug log, such as `  1234.567 S2  L5   AppendEntries  text`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LogLine {
     /// The time since the test began. It is printed in milliseconds.
     pub at: Duration,
-    /// Who logged it.
-    pub who: Who,
-    /// The role and the term in which the server was last seen. None: they are not known, or no server logged the line.
-    pub state: Option<State>,
-    /// What the thread that logged the line was doing, in one word: "AppendEntries", "ticker".
+    /// The server or client that logged the message.
+    pub who: LogSource,
+    /// The server's last known role and term. `None` if they are unknown or the source is not a
+    /// server.
+    pub state: Option<ServerState>,
+    /// One word for the logging thread's task, such as "AppendEntries" or "ticker".
     pub topic: String,
-    /// None: the line is less than a warning.
+    /// The severity, or `None` if the message is less severe than a warning.
     pub level: Option<Level>,
-    /// The text. If it has several lines, each line after the first is printed as a [`continuation`].
+    /// The message. It may have several lines; see [`strip_continuation_prefix`].
     pub text: String,
 }
 
-/// Who logged a line.
+/// The server or client that logged a message.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Who {
-    /// The server with this number: "S2".
+pub enum LogSource {
+    /// The server with this number, printed as "S2".
     Server(usize),
-    /// The client with this name, which is not printed: "C".
+    /// The client with this name, printed as just "C".
     Client(String),
-    /// Another thread, or an unknown one: "-".
+    /// Any other thread, printed as "-".
     Other,
 }
 
-/// A server's role and term: "L5" for the leader of term 5, "F5" for a follower or candidate in term 5.
+/// A server's role and term. The leader of term 5 is printed as "L5", and a follower or candidate
+/// in that term as "F5".
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct State {
+pub struct ServerState {
     /// The server's current term.
     pub term: u64,
-    /// Whether the server says that it leads.
+    /// Whether the server believes that it is the leader.
     pub is_leader: bool,
 }
 
-/// The level of a line that is a warning or an error.
+/// The severity of a log message. Only errors and warnings are labeled.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Level {
-    /// An error: "ERROR".
+    /// Printed as "ERROR".
     Error,
-    /// A warning: "WARN".
+    /// Printed as "WARN".
     Warn,
 }
 
-/// The text of a line that continues the line before it. None: the line does not continue another.
-pub fn continuation(line: &str) -> Option<&str> {
-    line.strip_prefix(CONTINUATION)
+/// If `line` continues a multi-line log message, returns its text without the prefix that marks it
+/// as a continuation.
+pub fn strip_continuation_prefix(line: &str) -> Option<&str> {
+    line.strip_prefix(CONTINUATION_PREFIX)
 }
 
 impl LogLine {
-    /// Reads the first line of a printed one. A level stays a part of the text. None: it is no line of a log.
+    /// Parses the first line of a printed message, or returns `None` if `line` is not a log line.
+    ///
+    /// A severity label is not parsed, and remains part of `text`.
     pub fn parse(line: &str) -> Option<LogLine> {
-        let mut rest = line;
-        let mut word = || {
-            let start = rest.trim_start();
-            let (word, tail) = start.split_once(' ').unwrap_or((start, ""));
-            rest = tail;
-            word
-        };
-        let [at, who, state, topic] = [word(), word(), word(), word()];
-        let has_decimals = at
-            .split_once('.')
-            .is_some_and(|(_, decimals)| decimals.len() == 3);
-        let seconds = at
-            .parse::<f64>()
-            .ok()
-            .filter(|_| has_decimals && !topic.is_empty())?
-            / 1e3;
+        let (time, rest) = split_first_word(line);
+        let (source, rest) = split_first_word(rest);
+        let (state, rest) = split_first_word(rest);
+        let (topic, text) = split_first_word(rest);
+        if topic.is_empty() {
+            return None;
+        }
         Some(LogLine {
-            at: Duration::try_from_secs_f64(seconds).ok()?,
-            who: match who {
-                "C" => Who::Client(String::new()),
-                "-" => Who::Other,
-                _ => Who::Server(who.strip_prefix('S')?.parse().ok()?),
+            at: parse_timestamp(time)?,
+            who: match source {
+                "C" => LogSource::Client(String::new()),
+                "-" => LogSource::Other,
+                _ => LogSource::Server(source.strip_prefix('S')?.parse().ok()?),
             },
             state: match state.split_at_checked(1)? {
                 ("-", "") => None,
-                (role @ ("L" | "F"), term) => Some(State {
+                (role @ ("L" | "F"), term) => Some(ServerState {
                     term: term.parse().ok()?,
                     is_leader: role == "L",
                 }),
@@ -93,28 +89,40 @@ impl LogLine {
             },
             topic: topic.to_string(),
             level: None,
-            text: rest.trim().to_string(),
+            text: text.trim().to_string(),
         })
     }
 }
 
-impl fmt::Display for Who {
+fn split_first_word(text: &str) -> (&str, &str) {
+    let text = text.trim_start();
+    text.split_once(' ').unwrap_or((text, ""))
+}
+
+/// Parses a time in milliseconds that has exactly three decimals.
+fn parse_timestamp(text: &str) -> Option<Duration> {
+    let (_, decimals) = text.split_once('.')?;
+    if decimals.len() != 3 {
+        return None;
+    }
+    let millis: f64 = text.parse().ok()?;
+    Duration::try_from_secs_f64(millis / 1e3).ok()
+}
+
+impl fmt::Display for LogSource {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Who::Server(number) => f.pad(&format!("S{number}")),
-            Who::Client(_) => f.pad("C"),
-            Who::Other => f.pad("-"),
+            LogSource::Server(number) => f.pad(&format!("S{number}")),
+            LogSource::Client(_) => f.pad("C"),
+            LogSource::Other => f.pad("-"),
         }
     }
 }
 
-impl fmt::Display for State {
+impl fmt::Display for ServerState {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.pad(&format!(
-            "{}{}",
-            if self.is_leader { 'L' } else { 'F' },
-            self.term
-        ))
+        let role = if self.is_leader { 'L' } else { 'F' };
+        f.pad(&format!("{role}{}", self.term))
     }
 }
 
@@ -129,26 +137,21 @@ impl fmt::Display for Level {
 
 impl fmt::Display for LogLine {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let LogLine {
-            at,
-            who,
-            state,
-            topic,
-            level,
-            text,
-        } = self;
-        write!(f, "{:10.3} {who:<3} ", at.as_secs_f64() * 1e3)?;
-        match state {
+        write!(f, "{:10.3} {:<3} ", self.at.as_secs_f64() * 1e3, self.who)?;
+        match self.state {
             Some(state) => write!(f, "{state:<4} ")?,
             None => write!(f, "{:<4} ", "-")?,
         }
-        write!(f, "{topic:<14} ")?;
-        if let Some(level) = level {
+        write!(f, "{:<14} ", self.topic)?;
+        if let Some(level) = self.level {
             write!(f, "{level}: ")?;
         }
-        let mut lines = text.trim_end().split('\n');
+        let mut lines = self.text.trim_end().split('\n');
         f.write_str(lines.next().unwrap_or_default())?;
-        lines.try_for_each(|line| write!(f, "\n{CONTINUATION}{line}"))
+        for line in lines {
+            write!(f, "\n{CONTINUATION_PREFIX}{line}")?;
+        }
+        Ok(())
     }
 }
 
@@ -156,70 +159,56 @@ impl fmt::Display for LogLine {
 mod tests {
     use super::*;
 
+    fn leader_line(server: usize, term: u64, text: &str) -> LogLine {
+        LogLine {
+            at: Duration::from_micros(1_234_567),
+            who: LogSource::Server(server),
+            state: Some(ServerState {
+                term,
+                is_leader: true,
+            }),
+            topic: "AppendEntries".to_string(),
+            level: None,
+            text: text.to_string(),
+        }
+    }
+
     #[test]
     fn columns_are_aligned() {
-        let at = Duration::from_micros(1_234_567);
-        let state = Some(State {
-            term: 5,
-            is_leader: true,
-        });
-        let [topic, text] = ["AppendEntries", "one\ntwo\n"].map(str::to_string);
-        let line = LogLine {
-            at,
-            who: Who::Server(2),
-            state,
-            topic,
-            level: None,
-            text,
-        };
+        let line = leader_line(2, 5, "one\ntwo\n");
         assert_eq!(
             line.to_string(),
             "  1234.567 S2  L5   AppendEntries  one\n             | two"
         );
         let warning = LogLine {
-            who: Who::Other,
+            who: LogSource::Other,
             state: None,
             level: Some(Level::Warn),
             ..line
         };
-        assert!(
-            warning
-                .to_string()
-                .starts_with("  1234.567 -   -    AppendEntries  WARN: one\n")
-        );
-        assert_eq!(
-            (continuation("             | two"), continuation("two")),
-            (Some("two"), None)
-        );
+        let first_line = "  1234.567 -   -    AppendEntries  WARN: one\n";
+        assert!(warning.to_string().starts_with(first_line));
     }
 
     #[test]
-    fn a_printed_line_is_read_again_and_others_are_told_apart() {
-        let [topic, text] = ["AppendEntries", "has all up to 7"].map(str::to_string);
-        let state = Some(State {
-            term: 15,
-            is_leader: true,
-        });
-        let at = Duration::from_micros(1_234_567);
-        let line = LogLine {
-            at,
-            who: Who::Server(12),
-            state,
-            topic,
-            level: None,
-            text,
-        };
+    fn continuation_lines_are_recognized() {
+        assert_eq!(strip_continuation_prefix("             | two"), Some("two"));
+        assert_eq!(strip_continuation_prefix("two"), None);
+    }
+
+    #[test]
+    fn printed_lines_can_be_parsed_back() {
+        let line = leader_line(12, 15, "matches up to 7");
         assert_eq!(LogLine::parse(&line.to_string()), Some(line.clone()));
+
         let warning = LogLine {
             level: Some(Level::Warn),
             ..line.clone()
         };
-        let read = LogLine {
-            text: "WARN: has all up to 7".to_string(),
-            ..line.clone()
-        };
-        assert_eq!(LogLine::parse(&warning.to_string()), Some(read));
-        for who in [Who::Client(String::new()), Who::Other] {
+        let parsed = leader_line(12, 15, "WARN: matches up to 7");
+        assert_eq!(LogLine::parse(&warning.to_string()), Some(parsed));
+
+        for who in [LogSource::Client(String::new()), LogSource::Other] {
             let line = LogLine {
                 who,
                 state: None,
@@ -227,7 +216,11 @@ mod tests {
             };
             assert_eq!(LogLine::parse(&line.to_string()), Some(line));
         }
-        for other in [
+    }
+
+    #[test]
+    fn other_output_is_not_parsed_as_a_log_line() {
+        for line in [
             "",
             "Test (2A): initial election ...",
             "  ... Passed --   3.0  3   58    0",
@@ -237,7 +230,7 @@ mod tests {
             "1.500 S2 L1",
             "# 3 lines were not kept here",
         ] {
-            assert_eq!(LogLine::parse(other), None, "{other}");
+            assert_eq!(LogLine::parse(line), None, "{line}");
         }
     }
 }

@@ -1,27 +1,34 @@
-//! The last line of a test that has passed.
+//! The format of the line that a test prints when it passes.
 
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
-/// The last line of a test that has passed, as the Go lab prints it: `  ... Passed --  15.5  5  4653  126`.
+/// The summary line that a test prints when it passes, in the same format as the Go lab.
 ///
 /// ```
 /// use lines::PassedLine;
 ///
-/// let line = PassedLine { seconds: 15.5, servers: 5, rpcs: 4653, rpc_width: 5, operations: 126 };
+/// let line = PassedLine {
+///     seconds: 15.5,
+///     servers: 5,
+///     rpcs: 4653,
+///     rpc_width: 5,
+///     operations: 126,
+/// };
 /// assert_eq!(line.to_string(), "  ... Passed --  15.5  5  4653  126");
 /// ```
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
 pub struct PassedLine {
-    /// How many seconds the test took.
+    /// The duration of the test.
     pub seconds: f64,
-    /// How many servers the test had.
+    /// The number of servers in the cluster.
     pub servers: usize,
-    /// How many RPCs were sent.
+    /// The number of RPCs that were sent.
     pub rpcs: usize,
-    /// The width of the column of RPCs: 4 in Raft's tests, 5 in the tests of the key/value service.
+    /// The width of the RPC column: 4 in the Raft tests, and 5 in the key/value tests.
     pub rpc_width: usize,
-    /// The number of agreements in Raft's tests, and of the clerks' operations in the tests of the key/value service.
+    /// The number of committed log entries in a Raft test, or of client operations in a key/value
+    /// test.
     pub operations: usize,
 }
 
@@ -46,7 +53,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn columns_are_those_of_the_go_lab() {
+    fn columns_match_the_go_lab() {
         let line = PassedLine {
             seconds: 3.04,
             servers: 3,

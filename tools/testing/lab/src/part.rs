@@ -1,0 +1,191 @@
+//! The two labs and their parts, which users select with the `LAB` variable.
+
+use crate::student_files::{STUDENT_FILES, StudentFile};
+use std::fmt;
+use std::str::FromStr;
+
+/// One of the two labs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum Lab {
+    /// Lab 2: Raft.
+    Two,
+    /// Lab 3: the key/value service, built on Raft.
+    Three,
+}
+
+impl Lab {
+    /// Returns `for_lab2` if this is Lab 2, and `for_lab3` if it is Lab 3.
+    pub fn select<T>(self, for_lab2: T, for_lab3: T) -> T {
+        match self {
+            Lab::Two => for_lab2,
+            Lab::Three => for_lab3,
+        }
+    }
+
+    /// Returns Lab 3 for Lab 2, and vice versa.
+    pub fn other(self) -> Lab {
+        self.select(Lab::Three, Lab::Two)
+    }
+
+    /// The lab's number: "2" or "3".
+    pub fn number(self) -> &'static str {
+        self.select("2", "3")
+    }
+
+    /// The files that a submission for this lab must contain.
+    pub fn files(self) -> &'static [StudentFile] {
+        self.select(&STUDENT_FILES[..1], STUDENT_FILES)
+    }
+
+    /// A phrase that refers to [`Lab::files`] in messages, such as "the four files".
+    pub fn describe_files(self) -> &'static str {
+        self.select("the file raft.rs", "the four files")
+    }
+
+    /// The cargo package that contains this lab's graded tests.
+    pub fn package(self) -> &'static str {
+        self.select("raft", "kvraft")
+    }
+
+    /// The `make` command that packs a submission for this lab.
+    pub fn pack_command(self) -> &'static str {
+        self.select("make handin LAB=2", "make handin")
+    }
+}
+
+/// A value of the `LAB` variable: a whole lab, or one part of a lab.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Part {
+    /// All of Lab 2.
+    Lab2,
+    /// Leader election.
+    Lab2A,
+    /// Log replication.
+    Lab2B,
+    /// Persistence.
+    Lab2C,
+    /// All of Lab 3.
+    Lab3,
+    /// The key/value service without log compaction.
+    Lab3A,
+    /// The key/value service with log compaction.
+    Lab3B,
+}
+
+const ALL_PARTS: [Part; 7] = [
+    Part::Lab2,
+    Part::Lab2A,
+    Part::Lab2B,
+    Part::Lab2C,
+    Part::Lab3,
+    Part::Lab3A,
+    Part::Lab3B,
+];
+
+impl Part {
+    /// Parses the value of `make`'s `LAB` variable. Returns `Ok(None)` if the value is empty.
+    pub fn from_lab_variable(value: &str) -> Result<Option<Part>, ParsePartError> {
+        if value.is_empty() {
+            return Ok(None);
+        }
+        match value.parse() {
+            Ok(part) => Ok(Some(part)),
+            Err(error) => Err(ParsePartError(format!("LAB={value}: {error}"))),
+        }
+    }
+
+    /// The lab that this part belongs to.
+    pub fn lab(self) -> Lab {
+        match self {
+            Part::Lab2A | Part::Lab2B | Part::Lab2C | Part::Lab2 => Lab::Two,
+            Part::Lab3A | Part::Lab3B | Part::Lab3 => Lab::Three,
+        }
+    }
+
+    /// The part's name as users write it in `LAB`, such as "2B".
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Part::Lab2 => "2",
+            Part::Lab2A => "2A",
+            Part::Lab2B => "2B",
+            Part::Lab2C => "2C",
+            Part::Lab3 => "3",
+            Part::Lab3A => "3A",
+            Part::Lab3B => "3B",
+        }
+    }
+
+    /// The name of the archive that students submit, such as `lab2b-handin.tar`.
+    ///
+    /// Each part of Lab 2 is submitted separately, whereas Lab 3 has a single submission.
+    pub fn submission_file_name(self) -> String {
+        let name = self.lab().select(self.as_str(), "3");
+        format!("lab{}-handin.tar", name.to_lowercase())
+    }
+}
+
+impl fmt::Display for Part {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(self.as_str())
+    }
+}
+
+/// Parsing is case-insensitive, and accepts `both` as a synonym for `3`.
+impl FromStr for Part {
+    type Err = ParsePartError;
+
+    fn from_str(text: &str) -> Result<Part, ParsePartError> {
+        if text.eq_ignore_ascii_case("both") {
+            return Ok(Part::Lab3);
+        }
+        for part in ALL_PARTS {
+            if part.as_str().eq_ignore_ascii_case(text) {
+                return Ok(part);
+            }
+        }
+        let [others @ .., last] = ALL_PARTS.map(Part::as_str);
+        let message = format!("it must be {} or {last}", others.join(", "));
+        Err(ParsePartError(message))
+    }
+}
+
+/// The error for a string that is not the name of a [`Part`]. Its message lists the valid names.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ParsePartError(String);
+
+impl fmt::Display for ParsePartError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.0)
+    }
+}
+
+impl std::error::Error for ParsePartError {}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn part_names_parse_case_insensitively() {
+        for part in ALL_PARTS {
+            assert_eq!(part.as_str().parse(), Ok(part));
+            assert_eq!(part.as_str().to_lowercase().parse(), Ok(part));
+        }
+        assert_eq!(Part::from_lab_variable(""), Ok(None));
+        assert_eq!(Part::from_lab_variable("both"), Ok(Some(Part::Lab3)));
+    }
+
+    #[test]
+    fn parse_error_lists_the_valid_names() {
+        let error = Part::from_lab_variable("2D").unwrap_err().to_string();
+        assert_eq!(error, "LAB=2D: it must be 2, 2A, 2B, 2C, 3, 3A or 3B");
+    }
+
+    #[test]
+    fn only_lab2_has_a_submission_per_part() {
+        let names = ["2", "2a", "2b", "2c", "3", "3", "3"];
+        for (part, name) in ALL_PARTS.into_iter().zip(names) {
+            assert_eq!(part.submission_file_name(), format!("lab{name}-handin.tar"));
+        }
+    }
+}

@@ -1,0 +1,323 @@
+//! The rubric: every graded test, with its points, typical duration and time limit.
+//!
+//! All tools get these facts from here. `cargo test -p map` checks the pages of the manual that
+//! repeat them.
+
+use crate::part::{Lab, Part};
+use std::sync::LazyLock;
+use std::time::Duration;
+
+/// The time limit of a test for which the rubric sets no other (`checkTimeout` in the Go lab).
+pub const DEFAULT_TIME_LIMIT: Duration = Duration::from_secs(120);
+
+/// One test in the rubric.
+#[derive(Clone, Copy, Debug)]
+pub struct GradedTest {
+    /// The part of the lab that the test belongs to.
+    pub part: Part,
+    /// The name of the test's function in the test binary.
+    pub function: &'static str,
+    /// The test's problem name on Autolab, such as "01 initial election". The number is its
+    /// position in the rubric. Autolab allows only letters, digits, spaces, `_` and `-`.
+    pub problem: &'static str,
+    /// The points that the test is worth, unless the instructor overrides them.
+    pub points: f64,
+    /// The typical duration of a passing run, including cleanup.
+    pub seconds: f64,
+    /// The time after which the test fails. To change it for one test, write
+    /// `GradedTest { limit: Duration::from_secs(300), ..scored(..) }` in the rubric.
+    pub limit: Duration,
+    /// Whether the test's points are extra credit when its part is graded on its own.
+    pub is_extra_credit: bool,
+    /// Whether the test always runs in simulation, because it measures time.
+    pub is_simulated: bool,
+    /// Whether the test is expensive to simulate, because its clients perform thousands of
+    /// consecutive operations on a network without delays. Such a run takes at least 0.3 s of CPU
+    /// time, against an average of 0.1 s for the other tests.
+    pub is_long: bool,
+}
+
+/// Creates the rubric's row for a test that earns points.
+const fn scored(
+    function: &'static str,
+    name: &'static str,
+    points: f64,
+    seconds: f64,
+) -> GradedTest {
+    GradedTest {
+        // `number_tests` fills in the real part, and adds the number to the problem name.
+        part: Part::Lab2A,
+        function,
+        problem: name,
+        points,
+        seconds,
+        limit: DEFAULT_TIME_LIMIT,
+        is_extra_credit: false,
+        is_simulated: false,
+        is_long: false,
+    }
+}
+
+/// Creates the rubric's row for an extra test. See [`GradedTest::is_extra`].
+const fn extra(function: &'static str, name: &'static str, seconds: f64) -> GradedTest {
+    scored(function, name, 0.0, seconds)
+}
+
+impl GradedTest {
+    const fn long(mut self) -> GradedTest {
+        self.is_long = true;
+        self
+    }
+
+    const fn extra_credit(mut self) -> GradedTest {
+        self.is_extra_credit = true;
+        self
+    }
+
+    const fn simulated(mut self) -> GradedTest {
+        self.is_simulated = true;
+        self
+    }
+
+    /// Whether this is an extra test, which the Go lab does not have. Extra tests earn no points,
+    /// and the grader runs them only if the instructor asks for them.
+    pub fn is_extra(&self) -> bool {
+        self.function.ends_with("_extra")
+    }
+}
+
+/// The tests of each part, in the order in which they run.
+///
+/// A row gives the function, the name, the points (except for extra tests) and the typical duration
+/// in seconds. Lab 2's extra tests are all under 2C, because they restart servers.
+#[rustfmt::skip]
+static RUBRIC: [(Part, &[GradedTest]); 5] = [
+    (Part::Lab2A, &[
+        scored("test_initial_election_2a", "initial election", 5.0, 3.5),
+        scored("test_re_election_2a", "election after network failure", 5.0, 5.0),
+    ]),
+    (Part::Lab2B, &[
+        scored("test_basic_agree_2b", "basic agreement", 5.0, 1.0),
+        scored("test_fail_agree_2b", "follower disconnection", 5.0, 5.5),
+        scored("test_fail_no_agree_2b", "too many followers disconnect", 5.0, 4.0),
+        scored("test_concurrent_starts_2b", "concurrent Starts", 5.0, 1.0),
+        scored("test_rejoin_2b", "rejoin of partitioned leader", 5.0, 6.0),
+        scored("test_backup_2b", "leader backs up quickly", 5.0, 18.0),
+        scored("test_count_2b", "RPC counts", 5.0, 3.0),
+    ]),
+    (Part::Lab2C, &[
+        scored("test_persist1_2c", "basic persistence", 5.0, 4.5),
+        scored("test_persist2_2c", "more persistence", 5.0, 18.0),
+        scored("test_persist3_2c", "leader and follower crash", 5.0, 2.5),
+        scored("test_figure8_2c", "Figure 8", 5.0, 31.0),
+        scored("test_unreliable_agree_2c", "unreliable agreement", 5.0, 4.0),
+        scored("test_figure8_unreliable_2c", "Figure 8 unreliable", 5.0, 38.0),
+        scored("test_reliable_churn_2c", "churn", 5.0, 17.0),
+        scored("test_unreliable_churn_2c", "unreliable churn", 5.0, 17.0),
+        extra("test_one_vote_per_term_extra", "one vote per term", 30.0),
+        extra("test_many_candidates_extra", "many candidates", 30.0),
+        extra("test_figure8_step_by_step_extra", "Figure 8 step by step", 10.0),
+        extra("test_late_appends_extra", "late appends", 10.0),
+        extra("test_stale_replies_extra", "stale replies", 30.0),
+        extra("test_stalled_leader_extra", "stalled leader", 30.0),
+        extra("test_slow_elections_extra", "slow elections", 5.0).simulated(),
+        extra("test_timer_after_granted_vote_extra", "timer after granted vote", 5.0).simulated(),
+        extra("test_timer_after_denied_vote_extra", "timer after denied vote", 5.0).simulated(),
+        extra("test_timer_after_stale_append_extra", "timer after stale append", 5.0).simulated(),
+        extra("test_late_votes_extra", "late votes", 5.0).simulated(),
+        extra("test_vote_in_a_known_term_extra", "vote in a known term", 5.0).simulated(),
+    ]),
+    (Part::Lab3A, &[
+        scored("test_basic_3a", "one client", 5.0, 16.0).long(),
+        scored("test_concurrent_3a", "many clients", 5.0, 16.5).long(),
+        scored("test_unreliable_3a", "unreliable net", 5.0, 18.5),
+        scored("test_unreliable_one_key_3a", "one key unreliable", 5.0, 3.5),
+        scored("test_one_partition_progress_in_majority_3a", "progress in majority", 5.0, 2.0),
+        scored("test_one_partition_no_progress_in_minority_3a",
+               "no progress in minority", 5.0, 3.0),
+        scored("test_one_partition_completion_after_heal_3a", "completion after heal", 5.0, 4.0),
+        scored("test_many_partitions_one_client_3a", "partitions one client", 5.0, 23.5).long(),
+        scored("test_many_partitions_many_clients_3a", "partitions many clients", 5.0, 24.0).long(),
+        scored("test_persist_one_client_3a",
+               "restarts one client", 2.5, 20.0).long().extra_credit(),
+        scored("test_persist_concurrent_3a",
+               "restarts many clients", 2.5, 21.0).long().extra_credit(),
+        scored("test_persist_concurrent_unreliable_3a",
+               "restarts unreliable", 2.5, 22.0).extra_credit(),
+        scored("test_persist_partition_3a", "restarts partitions", 2.5, 28.0).long().extra_credit(),
+        scored("test_persist_partition_unreliable_3a",
+               "restarts partitions unreliable", 2.5, 29.0).extra_credit(),
+        scored("test_persist_partition_unreliable_linearizable_3a",
+               "linearizability", 2.5, 28.0).extra_credit(),
+        extra("test_append_outlives_its_leader_extra", "append outlives its leader", 10.0),
+        extra("test_speed_extra", "speed", 5.0).simulated(),
+        extra("test_any_majority_extra", "any majority", 10.0),
+    ]),
+    (Part::Lab3B, &[
+        scored("test_snapshot_rpc_3b", "InstallSnapshot RPC", 5.0, 2.5),
+        scored("test_snapshot_size_3b", "snapshot size", 5.0, 1.0),
+        scored("test_snapshot_recover_3b", "snapshots one client", 5.0, 19.5).long(),
+        scored("test_snapshot_recover_many_clients_3b", "snapshots many clients", 5.0, 20.0).long(),
+        scored("test_snapshot_unreliable_3b", "snapshots unreliable net", 5.0, 16.5),
+        scored("test_snapshot_unreliable_recover_3b", "snapshots restarts unreliable", 5.0, 21.0),
+        scored("test_snapshot_unreliable_recover_concurrent_partition_3b",
+               "snapshots restarts partitions", 5.0, 28.0),
+        scored("test_snapshot_unreliable_recover_concurrent_partition_linearizable_3b",
+               "snapshots linearizability", 5.0, 27.0),
+        extra("test_crash_after_any_save_extra", "crash after any save", 20.0),
+        extra("test_retry_after_snapshot_extra", "retry after snapshot", 5.0),
+    ]),
+];
+
+static SCORED_TESTS: LazyLock<Vec<GradedTest>> =
+    LazyLock::new(|| number_tests(|test| !test.is_extra()));
+
+static EXTRA_TESTS: LazyLock<Vec<GradedTest>> =
+    LazyLock::new(|| number_tests(GradedTest::is_extra));
+
+/// Returns the selected rows of the rubric, with their parts and problem numbers filled in. The
+/// numbers start at 1 in each lab.
+fn number_tests(is_selected: fn(&GradedTest) -> bool) -> Vec<GradedTest> {
+    let mut numbered = Vec::new();
+    for lab in [Lab::Two, Lab::Three] {
+        let mut number = 0;
+        for (part, rows) in RUBRIC.iter().filter(|(part, _)| part.lab() == lab) {
+            for row in rows.iter().filter(|row| is_selected(row)) {
+                number += 1;
+                let problem = if row.is_extra() {
+                    format!("x{number} {}", row.problem)
+                } else {
+                    format!("{number:02} {}", row.problem)
+                };
+                numbered.push(GradedTest {
+                    part: *part,
+                    // The list is stored in a static, so the name is never freed anyway.
+                    problem: problem.leak(),
+                    ..*row
+                });
+            }
+        }
+    }
+    numbered
+}
+
+/// Returns the time limit of the test with this function name, or `None` if it is not a graded
+/// test.
+pub fn time_limit(function: &str) -> Option<Duration> {
+    RUBRIC
+        .iter()
+        .flat_map(|(_, tests)| *tests)
+        .find(|test| test.function == function)
+        .map(|test| test.limit)
+}
+
+impl Part {
+    /// This part's tests that earn points, in the order in which they run.
+    pub fn tests(self) -> &'static [GradedTest] {
+        self.select_tests(&SCORED_TESTS)
+    }
+
+    /// This part's extra tests, in the order in which they run.
+    pub fn extra_tests(self) -> &'static [GradedTest] {
+        self.select_tests(&EXTRA_TESTS)
+    }
+
+    /// Returns the slice of `tests` that belongs to this part. A part's tests are contiguous.
+    fn select_tests(self, tests: &'static [GradedTest]) -> &'static [GradedTest] {
+        let is_in_part = |test: &GradedTest| match self {
+            Part::Lab2 | Part::Lab3 => test.part.lab() == self.lab(),
+            _ => test.part == self,
+        };
+        let start = tests.iter().take_while(|test| !is_in_part(test)).count();
+        let count = tests.iter().filter(|test| is_in_part(test)).count();
+        &tests[start..start + count]
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn all_tests() -> impl Iterator<Item = &'static GradedTest> {
+        SCORED_TESTS.iter().chain(EXTRA_TESTS.iter())
+    }
+
+    fn problem_names(tests: &[GradedTest]) -> Vec<&'static str> {
+        tests.iter().map(|test| test.problem).collect()
+    }
+
+    #[test]
+    fn problem_names_are_numbered_and_valid_on_autolab() {
+        assert_eq!(
+            problem_names(Part::Lab2A.tests()),
+            ["01 initial election", "02 election after network failure"]
+        );
+        assert_eq!(
+            problem_names(Part::Lab3B.extra_tests()),
+            ["x4 crash after any save", "x5 retry after snapshot"]
+        );
+        let is_allowed = |c: char| c.is_ascii_alphanumeric() || " _-".contains(c);
+        for test in all_tests() {
+            assert!(test.problem.chars().all(is_allowed), "{test:?}");
+        }
+    }
+
+    #[test]
+    fn function_names_end_with_their_part() {
+        for test in SCORED_TESTS.iter() {
+            let suffix = format!("_{}", test.part).to_lowercase();
+            assert!(test.function.ends_with(&suffix), "{test:?}");
+        }
+    }
+
+    #[test]
+    fn whole_lab_has_the_tests_of_all_its_parts() {
+        for (lab, parts) in [
+            (Part::Lab2, &[Part::Lab2A, Part::Lab2B, Part::Lab2C][..]),
+            (Part::Lab3, &[Part::Lab3A, Part::Lab3B]),
+        ] {
+            for list_tests in [Part::tests, Part::extra_tests] {
+                let total: usize = parts.iter().map(|part| list_tests(*part).len()).sum();
+                assert_eq!(list_tests(lab).len(), total);
+            }
+            assert!(lab.tests().len() > lab.extra_tests().len());
+        }
+        assert!(Part::Lab2A.extra_tests().is_empty());
+        assert!(Part::Lab2B.extra_tests().is_empty());
+    }
+
+    #[test]
+    fn time_limits_exceed_typical_durations() {
+        assert!(time_limit("test_basic_3a").is_some());
+        assert!(time_limit("test_another").is_none());
+        for test in all_tests() {
+            assert!(test.seconds < test.limit.as_secs_f64(), "{test:?}");
+        }
+    }
+
+    /// The `TESTS` list of each test binary is authoritative.
+    #[test]
+    fn rubric_lists_the_same_tests_as_the_test_binaries() {
+        let raft_source = include_str!("../../../../raft/tests/test_test.rs");
+        let kvraft_source = include_str!("../../../../kvraft/tests/test_test.rs");
+        for (source, part) in [(raft_source, Part::Lab2), (kvraft_source, Part::Lab3)] {
+            let (_, list) = source.split_once("\nconst TESTS: ").unwrap();
+            let (list, _) = list.split_once("\n};\n").unwrap();
+            let in_binary: Vec<&str> = list
+                .split_whitespace()
+                .filter(|word| word.starts_with("test_"))
+                .collect();
+
+            let mut in_rubric = Vec::new();
+            for test in part.tests().iter().chain(part.extra_tests()) {
+                if test.is_simulated {
+                    // The binary has a separate list for the tests that are always simulated.
+                    assert!(source.contains(test.function), "{test:?}");
+                } else {
+                    in_rubric.push(test.function);
+                }
+            }
+            assert_eq!(in_rubric, in_binary, "the tests of Lab {part}");
+        }
+    }
+}
