@@ -10,7 +10,7 @@ use anyhow::{Context, Result, bail, ensure};
 use clap::Parser;
 use grade::lab::Lab;
 use grade::workspace::fingerprint;
-use grade::{Options, PART_OF_CLASS, one_line};
+use grade::{CLASS_RUN_ENV_VAR, Options, replace_control_chars};
 use handin::Solution;
 use jiff::{Timestamp, ZonedDateTime};
 use parking_lot::Mutex;
@@ -69,7 +69,7 @@ pub struct Arguments {
     #[arg(long, value_name = "NAME", requires = "roster")]
     column: Option<String>,
     /// What all points together are worth in grades.csv: the maximum in the grade book.
-    #[arg(long, value_name = "POINTS", requires = "roster", value_parser = grade::positive)]
+    #[arg(long, value_name = "POINTS", requires = "roster", value_parser = grade::parse_positive_number)]
     out_of: Option<f64>,
     /// When the hand-ins were due, as "2026-12-01 23:59" or "2026-12-01", in the time zone of this machine: to the end of that minute or day.
     /// Without it, those are late that the system calls late.
@@ -116,12 +116,12 @@ pub fn grade(arguments: &Arguments, grader: &Path) -> Result<()> {
         ..
     } = arguments;
     let options = Options::parse_from(iter::once(&OsString::new()).chain(words));
-    options.check()?;
-    options.check_machine()?;
+    options.validate()?;
+    options.validate_platform()?;
     let (lab, worth) = (
         options.part.lab(),
         options
-            .tests()?
+            .selected_tests()?
             .iter()
             .map(|(_, points)| points)
             .sum::<f64>(),
@@ -325,7 +325,10 @@ pub fn grade(arguments: &Arguments, grader: &Path) -> Result<()> {
                     || format!("no score, {}", row.reason),
                     |points| format!("{points} points"),
                 );
-                println!("{}", one_line(&format!("{}: {told}", students[i].name)));
+                println!(
+                    "{}",
+                    replace_control_chars(&format!("{}: {told}", students[i].name))
+                );
             }
             let so_far = ours
                 .iter()
@@ -371,7 +374,7 @@ pub fn grade(arguments: &Arguments, grader: &Path) -> Result<()> {
 
 /// The solution in a hand-in; None if it would be refused. Hand-ins with the same solution get the same score.
 fn solution(paths: &[PathBuf], lab: Lab) -> Option<Solution> {
-    Some(grade::read(paths, lab).ok()?.ok()?.solution)
+    Some(grade::read_submission(paths, lab).ok()?.ok()?.solution)
 }
 
 /// Stops if more hand-ins are those of the other lab than the `right` ones of `graded`: all of them would get 0 points.
@@ -433,7 +436,7 @@ fn first_seed(
         .map(|tests| fingerprint(&options.workspace.join(tests)).ok());
     let lab = format!(
         "lab {}\n",
-        hasher.hash_one((tests, format!("{:?}", options.tests()?)))
+        hasher.hash_one((tests, format!("{:?}", options.selected_tests()?)))
     );
     let place = out.join("options");
     let is_named = words
@@ -506,7 +509,7 @@ struct Results<'a> {
 impl Results<'_> {
     fn grader(&self) -> Command {
         let mut command = Command::new(self.grader);
-        command.env(PART_OF_CLASS, "1");
+        command.env(CLASS_RUN_ENV_VAR, "1");
         command
     }
 

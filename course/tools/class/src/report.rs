@@ -1,7 +1,10 @@
 //! What is known of a class, and the report on it: how the scores are spread, which tests fail, and who needs a look.
 
 use crate::students::Student;
-use grade::{LATE, Reason, Verdict, escaped, one_line};
+use grade::{
+    GradingResult, LATE_PENALTY_PERCENT_PER_DAY, MAX_LATE_DAYS, Reason, escape_html,
+    replace_control_chars,
+};
 use std::collections::BTreeMap;
 use std::fmt::Write;
 
@@ -24,7 +27,7 @@ const PAGE: &str = include_str!("report.html");
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Row {
     /// None: there is no score.
-    pub verdict: Option<Verdict>,
+    pub verdict: Option<GradingResult>,
     /// Why there is no score, or not all points.
     pub reason: String,
     /// The part of the points that is taken off, because it was late.
@@ -46,7 +49,7 @@ impl Row {
 
     /// What the output of a grader says.
     pub fn parse(text: &str) -> Row {
-        let verdict = Verdict::read(text);
+        let verdict = GradingResult::parse(text);
         if verdict.is_none() {
             return Row::unknown(text.lines().next_back().unwrap_or_default());
         }
@@ -102,10 +105,10 @@ impl Row {
         }
         match student.late.map(|late| late.days) {
             Some(Some(days)) => {
-                let lost = if days > LATE.1 {
+                let lost = if days > MAX_LATE_DAYS {
                     1.0
                 } else {
-                    LATE.0 / 100.0 * f64::from(days)
+                    LATE_PENALTY_PERCENT_PER_DAY / 100.0 * f64::from(days)
                 };
                 self.taken = if has_rule { lost } else { 0.0 };
                 let cost = if has_rule {
@@ -138,16 +141,16 @@ impl Row {
         // Products of decimal numbers are not exact.
         self.verdict
             .as_ref()
-            .map(|verdict| (verdict.points() * (1.0 - self.taken) * 1e6).round() / 1e6)
+            .map(|verdict| (verdict.total_points() * (1.0 - self.taken) * 1e6).round() / 1e6)
     }
 }
 
 /// What has failed, and why, in one line.
 fn told((what, why): (&str, &Reason)) -> String {
     if what == BUILD {
-        why.in_short()
+        why.single_line_text()
     } else {
-        format!("{what}: {}", why.in_short())
+        format!("{what}: {}", why.single_line_text())
     }
 }
 
@@ -278,7 +281,7 @@ impl Report {
         {
             let cells = |row: &Vec<Cell>| -> Vec<String> {
                 let shown = row.iter().map(|cell| match cell {
-                    Cell::Text(text) | Cell::Student(text) => one_line(text),
+                    Cell::Text(text) | Cell::Student(text) => replace_control_chars(text),
                     Cell::Count(count) => format!("{count:>3} {}", "#".repeat((*count).min(60))),
                 });
                 shown.collect()
@@ -321,12 +324,12 @@ impl Report {
             let _ = write!(tables, "<h2>{title}</h2>\n<table>\n<tr>{head}\n");
             for row in rows {
                 let cells = row.iter().map(|cell| match cell {
-                    Cell::Text(text) => format!("<td>{}", escaped(text)),
+                    Cell::Text(text) => format!("<td>{}", escape_html(text)),
                     Cell::Student(name) => {
                         format!(
                             "<td><a href=\"{}.txt\">{}</a>",
                             address(name),
-                            escaped(name)
+                            escape_html(name)
                         )
                     }
                     Cell::Count(count) => {
@@ -398,7 +401,7 @@ fn address(name: &str) -> String {
 mod tests {
     use super::*;
     use crate::tests::verdict;
-    use grade::LOOK;
+    use grade::REVIEW_MARKER;
 
     #[test]
     fn scores_and_reasons_are_those_of_the_last_lines() {
@@ -433,19 +436,22 @@ mod tests {
         }
         let doubtful = feedback(
             passed,
-            &format!("\"a\":{{\"passed\":true,\"remark\":\"odd: {LOOK}\"}}"),
+            &format!("\"a\":{{\"passed\":true,\"remark\":\"odd: {REVIEW_MARKER}\"}}"),
         );
         assert_eq!(
             Row::parse(&doubtful).doubt().unwrap(),
-            format!("a: odd: {LOOK}")
+            format!("a: odd: {REVIEW_MARKER}")
         );
         let without_leader = feedback(
             passed,
-            &format!("\"a\":{}", failed(&format!("nobody leads: {LOOK}"))),
+            &format!(
+                "\"a\":{}",
+                failed(&format!("nobody leads: {REVIEW_MARKER}"))
+            ),
         );
         assert_eq!(
             Row::parse(&without_leader).doubt().unwrap(),
-            format!("a: nobody leads: {LOOK}")
+            format!("a: nobody leads: {REVIEW_MARKER}")
         );
         assert_eq!(
             Row::parse("{\"scores\":{\"a\":9}}\nthe grader failed\n"),

@@ -5,7 +5,7 @@ use crate::people::{Clue, Late, Roster, file_name, is_address};
 use crate::systems::SYSTEMS;
 use crate::walk::Found;
 use anyhow::{Result, bail};
-use grade::one_line;
+use grade::replace_control_chars;
 use jiff::Timestamp;
 use std::collections::{BTreeMap, HashSet};
 use std::fmt::Write;
@@ -215,8 +215,9 @@ pub fn summary(
     roster: Option<&Path>,
     has_due: bool,
 ) -> String {
-    let shown =
-        |path: &Path| one_line(&path.strip_prefix(folder).unwrap_or(path).to_string_lossy());
+    let shown = |path: &Path| {
+        replace_control_chars(&path.strip_prefix(folder).unwrap_or(path).to_string_lossy())
+    };
     let list = |names: Vec<String>| -> String {
         let more = names.len().saturating_sub(MOST_NAMES);
         let end = if more > 0 {
@@ -231,7 +232,7 @@ pub fn summary(
             .students
             .iter()
             .filter(is_meant)
-            .map(|student| one_line(&student.name))
+            .map(|student| replace_control_chars(&student.name))
             .collect()
     };
     let mut text = String::new();
@@ -276,7 +277,7 @@ pub fn summary(
         let _ = writeln!(
             text,
             "{}: {} students",
-            one_line(&roster.to_string_lossy()),
+            replace_control_chars(&roster.to_string_lossy()),
             class.students.len()
         );
     }
@@ -294,7 +295,12 @@ pub fn summary(
     if let Some((first, _)) = class.unknown.first() {
         let _ = writeln!(text, "\nNot graded, because it is not certain whose it is:");
         for (handin, why) in &class.unknown {
-            let _ = writeln!(text, "  {}: {}", shown(&handin.paths[0]), one_line(why));
+            let _ = writeln!(
+                text,
+                "  {}: {}",
+                shown(&handin.paths[0]),
+                replace_control_chars(why)
+            );
         }
         let first = shown(&first.paths[0]);
         let _ = writeln!(
@@ -323,8 +329,8 @@ pub fn list(folder: &Path, class: &Class) -> String {
         });
         format!(
             "{:<widest$}  {}\n",
-            one_line(&student.name),
-            one_line(&names.collect::<Vec<_>>().join(", "))
+            replace_control_chars(&student.name),
+            replace_control_chars(&names.collect::<Vec<_>>().join(", "))
         )
     };
     class.students.iter().map(line).collect()

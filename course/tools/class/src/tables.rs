@@ -2,7 +2,7 @@
 
 use crate::report::Row;
 use anyhow::Result;
-use grade::escaped;
+use grade::escape_html;
 use std::fmt::Write as _;
 use std::io::{Cursor, Write as _};
 use zip::write::{SimpleFileOptions, ZipWriter};
@@ -88,7 +88,7 @@ pub fn workbook(rows: &[(String, Row)], title: &str) -> Result<Vec<u8>> {
     let cell = |style: usize, text: &str| {
         format!(
             "<c s=\"{style}\" t=\"inlineStr\"><is><t>{}</t></is></c>",
-            escaped(text)
+            escape_html(text)
         )
     };
     let row = |height: usize, cells: String| {

@@ -10,7 +10,7 @@ use crate::systems::SYSTEMS;
 use crate::tables;
 use crate::walk::find;
 use clap::Parser;
-use grade::{Tested, Verdict};
+use grade::{GradingResult, TestScore};
 use rand::rngs::SmallRng;
 use rand::seq::{IndexedRandom, SliceRandom};
 use rand::{RngExt, SeedableRng};
@@ -48,15 +48,15 @@ const LAST: [&str; 12] = [
     "Late",
 ];
 /// A verdict with these scores.
-pub fn verdict(scores: &[(&str, f64)]) -> Verdict {
-    let test = |(name, score): &(&str, f64)| Tested {
+pub fn verdict(scores: &[(&str, f64)]) -> GradingResult {
+    let test = |(name, score): &(&str, f64)| TestScore {
         name: name.to_string(),
         score: Some(*score),
-        ..Tested::default()
+        ..TestScore::default()
     };
-    Verdict {
+    GradingResult {
         tests: scores.iter().map(test).collect(),
-        ..Verdict::default()
+        ..GradingResult::default()
     }
 }
 

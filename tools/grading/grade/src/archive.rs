@@ -22,7 +22,7 @@ const DEEPEST: usize = 3;
 
 /// What a student handed in.
 #[derive(Debug)]
-pub struct Handin {
+pub struct Submission {
     /// What is graded.
     pub solution: Solution,
     /// What else there is; the grader ignores it.
@@ -50,7 +50,7 @@ impl From<anyhow::Error> for Refused {
 ///
 /// # Errors
 /// When there is nothing that could be graded: whoever started the grader has named another file.
-pub fn read(paths: &[PathBuf], lab: Lab) -> Result<Result<Handin, String>> {
+pub fn read(paths: &[PathBuf], lab: Lab) -> Result<Result<Submission, String>> {
     let mut members = Vec::new();
     for (path, time) in paths.iter().zip(0..) {
         let cannot_be_read = || format!("{} cannot be read", path.display());
@@ -79,7 +79,7 @@ pub fn read(paths: &[PathBuf], lab: Lab) -> Result<Result<Handin, String>> {
 }
 
 /// As [`choose`], of what is in an archive.
-fn open(archive: &Member, lab: Lab, depth: usize) -> Result<Handin, Refused> {
+fn open(archive: &Member, lab: Lab, depth: usize) -> Result<Submission, Refused> {
     choose(&archive.unpacked()?, lab, depth)
 }
 
@@ -117,7 +117,7 @@ fn is_meant(file: &StudentFile, name: &str) -> bool {
 }
 
 /// Finds the lab's files, in whatever folders they are, with their modules. `depth`: how many archives lie around these members.
-fn choose(members: &[Member], lab: Lab, depth: usize) -> Result<Handin, Refused> {
+fn choose(members: &[Member], lab: Lab, depth: usize) -> Result<Submission, Refused> {
     let mut remarks = Vec::new();
     // A system or an editor has put these there.
     let is_kept = |member: &&Member| {
@@ -225,7 +225,7 @@ fn choose(members: &[Member], lab: Lab, depth: usize) -> Result<Handin, Refused>
             other.name
         )),
     }
-    Ok(Handin {
+    Ok(Submission {
         solution: Solution { lab, files },
         remarks,
     })
@@ -425,7 +425,7 @@ mod tests {
     }
 
     /// Reads an archive whose name says nothing.
-    fn parse(bytes: &[u8], lab: Lab) -> Result<Handin, String> {
+    fn parse(bytes: &[u8], lab: Lab) -> Result<Submission, String> {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("handin");
         fs::write(&path, bytes).unwrap();
@@ -704,7 +704,7 @@ mod tests {
             .each_ref()
             .map(|file| modules::fold(workspace.path(), file.path).unwrap());
         assert!(expected[0].contains("struct Entry;") && expected[0].contains("struct Vote;"));
-        let is_read = |form: &str, handin: &dyn Fn(Lab) -> Result<Handin, String>| {
+        let is_read = |form: &str, handin: &dyn Fn(Lab) -> Result<Submission, String>| {
             for lab in [Lab::Three, Lab::Two]
                 .into_iter()
                 .take(if form == "flat" { 1 } else { 2 })

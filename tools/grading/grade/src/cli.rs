@@ -56,12 +56,12 @@ enum What {
 }
 
 /// This variable tells a grader that a run of a class has started it.
-pub const PART_OF_CLASS: &str = "GRADE_CLASS";
+pub const CLASS_RUN_ENV_VAR: &str = "GRADE_CLASS";
 
 /// The `main` of `grade`.
 pub fn main() -> ExitCode {
     let began = Instant::now();
-    if std::env::var_os(PART_OF_CLASS).is_some() {
+    if std::env::var_os(CLASS_RUN_ENV_VAR).is_some() {
         strays::end_with_parent();
     }
     let done = match Cli::parse().what {
@@ -105,7 +105,10 @@ fn prepare(options: Options, began: Instant) -> Result<()> {
 
 /// If the options contradict each other, ends this process as for an option that does not exist.
 fn checked(options: Options) -> Options {
-    if let Err(why) = options.check().and_then(|()| options.check_machine()) {
+    if let Err(why) = options
+        .validate()
+        .and_then(|()| options.validate_platform())
+    {
         eprintln!("{why:#}");
         std::process::exit(2)
     }

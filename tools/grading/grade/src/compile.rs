@@ -220,7 +220,7 @@ impl Builder<'_> {
             Duration::from_secs(self.options.build_limit),
             self.options.part.lab().package(),
         );
-        let hunt = self.options.hunt().map(|_| HUNT);
+        let hunt = self.options.hunt_duration().map(|_| HUNT);
         let cost = self.options.cost.then_some(COST);
         let programs: Vec<&'static str> = hunt.into_iter().chain(cost).collect();
         let name = |program: &str| format!("{program}-{package}");

@@ -53,13 +53,15 @@ pub fn first_line(text: &str) -> String {
 }
 
 /// The text with a blank for each control character.
-pub fn one_line(text: &str) -> String {
+pub fn replace_control_chars(text: &str) -> String {
     text.replace(is_control, " ")
 }
 
 /// The text on one line, as HTML and XML have it.
-pub fn escaped(text: &str) -> String {
-    one_line(text).replace('&', "&amp;").replace('<', "&lt;")
+pub fn escape_html(text: &str) -> String {
+    replace_control_chars(text)
+        .replace('&', "&amp;")
+        .replace('<', "&lt;")
 }
 
 /// Whether a character moves the cursor, changes the order or the lines in which others are shown, or makes a page or a workbook unreadable.

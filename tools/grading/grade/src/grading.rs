@@ -2,7 +2,7 @@
 
 mod running;
 
-use crate::archive::{self, Handin};
+use crate::archive::{self, Submission};
 use crate::busy::Watch;
 use crate::compile::{Builder, Built, COST, HUNT, TESTS};
 use crate::confine;
@@ -11,14 +11,14 @@ use crate::folders::Folders;
 use crate::foreign;
 use crate::hunting;
 use crate::lab::Lab;
-use crate::options::{Extra, Options};
+use crate::options::{ExtraTestPolicy, Options};
 use crate::outcome::{Graded, Outcome};
 use crate::plan::{self, Run, Why};
 use crate::report;
 use crate::run::{Runner, has_snapshots};
 use crate::starter;
 use crate::strays;
-use crate::verdict::{Hunt, Reason, Verdict};
+use crate::verdict::{GradingResult, Hunt, Reason};
 use anyhow::{Context, Result, anyhow, bail};
 use handin::{Solution, given};
 use parking_lot::Mutex;
@@ -70,8 +70,8 @@ impl Grading {
                 .iter()
                 .any(|extra| std::ptr::eq(extra, test))
         };
-        let must_pass = options.must_pass();
-        let tests = options.tests()?;
+        let must_pass = options.required_passes();
+        let tests = options.selected_tests()?;
         let plan = plan::plan(&options, &tests);
         let confirming = |i| {
             plan.iter()
@@ -81,7 +81,7 @@ impl Grading {
             .into_iter()
             .enumerate()
             .map(|(i, (test, worth))| Outcome {
-                is_gate: options.extra == Some(Extra::Gate) && is_extra(test),
+                is_gate: options.extra == Some(ExtraTestPolicy::Gate) && is_extra(test),
                 must_pass,
                 may_fail: usize::from(options.runs) - must_pass,
                 seeds: (0, confirming(i).map_or(0, |run| run.seeds)),
@@ -90,10 +90,10 @@ impl Grading {
         let graded = Graded {
             outcomes: outcomes.collect(),
             broken: 0.0,
-            verdict: Verdict {
+            verdict: GradingResult {
                 files: options.part.lab().files_in_words().to_string(),
-                hunt: options.hunt().map(|_| Hunt::none(TIME_UP)),
-                ..Verdict::default()
+                hunt: options.hunt_duration().map(|_| Hunt::none(TIME_UP)),
+                ..GradingResult::default()
             },
         };
         let folders = Folders::make(options.work.as_deref())?;
@@ -168,18 +168,21 @@ impl Grading {
             graded.verdict.build = Some(why);
             graded.verdict.hunt = self
                 .options
-                .hunt()
+                .hunt_duration()
                 .map(|_| Hunt::none("nothing could be run"));
             Ok(())
         };
         let read =
             archive::read(&[handin.to_path_buf()], self.lab()).context("there is no hand-in")?;
-        let Handin { solution, remarks } = match read {
+        let Submission { solution, remarks } = match read {
             Ok(handin) => handin,
             Err(why) => return refuse(why.into(), 0.0),
         };
         for remark in &remarks {
-            say(&format!("remark: {}", foreign::one_line(remark)));
+            say(&format!(
+                "remark: {}",
+                foreign::replace_control_chars(remark)
+            ));
         }
         let changed = given::changed(&self.options.workspace)?;
         if !changed.is_empty() {
@@ -219,7 +222,7 @@ impl Grading {
             user: self.user,
         };
         self.run_tests(&runner, watch.others())?;
-        if let (Some(asked), Some(program)) = (self.options.hunt(), programs.get(HUNT)) {
+        if let (Some(asked), Some(program)) = (self.options.hunt_duration(), programs.get(HUNT)) {
             let hunt = self
                 .hunt(&Runner { program, ..runner }, asked)
                 // The tests' scores count: a hunt that the grader cannot run costs no points.
@@ -230,7 +233,7 @@ impl Grading {
             let wastes = Runner { program, ..runner }.wastes(self.left());
             self.graded.lock().verdict.wastes = wastes
                 .iter()
-                .map(|waste| foreign::one_line(waste))
+                .map(|waste| foreign::replace_control_chars(waste))
                 .collect();
         }
         Ok(())
@@ -254,7 +257,7 @@ impl Grading {
 
     /// A build takes no time from the tests, unless somebody has said when the grader must have ended.
     fn give_time_back(&self) {
-        if self.options.given_deadline().is_none() {
+        if self.options.explicit_deadline().is_none() {
             *self.end.lock() = Instant::now() + self.options.deadline();
         }
     }
@@ -355,9 +358,9 @@ impl Grading {
     }
 
     /// How many points of Gradescope a point is worth. `results` is its file with the scores.
-    fn scale(&self, results: &Path, verdict: &Verdict) -> f64 {
+    fn scale(&self, results: &Path, verdict: &GradingResult) -> f64 {
         let worth: f64 = verdict.tests.iter().map(|test| test.worth).sum();
-        let full = self.options.full_marks().unwrap_or(worth);
+        let full = self.options.max_regular_points().unwrap_or(worth);
         // As Gradescope lays the folders of a job out.
         let metadata = results
             .ancestors()

@@ -10,6 +10,7 @@ mod busy;
 mod cargo_home;
 mod cargo_messages;
 mod cli;
+mod compat;
 mod compile;
 mod confine;
 mod console;
@@ -29,13 +30,17 @@ mod strays;
 mod verdict;
 pub mod workspace;
 
-pub use archive::{Handin, is_archive, read};
-pub use cli::{PART_OF_CLASS, main};
-pub use folders::remove;
-pub use foreign::{escaped, one_line};
+pub use archive::{Submission, is_archive, read as read_submission};
+pub use cli::{CLASS_RUN_ENV_VAR, main};
+pub use compat::*;
+pub use folders::remove as force_remove_dir;
+pub use foreign::{escape_html, replace_control_chars};
 pub use lab;
-pub use options::{Clock, Extra, Options, as_given, positive};
-pub use verdict::{LOOK, Reason, Tested, Verdict};
+pub use options::{Clock, ExtraTestPolicy, Options, forwarded_args, parse_positive_number};
+pub use verdict::{GradingResult, REVIEW_MARKER, Reason, TestScore};
 
 /// The rule for late hand-ins, as docs/lab3.md has it: what percentage of the points each day costs, and after how many days nothing counts.
-pub const LATE: (f64, u32) = (10.0, 3);
+pub const LATE_PENALTY_PERCENT_PER_DAY: f64 = 10.0;
+
+/// A submission that is more than this many days late earns no points.
+pub const MAX_LATE_DAYS: u32 = 3;

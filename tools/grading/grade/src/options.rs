@@ -32,20 +32,22 @@ pub fn seeds_instead(test: &Test) -> u32 {
 
 /// What the tests beyond the Go lab's are for.
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub enum Extra {
+pub enum ExtraTestPolicy {
     /// If one of them fails, nothing counts. They have no points of their own.
     Gate,
     /// Each is worth so many points.
     Points(f64),
 }
 
-impl FromStr for Extra {
+impl FromStr for ExtraTestPolicy {
     type Err = String;
 
-    fn from_str(text: &str) -> Result<Extra, String> {
+    fn from_str(text: &str) -> Result<ExtraTestPolicy, String> {
         match text.parse() {
-            _ if text == "gate" => Ok(Extra::Gate),
-            Ok(points) if f64::is_finite(points) && points >= 0.0 => Ok(Extra::Points(points)),
+            _ if text == "gate" => Ok(ExtraTestPolicy::Gate),
+            Ok(points) if f64::is_finite(points) && points >= 0.0 => {
+                Ok(ExtraTestPolicy::Points(points))
+            }
             _ => Err(
                 "it must be `gate`, or the points of each extra test: a number, 0 or more"
                     .to_string(),
@@ -93,7 +95,7 @@ pub struct Options {
     pub time: Clock,
     /// Runs the tests beyond the Go lab's too. N: each is worth so many points. `gate`: if one of them fails, no points count.
     #[arg(long, value_name = "N|gate")]
-    pub extra: Option<Extra>,
+    pub extra: Option<ExtraTestPolicy>,
     /// How many times each test may run.
     #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u8).range(1..))]
     pub runs: u8,
@@ -128,12 +130,12 @@ pub struct Options {
     #[arg(long, alias = "titles", value_delimiter = ',', value_name = "WORDS")]
     tests: Vec<String>,
     /// What full marks are worth on Gradescope; the points of the assignment there if this is not given.
-    #[arg(long, value_name = "POINTS", value_parser = positive)]
+    #[arg(long, value_name = "POINTS", value_parser = parse_positive_number)]
     pub gradescope_points: Option<f64>,
 }
 
 /// Reads a number above 0.
-pub fn positive(text: &str) -> Result<f64, &'static str> {
+pub fn parse_positive_number(text: &str) -> Result<f64, &'static str> {
     text.parse()
         .ok()
         .filter(|points| *points > 0.0 && f64::is_finite(*points))
@@ -157,7 +159,7 @@ fn help_of_points() -> String {
 const OF_MACHINE: [&str; 4] = ["workspace", "work", "cache", "deadline"];
 
 /// The options among `matches` that are [`Options`], as they were given: for a grading on another machine.
-pub fn as_given(matches: &ArgMatches) -> String {
+pub fn forwarded_args(matches: &ArgMatches) -> String {
     let all = Options::augment_args(clap::Command::new("grade"));
     let given = all.get_arguments().filter(|arg| {
         let id = arg.get_id().as_str();
@@ -178,7 +180,7 @@ pub fn as_given(matches: &ArgMatches) -> String {
 
 impl Options {
     /// These, for a grader that prints the scores at most so many seconds after its start.
-    pub fn within(&self, deadline: u64) -> Options {
+    pub fn with_deadline(&self, deadline: u64) -> Options {
         Options {
             deadline: Some(deadline),
             ..self.clone()
@@ -186,17 +188,17 @@ impl Options {
     }
 
     /// How long a grading may take, as far as somebody has said it.
-    pub fn given_deadline(&self) -> Option<Duration> {
+    pub fn explicit_deadline(&self) -> Option<Duration> {
         self.deadline.map(Duration::from_secs)
     }
 
     /// How long a grading may take.
     pub fn deadline(&self) -> Duration {
-        self.given_deadline().unwrap_or(deadlines::DEADLINE)
+        self.explicit_deadline().unwrap_or(deadlines::DEADLINE)
     }
 
     /// How many runs of a test must pass.
-    pub fn must_pass(&self) -> usize {
+    pub fn required_passes(&self) -> usize {
         self.must_pass.unwrap_or(self.runs).into()
     }
 
@@ -220,12 +222,12 @@ impl Options {
     }
 
     /// How long to hunt for bugs; None: not at all.
-    pub fn hunt(&self) -> Option<Duration> {
+    pub fn hunt_duration(&self) -> Option<Duration> {
         self.hunt.map(Duration::from_secs)
     }
 
     /// The tests that are run, with their points: those of the Go lab, and then the extra tests.
-    pub fn tests(&self) -> Result<Vec<(&'static Test, f64)>> {
+    pub fn selected_tests(&self) -> Result<Vec<(&'static Test, f64)>> {
         let usual = || self.part.tests().iter().map(|test| test.points).collect();
         let points = self.points.clone().unwrap_or_else(usual);
         let count = self.part.tests().len();
@@ -241,7 +243,7 @@ impl Options {
             "--points: each number must be 0 or more"
         );
         let own = self.part.tests().iter().zip(points);
-        let each = if let Some(Extra::Points(points)) = self.extra {
+        let each = if let Some(ExtraTestPolicy::Points(points)) = self.extra {
             points
         } else {
             0.0
@@ -266,12 +268,12 @@ impl Options {
     }
 
     /// The points of full marks, without extra credit.
-    pub fn full_marks(&self) -> Result<f64> {
+    pub fn max_regular_points(&self) -> Result<f64> {
         // Where both parts of Lab 3 are graded, all tests are full marks.
         let counts =
             |test: &Test| !test.is_extra() && (self.part != test.part || !test.is_extra_credit);
         Ok(self
-            .tests()?
+            .selected_tests()?
             .into_iter()
             .filter(|(test, _)| counts(test))
             .map(|(_, points)| points)
@@ -279,7 +281,7 @@ impl Options {
     }
 
     /// Refuses what this machine cannot run.
-    pub fn check_machine(&self) -> Result<()> {
+    pub fn validate_platform(&self) -> Result<()> {
         for (option, is_given) in [
             ("--time simulated", self.time == Clock::Simulated),
             ("--seeds", self.seeds() > 0),
@@ -296,7 +298,7 @@ impl Options {
     }
 
     /// Finds contradictions.
-    pub fn check(&self) -> Result<()> {
+    pub fn validate(&self) -> Result<()> {
         let (seeds, long_seeds) = (self.seeds(), self.long_seeds());
         let is_simulated = self.time == Clock::Simulated;
         self.workspace
@@ -306,7 +308,7 @@ impl Options {
             !is_simulated || (self.runs, self.must_pass) == (1, None),
             "--runs and --must-pass are for runs in real time, and with --time simulated there are none"
         );
-        let (must_pass, runs) = (self.must_pass(), self.runs);
+        let (must_pass, runs) = (self.required_passes(), self.runs);
         ensure!(
             must_pass <= runs.into(),
             "--must-pass {must_pass}: there are only {runs} runs (--runs)"
@@ -343,10 +345,10 @@ impl Options {
     fn check_time(&self) -> Result<()> {
         let (time, seeds) = (self.deadline(), self.seeds());
         let deadline = time.as_secs();
-        let tests = self.tests()?;
+        let tests = self.selected_tests()?;
         let usual: Vec<f64> = tests.iter().map(|(test, _)| test.seconds).collect();
         let (real_runs, besides) = match self.time {
-            Clock::Real => (self.must_pass(), "besides the runs in real time "),
+            Clock::Real => (self.required_passes(), "besides the runs in real time "),
             Clock::Simulated => (0, ""),
         };
         let most = deadlines::most_seeds(time, &usual, real_runs);
@@ -398,7 +400,7 @@ mod tests {
             // As scripts write it for all tests.
             "--tests ,",
         ] {
-            given(right).check().unwrap();
+            given(right).validate().unwrap();
         }
         for (wrong, says) in [
             ("--must-pass 2", "--must-pass 2"),
@@ -438,7 +440,7 @@ mod tests {
             ("--points 1,2", "--points needs "),
             ("--part 2A --points=-1,NaN", "--points: each number"),
         ] {
-            let error = given(wrong).check().unwrap_err().to_string();
+            let error = given(wrong).validate().unwrap_err().to_string();
             assert!(error.starts_with(says), "{wrong}: {error}");
         }
     }
@@ -447,7 +449,7 @@ mod tests {
     fn a_filter_keeps_the_points_and_extra_tests_come_last() {
         let points = |words: &str| -> Vec<f64> {
             given(words)
-                .tests()
+                .selected_tests()
                 .unwrap()
                 .into_iter()
                 .map(|(_, points)| points)
@@ -460,7 +462,7 @@ mod tests {
         assert_eq!(points("--extra 1.5")[usual.len()..], [1.5; 3]);
         assert_eq!(points("--extra gate")[usual.len()..], [0.0; 3]);
         for wrong in ["", "-1", "NaN", "inf", "all"] {
-            assert!(wrong.parse::<Extra>().is_err(), "{wrong}");
+            assert!(wrong.parse::<ExtraTestPolicy>().is_err(), "{wrong}");
         }
     }
 }

@@ -3,7 +3,7 @@
 use crate::hunting::reduced;
 use crate::lab::Test;
 use crate::plan::{Run, Why};
-use crate::verdict::{Reason, Tested, Verdict};
+use crate::verdict::{GradingResult, Reason, TestScore};
 use harness::TestPass;
 
 /// What is known of a hand-in so far.
@@ -13,7 +13,7 @@ pub struct Graded {
     /// The part of its points that each test earns if none can be run.
     pub broken: f64,
     /// The verdict, but for the tests.
-    pub verdict: Verdict,
+    pub verdict: GradingResult,
 }
 
 impl Graded {
@@ -28,7 +28,7 @@ impl Graded {
     }
 
     /// The whole verdict. `hunt_points`: what is taken off if the hunt has found a bug.
-    pub fn verdict(self, hunt_points: f64) -> Verdict {
+    pub fn verdict(self, hunt_points: f64) -> GradingResult {
         let Graded {
             outcomes,
             broken,
@@ -55,7 +55,7 @@ impl Graded {
         }
         let taken = verdict.hunt.as_ref().map_or(0.0, |hunt| hunt.taken);
         let tests = outcomes.iter().zip(&earned).zip(reduced(points(), taken));
-        let tests = tests.map(|((outcome, earned), score)| Tested {
+        let tests = tests.map(|((outcome, earned), score)| TestScore {
             name: outcome.test.problem.to_string(),
             worth: outcome.worth,
             earned: *earned,
@@ -65,7 +65,7 @@ impl Graded {
             figures: outcome.last_pass().and_then(|pass| pass.line),
             reason: outcome.reason(),
         });
-        Verdict {
+        GradingResult {
             tests: tests.collect(),
             ..verdict
         }
@@ -213,7 +213,7 @@ mod tests {
     }
 
     fn said(outcome: &Outcome) -> String {
-        outcome.reason().unwrap().in_short()
+        outcome.reason().unwrap().single_line_text()
     }
 
     fn failed() -> Result<TestPass, Reason> {

@@ -154,7 +154,11 @@ impl fmt::Display for Nothing {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Nothing::Disturbed { failure, others } => {
-                write!(f, "it failed while {others} ({})", failure.in_short())
+                write!(
+                    f,
+                    "it failed while {others} ({})",
+                    failure.single_line_text()
+                )
             }
             Nothing::Slow(seeds) => write!(f, "it took too long to simulate, after {seeds} seeds"),
             Nothing::NoTime(seeds) => write!(f, "the time was up, after {seeds} simulated seeds"),
@@ -203,7 +207,7 @@ mod tests {
         use Why::{Confirms, Decides};
         let planned = |words: &str| -> Vec<(usize, u32, Why)> {
             let options = given(words);
-            let plan = plan(&options, &options.tests().unwrap());
+            let plan = plan(&options, &options.selected_tests().unwrap());
             plan.into_iter()
                 .map(|run| (run.test, run.seeds, run.why))
                 .collect()

@@ -2,12 +2,12 @@
 
 use crate::foreign::{quoted, shown};
 use crate::lab::{Lab, Part};
-use crate::verdict::{Reason, Tested, Verdict, number};
+use crate::verdict::{GradingResult, Reason, TestScore, number};
 use hunt::{Failure, Trial};
 use serde_json::{Value, json};
 
 /// The table, for people.
-pub fn table(verdict: &Verdict) -> String {
+pub fn table(verdict: &GradingResult) -> String {
     let mut text = String::new();
     let mut row = |[name, result, seconds, rpcs, operations, points]: [&str; 6], below: &str| {
         text += &format!(
@@ -83,7 +83,11 @@ pub fn table(verdict: &Verdict) -> String {
         );
     }
     let worth = verdict.tests.iter().map(|test| test.worth).sum();
-    text += &format!("{} of {} points\n", number(verdict.points()), number(worth));
+    text += &format!(
+        "{} of {} points\n",
+        number(verdict.total_points()),
+        number(worth)
+    );
     if taken > 0.0 {
         text += &format!(
             "The {} points for the bug that the hunt has found are taken from the scores of the last tests that have \
@@ -96,11 +100,11 @@ pub fn table(verdict: &Verdict) -> String {
 
 /// "pass", "FAIL", or "-" for a test that was not run. If there are several runs, also how many of them passed.
 fn result(
-    Tested {
+    TestScore {
         has_passed,
         runs: [runs, passed],
         ..
-    }: &Tested,
+    }: &TestScore,
 ) -> String {
     let word = match (has_passed, runs) {
         (true, _) => "pass",
@@ -116,10 +120,10 @@ fn result(
 
 /// Gradescope's results.json. Students see what failed tests have printed, and nothing else of the grader's output. A point is worth
 /// `scale` points there.
-pub fn gradescope(verdict: &Verdict, scale: f64) -> String {
+pub fn gradescope(verdict: &GradingResult, scale: f64) -> String {
     let scaled = |points: f64| number((points * scale * 100.0).round() / 100.0);
     let status = |has_passed| if has_passed { "passed" } else { "failed" };
-    let test = |test: &Tested| {
+    let test = |test: &TestScore| {
         Some(json!({
             "name": test.name,
             "score": scaled(test.score?),
@@ -128,7 +132,7 @@ pub fn gradescope(verdict: &Verdict, scale: f64) -> String {
             // Why nothing was run stands above all tests.
             "output": match &test.reason {
                 Some(reason) if !test.has_passed => shown(&reason.output),
-                reason => reason.as_ref().map_or(String::new(), Reason::in_short),
+                reason => reason.as_ref().map_or(String::new(), Reason::single_line_text),
             },
             "visibility": "visible",
         }))
@@ -151,7 +155,7 @@ pub fn gradescope(verdict: &Verdict, scale: f64) -> String {
         );
     }
     // The hunt has no score of its own, so Gradescope needs the sum.
-    let score = scaled(verdict.points());
+    let score = scaled(verdict.total_points());
     // Otherwise Gradescope shows it as HTML, without what stands in `<>`.
     format!(
         "{:#}\n",
@@ -199,7 +203,7 @@ mod tests {
     use crate::hunting::summary;
     use crate::outcome::{Graded, Outcome};
     use crate::plan::{Run, Why};
-    use crate::verdict::{Hunt, LOOK};
+    use crate::verdict::{Hunt, REVIEW_MARKER};
     use harness::{PassedLine, TestPass};
     use std::time::Duration;
 
@@ -233,9 +237,9 @@ mod tests {
             outcome.record(&RUN, result);
             outcome
         });
-        let verdict = Verdict {
+        let verdict = GradingResult {
             files: "the four files".to_string(),
-            ..Verdict::default()
+            ..GradingResult::default()
         };
         Graded {
             outcomes: outcomes.into(),
@@ -244,7 +248,7 @@ mod tests {
         }
     }
 
-    fn broken() -> Verdict {
+    fn broken() -> GradingResult {
         let mut graded = graded();
         graded
             .outcomes
@@ -287,11 +291,11 @@ mod tests {
         }
     }
 
-    fn scores(verdict: &Verdict) -> String {
+    fn scores(verdict: &GradingResult) -> String {
         verdict.autolab().lines().last().unwrap().to_string()
     }
 
-    fn semantic(verdict: &Verdict) -> String {
+    fn semantic(verdict: &GradingResult) -> String {
         verdict.autolab().lines().next().unwrap().to_string()
     }
 
@@ -463,7 +467,7 @@ The 2 points for the bug that the hunt has found are taken from the scores of th
             is_gate: true,
             ..Outcome::new(&Part::Lab3A.extra_tests()[0], 0.0)
         });
-        let tests = Verdict::read(&format!("much\n{}\n", graded.verdict(2.0).autolab()))
+        let tests = GradingResult::parse(&format!("much\n{}\n", graded.verdict(2.0).autolab()))
             .unwrap()
             .tests;
         assert_eq!(
@@ -475,16 +479,16 @@ The 2 points for the bug that the hunt has found are taken from the scores of th
             [true, false, false]
         );
         let read = Reason {
-            text: why.in_short(),
+            text: why.single_line_text(),
             output: String::new(),
             ..why
         };
         assert_eq!(tests[1].reason, Some(read));
 
         let old = format!(
-            "{{\"Tests\":{{\"a\":{{\"passed\":true,\"remark\":\"odd: {LOOK}\"}}}}}}\n{{\"scores\":{{\"a\":5}}}}\n"
+            "{{\"Tests\":{{\"a\":{{\"passed\":true,\"remark\":\"odd: {REVIEW_MARKER}\"}}}}}}\n{{\"scores\":{{\"a\":5}}}}\n"
         );
-        let test = &Verdict::read(&old).unwrap().tests[0];
+        let test = &GradingResult::parse(&old).unwrap().tests[0];
         assert!(test.has_passed && test.reason.as_ref().unwrap().look && test.score == Some(5.0));
         for (hint, rule) in [
             (
@@ -499,11 +503,16 @@ The 2 points for the bug that the hunt has found are taken from the scores of th
             let old = format!(
                 "{{\"Tests\":{{\"a\":{{\"passed\":false,\"hint\":{hint:?}}}}}}}\n{{\"scores\":{{\"a\":0}}}}\n"
             );
-            let reason = Verdict::read(&old).unwrap().tests.remove(0).reason.unwrap();
+            let reason = GradingResult::parse(&old)
+                .unwrap()
+                .tests
+                .remove(0)
+                .reason
+                .unwrap();
             assert_eq!(reason.rule.as_deref(), Some(rule));
         }
         assert_eq!(
-            Verdict::read("{\"scores\":{\"a\":9}}\nthe grader failed\n"),
+            GradingResult::parse("{\"scores\":{\"a\":9}}\nthe grader failed\n"),
             None
         );
     }

@@ -6,7 +6,7 @@ use crate::lab::{Lab, Part};
 use crate::options::Options;
 use crate::processes;
 use crate::strays;
-use crate::verdict::LOOK;
+use crate::verdict::REVIEW_MARKER;
 use anyhow::Result;
 use harness::{LeftThreads, PassedLine, SimulatedRun, TestFailure, TestPass, TestRun, Trust};
 use hunt::{Outcome, Trial};
@@ -40,7 +40,7 @@ fn doubt(lab: Lab, mut pass: TestPass) -> TestPass {
         };
         if rpcs < needed {
             pass.remarks
-                .insert(0, format!("fewer RPCs than operations: {LOOK}"));
+                .insert(0, format!("fewer RPCs than operations: {REVIEW_MARKER}"));
         }
     }
     pass

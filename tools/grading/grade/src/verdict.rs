@@ -8,13 +8,13 @@ use serde_json::{Map, Value, json};
 
 /// A verdict.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub struct Verdict {
+pub struct GradingResult {
     /// What was built, in words.
     pub files: String,
     /// Why no test could be run; None: the tests have run.
     pub build: Option<Reason>,
     /// In their order.
-    pub tests: Vec<Tested>,
+    pub tests: Vec<TestScore>,
     /// None: nobody has asked for one.
     pub hunt: Option<Hunt>,
     /// What the hand-in wastes, in sentences.
@@ -23,7 +23,7 @@ pub struct Verdict {
 
 /// What is known of a test.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub struct Tested {
+pub struct TestScore {
     /// As Autolab calls it.
     pub name: String,
     /// The points that it can earn.
@@ -77,7 +77,7 @@ pub struct Reason {
 }
 
 /// How texts end that say so.
-pub const LOOK: &str = "look at how the servers communicate";
+pub const REVIEW_MARKER: &str = "look at how the servers communicate";
 
 impl Hunt {
     /// It did not take place, for this reason.
@@ -91,7 +91,7 @@ impl Hunt {
 
 impl Reason {
     /// The text in one line.
-    pub fn in_short(&self) -> String {
+    pub fn single_line_text(&self) -> String {
         self.text.replace('\n', " ")
     }
 }
@@ -99,7 +99,11 @@ impl Reason {
 /// Of a text whose first lines say what has happened.
 impl From<&str> for Reason {
     fn from(text: &str) -> Reason {
-        let (text, output, look) = (first_line(text), text.to_string(), text.contains(LOOK));
+        let (text, output, look) = (
+            first_line(text),
+            text.to_string(),
+            text.contains(REVIEW_MARKER),
+        );
         Reason {
             text,
             output,
@@ -147,7 +151,7 @@ fn entry(has_passed: bool, reason: Option<&Reason>) -> Value {
     if let Some(reason) = reason {
         entry.insert(
             if has_passed { "remark" } else { "hint" }.to_string(),
-            reason.in_short().into(),
+            reason.single_line_text().into(),
         );
         entry.extend(json!(reason).as_object().cloned().unwrap_or_default());
     }
@@ -159,7 +163,7 @@ fn reason(entry: &Value) -> Option<Reason> {
     let facts = Reason::deserialize(entry).unwrap_or_default();
     let (rule, look) = (
         facts.rule.or_else(|| old_rule(text)),
-        facts.look || text.contains(LOOK),
+        facts.look || text.contains(REVIEW_MARKER),
     );
     Some(Reason {
         text: text.to_string(),
@@ -183,14 +187,14 @@ fn old_rule(text: &str) -> Option<String> {
     )
 }
 
-impl Verdict {
+impl GradingResult {
     /// The sum of the points that count.
-    pub fn points(&self) -> f64 {
+    pub fn total_points(&self) -> f64 {
         self.tests.iter().filter_map(|test| test.score).sum()
     }
 
     /// Reads the verdict in the output of a grader: its last two lines, which Autolab reads too. None: there is no score.
-    pub fn read(output: &str) -> Option<Verdict> {
+    pub fn parse(output: &str) -> Option<GradingResult> {
         let mut lines = output
             .lines()
             .rev()
@@ -207,26 +211,26 @@ impl Verdict {
                 scores.get(name).and_then(Value::as_f64),
             );
             let (name, has_passed) = (name.clone(), entry["passed"] == true);
-            Tested {
+            TestScore {
                 name,
                 score,
                 has_passed,
                 reason: reason(entry),
-                ..Tested::default()
+                ..TestScore::default()
             }
         });
         let build = entries("Build").find_map(|(_, entry)| reason(entry));
-        Some(Verdict {
+        Some(GradingResult {
             build,
             tests: tests.collect(),
-            ..Verdict::default()
+            ..GradingResult::default()
         })
     }
 
     /// What Autolab reads, in two lines: the feedback, without a hunt that did not take place, and the scores.
     pub(crate) fn autolab(&self) -> String {
         let stage = |why: &Option<Reason>| entry(why.is_none(), why.as_ref());
-        let told = |test: &Tested| {
+        let told = |test: &TestScore| {
             (
                 test.name.clone(),
                 entry(test.has_passed, test.reason.as_ref()),
@@ -242,7 +246,7 @@ impl Verdict {
             feedback["stages"] = json!(["Build", "Tests", "Hunt"]);
             feedback["Hunt"] = json!({"hunt": stage(&hunt.bug)});
         }
-        let score = |test: &Tested| Some((test.name.clone(), number(test.score?)));
+        let score = |test: &TestScore| Some((test.name.clone(), number(test.score?)));
         let scores = self.tests.iter().filter_map(score).collect::<Map<_, _>>();
         format!("{feedback}\n{}", json!({ "scores": scores }))
     }

@@ -124,7 +124,7 @@ impl Grading {
         let kept = |run: &Run| run.reserve(outcomes[run.test].test);
         let (confirming, deciding): (Vec<&Run>, Vec<&Run>) =
             plan.iter().partition(|later| later.why == Why::Confirms);
-        let hunt = deadlines::of_hunt(self.options.hunt());
+        let hunt = deadlines::of_hunt(self.options.hunt_duration());
         let seeds = || confirming.iter().map(|later| kept(later)).sum::<Duration>();
         let (later, optional) = match run.why {
             Why::Confirms => (seeds(), hunt),
