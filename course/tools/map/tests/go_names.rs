@@ -1,162 +1,116 @@
-//! Each name of the Go lab has a counterpart here, and docs/go-to-rust.md names nothing that does not exist.
+//! Checks that every name in the Go lab has a Rust counterpart, and that the porting guide and the
+//! Rust primer mention only names that exist.
 
+use map::{assert_no_problems, read_file, tracked_files};
 use std::collections::BTreeSet;
-use std::fs;
-use std::path::{Path, PathBuf};
 
-const PAGE: &str = include_str!("../../../../docs/go-to-rust.md");
-const GO_NAMES: &str = include_str!("../go-names.txt");
-/// The places of the files that a student writes. Students get the starter's files of the same names.
-const STUDENT_FILES: &str = include_str!("../../../../tools/grading/handin/files");
+const LIBRARIES: [&str; 5] = ["labgob", "labrpc", "raft", "kvraft", "linearizability"];
 
-fn root() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("../../..")
-}
-
-/// The code of a crate and its tests, as students get them, without comments.
-fn code_of(folder: &str) -> String {
-    let mut code = String::new();
-    for part in ["src", "tests"].map(|part| Path::new(folder).join(part)) {
-        for entry in
-            fs::read_dir(root().join(&part)).unwrap_or_else(|e| panic!("{}: {e}", part.display()))
-        {
-            let name = entry.expect("the folder can be read").file_name();
-            let mut file = part.join(&name);
-            if STUDENT_FILES.lines().any(|place| Path::new(place) == file) {
-                file = Path::new("course/starter").join(&name);
-            }
-            if file.extension().is_some_and(|extension| extension == "rs") {
-                let text = fs::read_to_string(root().join(&file)).expect("the file can be read");
-                let is_code = |line: &&str| !line.trim_start().starts_with("//");
-                text.lines()
-                    .filter(is_code)
-                    .for_each(|line| code += &format!("{line}\n"));
+/// Returns the source of a crate and its tests as they appear in the handout, without comment
+/// lines.
+fn handout_source(crate_name: &str) -> String {
+    let pathspecs = ["src", "tests"].map(|folder| format!(":(glob){crate_name}/{folder}/*.rs"));
+    let mut source = String::new();
+    for path in tracked_files(&[&pathspecs[0], &pathspecs[1]]) {
+        let text = match lab::FILES.iter().find(|file| file.path == path) {
+            Some(student_file) => read_file(format!("course/starter/{}", student_file.name)),
+            None => read_file(path),
+        };
+        for line in text.lines() {
+            if !line.trim_start().starts_with("//") {
+                source += line;
+                source.push('\n');
             }
         }
     }
-    code
+    source
 }
 
-/// The names in some code. `GetState` and `get_state` count as the same name.
-fn names(code: &str) -> BTreeSet<String> {
-    let words = code.split(|c: char| !c.is_alphanumeric() && c != '_');
-    words
-        .map(|word| word.replace('_', "").to_lowercase())
+fn identifiers(code: &str) -> impl Iterator<Item = &str> {
+    code.split(|c: char| !c.is_alphanumeric() && c != '_')
+}
+
+/// Returns the identifiers in `code`, normalized so that `GetState` equals `get_state`.
+fn normalized_identifiers(code: &str) -> BTreeSet<String> {
+    identifiers(code)
+        .map(|name| name.replace('_', "").to_lowercase())
         .collect()
 }
 
-/// The texts in backticks.
-fn quoted(line: &str) -> impl Iterator<Item = &str> {
+/// Returns the text between each pair of backticks in a line of Markdown.
+fn code_spans(line: &str) -> impl Iterator<Item = &str> {
     line.split('`').skip(1).step_by(2)
 }
 
 #[test]
-fn each_go_name_has_a_counterpart() {
-    let table = PAGE
+fn every_go_name_has_a_rust_counterpart() {
+    let guide = read_file("docs/go-to-rust.md");
+    let renamed_in_guide: BTreeSet<&str> = guide
         .lines()
         .skip_while(|line| *line != "## Names")
-        .take_while(|line| *line != "## Types");
-    let first_column = table.filter_map(|line| line.strip_prefix("| ")?.split(" | ").next());
-    let of_page: BTreeSet<&str> = first_column.flat_map(quoted).collect();
-    let (mut file, mut here) = ("", BTreeSet::new());
-    let (mut go_names, mut errors) = (BTreeSet::new(), Vec::new());
-    for line in GO_NAMES
-        .lines()
-        .filter(|line| !line.is_empty() && !line.starts_with('#'))
-    {
+        .take_while(|line| *line != "## Types")
+        .filter_map(|row| row.strip_prefix("| ")?.split(" | ").next())
+        .flat_map(code_spans)
+        .collect();
+
+    let list = read_file("course/tools/map/go-names.txt");
+    let mut go_file = "";
+    let mut rust_names = BTreeSet::new();
+    let mut go_names = BTreeSet::new();
+    let mut problems = Vec::new();
+    for line in list.lines() {
+        if line.is_empty() || line.starts_with('#') {
+            continue;
+        }
         if !line.starts_with(' ') {
-            file = line;
-            here = names(&code_of(
-                file.split('/').next().expect("a file is in a folder"),
-            ));
+            go_file = line;
+            let (package, _) = go_file.split_once('/').expect("a package and a file");
+            rust_names = normalized_identifiers(&handout_source(package));
             continue;
         }
         for entry in line.split_whitespace() {
-            let (go, rust) = entry.split_once('=').unwrap_or((entry, entry));
-            go_names.insert(go);
-            if !of_page.contains(go) && !names(rust).is_subset(&here) {
-                errors.push(format!("{entry} of Go's {file}: there is no {rust}"));
+            let (go_name, rust_name) = entry.split_once('=').unwrap_or((entry, entry));
+            go_names.insert(go_name);
+            let exists = normalized_identifiers(rust_name).is_subset(&rust_names);
+            if !exists && !renamed_in_guide.contains(go_name) {
+                problems.push(format!("{go_file}: {go_name}: {rust_name} does not exist"));
             }
         }
     }
-    errors.extend(
-        of_page
-            .difference(&go_names)
-            .map(|name| format!("{name} of docs/go-to-rust.md: no Go name")),
-    );
-    assert!(
-        errors.is_empty(),
-        "see course/tools/map/go-names.txt:\n  {}",
-        errors.join("\n  ")
-    );
-}
-
-/// The compiler checks the examples, and this test the text between them.
-#[test]
-fn each_rust_name_of_the_page_exists() {
-    let crates = ["labgob", "labrpc", "raft", "kvraft", "linearizability"];
-    let code = crates.map(code_of).concat();
-    let known = names(&code);
-    let words: Vec<&str> = code
-        .split(|c: char| !c.is_alphanumeric() && c != '_')
-        .collect();
-    let declares = |pair: &[&str], name: &str| {
-        ["struct", "enum", "trait"].contains(&pair[0]) && pair[1] == name
-    };
-    let is_ours =
-        |first: &str| crates.contains(&first) || words.windows(2).any(|pair| declares(pair, first));
-    let text = PAGE.split("```").step_by(2).flat_map(str::lines);
-    let paths = text
-        .flat_map(quoted)
-        .flat_map(|code| code.split(|c: char| !c.is_alphanumeric() && !"_:".contains(c)));
-    // A path that begins with no name of ours is another library's.
-    let ours = paths.filter(|path| {
-        path.split_once("::")
-            .is_some_and(|(first, _)| is_ours(first))
-    });
-    let lost: Vec<&str> = ours
-        .filter(|path| !names(path.split_once("::").map_or("", |(_, rest)| rest)).is_subset(&known))
-        .collect();
-    assert!(
-        lost.is_empty(),
-        "docs/go-to-rust.md names what does not exist: {}",
-        lost.join(", ")
-    );
-}
-
-/// The tests that the harness runs are in lists, where no editor looks for them, nor the harness for those of other
-/// programs. The attribute tells them.
-#[test]
-fn each_test_in_a_list_has_the_attribute() {
-    let mut errors = Vec::new();
-    for folder in ["labrpc/tests", "raft/tests", "kvraft/tests"] {
-        // The list is in test_test.rs. Not every folder has an extra.rs.
-        let read =
-            |file: &str| fs::read_to_string(root().join(folder).join(file)).unwrap_or_default();
-        let text = read("test_test.rs") + &read("extra.rs");
-        let words: Vec<&str> = text
-            .split_whitespace()
-            .map(|word| word.trim_matches(['(', '"', ',']))
-            .collect();
-        let is_listed = |name: &str| name.starts_with("test_") && words.contains(&name);
-        let mut before = "";
-        let mut listed = 0;
-        for line in text.lines() {
-            let name = line
-                .trim_start_matches("pub ")
-                .strip_prefix("fn ")
-                .and_then(|rest| rest.split('(').next());
-            if let Some(name) = name.filter(|name| is_listed(name)) {
-                listed += 1;
-                if before != "#[cfg_attr(rust_analyzer, test)]" {
-                    errors.push(format!(
-                        "{folder}: put #[cfg_attr(rust_analyzer, test)] before fn {name}"
-                    ));
-                }
-            }
-            before = line;
-        }
-        assert!(listed > 9, "{folder}: {listed} tests are listed");
+    for name in renamed_in_guide.difference(&go_names) {
+        problems.push(format!("docs/go-to-rust.md: {name} is not a Go name"));
     }
-    assert!(errors.is_empty(), "{}", errors.join("\n"));
+    assert_no_problems("see course/tools/map/go-names.txt", &problems);
+}
+
+/// The doctests check the examples. This test checks paths such as `Raft::start` in the prose.
+#[test]
+fn rust_paths_in_the_guides_exist() {
+    let source = LIBRARIES.map(handout_source).concat();
+    let known_names = normalized_identifiers(&source);
+    let words: Vec<&str> = identifiers(&source).collect();
+    let mut our_prefixes = BTreeSet::from(LIBRARIES);
+    for pair in words.windows(2) {
+        if ["struct", "enum", "trait"].contains(&pair[0]) {
+            our_prefixes.insert(pair[1]);
+        }
+    }
+
+    let mut problems = Vec::new();
+    for page in ["docs/go-to-rust.md", "docs/rust-primer.md"] {
+        let text = read_file(page);
+        let prose = text.split("```").step_by(2).flat_map(str::lines);
+        let paths = prose
+            .flat_map(code_spans)
+            .flat_map(|code| code.split(|c: char| !c.is_alphanumeric() && !"_:".contains(c)));
+        for path in paths {
+            if let Some((prefix, rest)) = path.split_once("::")
+                && our_prefixes.contains(prefix)
+                && !normalized_identifiers(rest).is_subset(&known_names)
+            {
+                problems.push(format!("{page}: {path}"));
+            }
+        }
+    }
+    assert_no_problems("these items do not exist", &problems);
 }

@@ -1,146 +1,138 @@
-//! Modules of a crate do not import each other in circles. The root of a crate is left out: it names all modules, and they use its names.
+//! Checks that the modules of each crate have no import cycles.
+//!
+//! The crate root is exempt, because it declares every module and they use its re-exports.
 
+use map::{assert_no_problems, read_file, tracked_files};
 use std::collections::{BTreeMap, BTreeSet};
-use std::fs;
-use std::path::Path;
-use std::process::Command;
 
-/// The names between `crate` and a module: ["child", "watch"].
-type Module = Vec<String>;
+/// The segments of a path from the crate root, such as `["child", "watchdog"]`.
+type ModulePath = Vec<String>;
 
-fn words(path: &str) -> Module {
-    path.split("::")
-        .map(|word| word.trim().to_string())
-        .filter(|word| !word.is_empty())
-        .collect()
-}
+/// The source code of each module in one crate.
+type ModuleSources = BTreeMap<ModulePath, String>;
 
-/// The paths of a tree such as `a::{b, c::{d, e}}`.
-fn paths(tree: &str) -> Vec<String> {
-    let Some((before, rest)) = tree.split_once('{') else {
+/// The modules that each module imports.
+type ImportGraph = BTreeMap<ModulePath, BTreeSet<ModulePath>>;
+
+/// Expands a use tree such as `a::{b, c::{d, e}}` into `a::b`, `a::c::d` and `a::c::e`.
+fn expand_use_tree(tree: &str) -> Vec<String> {
+    let Some((prefix, rest)) = tree.split_once('{') else {
         return vec![tree.to_string()];
     };
-    let (mut branches, mut depth) = (vec![String::new()], 0);
-    for c in rest[..rest.rfind('}').expect("the brace is closed")].chars() {
-        depth += i32::from(c == '{') - i32::from(c == '}');
+    let (inner, _) = rest.rsplit_once('}').expect("the braces are balanced");
+    let mut depth = 0;
+    let branches = inner.split(|c| {
         match c {
-            ',' if depth == 0 => branches.push(String::new()),
-            _ => branches.last_mut().expect("there is one").push(c),
+            '{' => depth += 1,
+            '}' => depth -= 1,
+            _ => {}
         }
-    }
+        c == ',' && depth == 0
+    });
     branches
-        .iter()
-        .flat_map(|branch| paths(branch))
-        .map(|path| format!("{before}{path}"))
+        .flat_map(expand_use_tree)
+        .map(|path| format!("{prefix}{path}"))
         .collect()
 }
 
-/// What a module uses of its crate, as paths from the crate's root. Tests may use anything.
-fn uses(module: &Module, text: &str) -> Vec<Module> {
-    let code = text
-        .split("#[cfg(test)]\nmod tests {")
-        .next()
-        .unwrap_or_default();
-    let code = code
+/// Returns a file's code on one line, without comments and without its inline test module.
+fn strip_comments_and_tests(source: &str) -> String {
+    let before_tests = source.split("#[cfg(test)]\nmod tests {").next();
+    let lines: Vec<&str> = before_tests
+        .unwrap_or_default()
         .lines()
         .map(|line| line.split("//").next().unwrap_or_default())
-        .collect::<Vec<_>>()
-        .join(" ");
-    let mut used = Vec::new();
-    for (from, start) in [
-        ("crate::", Some(0)),
-        ("super::", module.len().checked_sub(1)),
-    ] {
-        for (i, _) in code.match_indices(from) {
-            if code[..i].ends_with("super::") {
+        .collect();
+    lines.join(" ")
+}
+
+/// Returns every `crate::` and `super::` path in a module, rewritten to start at the crate root.
+fn referenced_paths(module: &ModulePath, source: &str) -> Vec<ModulePath> {
+    let code = strip_comments_and_tests(source);
+    let parent_depth = module.len().saturating_sub(1);
+    let mut paths = Vec::new();
+    for (keyword, start_depth) in [("crate::", 0), ("super::", parent_depth)] {
+        for (position, _) in code.match_indices(keyword) {
+            let before = &code[..position];
+            if before.ends_with("super::") {
                 continue;
             }
-            let (mut start, mut rest) = (start.unwrap_or_default(), &code[i + from.len()..]);
-            while let Some(further) = rest.strip_prefix("super::") {
-                (start, rest) = (start.saturating_sub(1), further);
+            let mut depth = start_depth;
+            let mut rest = &code[position + keyword.len()..];
+            while let Some(after_super) = rest.strip_prefix("super::") {
+                depth = depth.saturating_sub(1);
+                rest = after_super;
             }
-            let is_use = code[..i].trim_end().ends_with("use");
-            let is_end = |c: char| {
-                if is_use {
-                    c == ';'
-                } else {
-                    !c.is_alphanumeric() && !"_:".contains(c)
-                }
+            let end = if before.trim_end().ends_with("use") {
+                rest.find(';')
+            } else {
+                rest.find(|c: char| !c.is_alphanumeric() && !"_:".contains(c))
             };
-            let tree = &rest[..rest.find(is_end).unwrap_or(rest.len())];
-            used.extend(
-                paths(tree)
-                    .iter()
-                    .map(|path| [&module[..start], &words(path)].concat()),
-            );
+            for relative in expand_use_tree(&rest[..end.unwrap_or(rest.len())]) {
+                let mut path = module[..depth].to_vec();
+                path.extend(relative.split("::").map(|name| name.trim().to_string()));
+                paths.push(path);
+            }
         }
     }
-    used
+    paths
+}
+
+/// Reads the modules of every crate, keyed by the crate's folder.
+fn read_crates() -> BTreeMap<String, ModuleSources> {
+    let mut crates: BTreeMap<String, ModuleSources> = BTreeMap::new();
+    for file in tracked_files(&["*/src/*.rs", ":!course/right", ":!course/gallery"]) {
+        let (folder, path) = file.split_once("/src/").expect("the pathspec has src");
+        let segments = path.trim_end_matches(".rs").split('/');
+        let mut module: ModulePath = segments.map(str::to_string).collect();
+        module.pop_if(|name| ["lib", "main", "mod"].contains(&name.as_str()));
+        let modules = crates.entry(folder.to_string()).or_default();
+        *modules.entry(module).or_default() += &read_file(&file);
+    }
+    crates
+}
+
+fn build_import_graph(modules: &ModuleSources) -> ImportGraph {
+    let mut graph = ImportGraph::new();
+    for (module, source) in modules.iter().filter(|(module, _)| !module.is_empty()) {
+        let imports = graph.entry(module.clone()).or_default();
+        for mut path in referenced_paths(module, source) {
+            // Shorten the path of an item to that of the module which defines it.
+            while !path.is_empty() && !modules.contains_key(&path) {
+                path.pop();
+            }
+            if !path.is_empty() && path != *module {
+                imports.insert(path);
+            }
+        }
+    }
+    graph
+}
+
+fn is_in_cycle(graph: &ImportGraph, start: &ModulePath) -> bool {
+    let mut reached = BTreeSet::new();
+    let mut stack = vec![start];
+    while let Some(module) = stack.pop() {
+        for import in &graph[module] {
+            if reached.insert(import) {
+                stack.push(import);
+            }
+        }
+    }
+    reached.contains(start)
 }
 
 #[test]
-fn modules_do_not_import_each_other_in_circles() {
-    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../..");
-    let files = Command::new("git")
-        .args(["ls-files", "*/src/*.rs"])
-        .current_dir(&root)
-        .output();
-    let files = String::from_utf8(files.expect("git runs").stdout).expect("names are text");
-    let mut crates: BTreeMap<&str, BTreeMap<Module, String>> = BTreeMap::new();
-    for file in files
-        .lines()
-        .filter(|file| !file.contains("/right/") && !file.contains("/gallery/"))
-    {
-        let (name, path) = file.split_once("/src/").expect("the pattern has src");
-        let mut module: Module = path
-            .trim_end_matches(".rs")
-            .split('/')
-            .map(str::to_string)
-            .collect();
-        module.pop_if(|last| ["lib", "main", "mod"].contains(&last.as_str()));
-        let text = fs::read_to_string(root.join(file)).unwrap_or_else(|e| panic!("{file}: {e}"));
-        crates
-            .entry(name)
-            .or_default()
-            .entry(module)
-            .or_default()
-            .push_str(&text);
-    }
-    let (mut circles, mut count) = (BTreeSet::new(), 0);
-    for (name, modules) in &crates {
-        let mut imports: BTreeMap<&Module, BTreeSet<&Module>> = BTreeMap::new();
-        for (module, text) in modules.iter().filter(|(module, _)| !module.is_empty()) {
-            let owner = |path: Module| {
-                (1..=path.len())
-                    .rev()
-                    .find_map(|n| modules.get_key_value(&path[..n]))
-                    .map(|(owner, _)| owner)
-            };
-            let used = uses(module, text)
-                .into_iter()
-                .filter_map(owner)
-                .filter(|other| *other != module);
-            imports.entry(module).or_default().extend(used);
-        }
-        count += imports.values().map(BTreeSet::len).sum::<usize>();
-        for start in imports.keys() {
-            let (mut reached, mut next) = (BTreeSet::new(), vec![*start]);
-            while let Some(module) = next.pop() {
-                next.extend(
-                    imports[module]
-                        .iter()
-                        .filter(|other| reached.insert(**other)),
-                );
-            }
-            if reached.contains(start) {
-                circles.insert(format!("{name}: {}", start.join("::")));
-            }
+fn modules_have_no_import_cycles() {
+    let mut import_count = 0;
+    let mut problems = Vec::new();
+    for (folder, modules) in read_crates() {
+        let graph = build_import_graph(&modules);
+        import_count += graph.values().map(BTreeSet::len).sum::<usize>();
+        for module in graph.keys().filter(|module| is_in_cycle(&graph, module)) {
+            problems.push(format!("{folder}: {}", module.join("::")));
         }
     }
-    assert!(
-        circles.is_empty(),
-        "these modules are in circles:\n  {}",
-        Vec::from_iter(circles).join("\n  ")
-    );
-    assert!(count > 100, "only {count} imports were found");
+    assert_no_problems("these modules are part of an import cycle", &problems);
+    assert!(import_count > 100, "found only {import_count} imports");
 }

@@ -1,110 +1,92 @@
-//! The tests of the lab use each library with the same features as the whole workspace.
-//!
-//! Otherwise cargo builds such a library twice, and all crates that use it: once for `make lab3a`, and once more for `make test`
-//! or `make grade`.
+//! Guards against changes that would make cargo build the same crate more than once.
 
+use map::{assert_no_problems, read_file, repository_root, tracked_files};
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::Path;
 use std::process::Command;
 
-/// The features of each library, as "serde v1.0.229" -> "alloc,derive,std".
-type Features = BTreeMap<String, BTreeSet<String>>;
+/// The packages that students build, directly or through `make`.
+const STUDENT_PACKAGES: [&str; 12] = [
+    "raft",
+    "kvraft",
+    "harness",
+    "hunt",
+    "rules",
+    "play",
+    "handin",
+    "grade",
+    "logview",
+    "store",
+    "cost-raft",
+    "cost-kvraft",
+];
 
-/// The features of the libraries that the packages use, tests and build scripts included.
-fn features(packages: &[&str]) -> Features {
+/// Maps a dependency, such as "serde v1.0.229", to its feature lists, such as "alloc,derive,std".
+///
+/// There can be two lists, because cargo resolves features separately for procedural macros.
+type FeatureSets = BTreeMap<String, BTreeSet<String>>;
+
+/// Asks cargo which features it enables in each dependency when it builds the selected packages.
+fn resolve_features(package_selection: &[&str]) -> FeatureSets {
     let output = Command::new(env!("CARGO"))
-        .args([
-            "tree",
-            "--locked",
-            "--offline",
-            "--edges",
-            "normal,build,dev",
-        ])
-        .args(["--no-dedupe", "--prefix", "none", "--format", "{p}|{f}"])
-        .args(packages)
-        .current_dir(Path::new(env!("CARGO_MANIFEST_DIR")))
+        .args(["tree", "--locked", "--offline", "--edges=normal,build,dev"])
+        .args(["--no-dedupe", "--prefix=none", "--format={p}|{f}"])
+        .args(package_selection)
+        .current_dir(repository_root())
         .output()
-        .expect("cargo runs");
+        .expect("cargo is installed");
     assert!(
         output.status.success(),
-        "cargo tree: {}",
+        "cargo tree failed: {}",
         String::from_utf8_lossy(&output.stderr)
     );
-    let mut features = Features::new();
-    for line in String::from_utf8_lossy(&output.stdout)
-        .lines()
-        .filter(|line| !line.is_empty())
-    {
-        let (library, names) = line.split_once('|').expect("the format has a bar");
-        features
-            .entry(library.to_string())
-            .or_default()
-            .insert(names.trim_end_matches(" (*)").to_string());
+    let mut feature_sets = FeatureSets::new();
+    for line in String::from_utf8_lossy(&output.stdout).lines() {
+        if let Some((dependency, features)) = line.split_once('|') {
+            feature_sets
+                .entry(dependency.to_string())
+                .or_default()
+                .insert(features.trim_end_matches(" (*)").to_string());
+        }
     }
-    features
+    feature_sets
 }
 
+/// If the features differed, cargo would build the dependency and everything that uses it once for
+/// `make lab3a` and again for `make test` or `make grade`.
 #[test]
-fn each_library_has_one_set_of_features() {
-    let all = features(&["--workspace"]);
-    let mut differ = BTreeSet::new();
-    let programs = [
-        "play",
-        "handin",
-        "grade",
-        "logview",
-        "store",
-        "cost-raft",
-        "cost-kvraft",
-    ];
-    for package in ["raft", "kvraft", "harness", "hunt", "rules"]
-        .into_iter()
-        .chain(programs)
-    {
-        for (library, here) in features(&["--package", package]) {
-            let everywhere = &all[&library];
-            // Cargo chooses the features of what procedural macros use apart, so that there can be two sets.
-            if !here.is_subset(everywhere) {
-                differ.insert(format!(
-                    "{library}: {here:?} for {package}, {everywhere:?} for the workspace"
+fn every_package_enables_the_same_features_as_the_workspace() {
+    let workspace_features = resolve_features(&["--workspace"]);
+    let mut problems = Vec::new();
+    for package in STUDENT_PACKAGES {
+        for (dependency, features) in resolve_features(&["--package", package]) {
+            let expected = &workspace_features[&dependency];
+            if !features.is_subset(expected) {
+                problems.push(format!(
+                    "{dependency}: {features:?} for {package}, but {expected:?} for the workspace"
                 ));
             }
         }
     }
-    assert!(
-        differ.is_empty(),
-        "cargo builds these libraries more than once. Name all their features in the main Cargo.toml:\n  {}",
-        differ.into_iter().collect::<Vec<_>>().join("\n  ")
-    );
+    assert_no_problems("list these features in the root Cargo.toml", &problems);
 }
 
+/// Cargo records an absolute path for a file outside the package. The grader builds each submission
+/// in a new folder, so it would have to rebuild such a crate and its dependents every time.
 #[test]
-fn libraries_include_only_files_of_their_own_package() {
-    // Cargo notes other files with the folder in which it has built. The grader builds each hand-in in a folder of its own, and would build
-    // such a library, and all that use it, each time anew.
-    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../..");
-    let mut outside = Vec::new();
-    for package in std::fs::read_dir(root.join("tools"))
-        .unwrap()
-        .chain(std::fs::read_dir(&root).unwrap())
-    {
-        let package = package.unwrap().path();
-        let Ok(entries) = std::fs::read_dir(package.join("src")) else {
-            continue;
-        };
-        for path in entries
-            .map(|entry| entry.unwrap().path())
-            .filter(|path| path.is_file())
-        {
-            let text = std::fs::read_to_string(&path).unwrap();
-            let code = text.split("#[cfg(test)]").next().unwrap_or_default();
-            if code.contains("include_str!(\"../../") || code.contains("include_bytes!(\"../../") {
-                outside.push(path);
-            }
+fn crates_include_only_files_from_their_own_package() {
+    let mut problems = Vec::new();
+    for path in tracked_files(&["*/src/*.rs", ":!course"]) {
+        let text = read_file(&path);
+        let code = text.split("#[cfg(test)]").next().unwrap_or_default();
+        let (_, path_in_src) = path.split_once("/src/").expect("the pathspec has src");
+        let outside = "../".repeat(path_in_src.matches('/').count() + 2);
+        let is_test_module = path.ends_with("tests.rs");
+        let includes_outside_file = ["include_str", "include_bytes"]
+            .iter()
+            .any(|name| code.contains(&format!("{name}!(\"{outside}")));
+        if includes_outside_file && !is_test_module {
+            problems.push(path);
         }
     }
-    assert!(
-        outside.is_empty(),
-        "these files include what is outside their package: {outside:?}"
-    );
+    assert_no_problems("these files include a file from another package", &problems);
 }

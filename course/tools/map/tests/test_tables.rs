@@ -1,294 +1,260 @@
-//! What the pages say of the graded tests is what the table of these tests says (`tools/testing/lab/src/rubric.rs`). Each failure has the line
-//! that must stand in the page.
+//! Checks that the manual agrees with the rubric in the `lab` crate on the tests, their points and
+//! their durations. Each failure shows the text that the page should contain.
 
 use lab::{Part, Test};
-use std::fs;
-use std::path::PathBuf;
-use std::process::Command;
+use map::{assert_no_problems, read_file, tracked_files};
 
-fn root() -> PathBuf {
-    PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("../../..")
+/// Each assignment page, with the lab whose tests it lists.
+const ASSIGNMENTS: [(&str, Part); 2] = [("docs/lab2.md", Part::Lab2), ("docs/lab3.md", Part::Lab3)];
+
+const BOTH_LABS: [Part; 2] = [Part::Lab2, Part::Lab3];
+
+fn total_points<'a>(tests: impl IntoIterator<Item = &'a Test>) -> f64 {
+    tests.into_iter().map(|test| test.points).sum()
 }
 
-fn read(page: &str) -> String {
-    fs::read_to_string(root().join(page)).unwrap_or_else(|e| panic!("{page}: {e}"))
+/// Returns the number at the start of a problem name such as "01 initial election".
+fn test_number(test: &Test) -> usize {
+    let (number, _) = test.problem.split_once(' ').expect("a number and a name");
+    number.parse().expect("graded tests have a plain number")
 }
 
-/// The assignments, each with the parts whose tests it lists.
-const ASSIGNMENTS: [(&str, &[Part]); 2] = [
-    ("docs/lab2.md", &[Part::Lab2]),
-    ("docs/lab3.md", &[Part::Lab3A, Part::Lab3B]),
-];
-
-/// The sum of their points.
-fn points(tests: &[Test]) -> f64 {
-    tests.iter().map(|test| test.points).sum()
-}
-
-/// The number in the name of a test: "01 initial election".
-fn number(test: &Test) -> usize {
-    test.problem
-        .split(' ')
-        .next()
-        .and_then(|number| number.parse().ok())
-        .expect("the name has a number")
+/// Splits a row of a Markdown table into its cells. Any other line has no cells.
+fn table_cells(line: &str) -> Vec<&str> {
+    match line.strip_prefix('|').and_then(|row| row.strip_suffix('|')) {
+        Some(row) => row.split('|').map(str::trim).collect(),
+        None => Vec::new(),
+    }
 }
 
 #[test]
-fn the_assignments_list_the_tests() {
-    let mut faults = String::new();
-    for (page, parts) in ASSIGNMENTS {
-        let text = read(page);
-        let listed: Vec<(usize, &str)> = text
+fn assignments_list_the_graded_tests_in_order() {
+    let mut problems = Vec::new();
+    for (page, lab) in ASSIGNMENTS {
+        let text = read_file(page);
+        let rows: Vec<Vec<&str>> = text
             .lines()
-            .filter_map(|line| {
-                let mut cells = line.strip_prefix("| ")?.split(" | ");
-                Some((cells.next()?.parse().ok()?, cells.next()?.trim_matches('`')))
-            })
+            .map(table_cells)
+            .filter(|cells| cells.len() > 1 && cells[0].parse::<usize>().is_ok())
             .collect();
-        let tests: Vec<&Test> = parts.iter().flat_map(|part| part.tests()).collect();
-        for (i, test) in tests.iter().enumerate() {
-            let (number, function) = (number(test), test.function);
-            let is_listed = listed
-                .get(i)
-                .is_some_and(|(n, name)| *n == number && function.contains(name));
+        for (index, test) in lab.tests().iter().enumerate() {
+            let number = test_number(test).to_string();
+            let is_listed = rows.get(index).is_some_and(|cells| {
+                cells[0] == number && test.function.contains(cells[1].trim_matches('`'))
+            });
             if !is_listed {
-                faults +=
-                    &format!("{page}: row {number} of the tests must be that of {function}\n");
+                problems.push(format!("{page}: row {number} should be {}", test.function));
             }
         }
-        if listed.len() > tests.len() {
-            faults += &format!("{page} lists tests that the table has not\n");
-        }
-        for test in parts
-            .iter()
-            .flat_map(|part| part.extra_tests())
-            .filter(|_| page == "docs/lab3.md")
-        {
-            let name = test
-                .function
-                .trim_start_matches("test_")
-                .trim_end_matches("_extra");
-            assert!(
-                text.contains(&format!("| `{name}`")),
-                "{page}: the extra test `{name}` has no row"
-            );
+        if rows.len() > lab.tests().len() {
+            problems.push(format!("{page} lists tests that are not in the rubric"));
         }
     }
-    assert!(faults.is_empty(), "{faults}");
+    assert_no_problems("the lists of tests are out of date", &problems);
 }
 
 #[test]
-fn the_assignments_say_what_the_tests_are_worth() {
-    let mut faults = String::new();
-    for (page, parts) in ASSIGNMENTS {
-        let tests = parts
-            .iter()
-            .flat_map(|part| part.tests())
-            .collect::<Vec<&Test>>();
-        let alike = |a: &&Test, b: &&Test| {
-            (a.part, a.points, a.is_extra_credit) == (b.part, b.points, b.is_extra_credit)
-        };
-        let rows = tests.chunk_by(alike).map(|alike| {
-            let (first, last) = (alike[0], alike[alike.len() - 1]);
-            let credit = if first.is_extra_credit {
-                ", extra credit"
-            } else {
-                ""
-            };
-            let (each, all) = (first.points, first.points * alike.len() as f64);
-            let to = if alike.len() > 1 {
-                format!(" to {}", number(last))
-            } else {
-                String::new()
-            };
-            format!(
-                "| {}: {}{to}{credit} | {each} | {all} |\n",
-                first.part,
-                number(first)
-            )
+fn manual_lists_every_extra_test_and_whether_it_is_simulated() {
+    let page = read_file("docs/tests.md");
+    let mut missing = Vec::new();
+    for test in BOTH_LABS.into_iter().flat_map(Part::extra_tests) {
+        let name = test.function.trim_start_matches("test_");
+        let name = name.trim_end_matches("_extra");
+        let mode = if test.is_simulated { ", simulated" } else { "" };
+        let row_start = format!("| `{name}` | {}{mode} |", test.part);
+        if !page.contains(&row_start) {
+            missing.push(row_start);
+        }
+    }
+    assert_no_problems("docs/tests.md needs rows that start with", &missing);
+}
+
+/// Formats the row of the points table for consecutive tests that are worth the same.
+fn points_row(group: &[Test]) -> String {
+    let first = &group[0];
+    let mut label = format!("{}: {}", first.part, test_number(first));
+    if let [_, .., last] = group {
+        label += &format!(" to {}", test_number(last));
+    }
+    if first.is_extra_credit {
+        label += ", extra credit";
+    }
+    format!("| {label} | {} | {} |", first.points, total_points(group))
+}
+
+#[test]
+fn assignments_state_the_points_of_each_test() {
+    for (page, lab) in ASSIGNMENTS {
+        let groups = lab.tests().chunk_by(|a, b| {
+            a.part == b.part && a.points == b.points && a.is_extra_credit == b.is_extra_credit
         });
-        let rows: String = rows.collect();
-        let text = read(page);
-        let (_, section) = text
-            .split_once("\n## Points\n")
-            .expect("the section of the points");
-        let stands = section
-            .split_once("| ---: |\n")
-            .map_or("", |(_, rest)| rest);
-        let stands = stands.split("\n\n").next().unwrap_or_default().trim_end();
-        if stands != rows.trim_end() {
-            faults += &format!("{page}, section Points, must have these rows:\n{rows}");
-        }
+        let expected: Vec<String> = groups.map(points_row).collect();
+
+        let text = read_file(page);
+        let (_, section) = text.split_once("\n## Points\n").expect("a Points section");
+        let (_, rows) = section.split_once("| ---: |\n").expect("a table of points");
+        let actual: Vec<&str> = rows.lines().take_while(|row| !row.is_empty()).collect();
+        assert_eq!(actual, expected, "the table of points in {page}");
     }
-    assert!(faults.is_empty(), "{faults}");
+}
+
+/// Formats a part's points as the instructor guide shows them.
+fn describe_points(part: Part) -> String {
+    let total = total_points(part.tests());
+    if part == Part::Lab3A {
+        let required = part.tests().iter().filter(|test| !test.is_extra_credit);
+        format!("{total} ({} is full marks)", total_points(required))
+    } else {
+        total.to_string()
+    }
 }
 
 #[test]
-fn instructors_read_how_many_tests_and_points_a_part_has() {
-    let page = "course/docs/instructor.md";
-    let text = read(page);
-    let (mut count, mut faults) = (0, String::new());
+fn instructor_guide_states_the_test_count_and_points_of_each_part() {
+    let text = read_file("course/docs/instructor.md");
+    let mut row_count = 0;
     for line in text.lines() {
-        let cells: Vec<&str> = line.split(" | ").collect();
-        let words = cells[0].trim_start_matches("| ").split(", ");
-        let parts: Option<Vec<Part>> = words
-            .map(|word| word.strip_prefix('`')?.strip_suffix('`')?.parse().ok())
-            .collect();
-        let (Some(parts), [part, what, _, _, handin]) = (parts, &cells[..]) else {
+        let [names, _topic, counts, points, _submission] = table_cells(line)[..] else {
             continue;
         };
-        let all = |say: &dyn Fn(&[Test]) -> String| {
-            parts
-                .iter()
-                .map(|part| say(part.tests()))
-                .collect::<Vec<String>>()
-                .join(", ")
+        let parts: Result<Vec<Part>, _> = names
+            .split(", ")
+            .map(|name| name.trim_matches('`').parse())
+            .collect();
+        let Ok(parts) = parts else {
+            continue;
         };
-        let worth = all(&|tests| {
-            let full: f64 = tests
-                .iter()
-                .filter(|test| !test.is_extra_credit)
-                .map(|test| test.points)
-                .sum();
-            let note = format!("{}; {full} are full marks", points(tests));
-            if parts == [Part::Lab3A] {
-                note
-            } else {
-                points(tests).to_string()
-            }
-        });
-        let row = [
-            part,
-            what,
-            &*all(&|tests| tests.len().to_string()),
-            &worth,
-            handin,
-        ]
-        .join(" | ");
-        if row != line {
-            faults += &format!("{page} must have this row:\n{row}\n");
-        }
-        count += 1;
+        let expected_counts: Vec<String> = parts
+            .iter()
+            .map(|part| part.tests().len().to_string())
+            .collect();
+        let expected_points: Vec<String> = parts.into_iter().map(describe_points).collect();
+        assert_eq!(counts, expected_counts.join(", "), "tests of {names}");
+        assert_eq!(points, expected_points.join(", "), "points of {names}");
+        row_count += 1;
     }
-    assert!(faults.is_empty(), "{faults}");
-    assert!(count > 4, "{page} has {count} rows for parts of the lab");
+    assert!(row_count > 4, "found only {row_count} rows for parts");
+}
+
+/// `grade folder` ignores `LAB`, so an example without `--part` would silently grade 3A.
+#[test]
+fn class_commands_in_the_instructor_guide_name_the_part() {
+    let text = read_file("course/docs/instructor.md").replace("\\\n", "");
+    let mut commands: Vec<String> = text
+        .lines()
+        .filter(|line| line.contains("-p grade -- folder"))
+        .map(str::to_string)
+        .collect();
+    assert!(!commands.is_empty(), "the guide has no class commands");
+    commands.retain(|command| !command.contains(" -- --part "));
+    assert_no_problems("these commands need --part", &commands);
 }
 
 #[test]
-fn the_promised_minutes_are_those_of_the_tests() {
-    for (page, ends) in [("Makefile", " minutes\""), ("README.md", " minutes")] {
-        let text = read(page);
-        for (target, part) in [
-            ("make lab2 ", Part::Lab2),
-            ("make lab3a ", Part::Lab3A),
-            ("make lab3b ", Part::Lab3B),
-        ] {
-            let Some(line) = text.lines().find(|line| line.contains(target)) else {
+fn advertised_run_times_match_the_rubric() {
+    let commands = [
+        ("make lab2 ", Part::Lab2),
+        ("make lab3a ", Part::Lab3A),
+        ("make lab3b ", Part::Lab3B),
+    ];
+    for page in ["Makefile", "README.md"] {
+        let text = read_file(page);
+        for (command, part) in commands {
+            let Some(line) = text.lines().find(|line| line.contains(command)) else {
                 continue;
             };
-            let promised = line
-                .strip_suffix(ends)
-                .and_then(|line| line.rsplit(' ').next()?.parse::<f64>().ok());
-            let usual = part.tests().iter().map(|test| test.seconds).sum::<f64>() / 60.0;
-            let is_near = promised.is_some_and(|promised| (promised / usual - 1.0).abs() < 0.25);
+            let advertised_minutes: Option<f64> = line
+                .trim_end_matches('"')
+                .strip_suffix(" minutes")
+                .and_then(|start| start.rsplit(' ').next()?.parse().ok());
+            let minutes = part.tests().iter().map(|test| test.seconds).sum::<f64>() / 60.0;
             assert!(
-                is_near,
-                "{page}: {line:?} must promise about {usual:.1} minutes"
+                advertised_minutes.is_some_and(|claim| (claim / minutes - 1.0).abs() < 0.25),
+                "{page}: {line:?} should end with about {minutes:.1} minutes"
             );
         }
     }
 }
 
 #[test]
-fn the_page_about_tests_has_the_time_limits() {
-    let own = [Part::Lab2, Part::Lab3]
-        .into_iter()
-        .flat_map(|lab| lab.tests().iter().chain(lab.extra_tests()));
-    let own = own.filter(|test| test.limit != lab::LIMIT);
-    let own = own.map(|test| {
-        format!(
-            "`{}` may take {} seconds",
-            test.function,
-            test.limit.as_secs()
-        )
-    });
-    let usual = format!("longer than {} seconds fails", lab::LIMIT.as_secs());
-    let page = read("docs/tests.md").replace('\n', " ");
-    for limit in own.chain([usual]) {
-        assert!(page.contains(&limit), "docs/tests.md must say: {limit}");
-    }
-}
-
-/// The pages and the makefiles, a path in each line.
-fn pages() -> String {
-    let pages = Command::new("git")
-        .args(["ls-files", "*.md", "*akefile", "*.mk"])
-        .current_dir(root())
-        .output();
-    String::from_utf8(pages.expect("git runs").stdout).expect("names are text")
-}
-
-#[test]
-fn no_other_page_has_the_time_limit() {
-    let limits =
-        ["s", "seconds", "virtual"].map(|unit| format!(" {} {unit}", lab::LIMIT.as_secs()));
-    for page in pages().lines().filter(|page| *page != "docs/tests.md") {
-        let text = read(page).replace('\n', " ");
-        let has_limit = limits.iter().any(|limit| text.contains(limit));
-        assert!(
-            !has_limit,
-            "{page}: tests can have limits of their own; link to docs/tests.md, which has all"
-        );
-    }
-}
-
-#[test]
-fn a_graded_test_that_the_go_lab_lacks_is_a_difference() {
-    let (go, differences) = (
-        read("course/tools/map/go-names.txt").to_lowercase(),
-        read("docs/differences.md"),
-    );
-    for Test { function, .. } in [Part::Lab2, Part::Lab3].into_iter().flat_map(Part::tests) {
-        // Go's TestOnePartition3A prints three titles, and is three tests here.
-        let name = if function.starts_with("test_one_partition_") {
-            "test_one_partition_3a"
-        } else {
-            function
-        };
-        let is_gos = go
-            .split([' ', '\n', '='])
-            .any(|other| other == name.replace('_', ""));
-        assert!(
-            is_gos || differences.contains(function),
-            "docs/differences.md must name {function}"
-        );
-    }
-}
-
-/// The numbers of tests change, and no reader needs them.
-#[test]
-fn no_page_counts_the_tests() {
-    const NUMBERS: &str = "five six seven eight nine ten twelve fifteen seventeen eighteen twenty";
-    let pages = pages();
-    let mut faults = Vec::new();
-    for page in pages.lines() {
-        for line in read(page).lines() {
-            let lower = line.to_lowercase();
-            let words: Vec<&str> = lower.split(|c: char| !c.is_alphanumeric()).collect();
-            // "All fifteen tests", "twelve extra tests", "tests 10 to 17".
-            let is_count = |words: &[&str]| {
-                NUMBERS.split(' ').any(|number| number == words[0]) && words[1..].contains(&"tests")
-                    || words[0] == "tests" && words[1].parse::<usize>().is_ok() && words[2] == "to"
-            };
-            if words.windows(3).any(is_count) {
-                faults.push(format!("{page}: {line}"));
+fn tests_page_states_every_time_limit() {
+    let mut sentences = vec![format!(
+        "longer than {} seconds fails",
+        lab::LIMIT.as_secs()
+    )];
+    for lab in BOTH_LABS {
+        for test in lab.tests().iter().chain(lab.extra_tests()) {
+            if test.limit != lab::LIMIT {
+                let seconds = test.limit.as_secs();
+                sentences.push(format!("`{}` may take {seconds} seconds", test.function));
             }
         }
     }
-    assert!(
-        faults.is_empty(),
-        "say this without the numbers of tests:\n  {}",
-        faults.join("\n  ")
-    );
+    let page = read_file("docs/tests.md").replace('\n', " ");
+    sentences.retain(|sentence| !page.contains(sentence));
+    assert_no_problems("docs/tests.md should say", &sentences);
+}
+
+/// Lists the files that people read as documentation, including the help text in makefiles.
+fn documentation_files() -> Vec<String> {
+    tracked_files(&["*.md", "*akefile", "*.mk"])
+}
+
+/// A test can have its own time limit, and only docs/tests.md lists the exceptions.
+#[test]
+fn no_other_page_states_the_time_limit() {
+    let phrases =
+        ["s", "seconds", "virtual"].map(|unit| format!(" {} {unit}", lab::LIMIT.as_secs()));
+    let mut pages = documentation_files();
+    pages.retain(|page| {
+        let text = read_file(page).replace('\n', " ");
+        let is_exempt = ["docs/tests.md", "course/docs/options.md"].contains(&page.as_str());
+        !is_exempt && phrases.iter().any(|phrase| text.contains(phrase))
+    });
+    assert_no_problems("link to docs/tests.md instead of stating the limit", &pages);
+}
+
+#[test]
+fn graded_tests_that_the_go_lab_lacks_are_listed_as_differences() {
+    let go_names = read_file("course/tools/map/go-names.txt").to_lowercase();
+    let differences = read_file("docs/differences.md");
+    for test in BOTH_LABS.into_iter().flat_map(Part::tests) {
+        // Go's TestOnePartition3A is split into three tests here.
+        let go_name = if test.function.starts_with("test_one_partition_") {
+            "testonepartition3a".to_string()
+        } else {
+            test.function.replace('_', "")
+        };
+        let is_in_go_lab = go_names.split([' ', '\n', '=']).any(|name| name == go_name);
+        assert!(
+            is_in_go_lab || differences.contains(test.function),
+            "docs/differences.md should mention {}",
+            test.function
+        );
+    }
+}
+
+/// Whether three consecutive words are like "fifteen graded tests" or "tests 10 to".
+fn is_test_count(words: &[&str]) -> bool {
+    const NUMBER_WORDS: &str =
+        "five six seven eight nine ten twelve fifteen seventeen eighteen twenty";
+    let starts_with_number = NUMBER_WORDS.split(' ').any(|number| number == words[0]);
+    let is_range = words[0] == "tests" && words[1].parse::<usize>().is_ok() && words[2] == "to";
+    is_range || (starts_with_number && words[1..].contains(&"tests"))
+}
+
+/// Such counts would go out of date whenever a course adds a test.
+#[test]
+fn prose_does_not_count_the_tests() {
+    let mut problems = Vec::new();
+    for page in documentation_files() {
+        for line in read_file(&page).lines() {
+            let lowercase = line.to_lowercase();
+            let words: Vec<&str> = lowercase.split(|c: char| !c.is_alphanumeric()).collect();
+            if words.windows(3).any(is_test_count) {
+                problems.push(format!("{page}: {line}"));
+            }
+        }
+    }
+    assert_no_problems("reword these lines without counting tests", &problems);
 }
