@@ -1,137 +1,156 @@
-//! `make play`: people drive their own servers in the browser. Each click adds a step to a simulated run, which then runs again from the
-//! start (docs/play.md).
+//! `make play`: lets students inject faults into their own servers from a browser.
 //!
-//! | module | task |
-//! | --- | --- |
-//! | `game` | builds the student's code, and runs it with a seed and steps |
-//! | `server` | answers the browser, and nobody else |
-//! | `page.js`, `page.css` | the controls, which it adds to the page of the run |
+//! The browser shows the report of a simulated run, with extra controls. Each click adds a step to
+//! the run, which is then simulated again from the start. See `docs/play.md`.
+//!
+//! - [`test_binary`] builds the student's code, and rebuilds it after an edit.
+//! - [`session`] simulates a run, and adds the controls (`page.js` and `page.css`) to its report.
+//! - [`request`] authorizes and parses a request from the browser.
+//! - [`http`] is the web server.
 #![forbid(unsafe_code)]
 
-mod game;
-mod server;
+mod http;
+mod request;
+mod session;
+mod test_binary;
 
 use anyhow::{Context, Result, ensure};
 use clap::Parser;
 use cluster::Steps;
-use game::{Game, Run};
 use hunt::Scenario;
 use lab::{Lab, Part};
+use session::{RunParameters, Session};
 use std::io::Write;
 use std::net::{Ipv4Addr, TcpListener};
 use std::process::{Command, Stdio};
 
-/// The port, if it is free.
-const PORT: u16 = 8475;
+/// The port that is used if `--port` is not given. If it is taken, any free port is used.
+const DEFAULT_PORT: u16 = 8475;
 
-/// Drives your own servers in the browser.
+/// Lets you inject faults into your own servers from a browser.
 #[derive(Parser)]
 struct Arguments {
-    /// 2, 3A or 3B
+    /// The lab to run: 2, 3A or 3B
     #[arg(long, default_value = "2")]
     lab: String,
-    /// Opens a run of this test, which goes on as written, with your steps added
+    /// Run this test as written, with your steps added to it
     #[arg(long)]
     test: Option<String>,
+    /// The seed of the simulation; random by default
     #[arg(long)]
     seed: Option<u64>,
-    /// Opens a run of `make hunt` with this scenario: its steps are yours to change
+    /// Open this scenario from `make hunt`, so that you can edit its steps
     #[arg(long)]
     scenario: Option<Scenario>,
-    /// How many servers there are, without a test
+    /// The number of servers, if there is no test or scenario
     #[arg(long, value_parser = clap::value_parser!(u8).range(1..=9))]
     servers: Option<u8>,
+    /// The initial steps, such as '1.5 crash 1; 2.5 restart 1'
     #[arg(long, default_value = "")]
     steps: String,
-    /// The port on 127.0.0.1; 0: any that is free
+    /// The port on 127.0.0.1, or 0 for any free port
     #[arg(long)]
     port: Option<u16>,
 }
 
 fn main() {
-    if let Err(e) = play(Arguments::parse()) {
-        eprintln!("make play: {e:#}");
+    if let Err(error) = build_and_serve(Arguments::parse()) {
+        eprintln!("make play: {error:#}");
         std::process::exit(2);
     }
 }
 
-fn play(arguments: Arguments) -> Result<()> {
+fn build_and_serve(arguments: Arguments) -> Result<()> {
+    ensure!(harness::CAN_SIMULATE, lab::SIMULATION_NEEDS_LINUX);
     ensure!(
-        harness::CAN_SIMULATE,
-        "simulation works only on x86-64 and aarch64 Linux with glibc"
-    );
-    let Arguments {
-        lab,
-        test,
-        seed,
-        scenario,
-        servers,
-        steps,
-        port,
-    } = arguments;
-    ensure!(
-        test.is_none() || scenario.is_none(),
-        "SCENARIO: name a scenario or a TEST, not both"
+        arguments.test.is_none() || arguments.scenario.is_none(),
+        "SCENARIO and TEST cannot be combined. Remove one of them."
     );
     ensure!(
-        servers.is_none() || test.is_none() && scenario.is_none(),
-        "SERVERS: a test has the servers that it wants, and a scenario says how many there are"
+        arguments.servers.is_none() || arguments.test.is_none() && arguments.scenario.is_none(),
+        "a TEST or a SCENARIO sets its own number of servers. Remove SERVERS."
     );
-    let own = scenario
-        .as_ref()
-        .map_or(String::new(), |scenario| scenario.steps.to_string());
-    let servers = servers.map_or(String::new(), |servers| format!("0 servers {servers}"));
-    let steps: Steps = [servers, own, steps].join(";").parse()?;
-    let game = match test {
-        Some(test) => Game::of_test(&test)?,
-        None => {
-            let part: Part = lab.parse().with_context(|| format!("LAB={lab}"))?;
-            let (package, test) = match (part.lab(), part) {
-                (Lab::Two, _) => ("raft", "play_2"),
-                (_, Part::Lab3A) => ("kvraft", "play_3a"),
-                _ => ("kvraft", "play_3b"),
-            };
-            match scenario {
-                Some(scenario) => Game::of_hunt(package, format!("LAB={lab}"), scenario),
-                None => Game::new(package, "play", test),
-            }
-        }
-    };
-    game.build()?;
-    let listener = match port {
-        Some(port) => TcpListener::bind((Ipv4Addr::LOCALHOST, port))
-            .with_context(|| format!("PORT={port}"))?,
-        None => TcpListener::bind((Ipv4Addr::LOCALHOST, PORT))
-            .or_else(|_| TcpListener::bind((Ipv4Addr::LOCALHOST, 0)))?,
-    };
+    let steps = initial_steps(&arguments)?;
+    let session = create_session(&arguments)?;
+    session.binary.build_with_terminal_output()?;
+
+    let listener = bind_listener(arguments.port)?;
     let port = listener.local_addr()?.port();
     let secret = format!("{:032x}", rand::random::<u128>());
-    let run = Run {
-        seed: seed.unwrap_or_else(harness::fresh_seed),
+    let run = RunParameters {
+        seed: arguments.seed.unwrap_or_else(harness::random_seed),
         steps,
     };
-    let address = format!("http://127.0.0.1:{port}/{secret}/{}", run.query());
-    let mut text = format!("Your servers run at\n  {address}\n");
-    if std::env::var_os("SSH_CONNECTION").is_some() {
-        text += "You have come by ssh: first type this on your own machine, with the name by which you reach this one:\n";
-        text += &format!("  ssh -N -L {port}:127.0.0.1:{port} NAME\n");
-    } else {
-        open(&address);
-    }
-    // Ignore the error: whoever does not read this may have the browser.
-    let _ = writeln!(std::io::stdout(), "{text}Ctrl-C ends this.");
-    server::serve(&listener, &secret, &game)
+    let url = format!("http://127.0.0.1:{port}/{secret}/{}", run.to_url_query());
+    announce_url(&url, port);
+    http::serve(&listener, &secret, &session)
 }
 
-/// Opens the browser, where there is one. Ignores errors: the address is printed.
-fn open(address: &str) {
-    // Without a screen, xdg-open would start a browser in this terminal.
-    if ["DISPLAY", "WAYLAND_DISPLAY"]
+/// Combines the steps that `--servers`, `--scenario` and `--steps` ask for.
+fn initial_steps(arguments: &Arguments) -> Result<Steps> {
+    let mut parts = Vec::new();
+    if let Some(count) = arguments.servers {
+        parts.push(format!("0 servers {count}"));
+    }
+    if let Some(scenario) = &arguments.scenario {
+        parts.push(scenario.steps.to_string());
+    }
+    parts.push(arguments.steps.clone());
+    Ok(parts.join(";").parse()?)
+}
+
+fn create_session(arguments: &Arguments) -> Result<Session> {
+    if let Some(test) = &arguments.test {
+        return Session::for_lab_test(test);
+    }
+    let lab = &arguments.lab;
+    let part: Part = lab.parse().with_context(|| format!("LAB={lab}"))?;
+    let package = part.lab().package();
+    if let Some(scenario) = &arguments.scenario {
+        return Session::for_hunt_trial(package, format!("LAB={lab}"), scenario.clone());
+    }
+    let test = match (part.lab(), part) {
+        (Lab::Two, _) => "play_2",
+        (_, Part::Lab3A) => "play_3a",
+        _ => "play_3b",
+    };
+    Session::for_idle_cluster(package, test)
+}
+
+fn bind_listener(port: Option<u16>) -> Result<TcpListener> {
+    let bind = |port: u16| TcpListener::bind((Ipv4Addr::LOCALHOST, port));
+    match port {
+        Some(port) => bind(port).with_context(|| format!("PORT={port}")),
+        None => Ok(bind(DEFAULT_PORT).or_else(|_| bind(0))?),
+    }
+}
+
+/// Prints the URL, and opens it in a browser unless this is an SSH session.
+fn announce_url(url: &str, port: u16) {
+    let mut text = format!("Your servers run at\n  {url}\n");
+    if std::env::var_os("SSH_CONNECTION").is_some() {
+        text += &format!(
+            "You are logged in over SSH. To reach this URL, first run this on your own machine,\n\
+             with this machine's name in place of NAME:\n  \
+             ssh -N -L {port}:127.0.0.1:{port} NAME\n"
+        );
+    } else {
+        open_in_browser(url);
+    }
+    // Keep serving even if stdout is closed, because the browser may already be open.
+    let _ = writeln!(std::io::stdout(), "{text}Press Ctrl-C to stop.");
+}
+
+/// Opens `url` if there is a graphical desktop. Errors are ignored, because the URL is also
+/// printed.
+fn open_in_browser(url: &str) {
+    // Without a display, xdg-open would start a text browser in this terminal.
+    let has_display = ["DISPLAY", "WAYLAND_DISPLAY"]
         .iter()
-        .any(|name| std::env::var_os(name).is_some())
-    {
+        .any(|name| std::env::var_os(name).is_some());
+    if has_display {
         let _ = Command::new("xdg-open")
-            .arg(address)
+            .arg(url)
             .stdin(Stdio::null())
             .stdout(Stdio::null())
             .stderr(Stdio::null())

@@ -1,0 +1,144 @@
+//! A minimal web server that answers each authorized request with the page of a simulated run.
+
+use crate::request::read_run_request;
+use crate::session::Session;
+use anyhow::{Error, Result};
+use std::io::Write;
+use std::net::{TcpListener, TcpStream};
+use std::time::Duration;
+
+/// The time after which an unused connection is closed. Browsers open a connection in advance of
+/// the next click, and close it after about 10 s.
+const IDLE_TIMEOUT: Duration = Duration::from_secs(15);
+
+/// Serves requests forever, with one thread per connection.
+pub fn serve(listener: &TcpListener, secret: &str, session: &Session) -> Result<()> {
+    let port = listener.local_addr()?.port();
+    std::thread::scope(|scope| {
+        for stream in listener.incoming().flatten() {
+            scope.spawn(move || {
+                // An error means that the browser closed the connection.
+                let _ = handle_connection(stream, port, secret, session);
+            });
+        }
+    });
+    Ok(())
+}
+
+fn handle_connection(
+    mut stream: TcpStream,
+    port: u16,
+    secret: &str,
+    session: &Session,
+) -> Result<()> {
+    stream.set_read_timeout(Some(IDLE_TIMEOUT))?;
+    // Close an unused connection silently. The browser would treat anything written to it as the
+    // response to its next request.
+    if !matches!(stream.peek(&mut [0]), Ok(1)) {
+        return Ok(());
+    }
+    let run = match read_run_request(&mut stream, port, secret) {
+        Ok(run) => run,
+        Err(error) => return send_response(stream, "400 Bad Request", &error_page(&error)),
+    };
+    if !session.binary.is_up_to_date() {
+        return rebuild_and_reload(stream, session);
+    }
+    match session.render_page(&run) {
+        Ok(page) => send_response(stream, "200 OK", &page),
+        Err(error) => send_response(stream, "500 Internal Server Error", &error_page(&error)),
+    }
+}
+
+fn send_response(mut stream: TcpStream, status: &str, body: &str) -> Result<()> {
+    send_headers(&mut stream, status, Some(body.len()))?;
+    stream.write_all(body.as_bytes())?;
+    Ok(())
+}
+
+fn send_headers(stream: &mut TcpStream, status: &str, body_bytes: Option<usize>) -> Result<()> {
+    let content_length = match body_bytes {
+        Some(bytes) => format!("Content-Length: {bytes}\r\n"),
+        None => String::new(),
+    };
+    write!(
+        stream,
+        "HTTP/1.1 {status}\r\n\
+         Content-Type: text/html; charset=utf-8\r\n\
+         {content_length}\
+         Connection: close\r\n\
+         Cache-Control: no-store\r\n\
+         Referrer-Policy: no-referrer\r\n\
+         X-Content-Type-Options: nosniff\r\n\
+         Content-Security-Policy: default-src 'none'; script-src 'unsafe-inline'; \
+         style-src 'unsafe-inline'; frame-ancestors 'none'\r\n\
+         \r\n"
+    )?;
+    Ok(())
+}
+
+/// Rebuilds the student's code while the browser shows a progress page.
+///
+/// The page is sent in two parts. The second part follows the build, and either reloads the URL or
+/// shows the compiler's errors.
+fn rebuild_and_reload(mut stream: TcpStream, session: &Session) -> Result<()> {
+    send_headers(&mut stream, "200 OK", None)?;
+    write!(stream, "{}", include_str!("building.html"))?;
+    stream.flush()?;
+    match session.binary.build() {
+        Ok(_) => write!(stream, "<script>location.reload()</script></html>")?,
+        Err(error) => write!(
+            stream,
+            "<style>#building {{ display: none }}</style>\
+             <script>document.title = 'make play: error'</script>{}",
+            error_page(&error)
+        )?,
+    }
+    Ok(())
+}
+
+fn error_page(error: &Error) -> String {
+    let text = format!("{error:#}")
+        .replace('&', "&amp;")
+        .replace('<', "&lt;");
+    format!(
+        "<!DOCTYPE html><html lang=\"en\"><meta charset=\"utf-8\"><title>make play</title>\
+         <style>:root {{ color-scheme: light dark }} pre {{ white-space: pre-wrap }}</style>\
+         <pre>{text}</pre>\
+         <p>Use the browser's back button, or fix your code and reload this page.</html>"
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::io::Read;
+
+    #[test]
+    fn progress_page_is_served_while_the_code_is_built() {
+        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        let port = listener.local_addr().unwrap().port();
+        let session = Session::for_idle_cluster("raft", "play_2").unwrap();
+        std::thread::spawn(move || serve(&listener, "secret", &session));
+        let fetch_page = || {
+            let mut stream = TcpStream::connect(("127.0.0.1", port)).unwrap();
+            write!(
+                stream,
+                "GET /secret/?seed=7&steps= HTTP/1.1\r\nHost: localhost:{port}\r\n\r\n"
+            )
+            .unwrap();
+            let mut page = String::new();
+            stream.read_to_string(&mut page).unwrap();
+            page
+        };
+        let first = fetch_page();
+        assert!(
+            first.contains("is being built") && first.contains("location.reload()"),
+            "{first}"
+        );
+        assert!(
+            fetch_page().contains("id=\"play\""),
+            "the reload should show the run"
+        );
+    }
+}

@@ -1,0 +1,124 @@
+//! Reads, authorizes and parses a request from the browser.
+//!
+//! A request runs the student's code, so it must come from the person who started `make play`. The
+//! URL contains a secret token, which other users of the machine do not know. The headers are
+//! checked as well, so that other web pages in the same browser cannot make requests.
+
+use crate::session::RunParameters;
+use anyhow::{Context, Result, ensure};
+use httparse::Request;
+use std::io::Read;
+use std::net::TcpStream;
+use std::time::{Duration, Instant};
+
+/// The maximum size of a request. This is enough for a run with the maximum number of steps.
+const MAX_REQUEST_BYTES: usize = 32 << 10;
+
+/// The time that a browser may take to finish a request that it has begun to send.
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// Reads a request up to the end of its headers, and returns the run that it asks for.
+///
+/// # Errors
+/// If the request is malformed, too long, too slow or not authorized.
+pub fn read_run_request(stream: &mut TcpStream, port: u16, secret: &str) -> Result<RunParameters> {
+    let mut received = Vec::new();
+    let deadline = Instant::now() + REQUEST_TIMEOUT;
+    loop {
+        let time_left = deadline
+            .checked_duration_since(Instant::now())
+            .context("the request timed out")?;
+        stream.set_read_timeout(Some(time_left))?;
+        let mut buffer = [0; 4096];
+        let bytes_read = stream.read(&mut buffer)?;
+        received.extend_from_slice(&buffer[..bytes_read]);
+
+        let mut headers = [httparse::EMPTY_HEADER; 64];
+        let mut request = Request::new(&mut headers);
+        let status = request.parse(&received).context("invalid HTTP request")?;
+        if status.is_complete() {
+            check_request_origin(&request, port)?;
+            return parse_run_request(&request, secret);
+        }
+        ensure!(
+            bytes_read > 0 && received.len() <= MAX_REQUEST_BYTES,
+            "the request is too long or incomplete"
+        );
+    }
+}
+
+/// Rejects a request that was addressed to another host name or made by another web page.
+fn check_request_origin(request: &Request<'_, '_>, port: u16) -> Result<()> {
+    let host = header_value(request, "host").unwrap_or_default();
+    ensure!(
+        host == format!("127.0.0.1:{port}") || host == format!("localhost:{port}"),
+        "this server is at 127.0.0.1:{port} only"
+    );
+    let is_same_origin =
+        header_value(request, "origin").is_none_or(|origin| origin == format!("http://{host}"));
+    // Another page may link to a run, but it may not embed or fetch one.
+    let is_from_other_site = header_value(request, "sec-fetch-site")
+        .is_some_and(|site| site != "none" && site != "same-origin");
+    let is_navigation = header_value(request, "sec-fetch-dest") == Some("document");
+    ensure!(
+        is_same_origin && (!is_from_other_site || is_navigation),
+        "requests from other web pages are not allowed"
+    );
+    Ok(())
+}
+
+/// Returns the value of a header. A value that is not UTF-8 becomes an empty string.
+fn header_value<'a>(request: &Request<'_, 'a>, name: &str) -> Option<&'a str> {
+    let header = request
+        .headers
+        .iter()
+        .find(|header| header.name.eq_ignore_ascii_case(name))?;
+    Some(std::str::from_utf8(header.value).unwrap_or_default())
+}
+
+/// Checks the secret token and the method, and parses the query.
+fn parse_run_request(request: &Request<'_, '_>, secret: &str) -> Result<RunParameters> {
+    let query = request
+        .path
+        .unwrap_or_default()
+        .strip_prefix(&format!("/{secret}/"))
+        .context("wrong URL. Use the one that `make play` printed.")?;
+    let method = request.method.unwrap_or_default();
+    ensure!(method == "GET", "{method} is not supported, only GET");
+    let seed = query_value(query, "seed");
+    Ok(RunParameters {
+        seed: seed
+            .parse()
+            .with_context(|| format!("invalid seed {seed:?}: expected a non-negative integer"))?,
+        steps: query_value(query, "steps").parse()?,
+    })
+}
+
+/// Returns the decoded value of a query parameter, or an empty string if it is missing.
+fn query_value(query: &str, name: &str) -> String {
+    query
+        .trim_start_matches('?')
+        .split('&')
+        .filter_map(|pair| pair.split_once('='))
+        .find(|(key, _)| *key == name)
+        .map_or(String::new(), |(_, value)| url_decode(value))
+}
+
+/// Decodes `+` as a space, and an escape such as `%7C` as a byte. An invalid escape is left as is.
+fn url_decode(text: &str) -> String {
+    let mut parts = text.split('%');
+    let first_part = parts.next().unwrap_or_default();
+    let mut bytes = first_part.replace('+', " ").into_bytes();
+    for part in parts {
+        let escaped_byte = part
+            .get(..2)
+            .and_then(|digits| u8::from_str_radix(digits, 16).ok());
+        let (byte, rest) = match escaped_byte {
+            Some(byte) => (byte, &part[2..]),
+            None => (b'%', part),
+        };
+        bytes.push(byte);
+        bytes.extend(rest.replace('+', " ").bytes());
+    }
+    String::from_utf8_lossy(&bytes).into_owned()
+}

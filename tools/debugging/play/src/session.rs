@@ -1,0 +1,218 @@
+//! Simulates a run of the chosen test, and turns its report into an interactive page.
+
+use crate::test_binary::{BuildTarget, TestBinary};
+use anyhow::{Result, bail};
+use cluster::Steps;
+use harness::{LeakPolicy, SimulatedRun, TestRun, TrustLevel};
+use hunt::{Scenario, Trial};
+use lab::Part;
+use serde_json::json;
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::time::Duration;
+
+/// The real time that one run may take. The simulator itself stops a stuck run after 10 s.
+const RUN_TIMEOUT: Duration = Duration::from_secs(60);
+
+/// The inputs that determine a run. They are stored in the page's URL.
+#[derive(Clone, Debug, PartialEq)]
+pub struct RunParameters {
+    pub seed: u64,
+    pub steps: Steps,
+}
+
+impl RunParameters {
+    /// Encodes the parameters as a URL query, including the `?`.
+    pub fn to_url_query(&self) -> String {
+        // Spaces and `|` are the only characters in valid steps that need encoding.
+        let steps = self
+            .steps
+            .to_string()
+            .replace("; ", ";")
+            .replace(' ', "+")
+            .replace('|', "%7C");
+        format!("?seed={}&steps={steps}", self.seed)
+    }
+}
+
+/// The test that one invocation of `make play` simulates, with varying seeds and steps.
+pub struct Session {
+    pub binary: TestBinary,
+    /// The package with the student's code, which is `raft` or `kvraft`.
+    lab_package: &'static str,
+    /// The name of the test function in `binary`.
+    test: String,
+    mode: SessionMode,
+}
+
+/// The source of a run's activity, other than the user's steps.
+enum SessionMode {
+    /// There is no other activity.
+    IdleCluster,
+    /// One of the lab's tests runs as written.
+    LabTest,
+    /// A trial from `make hunt` runs, and the user's steps replace those of its scenario.
+    HuntTrial {
+        /// The argument that selects the lab for `make hunt`, such as "LAB=3B".
+        lab_argument: String,
+        scenario: Scenario,
+    },
+}
+
+impl Session {
+    /// Creates a session in which the cluster does nothing but perform the user's steps. `test` is
+    /// `play_2`, `play_3a` or `play_3b`.
+    pub fn for_idle_cluster(lab_package: &'static str, test: &str) -> Result<Session> {
+        Ok(Session {
+            binary: TestBinary::new(BuildTarget::CargoTest {
+                package: format!("hunt-{lab_package}"),
+                name: "play",
+            })?,
+            lab_package,
+            test: test.to_string(),
+            mode: SessionMode::IdleCluster,
+        })
+    }
+
+    /// Creates a session for the lab test with this function name.
+    pub fn for_lab_test(test: &str) -> Result<Session> {
+        let contains_test = |part: &Part| {
+            let mut tests = part.tests().iter().chain(part.extra_tests());
+            tests.any(|candidate| candidate.function == test)
+        };
+        let Some(part) = [Part::Lab2, Part::Lab3].into_iter().find(contains_test) else {
+            bail!(
+                "TEST={test}: no test has exactly this name.\n\
+                 To list the tests, run `cargo test -p raft -- --list`, or the same with `-p kvraft`."
+            );
+        };
+        let lab_package = part.lab().package();
+        Ok(Session {
+            binary: TestBinary::new(BuildTarget::CargoTest {
+                package: lab_package.to_string(),
+                name: "test_test",
+            })?,
+            lab_package,
+            test: test.to_string(),
+            mode: SessionMode::LabTest,
+        })
+    }
+
+    /// Creates a session for a scenario that `make hunt` printed. `lab_argument` selects the lab,
+    /// as in "LAB=3B".
+    pub fn for_hunt_trial(
+        lab_package: &'static str,
+        lab_argument: String,
+        scenario: Scenario,
+    ) -> Result<Session> {
+        Ok(Session {
+            binary: TestBinary::new(BuildTarget::Hunt {
+                package: lab_package,
+            })?,
+            lab_package,
+            test: format!("hunt_{lab_package}"),
+            mode: SessionMode::HuntTrial {
+                lab_argument,
+                scenario,
+            },
+        })
+    }
+
+    /// Simulates a run, and returns the HTML of its report with the controls added.
+    pub fn render_page(&self, run: &RunParameters) -> Result<String> {
+        let report = self.simulate(run)?;
+        // The report's data cannot contain "</html>", because "<" is escaped there.
+        Ok(report.replace("</html>", &format!("{}\n</html>", self.controls_html(run))))
+    }
+
+    /// Simulates a run, and returns the HTML of its report whether it passed or failed.
+    fn simulate(&self, run: &RunParameters) -> Result<String> {
+        let mut command = Command::new(self.binary.build()?);
+        // Cargo would set this variable. The report's replay command takes the package from it.
+        command.env("CARGO_PKG_NAME", self.binary.package());
+        let report_folder = tempfile::tempdir()?;
+        let test_run = TestRun {
+            launch: command.into(),
+            test: &self.test,
+            limit: RUN_TIMEOUT,
+            trust: TrustLevel::OneOfMany,
+            workspace: None,
+            simulation: Some(SimulatedRun {
+                is_shown: true,
+                folder: Some(report_folder.path().to_path_buf()),
+                ..self.simulation_settings(run)?
+            }),
+            left_threads: LeakPolicy::Ignore,
+        };
+        let mut output = Vec::new();
+        let result = harness::run_test(test_run, &mut |text| output.extend_from_slice(text));
+        let Some(report) = find_html_file(report_folder.path())? else {
+            let reason = match result {
+                Ok(_) => "the file could not be written".to_string(),
+                Err(failure) => failure.to_string(),
+            };
+            let output = String::from_utf8_lossy(&output);
+            bail!("the run produced no report: {reason}\n{output}");
+        };
+        Ok(fs::read_to_string(report)?)
+    }
+
+    fn simulation_settings(&self, run: &RunParameters) -> Result<SimulatedRun> {
+        let seed = run.seed;
+        let steps = run.steps.clone();
+        Ok(match &self.mode {
+            SessionMode::HuntTrial {
+                lab_argument,
+                scenario,
+            } => {
+                let scenario = Scenario {
+                    steps,
+                    ..scenario.clone()
+                };
+                Trial { seed, scenario }.simulated(lab_argument)
+            }
+            SessionMode::IdleCluster | SessionMode::LabTest => SimulatedRun {
+                seed,
+                strategy: harness::strategy_from_env()?,
+                steps,
+                ..SimulatedRun::default()
+            },
+        })
+    }
+
+    /// Returns the style sheet, the settings and the script of the controls.
+    fn controls_html(&self, run: &RunParameters) -> String {
+        let steps: Vec<String> = run
+            .steps
+            .as_slice()
+            .iter()
+            .map(ToString::to_string)
+            .collect();
+        let test = match self.mode {
+            SessionMode::IdleCluster => None,
+            SessionMode::LabTest | SessionMode::HuntTrial { .. } => Some(&self.test),
+        };
+        // Selects the controls that submit commands: a button that calls `start` on a Raft server,
+        // or a form for key/value operations. A hunt trial has neither, as it runs its own clients.
+        let commands = match (&self.mode, self.lab_package) {
+            (SessionMode::HuntTrial { .. }, _) => None,
+            (_, "raft") => Some("start"),
+            _ => Some("operate"),
+        };
+        let settings =
+            json!({ "seed": run.seed, "steps": steps, "test": test, "commands": commands });
+        format!(
+            "<style>{}</style>\n\
+             <script type=\"application/json\" id=\"play\">{settings}</script>\n\
+             <script>{}</script>",
+            include_str!("page.css"),
+            include_str!("page.js"),
+        )
+    }
+}
+
+fn find_html_file(folder: &Path) -> Result<Option<PathBuf>> {
+    let mut paths = fs::read_dir(folder)?.flatten().map(|entry| entry.path());
+    Ok(paths.find(|path| path.extension() == Some("html".as_ref())))
+}

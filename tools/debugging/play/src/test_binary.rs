@@ -1,0 +1,181 @@
+//! Builds the test binary that contains the student's code, and rebuilds it after an edit.
+
+use anyhow::{Context, Result, bail, ensure};
+use serde_json::Value;
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+use std::sync::{Mutex, MutexGuard};
+use std::time::SystemTime;
+
+/// The folders that students edit, relative to the workspace root.
+const STUDENT_SOURCE_FOLDERS: [&str; 2] = ["raft/src", "kvraft/src"];
+
+/// Specifies which binary to build.
+pub enum BuildTarget {
+    /// An integration test, as in `cargo test --package PACKAGE --test NAME`.
+    CargoTest { package: String, name: &'static str },
+    /// The binary that `make hunt` uses for this lab package, which is `raft` or `kvraft`.
+    Hunt { package: &'static str },
+}
+
+/// A test binary that is kept up to date with the student's source files.
+pub struct TestBinary {
+    workspace_root: PathBuf,
+    target: BuildTarget,
+    /// The last successful build. This lock is held for the duration of a build.
+    last_build: Mutex<Option<CompletedBuild>>,
+}
+
+struct CompletedBuild {
+    executable: PathBuf,
+    /// The modification time of the newest source file when the build began.
+    source_mtime: SystemTime,
+}
+
+impl TestBinary {
+    /// Locates the workspace. The binary is not built until it is needed.
+    pub fn new(target: BuildTarget) -> Result<TestBinary> {
+        Ok(TestBinary {
+            workspace_root: lab::workspace_root()?,
+            target,
+            last_build: Mutex::default(),
+        })
+    }
+
+    /// Returns the package name that belongs in the commands that replay a run.
+    pub fn package(&self) -> &str {
+        match &self.target {
+            BuildTarget::CargoTest { package, .. } => package,
+            BuildTarget::Hunt { package } => package,
+        }
+    }
+
+    /// Builds the binary if it is out of date, and lets the compiler print to the terminal.
+    pub fn build_with_terminal_output(&self) -> Result<()> {
+        self.build_if_outdated(Stdio::inherit())?;
+        Ok(())
+    }
+
+    /// Builds the binary if it is out of date, and returns its path. If the build fails, the error
+    /// contains the compiler's output.
+    pub fn build(&self) -> Result<PathBuf> {
+        self.build_if_outdated(Stdio::piped())
+    }
+
+    /// Returns whether the binary was built from the current sources. False during a build.
+    pub fn is_up_to_date(&self) -> bool {
+        let Ok(last_build) = self.last_build.try_lock() else {
+            return false;
+        };
+        last_build
+            .as_ref()
+            .is_some_and(|build| build.source_mtime == self.latest_source_mtime())
+    }
+
+    fn build_if_outdated(&self, compiler_output: Stdio) -> Result<PathBuf> {
+        let mut last_build = self.lock_last_build();
+        let source_mtime = self.latest_source_mtime();
+        if let Some(build) = &*last_build
+            && build.source_mtime == source_mtime
+        {
+            return Ok(build.executable.clone());
+        }
+        let executable = match &self.target {
+            BuildTarget::CargoTest { package, name } => {
+                self.build_cargo_test(package, name, compiler_output)?
+            }
+            BuildTarget::Hunt { package } => self.build_hunt_binary(package, compiler_output)?,
+        };
+        *last_build = Some(CompletedBuild {
+            executable: executable.clone(),
+            source_mtime,
+        });
+        Ok(executable)
+    }
+
+    fn lock_last_build(&self) -> MutexGuard<'_, Option<CompletedBuild>> {
+        self.last_build.lock().unwrap_or_else(|poisoned| {
+            // Otherwise `is_up_to_date` would return false forever.
+            self.last_build.clear_poison();
+            poisoned.into_inner()
+        })
+    }
+
+    fn build_hunt_binary(&self, package: &str, compiler_output: Stdio) -> Result<PathBuf> {
+        let script = self.workspace_root.join("tools/hunt/build");
+        let output = Command::new(&script)
+            .arg(package)
+            .stdin(Stdio::null())
+            .stderr(compiler_output)
+            .output()
+            .with_context(|| format!("cannot start {}", script.display()))?;
+        ensure!(
+            output.status.success(),
+            "{}",
+            String::from_utf8_lossy(&output.stderr).trim_end()
+        );
+        Ok(String::from_utf8_lossy(&output.stdout).trim().into())
+    }
+
+    fn build_cargo_test(
+        &self,
+        package: &str,
+        name: &str,
+        compiler_output: Stdio,
+    ) -> Result<PathBuf> {
+        let cargo = std::env::var_os("CARGO").unwrap_or("cargo".into());
+        let output = Command::new(cargo)
+            .args(["test", "--quiet", "--package", package, "--test", name])
+            .args(["--no-run", "--message-format=json-render-diagnostics"])
+            .current_dir(&self.workspace_root)
+            .stdin(Stdio::null())
+            .stderr(compiler_output)
+            .output()
+            .context("cannot start cargo")?;
+        match find_executable(&output.stdout, name) {
+            Some(executable) if output.status.success() => Ok(executable),
+            _ => bail!(
+                "your code does not compile\n{}",
+                String::from_utf8_lossy(&output.stderr).trim_end()
+            ),
+        }
+    }
+
+    /// Returns when the student last changed a source file.
+    fn latest_source_mtime(&self) -> SystemTime {
+        STUDENT_SOURCE_FOLDERS
+            .iter()
+            .map(|folder| latest_mtime_under(&self.workspace_root.join(folder)))
+            .fold(SystemTime::UNIX_EPOCH, SystemTime::max)
+    }
+}
+
+/// Finds the executable of the target with this name in cargo's JSON messages.
+fn find_executable(cargo_stdout: &[u8], target_name: &str) -> Option<PathBuf> {
+    cargo_stdout
+        .split(|byte| *byte == b'\n')
+        .filter_map(|line| serde_json::from_slice::<Value>(line).ok())
+        .filter(|message| message["target"]["name"] == target_name)
+        .find_map(|message| message["executable"].as_str().map(PathBuf::from))
+}
+
+/// Returns the latest modification time of any file in `folder` or its subfolders. Entries that
+/// cannot be read are skipped.
+fn latest_mtime_under(folder: &Path) -> SystemTime {
+    let mut latest = SystemTime::UNIX_EPOCH;
+    let Ok(entries) = fs::read_dir(folder) else {
+        return latest;
+    };
+    for entry in entries.flatten() {
+        let Ok(metadata) = entry.metadata() else {
+            continue;
+        };
+        if metadata.is_dir() {
+            latest = latest.max(latest_mtime_under(&entry.path()));
+        } else if let Ok(mtime) = metadata.modified() {
+            latest = latest.max(mtime);
+        }
+    }
+    latest
+}

@@ -1,0 +1,13 @@
+//! Tests `make play` the way students use it: over HTTP, in a browser, and through the replay
+//! command that its page shows.
+
+#![allow(
+    clippy::unwrap_used,
+    reason = "clippy.toml allows `unwrap` in test functions, but not in their helpers"
+)]
+
+mod browser;
+mod http;
+mod play_process;
+mod replay;
+mod workspace;

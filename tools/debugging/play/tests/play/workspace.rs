@@ -1,0 +1,38 @@
+//! Tests that `play` builds the code of the workspace that it is run in.
+
+use crate::play_process::play_command;
+use std::fs;
+use std::net::TcpListener;
+
+/// A copied workspace reuses the `play` binary that was built in the original folder.
+#[test]
+fn play_in_a_copied_workspace_builds_the_copy() {
+    // The copy's manifests are empty, so cargo fails with an error that names the copy.
+    let copy = tempfile::Builder::new().prefix("copy").tempdir().unwrap();
+    for folder in ["", "labrpc", "raft"] {
+        let folder = copy.path().join(folder);
+        fs::create_dir_all(&folder).unwrap();
+        fs::write(folder.join("Cargo.toml"), "").unwrap();
+    }
+    // If `play` builds the original instead, the occupied port makes it exit rather than serve.
+    let occupied = TcpListener::bind("127.0.0.1:0").unwrap();
+    let port = occupied.local_addr().unwrap().port();
+
+    // This is the environment that `cargo run --package play` sets up in the copy.
+    let output = play_command()
+        .args(["--port", &port.to_string()])
+        .env(
+            "CARGO_MANIFEST_DIR",
+            copy.path().join("tools/debugging/play"),
+        )
+        .current_dir(copy.path())
+        .output()
+        .unwrap();
+
+    let stderr = String::from_utf8_lossy(&output.stderr);
+    let copy_name = copy.path().file_name().unwrap().to_str().unwrap();
+    assert!(
+        stderr.contains(&format!("{copy_name}/Cargo.toml")),
+        "{stderr}"
+    );
+}
