@@ -70,7 +70,7 @@ fn save(case: &Analysis<'_>, outcome: &ReportInput<'_>) -> Result<Artifacts> {
     let kept = record::kept();
     Ok(Artifacts::Drawn {
         log: save("log", log_file::text(case, outcome, &kept))?,
-        picture: save("html", page::html(case, outcome, &kept))?,
+        picture: save("html", page::render_html(case, outcome, &kept))?,
     })
 }
 

@@ -1,214 +1,248 @@
-//! The picture of a test: one HTML page that needs nothing else.
+//! Builds the failure report, which is a single self-contained HTML file.
 //!
-//! The page is `page/page.html`, with the script and the data in it; [`script`] says of which files the script consists. The data is
-//! JSON; [`data`] says which fields it has. Times are microseconds since the test began.
+//! The report is the template `page/page.html` with a script and two blocks of JSON inserted.
+//! [`script`] lists the script's files. [`report_json`] defines the main block of JSON, and
+//! [`rpc_table`] defines the other. All times in them are microseconds since the test began.
 
+mod lanes;
+mod rpc_table;
 mod script;
 
-use super::lanes::{Lanes, micros};
-use super::report_input::ReportInput;
-use super::{logs, messages};
 use crate::analysis::client_requests;
 use crate::analysis::event::{Anchor, Event};
 use crate::analysis::inference::Analysis;
-use record::{Finding, Focus, Log};
-use script::{PAGE, SCRIPT};
+use crate::log_replay::{LogChange, replay_logs};
+use crate::report_input::ReportInput;
+use lanes::{Lane, build_lanes, to_micros};
+use record::{Counterexample, Focus, LogBuffer};
+use rpc_table::RpcTable;
+use script::{PAGE as HTML_TEMPLATE, SCRIPT as PAGE_SCRIPT};
 use serde_json::{Value, json};
+use std::ops::Range;
+use std::time::Duration;
 
-/// How many lines of the log the page has: those nearest to what the failure is about.
-const LINES: usize = 30_000;
+/// The maximum number of debug log lines in a report. Those closest to the failure are chosen.
+const MAX_LOG_LINES: usize = 30_000;
 
-/// The whole page.
-pub(super) fn html(case: &Analysis<'_>, outcome: &ReportInput<'_>, kept: &Log) -> String {
-    let seed = outcome
-        .run
-        .map_or(String::new(), |run| format!(", seed {}", run.seed));
-    let title = escaped(&format!("{}{seed}", case.test.title));
-    // A string with "</script>" in it would end the script element that the data stands in.
-    let (data, messages) = data(case, outcome, kept);
-    let data = data.to_string().replace('<', "\\u003c");
-    let page = PAGE.replace("@TITLE@", &title).replace("@SCRIPT@", SCRIPT);
-    // Last, because the data may contain anything.
-    page.replace("@MESSAGES@", &messages)
+/// Returns the HTML of the failure report.
+pub(crate) fn render_html(
+    analysis: &Analysis<'_>,
+    input: &ReportInput<'_>,
+    log: &LogBuffer,
+) -> String {
+    let focus_time = focus_time(analysis).unwrap_or(analysis.end);
+    let line_range = log_lines_around(log, focus_time);
+    let remarks = collect_remarks(analysis, input, log, line_range.len());
+    let lines = log.lines.range(line_range).map(|(line, _)| line);
+    // Take the lock only once, so that every RPC in the table has a lane for its sender.
+    let (lanes, rpc_table) = record::with_rpcs(|rpcs, _| {
+        let lanes = build_lanes(analysis, input, lines, rpcs);
+        (lanes, RpcTable::new(rpcs, analysis, focus_time))
+    });
+
+    // Escape "<", because a string that contains "</script>" would end the JSON's script element.
+    let data = report_json(analysis, input, &lanes, &rpc_table, &remarks)
+        .to_string()
+        .replace('<', "\\u003c");
+    let title = match input.run {
+        Some(run) => format!("{}, seed {}", analysis.test.title, run.seed),
+        None => analysis.test.title.clone(),
+    };
+    HTML_TEMPLATE
+        .replace("@TITLE@", &escape_html(&title))
+        .replace("@SCRIPT@", PAGE_SCRIPT)
+        .replace("@MESSAGES@", &rpc_table.rows_json)
+        // This comes last, because the data may contain text that looks like a placeholder.
         .replace("@DATA@", &data)
 }
 
-fn escaped(text: &str) -> String {
+fn escape_html(text: &str) -> String {
     text.replace('&', "&amp;")
         .replace('<', "&lt;")
         .replace('>', "&gt;")
 }
 
-/// The data of the page, and the numbers of its messages.
-fn data(case: &Analysis<'_>, outcome: &ReportInput<'_>, kept: &Log) -> (Value, String) {
-    let at = match case.focus {
-        Some(Focus::Operation(id)) => case
-            .operations
-            .iter()
-            .find(|seen| seen.id == id)
-            .map(|seen| seen.call.at),
-        Some(Focus::Mark(id)) => case
-            .servers
-            .marks
-            .iter()
-            .find(|mark| mark.id == id)
-            .map(|mark| mark.at),
-        Some(Focus::Server(_)) | None => None,
-    };
-    let at = at.unwrap_or(case.end);
-    let middle = kept.lines.partition_point(|(line, _)| line.at <= at);
-    let begin = middle
-        .saturating_sub(LINES / 2)
-        .min(kept.lines.len().saturating_sub(LINES));
-    let lines = kept
-        .lines
-        .range(begin..kept.lines.len().min(begin + LINES))
-        .map(|(line, _)| line);
-    let shown = lines.len();
-    let (lanes, messages) = record::messages(|messages, _| {
-        (
-            Lanes::of(case, outcome, lines, messages),
-            messages::draw(messages, case, at),
-        )
-    });
-    let ids = client_requests::client_ids(&case.requests).into_iter();
-    let ids: Vec<_> = ids.map(|(id, client)| (id.to_string(), client)).collect();
-    let logs = logs::replay(case);
-    let data = json!({
-        "name": outcome.test,
-        "description": case.test.title,
-        "failed": outcome.has_failed,
-        "message": outcome.message.trim(),
-        // The commands that replay the run, and that stop it in a debugger if " AT=9.2006 SERVER=3" stands behind it.
-        "simulation": outcome.run.map(|run| json!({ "replay": run.replay_command(outcome.test), "debug": run.debug_command(outcome.test) })),
-        "end": micros(case.end),
-        "remarks": remarks(case, outcome, kept, shown),
-        // What the failure is about.
-        "focus": case.focus.map(focus),
-        "story": outcome.story.events.iter().map(event).collect::<Vec<Value>>(),
-        "storyLeftOut": outcome.story.omitted_events,
-        // The number of the event that the failure comes from, or null.
-        "cause": outcome.story.events.iter().position(|event| event.is_cause),
-        "lanes": lanes,
-        // See `logs::Logs`.
-        "entries": logs.entries,
-        "logs": logs.changes,
-        // Why some of the logs are not known.
-        "unclear": logs.unclear,
-        "sought": case.test.sought,
-        // [the number by which a client calls itself, the name of its lane]
-        "clientIds": ids,
-        "findings": case.servers.findings.iter().map(finding).collect::<Vec<Value>>(),
-        "messages": messages,
-    });
-    (data, messages.numbers)
-}
-
-fn finding(
-    Finding {
-        order,
-        refused,
-        part,
-        note,
-    }: &Finding,
-) -> Value {
-    json!({ "order": order, "refused": refused, "part": part, "note": note })
-}
-
-/// What a reader of the page has to know about it, in sentences. `shown`: how many lines of the log the page has.
-fn remarks(
-    case: &Analysis<'_>,
-    outcome: &ReportInput<'_>,
-    kept: &Log,
-    shown: usize,
-) -> Vec<String> {
-    let mut remarks = Vec::new();
-    if let Some(run) = outcome.run {
-        let replay = run.replay_command(outcome.test);
-        remarks.push(format!(
-            "simulation, seed {}: all times are virtual. This replays it:\n  {replay}",
-            run.seed
-        ));
-        remarks.extend(run.play_command(outcome.test).map(|play| {
-            format!("This opens it for steps of yours (crash a server, lose a message):\n  {play}")
-        }));
+/// Returns the time of the operation or command event that is the failure's focus, if there is one.
+fn focus_time(analysis: &Analysis<'_>) -> Option<Duration> {
+    match analysis.focus? {
+        Focus::Operation(id) => {
+            let operation = analysis.operations.iter().find(|entry| entry.id == id)?;
+            Some(operation.call.at)
+        }
+        Focus::Mark(id) => {
+            let event = analysis.servers.marks.iter().find(|event| event.id == id)?;
+            Some(event.at)
+        }
+        Focus::Server(_) => None,
     }
-    let unkept = kept
-        .lines
-        .iter()
-        .map(|(_, passed_over)| passed_over)
-        .sum::<u64>();
-    let dropped = [
-        (
-            record::operations(|operations| operations.dropped()),
-            "operations at the beginning are not kept.",
-        ),
-        (
-            record::messages(|messages, _| messages.dropped()),
-            "RPCs at the beginning are not kept.",
-        ),
-        (
-            case.servers.marks.dropped(),
-            "starts and applies at the beginning are not kept.",
-        ),
-        (
-            unkept + kept.dropped + kept.passed_over,
-            "lines of the log were not kept, since that would have slowed the servers; RUST_LOG=debug prints them all.",
-        ),
-        (
-            (kept.lines.len() - shown) as u64,
-            "lines of the log are not here, but in the file beside this page: they are farther from the failure.",
-        ),
-    ];
-    remarks.extend(
-        dropped
-            .iter()
-            .filter(|(count, _)| *count > 0)
-            .map(|(count, what)| format!("{count} {what}")),
-    );
-    remarks.extend(case.unresponsive.map(|(server, since)| {
-        format!(
-            "Server {server} has not answered get_state() since {:.6} s. The others were not asked from then on; a term with a question \
-             mark is what their messages tell.",
-            since.as_secs_f64()
-        )
-    }));
-    remarks
 }
 
-fn focus(focus: Focus) -> Value {
+/// Returns the indexes of up to [`MAX_LOG_LINES`] lines of the debug log, centered on `time`.
+fn log_lines_around(log: &LogBuffer, time: Duration) -> Range<usize> {
+    let line_count = log.lines.len();
+    let middle = log.lines.partition_point(|(line, _)| line.at <= time);
+    let start = middle
+        .saturating_sub(MAX_LOG_LINES / 2)
+        .min(line_count.saturating_sub(MAX_LOG_LINES));
+    start..line_count.min(start + MAX_LOG_LINES)
+}
+
+/// Returns the object that the report's script knows as `data`.
+fn report_json(
+    analysis: &Analysis<'_>,
+    input: &ReportInput<'_>,
+    lanes: &[Lane],
+    rpc_table: &RpcTable,
+    remarks: &[String],
+) -> Value {
+    let simulation = input.run.map(|run| {
+        json!({
+            "replay": run.replay_command(input.test),
+            // The script appends a time and a server, as in " AT=9.2006 SERVER=3".
+            "debug": run.debug_command(input.test),
+        })
+    });
+    // The IDs are strings, because JavaScript's numbers cannot hold 64 bits.
+    let client_ids: Vec<_> = client_requests::client_ids(&analysis.requests)
+        .into_iter()
+        .map(|(id, client)| (id.to_string(), client))
+        .collect();
+    let events = &input.story.events;
+    let counterexamples = &analysis.servers.findings;
+    let logs = replay_logs(analysis);
+    json!({
+        "name": input.test,
+        "description": analysis.test.title,
+        "failed": input.has_failed,
+        "message": input.message.trim(),
+        // Null if the test ran in real time.
+        "simulation": simulation,
+        "end": to_micros(analysis.end),
+        "remarks": remarks,
+        "focus": analysis.focus.map(focus_json),
+        // The event history, and the number of earlier events that it omits.
+        "story": events.iter().map(event_json).collect::<Vec<Value>>(),
+        "storyLeftOut": input.story.omitted_events,
+        // The index in "story" of the event that caused the failure, or null.
+        "cause": events.iter().position(|event| event.is_cause),
+        "lanes": lanes,
+        // The Raft logs: all distinct entries as [term, command], the changes to each server's
+        // log, and the reasons why parts of the logs are unknown.
+        "entries": logs.entries,
+        "logs": logs.changes.iter().map(LogChange::to_json).collect::<Vec<Value>>(),
+        "unclear": logs.warnings,
+        // The initial text of the search box.
+        "sought": analysis.test.sought,
+        // Pairs of the ID that a client uses in its requests and the name of its lane.
+        "clientIds": client_ids,
+        "findings": counterexamples.iter().map(counterexample_json).collect::<Vec<Value>>(),
+        "messages": rpc_table,
+    })
+}
+
+fn counterexample_json(counterexample: &Counterexample) -> Value {
+    json!({
+        "order": counterexample.order,
+        "refused": counterexample.refused,
+        "part": counterexample.part,
+        "note": counterexample.note,
+    })
+}
+
+fn focus_json(focus: Focus) -> Value {
     match focus {
         Focus::Operation(id) => json!({ "kind": "operation", "of": id }),
         Focus::Mark(id) => json!({ "kind": "mark", "of": id }),
-        Focus::Server(number) => json!({ "kind": "server", "of": number }),
+        Focus::Server(server) => json!({ "kind": "server", "of": server }),
     }
 }
 
-/// An event, and which item shows it: the one of a kind, of a server, an operation or a mark, that is nearest to its time.
-fn event(
-    Event {
-        at,
-        description: what,
-        anchor: place,
-        index,
-        ..
-    }: &Event,
-) -> Value {
-    let place = match *place {
-        Anchor::Focus(about) => focus(about),
+/// Encodes a line of the event history. `place` identifies the timeline item that a click on the
+/// line selects. If it names a server, that is the server's item of that kind closest to the event.
+fn event_json(event: &Event) -> Value {
+    let place = match event.anchor {
+        Anchor::Focus(focus) => focus_json(focus),
         Anchor::Start(server) => json!({ "kind": "up", "of": server }),
         Anchor::Crash(server) => json!({ "kind": "down", "of": server }),
         Anchor::Role(server) => json!({ "kind": "state", "of": server }),
         Anchor::Unresponsive(server) => json!({ "kind": "silent", "of": server }),
         Anchor::Message(server) => json!({ "kind": "message", "of": server }),
-        // A message's key.
         Anchor::Rpc {
             number, is_reply, ..
         } => {
-            json!({ "kind": "rpc", "of": 2 * number + usize::from(is_reply) })
+            let message_key = 2 * number + usize::from(is_reply);
+            json!({ "kind": "rpc", "of": message_key })
         }
         Anchor::Partition => json!({ "kind": "groups" }),
         Anchor::Network => json!({ "kind": "mode" }),
     };
-    json!({ "t": micros(*at), "what": what, "place": place, "index": index })
+    json!({
+        "t": to_micros(event.at),
+        "what": event.description,
+        "place": place,
+        "index": event.index,
+    })
+}
+
+/// Returns the notes at the bottom of the details pane. They explain how to replay the run, and
+/// which data is missing from the report.
+fn collect_remarks(
+    analysis: &Analysis<'_>,
+    input: &ReportInput<'_>,
+    log: &LogBuffer,
+    shown_log_lines: usize,
+) -> Vec<String> {
+    let mut remarks = Vec::new();
+    if let Some(run) = input.run {
+        let seed = run.seed;
+        let replay = run.replay_command(input.test);
+        remarks.push(format!(
+            "This is a simulation, seed {seed}, so all times are virtual. To replay it, run:\n  \
+             {replay}"
+        ));
+        if let Some(play) = run.play_command(input.test) {
+            remarks.push(format!(
+                "To add your own steps, such as a crash or a lost message, run:\n  {play}"
+            ));
+        }
+    }
+
+    let skipped_between_lines: u64 = log.lines.iter().map(|(_, skipped)| skipped).sum();
+    let omissions = [
+        (
+            record::with_operations(|operations| operations.dropped()),
+            "operations from the start of the test were dropped.",
+        ),
+        (
+            record::with_rpcs(|rpcs, _| rpcs.dropped()),
+            "RPCs from the start of the test were dropped.",
+        ),
+        (
+            analysis.servers.marks.dropped(),
+            "started or applied commands from the start of the test were dropped.",
+        ),
+        (
+            skipped_between_lines + log.dropped + log.passed_over,
+            "debug log lines were not kept, because that would have slowed the servers down. \
+             RUST_LOG=debug prints them all.",
+        ),
+        (
+            (log.lines.len() - shown_log_lines) as u64,
+            "debug log lines far from the failure are only in the log file next to this report.",
+        ),
+    ];
+    for (count, text) in omissions {
+        if count > 0 {
+            remarks.push(format!("{count} {text}"));
+        }
+    }
+
+    if let Some((server, since)) = analysis.unresponsive {
+        let seconds = since.as_secs_f64();
+        remarks.push(format!(
+            "Server {server} has not answered get_state() since {seconds:.6} s, so no other server \
+             was polled after that. A term with a question mark was inferred from RPCs."
+        ));
+    }
+    remarks
 }

@@ -1,7 +1,7 @@
 //! The history of the servers and their network. All times are measured from the start of the test.
 
 use crate::ring::Ring;
-use lines::State;
+use lines::ServerState;
 use std::fmt;
 use std::time::Duration;
 
@@ -21,7 +21,7 @@ pub struct ClusterEvents {
     /// The observed changes of the servers' terms and roles.
     pub states: Ring<ObservedState>,
     /// Each server's last observed state since it was started.
-    pub(crate) latest_states: [Option<State>; MAX_SERVERS],
+    pub(crate) latest_states: [Option<ServerState>; MAX_SERVERS],
     /// The server whose `get_state()` is being called, and when the call began.
     pub(crate) pending_probe: Option<(usize, Duration)>,
     /// The starts and crashes of servers.
@@ -202,7 +202,13 @@ impl ClusterEvents {
     ///
     /// An unchanged state is skipped, unless it supplies the `asked` time that the server's
     /// previous observation lacked.
-    pub fn record_state(&mut self, asked: Duration, at: Duration, server: usize, state: State) {
+    pub fn record_state(
+        &mut self,
+        asked: Duration,
+        at: Duration,
+        server: usize,
+        state: ServerState,
+    ) {
         let previous = self.states.iter().rfind(|seen| seen.server == server);
         let is_more_precise = !asked.is_zero() && previous.is_some_and(|seen| seen.asked.is_zero());
         let has_changed = self.latest_states[server] != Some(state);

@@ -13,7 +13,7 @@ use crate::log_buffer::LogBuffer;
 use crate::operations::{HistoryEntry, Invocation, OpKind, Operations};
 use crate::recording::TestInfo;
 use crate::rpcs::{Method, RecordedRpcs, Rpc, Sender};
-use lines::{LogLine, State};
+use lines::{LogLine, ServerState};
 use std::fmt;
 use std::time::Duration;
 
@@ -243,7 +243,7 @@ pub fn leads(i: usize, term: u64) {
 #[doc(hidden)]
 #[deprecated(note = "renamed to `latest_state`")]
 #[inline]
-pub fn latest(server: usize) -> Option<State> {
+pub fn latest(server: usize) -> Option<ServerState> {
     crate::state_probe::latest_state(server)
 }
 
@@ -558,7 +558,7 @@ impl ClusterEvents {
     #[doc(hidden)]
     #[deprecated(note = "renamed to `record_state`")]
     #[inline]
-    pub fn see(&mut self, asked: Duration, at: Duration, server: usize, state: State) {
+    pub fn see(&mut self, asked: Duration, at: Duration, server: usize, state: ServerState) {
         self.record_state(asked, at, server, state)
     }
 

@@ -2,7 +2,7 @@
 
 use crate::clock::{elapsed, unique_timestamp};
 use crate::recording::{is_enabled, lock, with_cluster_events};
-use lines::State;
+use lines::ServerState;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -42,13 +42,13 @@ pub fn probe_servers() {
         answer = result
             .ok()
             .flatten()
-            .map(|(term, is_leader)| State { term, is_leader });
+            .map(|(term, is_leader)| ServerState { term, is_leader });
     }
 }
 
 /// Records the answer to the probe in progress, if there is one, and returns the next server to
 /// probe. Returns `None` after the last server.
-fn advance_to_next_server(answer: Option<State>) -> Option<usize> {
+fn advance_to_next_server(answer: Option<ServerState>) -> Option<usize> {
     with_cluster_events(|events| {
         let now = unique_timestamp();
         let mut next = 0;
@@ -67,7 +67,7 @@ fn advance_to_next_server(answer: Option<State>) -> Option<usize> {
 }
 
 /// Returns the term and role that `server` last reported since it was started.
-pub fn latest_state(server: usize) -> Option<State> {
+pub fn latest_state(server: usize) -> Option<ServerState> {
     with_cluster_events(|events| events.latest_states.get(server).copied().flatten())
 }
 

@@ -9,7 +9,7 @@ use crate::failure_focus::{Focus, is_in_pending_operation, set_last_activity};
 use crate::recording::{is_enabled, with_cluster_events, with_rpcs};
 use crate::rpcs::Sender;
 use crate::server_calls::take_last_call;
-use lines::State;
+use lines::ServerState;
 use std::fmt;
 use std::time::Duration;
 
@@ -106,7 +106,7 @@ pub fn set_long_reordering(reorders: bool) {
 /// Records that the test saw `server` claim to be the leader of `term`.
 pub fn leader_observed(server: usize, term: u64) {
     if is_enabled() {
-        let state = State {
+        let state = ServerState {
             term,
             is_leader: true,
         };

@@ -1,0 +1,240 @@
+//! Reconstructs each server's Raft log over time, for the log table in the failure report.
+//!
+//! The student's data structures are never inspected. The logs are inferred from the recorded RPCs
+//! and from the commands that servers started and applied:
+//!
+//! - A leader has the entries that `start` accepted, and the entries that it sends.
+//! - A follower that accepts AppendEntries has changed its log as Figure 2 prescribes.
+//! - A follower that rejects AppendEntries of its own term lacks the entry at `prevLogIndex`.
+//!
+//! Everything else is shown as unknown. After a request that cannot be decoded, or that is never
+//! answered, only the entries that the server has applied are certain.
+
+mod entry_table;
+#[cfg(test)]
+mod model_tests;
+mod server_log;
+
+use crate::analysis::inference::Analysis;
+use crate::analysis::raft_rpc::RaftRpc;
+use crate::analysis::server_events::ServerEventKind;
+use entry_table::{EntryId, EntryTable};
+use record::CommandStage;
+use serde_json::{Value, json};
+use server_log::{LogSummary, MAX_LOG_INDEX, SentEntries, ServerLog};
+use std::collections::HashMap;
+
+/// The reconstructed history of all servers' logs.
+pub(crate) struct ReplayedLogs<'a> {
+    /// The term and the command of each distinct entry, indexed by [`EntryId`]. An unknown term is
+    /// `None`, and an unknown command is empty.
+    pub(crate) entries: Vec<(Option<u64>, &'a str)>,
+    /// The changes to the logs, in chronological order.
+    pub(crate) changes: Vec<LogChange>,
+    /// The reasons why parts of the logs are unknown, as hints for the student.
+    pub(crate) warnings: Vec<String>,
+}
+
+/// A change to one server's log: the log is truncated to `kept_entries`, and `new_entries` are
+/// appended.
+pub(crate) struct LogChange {
+    at_micros: u64,
+    server: usize,
+    kept_entries: usize,
+    new_entries: Vec<EntryId>,
+    /// The state of the log after the change.
+    summary: LogSummary,
+}
+
+impl LogChange {
+    /// Encodes the change as the array that `page/js/log_table.js` reads.
+    pub(crate) fn to_json(&self) -> Value {
+        json!([
+            self.at_micros,
+            self.server,
+            self.kept_entries,
+            self.new_entries,
+            self.summary.snapshot_index,
+            self.summary.commit_index,
+            self.summary.last_applied,
+            u8::from(self.summary.may_have_more)
+        ])
+    }
+}
+
+/// Reconstructs the logs from the events of all servers.
+pub(crate) fn replay_logs<'a>(analysis: &'a Analysis<'_>) -> ReplayedLogs<'a> {
+    let cluster = &analysis.servers;
+    let mut replay = LogReplay {
+        analysis,
+        entry_table: EntryTable::new(),
+        logs: (0..cluster.count).map(|_| ServerLog::default()).collect(),
+        in_flight: HashMap::new(),
+        indexes_are_usable: analysis.indexes_match_tests(),
+        starts_are_recorded: cluster.marks.iter().any(|event| !event.is_applied()),
+    };
+    let mut changes = Vec::new();
+    for event in analysis.server_events() {
+        // Take the log out, so that it can be changed while the other logs are read.
+        let mut log = std::mem::take(&mut replay.logs[event.server]);
+        let old_summary = log.summary();
+        log.start_tracking_changes();
+        replay.apply_event(&mut log, event.kind);
+        let summary = log.summary();
+        if summary != old_summary || !log.changed_entries().is_empty() {
+            changes.push(LogChange {
+                at_micros: event.at.as_micros() as u64,
+                server: event.server,
+                kept_entries: log.unchanged_len(),
+                new_entries: log.changed_entries().to_vec(),
+                summary,
+            });
+        }
+        replay.logs[event.server] = log;
+    }
+
+    let mut warnings = analysis.naming.hints.clone();
+    if !replay.indexes_are_usable {
+        warnings
+            .push("The log indexes in RPCs differ from those that start() returned".to_string());
+    }
+    ReplayedLogs {
+        entries: replay.entry_table.into_entries(),
+        changes,
+        warnings,
+    }
+}
+
+/// The state of a reconstruction that is in progress.
+struct LogReplay<'a, 'recording> {
+    analysis: &'a Analysis<'recording>,
+    entry_table: EntryTable<'a>,
+    logs: Vec<ServerLog>,
+    /// The entries in each request that has not been handled yet, by RPC number. They are stored
+    /// because the sender's log may change in the meantime.
+    in_flight: HashMap<usize, SentEntries>,
+    /// Whether the indexes in RPCs match those that the tests see. If not, there is no way to know
+    /// which entries they refer to.
+    indexes_are_usable: bool,
+    /// Whether the test records its calls of `start`. The key/value tests do not.
+    starts_are_recorded: bool,
+}
+
+impl<'a> LogReplay<'a, '_> {
+    /// Updates a server's log for one of that server's events.
+    fn apply_event(&mut self, log: &mut ServerLog, event: ServerEventKind<'a>) {
+        match event {
+            ServerEventKind::Crashed => {}
+            ServerEventKind::Started => log.on_restart(),
+            ServerEventKind::Command(command) => match command.step {
+                CommandStage::Started(term) => log.on_start(command, term, &mut self.entry_table),
+                CommandStage::Applied => log.on_apply(command, &mut self.entry_table),
+            },
+            ServerEventKind::SentRequest(rpc) => self.apply_sent_request(log, rpc),
+            ServerEventKind::ReceivedReply(rpc) => {
+                log.on_reply_received(rpc, &self.logs, &self.entry_table);
+            }
+            // A request takes effect when it is answered or, if it never is, when it arrives.
+            ServerEventKind::ReceivedRequest(rpc) if rpc.receiver_incarnation.is_some() => {}
+            ServerEventKind::ReceivedRequest(rpc) | ServerEventKind::SentReply(rpc) => {
+                self.apply_handled_request(log, rpc);
+            }
+        }
+    }
+
+    fn apply_sent_request(&mut self, log: &mut ServerLog, rpc: &'a RaftRpc) {
+        if let Some(prev_index) = self.usable_prev_index(rpc) {
+            let sent = log.on_request_sent(rpc, prev_index, &mut self.entry_table);
+            self.in_flight.insert(rpc.number, sent);
+        } else if self.analysis.naming.may_carry_entries(rpc)
+            && (log.is_empty() || !self.starts_are_recorded)
+        {
+            // The sender may have entries, but their indexes are unknown.
+            log.mark_length_unknown();
+        }
+    }
+
+    fn apply_handled_request(&mut self, log: &mut ServerLog, rpc: &'a RaftRpc) {
+        let sent = match self.usable_prev_index(rpc) {
+            Some(prev_index) => Some(self.in_flight.remove(&rpc.number).unwrap_or_else(|| {
+                // The request came from a crashed incarnation, so it has no event for being sent.
+                ServerLog::default().on_request_sent(rpc, prev_index, &mut self.entry_table)
+            })),
+            None if self.analysis.naming.may_carry_entries(rpc) => None,
+            None => return,
+        };
+        log.on_request_handled(rpc, sent, &self.logs[rpc.from], &mut self.entry_table);
+    }
+
+    /// Returns the `prevLogIndex` of AppendEntries or the `lastIncludedIndex` of InstallSnapshot,
+    /// provided that it is known and plausible.
+    fn usable_prev_index(&self, rpc: &RaftRpc) -> Option<u64> {
+        let index = rpc.index?;
+        let is_usable = self.indexes_are_usable
+            && rpc.is_from_leader()
+            && index.saturating_add(rpc.entry_count.unwrap_or(0)) <= MAX_LOG_INDEX;
+        is_usable.then_some(index)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::analysis::test_fixtures::recording_from_script;
+
+    #[test]
+    fn delayed_reply_does_not_restore_overwritten_entries() {
+        let recording = recording_from_script(
+            "10 0>1 append 3 1/1 [3,3] yes; 20 0>1 append 3 3/3 yes ~20; \
+             30 2>1 append 6 1/1 [2] yes",
+        );
+        let changes = replay_logs(&Analysis::new(&recording)).changes;
+        let last = changes.iter().rfind(|change| change.server == 1).unwrap();
+        assert_eq!(last.at_micros, 31_000);
+        assert_eq!(last.kept_entries, 1);
+        assert_eq!(last.new_entries.len(), 1);
+    }
+
+    #[test]
+    fn log_length_is_unknown_if_the_rpc_has_no_recognized_index() {
+        let mut recording = recording_from_script("10 0>1 append 1 0/0 [1] yes");
+        recording.rpcs[0].index = None;
+        let changes = replay_logs(&Analysis::new(&recording)).changes;
+        let servers_with_unknown_length: Vec<usize> = changes
+            .iter()
+            .filter(|change| change.summary.may_have_more)
+            .map(|change| change.server)
+            .collect();
+        assert_eq!(servers_with_unknown_length, [0, 1]);
+    }
+
+    #[test]
+    fn follower_log_is_reconstructed_from_rpcs() {
+        // A second leader overwrites the entries from index 2 onward. Its stale request at 40 ms
+        // removes nothing. After a restart, the follower lacks an entry that it had acknowledged.
+        let recording = recording_from_script(
+            "10 0>2 append 0 0/0 [1,1,1] c1 yes; 20 1>2 append 0 3/2 c1 no; \
+             30 1>2 append 0 1/1 [2,2] c1 yes; 40 1>2 append 0 1/1 [2] c2 yes; \
+             45 down 2; 50 up 2; 60 1>2 append 0 3/2 c2 no; 70 1>2 snapshot 0 6/2 yes; \
+             80 1>2 append 0 6/2 [2] c7 yes",
+        );
+        let changes = replay_logs(&Analysis::new(&recording)).changes;
+        let follower_changes: Vec<Value> = changes
+            .iter()
+            .filter(|change| change.server == 2)
+            .map(LogChange::to_json)
+            .collect();
+        // Entries get their IDs in order of first appearance. IDs 1 to 3 are from term 1, and the
+        // others are from term 2.
+        let expected = json!([
+            [11000, 2, 0, [1, 2, 3], 0, 1, 0, 0],
+            [31000, 2, 1, [5, 4], 0, 1, 0, 0],
+            [41000, 2, 3, [], 0, 2, 0, 0],
+            [50000, 2, 3, [], 0, 0, 0, 0],
+            [61000, 2, 2, [], 0, 0, 0, 1],
+            [71000, 2, 2, [0, 0, 0, 6], 6, 6, 6, 0],
+            [81000, 2, 6, [7], 6, 7, 6, 0]
+        ]);
+        assert_eq!(json!(follower_changes), expected);
+    }
+}
