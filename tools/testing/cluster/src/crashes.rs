@@ -1,134 +1,152 @@
-//! Crashes: at once, or at a moment at which they can do harm.
+//! Crashes servers, either immediately or at a crash point, such as just before they persist.
+//!
+//! A crash has two stages. First the server is detached from the network and from its disk, so that
+//! nothing it does has any further effect. Then it is killed, which tells its threads to exit.
 
-use super::AnyCluster;
-use crate::host::Handle;
+use crate::cluster::{AnyCluster, ArmedCrash};
+use crate::node_driver::ErasedHandle;
 use labrpc::Departure;
 use record::actions::{Action, CrashPoint};
 use record::on_server;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
+/// How long [`AnyCluster::crash_at_save`] waits for the server to persist its state.
+const SAVE_WAIT_TIMEOUT: Duration = Duration::from_secs(1);
+
 impl AnyCluster {
-    /// Crashes server `i`, if it is up. What it has saved stays.
+    /// Crashes server `i`, if it is running. Its persisted state survives.
     pub fn crash(&self, i: usize) {
-        self.cut_off(i)
-            .iter()
-            .for_each(|server| self.kill(i, server));
+        if let Some(server) = self.detach_server(i) {
+            self.kill_server(i, &server);
+        }
     }
 
-    /// Crashes server `i` right after its `nth` save from now on, before anybody hears of it. If it does not save that often within a
-    /// second, crashes it after that second.
+    /// Crashes server `i` immediately after it next persists its state for the `nth` time, before
+    /// it can send any message about that. If this takes more than a second, crashes it anyway.
     pub fn crash_at_save(&self, i: usize, nth: u32) {
-        self.set_trap(i, CrashPoint::AfterSave, nth - 1);
-        let begun = Instant::now();
-        while self.is_up(i) && begun.elapsed() < Duration::from_secs(1) {
+        self.arm_crash_point(i, CrashPoint::AfterSave, nth - 1);
+        let started = Instant::now();
+        while self.is_up(i) && started.elapsed() < SAVE_WAIT_TIMEOUT {
             std::thread::sleep(Duration::from_millis(1));
         }
         self.crash(i);
-        self.bury();
+        self.kill_crashed();
     }
 
-    /// Makes server `i` crash at one of the next moments of this kind.
-    pub fn set_trap(&self, i: usize, moment: CrashPoint, passes: u32) {
-        if matches!(moment, CrashPoint::AfterReply | CrashPoint::AfterRequest) {
-            self.watch_messages();
+    /// Makes server `i` crash at `point`, after it has passed that point `skips` times unharmed.
+    pub fn arm_crash_point(&self, i: usize, point: CrashPoint, skips: u32) {
+        if matches!(point, CrashPoint::AfterReply | CrashPoint::AfterRequest) {
+            self.watch_departures();
         }
-        self.traps.lock()[i] = Some((moment, passes));
+        self.armed_crashes.lock()[i] = Some(ArmedCrash {
+            point,
+            skips_left: skips,
+        });
     }
 
-    /// Tells who plays that server `i` should have crashed at a moment that has not come.
-    pub fn disarm(&self, i: usize) {
-        let trap = self.traps.lock()[i].take();
-        if let Some((moment, _)) = trap {
-            on_server(
-                i,
-                || log::info!(target: "play", "did not crash {moment}: there was none"),
-            );
+    /// Cancels server `i`'s armed crash point, if any, and logs that the server never reached it.
+    pub fn disarm_crash_point(&self, i: usize) {
+        let armed = self.armed_crashes.lock()[i].take();
+        if let Some(ArmedCrash { point, .. }) = armed {
+            on_server(i, || {
+                log::info!(target: "play", "did not crash {point}: there was none");
+            });
         }
     }
 
-    /// Called at each moment at which a server may have to crash.
-    pub(crate) fn at(&self, i: usize, moment: CrashPoint) {
-        let traps = &mut *self.traps.lock();
-        let Some((_, passes)) = traps[i].as_mut().filter(|(other, _)| *other == moment) else {
-            return;
-        };
-        if *passes > 0 {
-            *passes -= 1;
-            return;
+    /// Called whenever server `i` reaches `point`. Crashes the server if that point is armed and
+    /// has no skips left.
+    pub(crate) fn crash_if_armed(&self, i: usize, point: CrashPoint) {
+        let mut armed_crashes = self.armed_crashes.lock();
+        match &mut armed_crashes[i] {
+            Some(armed) if armed.point == point && armed.skips_left > 0 => armed.skips_left -= 1,
+            Some(armed) if armed.point == point => {
+                armed_crashes[i] = None;
+                record::record_action(Action::CrashAt(i, point));
+                self.crash_deferring_kill(i);
+            }
+            _ => {}
         }
-        traps[i] = None;
-        record::did(Action::CrashAt(i, moment));
-        self.strike(i);
     }
 
-    /// Crashes server `i` at once. Until [`AnyCluster::bury`] kills it, its threads run.
-    pub fn strike(&self, i: usize) {
-        let server = self.cut_off(i);
-        self.graveyard
-            .lock()
-            .extend(server.map(|server| (i, server)));
+    /// Crashes server `i`, but leaves its threads running until [`AnyCluster::kill_crashed`].
+    ///
+    /// Crash points need this because they fire on the server's own threads, which may hold the
+    /// lock that `kill` takes.
+    pub fn crash_deferring_kill(&self, i: usize) {
+        let server = self.detach_server(i);
+        let mut awaiting_kill = self.awaiting_kill.lock();
+        if let Some(server) = server {
+            awaiting_kill.push((i, server));
+        }
     }
 
-    /// Kills the servers that have crashed.
-    pub fn bury(&self) {
-        let dead = std::mem::take(&mut *self.graveyard.lock());
-        dead.iter().for_each(|(i, server)| self.kill(*i, server));
+    /// Kills every server that was crashed with [`AnyCluster::crash_deferring_kill`].
+    pub fn kill_crashed(&self) {
+        let crashed = std::mem::take(&mut *self.awaiting_kill.lock());
+        for (i, server) in &crashed {
+            self.kill_server(*i, server);
+        }
     }
 
-    /// From now on, counts the requests of servers, and lets them crash when a message of them leaves.
-    pub fn watch_messages(&self) {
-        let me = self.me.clone();
+    /// Installs a network hook that runs whenever a message leaves a server. It counts the servers'
+    /// requests, and fires the crash points that follow a request or a reply.
+    pub fn watch_departures(&self) {
+        let weak_cluster = self.weak_self.clone();
         self.net.on_departure(move |departure| {
-            let Some(cluster) = me.upgrade() else { return };
+            let Some(cluster) = weak_cluster.upgrade() else {
+                return;
+            };
             match departure {
-                // The names of servers are their numbers.
                 Departure::Reply { server } => {
-                    server
-                        .parse()
-                        .into_iter()
-                        .for_each(|i| cluster.at(i, CrashPoint::AfterReply));
+                    // A server's name in the network is its number.
+                    if let Ok(i) = server.parse() {
+                        cluster.crash_if_armed(i, CrashPoint::AfterReply);
+                    }
                 }
                 Departure::Request { end } => {
-                    if let Some(i) = cluster.sender(end) {
-                        cluster.requests[i].fetch_add(1, Ordering::Relaxed);
-                        cluster.at(i, CrashPoint::AfterRequest);
+                    if let Some(i) = cluster.endpoint_owner(end) {
+                        cluster.departed_requests[i].fetch_add(1, Ordering::Relaxed);
+                        cluster.crash_if_armed(i, CrashPoint::AfterRequest);
                     }
                 }
             }
         });
     }
 
-    /// How many requests of server `i` have left, since [`AnyCluster::watch_messages`].
-    pub fn requests(&self, i: usize) -> usize {
-        self.requests[i].load(Ordering::Relaxed)
+    /// The number of requests that have left server `i` since [`AnyCluster::watch_departures`].
+    pub fn departed_request_count(&self, i: usize) -> usize {
+        self.departed_requests[i].load(Ordering::Relaxed)
     }
 
-    /// Separates server `i` from the network and from its disk. Its threads still run, but nobody hears of it any more. Returns
-    /// the server, which is to be killed; None if it is down, or is being started.
-    fn cut_off(&self, i: usize) -> Option<Handle> {
-        let slots = &mut *self.slots.lock();
-        if !slots[i].life.goes_on() {
+    /// Detaches server `i` from the network and from its disk, but leaves its threads running.
+    ///
+    /// Returns the server, which the caller must kill, or `None` if it is down or still starting.
+    fn detach_server(&self, i: usize) -> Option<ErasedHandle> {
+        let nodes = &mut *self.nodes.lock();
+        if !nodes[i].incarnation.is_alive() {
             return None;
         }
-        slots[i].life.end();
-        record::down(i);
-        self.link_slots(slots, &|from, to, is_linked| {
+        nodes[i].incarnation.end();
+        record::server_crashed(i);
+        self.set_links_locked(nodes, &|from, to, is_linked| {
             is_linked && from != i && to != i
         });
-        // Delete the server before its disk is copied: what it saves after the copy is lost, so nobody may get a reply about it.
+        // Remove the server from the network before copying its disk. Anything that it persists
+        // after the copy is lost, so no reply may acknowledge it.
         self.net.delete_server(i);
-        let slot = &mut slots[i];
-        // Copy the disk, so that the old instance cannot write to the disk of its successor.
-        slot.disk = self.host.copy(&slot.disk);
-        for (sent, end) in slot.sent.iter_mut().zip(slot.ends.drain(..)) {
-            *sent += self.net.get_sent_count(end.name);
+        let node = &mut nodes[i];
+        // The next incarnation gets a copy of the disk, which the old one cannot write to.
+        node.disk = self.driver.copy_disk(&node.disk);
+        for (to, link) in node.links.drain(..).enumerate() {
+            node.earlier_request_counts[to] += self.net.get_sent_count(link.endpoint_name);
         }
-        slot.server.take()
+        node.server.take()
     }
 
-    /// Kills a server that was cut off.
-    pub(crate) fn kill(&self, i: usize, server: &Handle) {
-        on_server(i, || self.host.kill(server));
+    /// Tells the threads of a detached server to exit.
+    pub(crate) fn kill_server(&self, i: usize, server: &ErasedHandle) {
+        on_server(i, || self.driver.kill(server));
     }
 }

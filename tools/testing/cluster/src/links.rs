@@ -1,159 +1,226 @@
-//! Who reaches whom: servers and clients.
+//! Controls which servers and clients can reach each other.
 
-use super::{AnyCluster, Slot};
+use crate::cluster::{AnyCluster, Node};
+use crate::endpoint_names::client_endpoint_name;
 use labrpc::ClientEnd;
 use rand::seq::SliceRandom;
 use std::sync::atomic::Ordering;
 
 impl AnyCluster {
-    /// Sets whether the network loses and delays messages.
-    pub fn set_unreliable(&self, yes: bool) {
-        self.net.reliable(!yes);
-        record::unreliable(yes);
+    /// Sets whether the network randomly drops and delays messages.
+    pub fn set_unreliable(&self, is_unreliable: bool) {
+        self.net.reliable(!is_unreliable);
+        record::set_unreliable(is_unreliable);
     }
 
-    /// Sets whether the network holds replies back.
-    pub fn set_long_reordering(&self, yes: bool) {
-        self.net.long_reordering(yes);
-        record::long_reordering(yes);
+    /// Sets whether the network delays most replies by up to about two seconds, which reorders
+    /// them.
+    pub fn set_long_reordering(&self, is_enabled: bool) {
+        self.net.long_reordering(is_enabled);
+        record::set_long_reordering(is_enabled);
     }
 
-    /// Sets which servers reach which others. `reaches` is given the sender of requests, their receiver, and whether the receiver
-    /// gets them now. A server that is down reaches nobody and is not reached.
-    pub fn link(&self, reaches: impl Fn(usize, usize, bool) -> bool) {
-        self.link_slots(&mut self.slots.lock(), &reaches);
+    /// Enables or disables the link between each ordered pair of servers.
+    ///
+    /// `should_enable` gets the sender of requests, their receiver, and whether that link is
+    /// enabled now. The links to and from a server that is down always stay disabled.
+    pub fn set_links(&self, should_enable: impl Fn(usize, usize, bool) -> bool) {
+        self.set_links_locked(&mut self.nodes.lock(), &should_enable);
     }
 
-    pub(crate) fn link_slots(
+    /// Like [`AnyCluster::set_links`], for a caller that already holds the lock on `nodes`.
+    pub(crate) fn set_links_locked(
         &self,
-        slots: &mut [Slot],
-        reaches: &dyn Fn(usize, usize, bool) -> bool,
+        nodes: &mut [Node],
+        should_enable: &dyn Fn(usize, usize, bool) -> bool,
     ) {
-        let is_up: Vec<bool> = slots.iter().map(|slot| !slot.ends.is_empty()).collect();
-        for (i, slot) in slots.iter_mut().enumerate() {
-            for (j, end) in slot.ends.iter_mut().enumerate() {
-                let is_enabled = is_up[j] && reaches(i, j, end.is_enabled);
-                if is_enabled != end.is_enabled {
-                    end.is_enabled = is_enabled;
-                    self.net.enable(&end.name, is_enabled);
+        let is_up: Vec<bool> = nodes.iter().map(|node| !node.links.is_empty()).collect();
+        for (from, node) in nodes.iter_mut().enumerate() {
+            for (to, link) in node.links.iter_mut().enumerate() {
+                let is_enabled = is_up[to] && should_enable(from, to, link.is_enabled);
+                if is_enabled != link.is_enabled {
+                    link.is_enabled = is_enabled;
+                    self.net.enable(&link.endpoint_name, is_enabled);
                 }
             }
         }
-        let is_linked = |i: usize, j: usize| slots[i].ends.get(j).is_some_and(|end| end.is_enabled);
         for i in 0..self.n {
-            (0..i).for_each(|j| record::link(i, j, is_linked(i, j) || is_linked(j, i)));
+            for j in 0..i {
+                record::link_changed(i, j, nodes[i].is_linked_to(j) || nodes[j].is_linked_to(i));
+            }
         }
     }
 
-    /// Whether requests of server `from` reach server `to`.
+    /// Whether requests from server `from` can reach server `to`.
     pub fn is_linked(&self, from: usize, to: usize) -> bool {
-        self.slots.lock()[from]
-            .ends
-            .get(to)
-            .is_some_and(|end| end.is_enabled)
+        self.nodes.lock()[from].is_linked_to(to)
     }
 
-    /// Splits the network: servers of a group reach each other, and those of different groups do not. The links of servers that are
-    /// in no group stay.
+    /// Partitions the network, so that servers can reach each other only within their group. Links
+    /// to and from a server that is in no group are left unchanged.
     pub fn partition(&self, groups: &[&[usize]]) {
-        let group = |i: usize| groups.iter().position(|group| group.contains(&i));
-        self.link(|i, j, is_linked| match (group(i), group(j)) {
-            (Some(one), Some(other)) => one == other,
-            _ => is_linked,
-        });
+        let find_group = |i: usize| groups.iter().position(|group| group.contains(&i));
+        self.set_links(
+            |from, to, is_linked| match (find_group(from), find_group(to)) {
+                (Some(from_group), Some(to_group)) => from_group == to_group,
+                _ => is_linked,
+            },
+        );
     }
 
-    /// Attaches a server to the network: it reaches all others that are attached.
+    /// Connects server `i` to every server that is not disconnected.
     pub fn connect(&self, i: usize) {
+        // Only a disconnected or crashed server has no link to itself.
         let is_connected: Vec<bool> = (0..self.n)
             .map(|j| j == i || self.is_linked(j, j))
             .collect();
-        self.link(|from, to, is_linked| {
-            is_linked || (from == i || to == i) && is_connected[from] && is_connected[to]
+        self.set_links(|from, to, is_linked| {
+            let involves_server = from == i || to == i;
+            is_linked || (involves_server && is_connected[from] && is_connected[to])
         });
     }
 
-    /// Detaches a server from the network.
+    /// Disconnects server `i` from all servers, including itself.
     pub fn disconnect(&self, i: usize) {
-        self.link(|from, to, is_linked| is_linked && from != i && to != i);
+        self.set_links(|from, to, is_linked| is_linked && from != i && to != i);
     }
 
-    /// Lets all servers reach each other.
+    /// Connects all running servers to each other.
     pub fn heal(&self) {
-        self.link(|_, _, _| true);
+        self.set_links(|_, _, _| true);
     }
 
-    /// The names of the ends through which server `i` sends to each server; none if it is down.
-    pub fn ends(&self, i: usize) -> Vec<String> {
-        self.slots.lock()[i]
-            .ends
+    /// Makes the network reliable and restarts crashed servers, then calls `check` with the servers
+    /// on the majority side of a series of partitions.
+    ///
+    /// The first partition isolates the largest possible minority that contains the leader. Later
+    /// ones rotate the minority until every server has been isolated once. `check` is also called
+    /// with all servers at the start and after each partition has healed.
+    ///
+    /// # Errors
+    /// Returns the first error from `check`.
+    pub fn with_each_majority<E>(
+        &self,
+        mut check: impl FnMut(&[usize]) -> Result<(), E>,
+    ) -> Result<(), E> {
+        self.set_unreliable(false);
+        self.set_long_reordering(false);
+        for i in 0..self.n {
+            if !self.is_up(i) {
+                self.start(i);
+            }
+        }
+        self.heal();
+        let all: Vec<usize> = (0..self.n).collect();
+        check(&all)?;
+
+        let leader = self.leader().unwrap_or(0);
+        let minority_size = (self.n - 1) / 2;
+        for offset in (0..self.n).step_by(minority_size) {
+            let first_isolated = (leader + offset) % self.n;
+            let is_isolated = |i: usize| (i + self.n - first_isolated) % self.n < minority_size;
+            let (minority, majority): (Vec<usize>, Vec<usize>) =
+                all.iter().partition(|i| is_isolated(**i));
+            self.partition(&[&majority, &minority]);
+            check(&majority)?;
+            self.heal();
+            check(&all)?;
+        }
+        Ok(())
+    }
+
+    /// Returns the names of server `i`'s endpoints, indexed by the receiving server. The list is
+    /// empty if server `i` is down.
+    pub fn endpoint_names(&self, i: usize) -> Vec<String> {
+        self.nodes.lock()[i]
+            .links
             .iter()
-            .map(|end| end.name.clone())
+            .map(|link| link.endpoint_name.clone())
             .collect()
     }
 
-    /// The server that sends through the end of this name. None: a client does, or the server is down.
-    pub(crate) fn sender(&self, end: &str) -> Option<usize> {
-        self.slots
+    /// Returns the server that sends requests through the named endpoint, or `None` if the endpoint
+    /// belongs to a client or to a crashed incarnation.
+    pub(crate) fn endpoint_owner(&self, name: &str) -> Option<usize> {
+        self.nodes
             .lock()
             .iter()
-            .position(|slot| slot.ends.iter().any(|own| own.name == end))
+            .position(|node| node.links.iter().any(|link| link.endpoint_name == name))
     }
 
-    /// How many requests server `from` has sent to server `to`, in all its lives, lost ones included.
-    pub fn sent(&self, from: usize, to: usize) -> usize {
-        let slot = &self.slots.lock()[from];
-        slot.sent[to]
-            + slot
-                .ends
-                .get(to)
-                .map_or(0, |end| self.net.get_sent_count(&end.name))
+    /// The number of requests that all incarnations of server `from` have sent to server `to`,
+    /// including lost ones.
+    pub fn server_request_count(&self, from: usize, to: usize) -> usize {
+        let node = &self.nodes.lock()[from];
+        let current_count = match node.links.get(to) {
+            Some(link) => self.net.get_sent_count(&link.endpoint_name),
+            None => 0,
+        };
+        node.earlier_request_counts[to] + current_count
     }
 
-    /// Makes a new client's ends, one to each server, in random order. None of them is enabled. Returns the client's number too.
+    /// Adds a client, and returns its number and its endpoints.
+    ///
+    /// There is one endpoint per server, in random order. All of them are initially disabled.
     pub fn make_client(&self) -> (usize, Vec<ClientEnd>) {
-        let client = self.clients.fetch_add(1, Ordering::SeqCst);
-        let name = |j| client_end(client, j);
-        (0..self.n).for_each(|j| record::end_of_client(&name(j), &format!("client {client}")));
-        let mut ends: Vec<ClientEnd> = (0..self.n).map(|j| self.make_end(&name(j), j)).collect();
-        ends.shuffle(&mut rand::rng());
-        (client, ends)
+        let client = self.client_count.fetch_add(1, Ordering::SeqCst);
+        for server in 0..self.n {
+            let name = client_endpoint_name(client, server);
+            record::register_client_endpoint(&name, &format!("client {client}"));
+        }
+        let mut endpoints: Vec<ClientEnd> = (0..self.n)
+            .map(|server| self.make_endpoint(&client_endpoint_name(client, server), server))
+            .collect();
+        endpoints.shuffle(&mut rand::rng());
+        (client, endpoints)
     }
 
-    /// Sets whether a client reaches `servers`; its other connections stay.
-    pub fn link_client(&self, client: usize, servers: impl IntoIterator<Item = usize>, yes: bool) {
-        servers
-            .into_iter()
-            .for_each(|j| self.net.enable(client_end(client, j), yes));
-    }
-
-    /// How many clients were made.
-    pub fn clients(&self) -> usize {
-        self.clients.load(Ordering::SeqCst)
-    }
-
-    /// How many requests a client has sent, lost ones included. 0: it was not made here.
-    pub fn sent_by_client(&self, client: usize) -> usize {
-        (0..self.n).map(|j| self.sent_by_client_to(client, j)).sum()
-    }
-
-    /// The same for the requests to server `j`.
-    pub fn sent_by_client_to(&self, client: usize, j: usize) -> usize {
-        if client < self.clients() {
-            self.net.get_sent_count(client_end(client, j))
-        } else {
-            0
+    /// Enables or disables a client's links to `servers`, and leaves its other links unchanged.
+    pub fn set_client_links(
+        &self,
+        client: usize,
+        servers: impl IntoIterator<Item = usize>,
+        is_enabled: bool,
+    ) {
+        for server in servers {
+            let name = client_endpoint_name(client, server);
+            self.net.enable(name, is_enabled);
         }
     }
 
-    pub(crate) fn make_end(&self, name: &str, server: usize) -> ClientEnd {
-        let end = self.net.make_end(name);
+    /// The number of clients that [`AnyCluster::make_client`] has created.
+    pub fn client_count(&self) -> usize {
+        self.client_count.load(Ordering::SeqCst)
+    }
+
+    /// The number of requests that `client` has sent, including lost ones. Returns 0 if the cluster
+    /// did not create that client.
+    pub fn client_request_count(&self, client: usize) -> usize {
+        (0..self.n)
+            .map(|server| self.client_request_count_to(client, server))
+            .sum()
+    }
+
+    /// The number of requests that `client` has sent to `server`, including lost ones. Returns 0 if
+    /// the cluster did not create that client.
+    pub fn client_request_count_to(&self, client: usize, server: usize) -> usize {
+        if client >= self.client_count() {
+            return 0;
+        }
+        let name = client_endpoint_name(client, server);
+        self.net.get_sent_count(name)
+    }
+
+    /// Creates a disabled endpoint that sends its requests to `server`.
+    pub(crate) fn make_endpoint(&self, name: &str, server: usize) -> ClientEnd {
+        let endpoint = self.net.make_end(name);
         self.net.connect(name, server);
-        end
+        endpoint
     }
 }
 
-/// The name of the end through which a client reaches a server.
-fn client_end(client: usize, server: usize) -> String {
-    format!("client {client} to {server}")
+impl Node {
+    fn is_linked_to(&self, server: usize) -> bool {
+        self.links.get(server).is_some_and(|link| link.is_enabled)
+    }
 }

@@ -1,0 +1,82 @@
+//! Starts and restarts servers.
+
+use crate::cluster::{AnyCluster, OutgoingLink};
+use crate::endpoint_names::server_endpoint_name;
+use crate::node_driver::{Incarnation, SaveHook};
+use record::actions::CrashPoint;
+use record::on_server;
+use std::sync::atomic::Ordering;
+
+impl AnyCluster {
+    /// Starts server `i` and leaves it disconnected. If it is already running, crashes it first.
+    pub fn start(&self, i: usize) {
+        self.crash(i);
+
+        // Each incarnation gets new endpoints, so that the old one's threads cannot keep sending.
+        let start_number = self.start_count.fetch_add(1, Ordering::SeqCst);
+        let names: Vec<String> = (0..self.n)
+            .map(|to| server_endpoint_name(i, to, start_number))
+            .collect();
+        for name in &names {
+            record::register_server_endpoint(name, i);
+        }
+        let endpoints = (0..self.n)
+            .map(|to| self.make_endpoint(&names[to], to))
+            .collect();
+
+        let incarnation = Incarnation::begin();
+        let disk = {
+            let node = &mut self.nodes.lock()[i];
+            node.links = names
+                .iter()
+                .map(|name| OutgoingLink {
+                    endpoint_name: name.clone(),
+                    is_enabled: false,
+                })
+                .collect();
+            node.incarnation = incarnation.clone();
+            node.disk.clone()
+        };
+        self.armed_crashes.lock()[i] = None;
+        record::server_started(i);
+        for ((_, to), max_delay) in self.slow_links.lock().range((i, 0)..(i + 1, 0)) {
+            self.net.slow(&names[*to], *max_delay);
+        }
+        self.driver.on_save(
+            &disk,
+            self.crash_point_hook(i, &incarnation, CrashPoint::BeforeSave),
+            self.crash_point_hook(i, &incarnation, CrashPoint::AfterSave),
+        );
+
+        let server = on_server(i, || {
+            self.driver.start(i, endpoints, disk, incarnation.clone())
+        });
+        let services = self.driver.services(&server);
+        {
+            let node = &mut self.nodes.lock()[i];
+            if incarnation.is_alive() {
+                node.server = Some(server);
+                self.net.add_server(i, services);
+                return;
+            }
+        }
+        // The server crashed while it was starting.
+        self.kill_server(i, &server);
+    }
+
+    /// Returns a disk hook that crashes this incarnation of server `i` if `point` is armed.
+    fn crash_point_hook(&self, i: usize, incarnation: &Incarnation, point: CrashPoint) -> SaveHook {
+        let weak_cluster = self.weak_self.clone();
+        let incarnation = incarnation.clone();
+        let armed_crashes = self.armed_crashes.clone();
+        Box::new(move || {
+            let is_armed = incarnation.is_alive()
+                && armed_crashes.lock()[i].is_some_and(|armed| armed.point == point);
+            // Upgrade only when necessary. The hook runs on a server's thread, and the thread that
+            // drops the last reference to the cluster has to wait for the servers' threads.
+            if is_armed && let Some(cluster) = weak_cluster.upgrade() {
+                cluster.crash_if_armed(i, point);
+            }
+        })
+    }
+}

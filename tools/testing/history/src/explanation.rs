@@ -1,0 +1,111 @@
+//! Explains why a history is not linearizable.
+
+use crate::anomaly::{KvOperation, ReadAnomaly, find_read_anomaly};
+use harness::record::Counterexample;
+use linearizability::{CheckResult, KvModel, KvOp, PartExplanation, Prefix, explain_operations};
+use std::time::{Duration, Instant};
+
+/// How long the checker may search for the point at which a history stops being linearizable.
+const EXPLANATION_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// Returns one line for each key whose operations are not linearizable, and adds the
+/// counterexamples to the test's recording. Does nothing if the test is not being recorded.
+pub(crate) fn explain_violations(
+    operations: &[KvOperation],
+    recording_ids: &[u64],
+    history_started: Instant,
+) -> String {
+    if !harness::record::is_enabled() {
+        return String::new();
+    }
+    // The checker splits the history into one part per key.
+    let mut parts = explain_operations(&KvModel, operations, EXPLANATION_TIMEOUT).parts;
+    let clock_offset = harness::elapsed().saturating_sub(history_started.elapsed());
+    parts.retain(|part| part.result == CheckResult::Illegal);
+    // Report the earliest violation first.
+    parts.sort_by_key(|part| part.prefixes[0].refused.first().map(|i| operations[*i].ret));
+
+    let to_recording_ids = |indexes: &[usize]| indexes.iter().map(|i| recording_ids[*i]).collect();
+    let mut text = String::new();
+    let mut counterexamples = Vec::new();
+    for part in &parts {
+        let prefix = &part.prefixes[0];
+        let note = describe_violation(operations, part, prefix, clock_offset);
+        text += &format!("\n  {note}");
+        counterexamples.push(Counterexample {
+            order: to_recording_ids(&prefix.order),
+            refused: to_recording_ids(&prefix.refused),
+            part: to_recording_ids(&part.operations),
+            note,
+        });
+    }
+    harness::record::set_counterexamples(counterexamples);
+    text
+}
+
+/// Describes the operation that cannot follow `prefix`, the longest valid order of the operations
+/// on one key. `clock_offset` is the time from the start of the test to the start of the history.
+fn describe_violation(
+    operations: &[KvOperation],
+    part: &PartExplanation,
+    prefix: &Prefix,
+    clock_offset: Duration,
+) -> String {
+    let key = &operations[part.operations[0]].input.key;
+    let explained = format!(
+        "an order explains {} of its {} operations; then it holds {}",
+        prefix.order.len(),
+        part.operations.len(),
+        harness::excerpt(&value_after_prefix(operations, prefix))
+    );
+    let Some(get) = prefix.refused.first().map(|i| &operations[*i]) else {
+        return format!("key {key:?}: no order explains all results: {explained}");
+    };
+
+    let format_time = |nanos: i64| {
+        let seconds = clock_offset.as_secs_f64() + nanos as f64 / 1e9;
+        format!("{seconds:.4} s")
+    };
+    let called = format_time(get.call);
+    let returned = format_time(get.ret);
+    let result = harness::excerpt(&get.output.value);
+    let same_key: Vec<&KvOperation> = part.operations.iter().map(|i| &operations[*i]).collect();
+    match find_read_anomaly(&same_key, get) {
+        Some(ReadAnomaly::Unseen(write)) => {
+            let value = &write.input.value;
+            harness::record::focus_on_text(value);
+            let verb = format!("{:?}", write.input.op).to_lowercase();
+            format!(
+                "key {key:?}: no order explains a get from {called} to {returned} that got \
+                 {result}: {verb}({key:?}, {value:?}) was acknowledged at {}, before the get was \
+                 called, and the get does not see it ({explained})",
+                format_time(write.ret)
+            )
+        }
+        Some(ReadAnomaly::Repeated(value)) => {
+            harness::record::focus_on_repeated_text(value);
+            format!(
+                "key {key:?}: no order explains a get from {called} to {returned} that got \
+                 {result}: {value:?} is in it more often than it was written ({explained})"
+            )
+        }
+        None => format!(
+            "key {key:?}: no order explains all results: {explained}, but a get from {called} to \
+             {returned} got {result}"
+        ),
+    }
+}
+
+/// Returns the value that a key has after the operations in `prefix` are applied in order.
+fn value_after_prefix(operations: &[KvOperation], prefix: &Prefix) -> String {
+    let mut value = String::new();
+    for index in &prefix.order {
+        let input = &operations[*index].input;
+        match input.op {
+            KvOp::Get => {}
+            KvOp::Put => value.clone_from(&input.value),
+            KvOp::Append => value.push_str(&input.value),
+        }
+    }
+    value
+}

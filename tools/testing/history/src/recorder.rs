@@ -1,0 +1,152 @@
+//! Collects the clients' operations, and runs the linearizability checker on them.
+
+use crate::anomaly::KvOperation;
+use crate::explanation::explain_violations;
+use linearizability::{CheckResult, KvInput, KvModel, KvOp, KvOutput, check_operations_timeout};
+use parking_lot::Mutex;
+use std::time::{Duration, Instant};
+
+/// The checker's timeout in `make hunt` and `make play`, in virtual time. It is effectively
+/// infinite, which is safe because their histories are short and take milliseconds to check.
+const SIMULATED_CHECK_TIMEOUT: Duration = Duration::from_secs(100_000);
+
+/// The operations of all clients, each with its result and the times of its call and return.
+pub struct History {
+    started: Instant,
+    log: Mutex<OperationLog>,
+}
+
+#[derive(Default)]
+struct OperationLog {
+    completed: Vec<KvOperation>,
+    /// For each operation in `completed`, its ID in the test's recording.
+    recording_ids: Vec<u64>,
+    pending_writes: Vec<PendingWrite>,
+}
+
+/// A write that has not returned yet. The checker needs it because it may already have taken
+/// effect.
+struct PendingWrite {
+    client: usize,
+    operation: KvOperation,
+}
+
+impl Default for History {
+    fn default() -> History {
+        History::new()
+    }
+}
+
+impl History {
+    /// Creates an empty history whose clock starts now.
+    pub fn new() -> History {
+        History {
+            started: Instant::now(),
+            log: Mutex::default(),
+        }
+    }
+
+    /// Calls `run` to perform an operation, and adds the operation to the history.
+    ///
+    /// `run` returns the value that a get read, and the operation's ID in the test's recording.
+    pub fn record(&self, input: KvInput, run: impl FnOnce(&KvInput) -> (String, u64)) {
+        let call = self.elapsed_nanos();
+        let (value, recording_id) = run(&input);
+        let operation = KvOperation {
+            input,
+            call,
+            output: KvOutput { value },
+            ret: self.elapsed_nanos(),
+        };
+        let mut log = self.log.lock();
+        log.completed.push(operation);
+        log.recording_ids.push(recording_id);
+    }
+
+    /// Like [`History::record`], but allows the history to be checked while the operation is still
+    /// in progress. Each `client` may have only one operation in progress at a time.
+    pub fn record_pending(
+        &self,
+        client: usize,
+        input: KvInput,
+        run: impl FnOnce(&KvInput) -> (String, u64),
+    ) {
+        if input.op != KvOp::Get {
+            let operation = KvOperation {
+                input: input.clone(),
+                call: self.elapsed_nanos(),
+                output: KvOutput {
+                    value: String::new(),
+                },
+                ret: i64::MAX,
+            };
+            let write = PendingWrite { client, operation };
+            self.log.lock().pending_writes.push(write);
+        }
+        self.record(input, run);
+        let mut log = self.log.lock();
+        log.pending_writes.retain(|write| write.client != client);
+    }
+
+    /// The nanoseconds since the history was created. Operations are timestamped with this clock.
+    pub fn elapsed_nanos(&self) -> i64 {
+        self.started.elapsed().as_nanos() as i64
+    }
+
+    /// Checks whether the history is linearizable. Returns the result and the number of operations.
+    ///
+    /// The result is [`CheckResult::Unknown`] if the checker needs longer than `timeout`.
+    pub fn check(&self, timeout: Duration) -> (CheckResult, usize) {
+        self.with_all_operations(|operations, _| {
+            let result = check_operations_timeout(&KvModel, operations, timeout);
+            (result, operations.len())
+        })
+    }
+
+    /// Fails a simulated test if the history is not linearizable.
+    ///
+    /// `context` is appended to the failure message, for example to say that an earlier check
+    /// passed. Only the results of operations count, so a correct solution passes whether it reads
+    /// through the log or with ReadIndex, and however often its clerks resend a request.
+    pub fn assert_linearizable(&self, context: &str) {
+        let (result, count) = self.check(SIMULATED_CHECK_TIMEOUT);
+        match result {
+            CheckResult::Ok => {}
+            CheckResult::Illegal => harness::fail(&format!(
+                "Linearizability: no order of the {count} operations explains all \
+                 results{context}{}",
+                self.explain()
+            )),
+            CheckResult::Unknown => panic!("the checker timed out on {count} operations"),
+        }
+    }
+
+    /// Explains why the history is not linearizable, with one line for each affected key. Also
+    /// records the counterexamples for the failure report.
+    ///
+    /// Returns an empty string if the test is not being recorded, because finding an explanation
+    /// takes longer than the check itself.
+    pub fn explain(&self) -> String {
+        self.with_all_operations(|operations, recording_ids| {
+            explain_violations(operations, recording_ids, self.started)
+        })
+    }
+
+    /// Calls `f` with the completed operations followed by the pending writes, and with their IDs
+    /// in the recording. The ID of a pending write is not known yet, so it is given as
+    /// `u64::MAX`.
+    fn with_all_operations<T>(&self, f: impl FnOnce(&[KvOperation], &[u64]) -> T) -> T {
+        let OperationLog {
+            completed: operations,
+            recording_ids,
+            pending_writes,
+        } = &mut *self.log.lock();
+        let completed_count = operations.len();
+        operations.extend(pending_writes.iter().map(|write| write.operation.clone()));
+        recording_ids.resize(operations.len(), u64::MAX);
+        let result = f(operations, recording_ids);
+        operations.truncate(completed_count);
+        recording_ids.truncate(completed_count);
+        result
+    }
+}
