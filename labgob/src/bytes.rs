@@ -1,4 +1,4 @@
-//! A byte string that is shared, not copied.
+//! [`Bytes`], a reference-counted byte string.
 
 use serde::de::{Deserialize, Deserializer, Visitor};
 use serde::ser::{Serialize, Serializer};
@@ -6,10 +6,11 @@ use std::fmt;
 use std::ops::Deref;
 use std::sync::Arc;
 
-/// An immutable byte string. A clone shares the bytes. Encoding and decoding move them in one block.
+/// An immutable, reference-counted byte string, used for commands and snapshots.
 ///
-/// It is the type of commands and snapshots. A `Vec<u8>` can be encoded as well, but like any vector it is encoded element
-/// by element, and each clone copies it. Go has only `[]byte`.
+/// Cloning it does not copy the bytes, and it is encoded and decoded as a single block. A `Vec<u8>`
+/// works too, but every clone copies it, and it is encoded one element at a time. Both correspond
+/// to `[]byte` in Go.
 #[derive(Clone, Default, PartialEq, Eq, Hash)]
 pub struct Bytes(Arc<[u8]>);
 
@@ -39,17 +40,15 @@ impl From<&[u8]> for Bytes {
     }
 }
 
-/// Prints the length and the first bytes. A log with commands of a megabyte stays readable.
+/// Prints only the length and the first few bytes, so that a log with large commands stays
+/// readable.
 impl fmt::Debug for Bytes {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        const SHOWN: usize = 16;
-        let dots = if self.len() > SHOWN { "..." } else { "" };
-        write!(
-            f,
-            "Bytes({}, \"{}{dots}\")",
-            self.len(),
-            self[..self.len().min(SHOWN)].escape_ascii()
-        )
+        const MAX_PRINTED_BYTES: usize = 16;
+        let len = self.len();
+        let printed = self[..len.min(MAX_PRINTED_BYTES)].escape_ascii();
+        let ellipsis = if len > MAX_PRINTED_BYTES { "..." } else { "" };
+        write!(f, "Bytes({len}, \"{printed}{ellipsis}\")")
     }
 }
 
@@ -75,7 +74,7 @@ impl<'de> Deserialize<'de> for Bytes {
             }
         }
 
-        // `deserialize_byte_buf` would make a vector first, and copy its bytes.
+        // `deserialize_byte_buf` would copy the bytes twice, first into a temporary vector.
         deserializer.deserialize_bytes(BytesVisitor)
     }
 }

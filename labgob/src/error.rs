@@ -1,56 +1,72 @@
-//! The error of an encoder or a decoder.
+//! The error type for encoding and decoding.
 
 use std::any::type_name;
 use std::{fmt, io};
 
-/// Why a value could not be encoded or decoded.
+/// The category of an encoding or decoding [`Error`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum ErrorKind {
-    /// The input ended within the value, or where a value should have begun.
+    /// The input ended before or inside the value.
     Truncated,
-    /// The bytes are not an encoding of the type, some bytes are left over, or the value exceeds a [limit](crate#limits).
+    /// The bytes do not encode the requested type, some bytes are left over, or the value exceeds a
+    /// [limit](crate#limits).
     Malformed,
-    /// The reader or the writer failed. [`source`](std::error::Error::source) returns its error.
+    /// The reader or writer failed. [`source`](std::error::Error::source) returns the I/O error.
     Io,
-    /// The type needs something that labgob cannot do, such as a sequence whose length is not known in advance.
+    /// The type needs a feature that labgob lacks, such as sequences of unknown length.
     Unsupported,
 }
 
-/// A value could not be encoded or decoded. The printed error says which type, where, and why.
+/// An error from encoding or decoding a value. Its message names the type, the position in the
+/// input, and the cause.
 ///
-/// Go's `Encode` and `Decode` return an `error` that most solutions ignore. Here the compiler warns if an error is ignored.
-pub struct Error(Box<Inner>);
+/// In Go, most solutions ignore the `error` that `Encode` and `Decode` return. Here the compiler
+/// warns if you ignore it.
+pub struct Error(Box<ErrorDetails>);
 
-/// In a box, so that an `Error` is one word: every RPC passes on several results.
-struct Inner {
-    action: &'static str,
+/// The contents of an [`Error`]. They are boxed to keep `Result`s small, because every RPC returns
+/// several of them.
+struct ErrorDetails {
+    direction: Direction,
     type_name: &'static str,
-    /// The number of the value in its stream, from 1.
-    nth: Option<u64>,
+    /// The position of the value in its stream, counting from 1.
+    value_number: Option<u64>,
     kind: ErrorKind,
     reason: String,
-    io: Option<io::Error>,
+    source: Option<io::Error>,
+}
+
+/// Whether an error occurred while encoding or while decoding.
+enum Direction {
+    Encode,
+    Decode,
 }
 
 impl Error {
-    /// Why the value could not be encoded or decoded.
+    /// Returns the category of this error.
     pub fn kind(&self) -> ErrorKind {
         self.0.kind
     }
 
-    pub(crate) fn decoding<T>(kind: ErrorKind, reason: String) -> Error {
-        Error::new("decode", type_name::<T>(), kind, reason, None)
+    pub(crate) fn decode_failed<T>(kind: ErrorKind, reason: String) -> Error {
+        Error::new(Direction::Decode, type_name::<T>(), kind, reason, None)
     }
 
-    pub(crate) fn reading<T>(io: io::Error) -> Error {
-        let reason = format!("the reader failed: {io}");
-        Error::new("decode", type_name::<T>(), ErrorKind::Io, reason, Some(io))
-    }
-
-    pub(crate) fn encoding<T: ?Sized>(reason: String) -> Error {
+    pub(crate) fn read_failed<T>(source: io::Error) -> Error {
+        let reason = format!("the reader failed: {source}");
         Error::new(
-            "encode",
+            Direction::Decode,
+            type_name::<T>(),
+            ErrorKind::Io,
+            reason,
+            Some(source),
+        )
+    }
+
+    pub(crate) fn encode_failed<T: ?Sized>(reason: String) -> Error {
+        Error::new(
+            Direction::Encode,
             type_name::<T>(),
             ErrorKind::Unsupported,
             reason,
@@ -58,52 +74,58 @@ impl Error {
         )
     }
 
-    pub(crate) fn writing<T: ?Sized>(bytes: usize, io: io::Error) -> Error {
-        let reason = format!("its {bytes} bytes could not be written: {io}");
-        Error::new("encode", type_name::<T>(), ErrorKind::Io, reason, Some(io))
+    pub(crate) fn write_failed<T: ?Sized>(len: usize, source: io::Error) -> Error {
+        let reason = format!("its {len} bytes could not be written: {source}");
+        Error::new(
+            Direction::Encode,
+            type_name::<T>(),
+            ErrorKind::Io,
+            reason,
+            Some(source),
+        )
     }
 
-    pub(crate) fn at_value(mut self, nth: u64) -> Error {
-        self.0.nth = Some(nth);
+    /// Records which value of a stream the error is about, counting from 1.
+    pub(crate) fn with_value_number(mut self, number: u64) -> Error {
+        self.0.value_number = Some(number);
         self
     }
 
     fn new(
-        action: &'static str,
+        direction: Direction,
         type_name: &'static str,
         kind: ErrorKind,
         reason: String,
-        io: Option<io::Error>,
+        source: Option<io::Error>,
     ) -> Error {
-        Error(Box::new(Inner {
-            action,
+        Error(Box::new(ErrorDetails {
+            direction,
             type_name,
-            nth: None,
+            value_number: None,
             kind,
             reason,
-            io,
+            source,
         }))
     }
 }
 
 impl fmt::Display for Error {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Inner {
-            action,
-            type_name,
-            nth,
-            reason,
-            ..
-        } = &*self.0;
-        write!(f, "labgob cannot {action} {type_name}")?;
-        if let Some(nth) = nth {
-            write!(f, " (value {nth} of the stream)")?;
+        let details = &self.0;
+        let verb = match details.direction {
+            Direction::Encode => "encode",
+            Direction::Decode => "decode",
+        };
+        write!(f, "labgob cannot {verb} {}", details.type_name)?;
+        if let Some(number) = details.value_number {
+            write!(f, " (value {number} of the stream)")?;
         }
-        write!(f, ": {reason}")
+        write!(f, ": {}", details.reason)
     }
 }
 
-/// Prints the kind, and then the sentence of `Display`: `unwrap` prints this form, and a student should be able to read it.
+/// Prints the kind followed by the `Display` message. `unwrap` uses this format, so it has to be
+/// readable.
 impl fmt::Debug for Error {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{:?}: {self}", self.0.kind)
@@ -112,6 +134,7 @@ impl fmt::Debug for Error {
 
 impl std::error::Error for Error {
     fn source(&self) -> Option<&(dyn std::error::Error + 'static)> {
-        self.0.io.as_ref().map(|io| io as _)
+        let source = self.0.source.as_ref()?;
+        Some(source)
     }
 }

@@ -1,13 +1,15 @@
-//! Tests of labgob's encoder and decoder. The first three are the port of Go's three tests. Two of these test warnings in
-//! Go; here they show that there is nothing to warn of.
+//! Tests of labgob's encoder and decoder.
+//!
+//! The first three are ports of Go's tests. Two of those check Go's warnings, and their ports show
+//! that the mistakes behind the warnings cannot happen here.
 
 #![allow(
     clippy::unwrap_used,
-    reason = "clippy.toml allows it in tests; this is for their helpers"
+    reason = "clippy.toml allows unwrap in tests, but not in the functions that they call"
 )]
 
-#[path = "test_test/hostile.rs"]
-mod hostile;
+#[path = "test_test/corrupt_input.rs"]
+mod corrupt_input;
 
 use labgob::{Bytes, Error, ErrorKind, LabDecoder, LabEncoder, decode, describe, encode};
 use serde::de::DeserializeOwned;
@@ -21,30 +23,30 @@ use std::net::Ipv4Addr;
 use std::num::NonZeroU32;
 use std::time::Duration;
 
-/// Encodes and decodes `x`, as a single value and in a stream, with both methods of the decoder.
+/// Asserts that `x` survives encoding and decoding, both as a single value and in a stream.
 #[track_caller]
-fn round_trip<T: Serialize + DeserializeOwned + PartialEq + Debug>(x: T) {
+fn assert_round_trip<T: Serialize + DeserializeOwned + PartialEq + Debug>(x: T) {
     let bytes = encode(&x).unwrap();
     assert_eq!(decode::<T>(&bytes).unwrap(), x);
     assert_eq!(LabDecoder::new(&bytes[..]).decode_next::<T>().unwrap(), x);
     let mut data = Vec::new();
-    let mut e = LabEncoder::new(&mut data);
-    e.encode(&x).unwrap();
-    e.encode(&x).unwrap();
+    let mut encoder = LabEncoder::new(&mut data);
+    encoder.encode(&x).unwrap();
+    encoder.encode(&x).unwrap();
     assert_eq!(
         data,
         [&bytes[..], &bytes[..]].concat(),
-        "there is one format"
+        "encode and LabEncoder should write the same bytes"
     );
     assert_eq!(decode::<T>(&data[..data.len() / 2]).unwrap(), x);
-    let mut d = LabDecoder::new(&data[..]);
-    assert_eq!(d.decode_next::<T>().unwrap(), x);
-    assert_eq!(d.decode_next_or_end::<T>().unwrap(), Some(x));
-    assert_eq!(d.decode_next_or_end::<T>().unwrap(), None);
+    let mut decoder = LabDecoder::new(&data[..]);
+    assert_eq!(decoder.decode_next::<T>().unwrap(), x);
+    assert_eq!(decoder.decode_next_or_end::<T>().unwrap(), Some(x));
+    assert_eq!(decoder.decode_next_or_end::<T>().unwrap(), None);
 }
 
 #[derive(Serialize, Deserialize, Debug, PartialEq, Clone, Default)]
-struct Inner {
+struct LogEntry {
     term: u64,
     command: Bytes,
 }
@@ -63,6 +65,7 @@ struct Unit;
 #[derive(Serialize, Deserialize, Debug, PartialEq)]
 struct Newtype(i32);
 
+/// Values of every kind survive a round trip (Go: `TestGOB`).
 #[test]
 fn basic() {
     for n in [
@@ -78,8 +81,8 @@ fn basic() {
         1 << 32,
         u64::MAX,
     ] {
-        round_trip(n);
-        round_trip((
+        assert_round_trip(n);
+        assert_round_trip((
             n as u8,
             n as u16,
             n as u32,
@@ -87,7 +90,7 @@ fn basic() {
             n as u128,
             u128::MAX - n as u128,
         ));
-        round_trip((
+        assert_round_trip((
             n as i8,
             n as i16,
             n as i32,
@@ -95,31 +98,31 @@ fn basic() {
             n as isize,
             i128::MIN + n as i128,
         ));
-        round_trip((-(n as i128), (n as i64).wrapping_neg()));
+        assert_round_trip((-(n as i128), (n as i64).wrapping_neg()));
     }
     for x in [0.0, -0.0, 1.5, f64::MIN_POSITIVE, f64::MAX, f64::INFINITY] {
-        round_trip((x, x as f32));
+        assert_round_trip((x, x as f32));
         assert_eq!(
             decode::<f64>(&encode(&x).unwrap()).unwrap().to_bits(),
             x.to_bits()
         );
     }
     assert!(decode::<f64>(&encode(&f64::NAN).unwrap()).unwrap().is_nan());
-    round_trip((true, false));
+    assert_round_trip((true, false));
     for letter in ['a', '\0', 'é', '€', '🦀', char::MAX] {
-        round_trip(letter);
+        assert_round_trip(letter);
     }
     for text in ["", "x 0 1 y", "Zürich 🦀"] {
-        round_trip(String::from(text));
-        round_trip(Bytes::from(text.as_bytes()));
+        assert_round_trip(String::from(text));
+        assert_round_trip(Bytes::from(text.as_bytes()));
     }
-    round_trip((
+    assert_round_trip((
         None::<u8>,
         Some(7),
         Some(None::<String>),
         Some(Some(String::new())),
     ));
-    round_trip(((), Unit, Newtype(-1)));
+    assert_round_trip(((), Unit, Newtype(-1)));
     let get = Op::Get("k".into());
     let put = Op::Put {
         key: "k".into(),
@@ -135,33 +138,33 @@ fn basic() {
             value: None,
         },
     ];
-    round_trip(ops);
-    round_trip(vec![(); 1000]);
-    round_trip(([1u64, 2, 3], [String::new(), "b".into()], [0u8; 0]));
-    round_trip(VecDeque::from([BTreeSet::from([3, 1, 2]), BTreeSet::new()]));
-    round_trip((
+    assert_round_trip(ops);
+    assert_round_trip(vec![(); 1000]);
+    assert_round_trip(([1u64, 2, 3], [String::new(), "b".into()], [0u8; 0]));
+    assert_round_trip(VecDeque::from([BTreeSet::from([3, 1, 2]), BTreeSet::new()]));
+    assert_round_trip((
         Ipv4Addr::LOCALHOST,
         Duration::from_millis(1500),
         NonZeroU32::MIN,
         Ok::<u8, String>(3),
     ));
-    let inner = Inner {
+    let entry = LogEntry {
         term: 3,
         command: Bytes::from(vec![0, 255, 7]),
     };
-    round_trip(HashMap::from([
-        ("a".to_string(), inner.clone()),
-        (String::new(), Inner::default()),
+    assert_round_trip(HashMap::from([
+        ("a".to_string(), entry.clone()),
+        (String::new(), LogEntry::default()),
     ]));
-    round_trip(BTreeMap::from([
+    assert_round_trip(BTreeMap::from([
         (i64::MIN, vec![]),
         (0, vec![None, Some(1)]),
     ]));
-    round_trip(inner);
+    assert_round_trip(entry);
 }
 
-/// Go leaves out a field whose name begins with a small letter, and warns. Here every field is encoded. The fields of this
-/// struct have small letters and are private, and the name of one is a keyword.
+/// Go omits fields with lowercase names and warns about them (`TestCapital`). Here every field is
+/// encoded, even if it is lowercase, private or named after a keyword.
 #[test]
 fn every_field_travels() {
     mod private {
@@ -174,7 +177,7 @@ fn every_field_travels() {
             r#type: (String, bool),
         }
 
-        pub fn args() -> Args {
+        pub fn sample_args() -> Args {
             Args {
                 yes: 1,
                 no: 2,
@@ -182,10 +185,11 @@ fn every_field_travels() {
             }
         }
     }
-    round_trip(private::args());
+    assert_round_trip(private::sample_args());
 }
 
-/// Where the encoder had zero, Go leaves the variable's field as it was, and warns. Here the whole variable is replaced.
+/// In Go, a field that was encoded as zero keeps the target's old value, which causes a warning
+/// (`TestDefault`). Here decoding replaces the whole target.
 #[test]
 fn a_dirty_variable_is_replaced() {
     #[derive(Serialize, Deserialize, Debug, PartialEq, Default, Clone)]
@@ -194,14 +198,14 @@ fn a_dirty_variable_is_replaced() {
         term: u64,
         value: Option<u8>,
         list: Vec<u8>,
-        map: BTreeMap<u8, Inner>,
+        map: BTreeMap<u8, LogEntry>,
     }
     let dirty = Reply {
         err: "ErrNoKey".into(),
         term: 77,
         value: Some(1),
         list: vec![1, 2, 3],
-        map: BTreeMap::from([(1, Inner::default())]),
+        map: BTreeMap::from([(1, LogEntry::default())]),
     };
     let sent = Reply {
         list: vec![9],
@@ -213,7 +217,7 @@ fn a_dirty_variable_is_replaced() {
     LabDecoder::new(&data[..]).decode(&mut reply).unwrap();
     assert_eq!(reply, sent);
 
-    // The last byte is missing. The fields before it must not have been stored.
+    // If the last byte is missing, the target must stay completely unchanged.
     let mut reply = dirty.clone();
     LabDecoder::new(&data[..data.len() - 1])
         .decode(&mut reply)
@@ -222,57 +226,61 @@ fn a_dirty_variable_is_replaced() {
 }
 
 #[test]
-fn values_in_sequence() {
+fn a_stream_decodes_in_the_order_of_encoding() {
     let mut data = Vec::new();
-    let mut e = LabEncoder::new(&mut data);
-    e.encode(&7u64).unwrap();
-    e.encode(&Some(2usize)).unwrap();
-    // This value is longer than the next ones: nothing of it may be left in the buffers of the encoder and the decoder.
-    e.encode("a string of some length").unwrap();
-    e.encode(&()).unwrap();
-    e.encode(&[Inner::default()][..]).unwrap();
+    let mut encoder = LabEncoder::new(&mut data);
+    encoder.encode(&7u64).unwrap();
+    encoder.encode(&Some(2usize)).unwrap();
+    // This value is longer than the ones after it, so stale bytes in the reused buffers would show.
+    encoder.encode("a string of some length").unwrap();
+    encoder.encode(&()).unwrap();
+    encoder.encode(&[LogEntry::default()][..]).unwrap();
 
-    let (mut term, mut voted_for) = (0u64, None::<usize>);
-    let mut d = LabDecoder::new(&data[..]);
-    d.decode(&mut term).unwrap();
-    d.decode(&mut voted_for).unwrap();
+    let mut term = 0u64;
+    let mut voted_for = None::<usize>;
+    let mut decoder = LabDecoder::new(&data[..]);
+    decoder.decode(&mut term).unwrap();
+    decoder.decode(&mut voted_for).unwrap();
     assert_eq!((term, voted_for), (7, Some(2)));
     assert_eq!(
-        d.decode_next::<String>().unwrap(),
+        decoder.decode_next::<String>().unwrap(),
         "a string of some length"
     );
-    d.decode_next::<()>().unwrap();
-    assert_eq!(d.decode_next::<Vec<Inner>>().unwrap(), [Inner::default()]);
+    decoder.decode_next::<()>().unwrap();
+    assert_eq!(
+        decoder.decode_next::<Vec<LogEntry>>().unwrap(),
+        [LogEntry::default()]
+    );
     for _ in 0..2 {
-        assert_eq!(d.decode_next_or_end::<u64>().unwrap(), None);
+        assert_eq!(decoder.decode_next_or_end::<u64>().unwrap(), None);
     }
-    let text = "decode u64 (value 6 of the stream): the input has ended: there is no further value";
-    fails(d.decode_next::<u64>(), ErrorKind::Truncated, text);
+    let text = "decode u64 (value 6 of the stream): the input has no more values";
+    assert_error(decoder.decode_next::<u64>(), ErrorKind::Truncated, text);
 }
 
-/// If a value cannot be decoded, the next value can: it begins where it should.
+/// A value that fails to decode is skipped entirely, so the next one can still be read.
 #[test]
-fn a_value_of_another_type_does_not_hide_the_next() {
+fn decoding_continues_after_a_value_of_the_wrong_type() {
     let mut data = Vec::new();
-    let mut e = LabEncoder::new(&mut data);
-    e.encode(&(1u64, 2u64)).unwrap();
-    e.encode(&3u64).unwrap();
-    let mut d = LabDecoder::new(&data[..]);
+    let mut encoder = LabEncoder::new(&mut data);
+    encoder.encode(&(1u64, 2u64)).unwrap();
+    encoder.encode(&3u64).unwrap();
+    let mut decoder = LabDecoder::new(&data[..]);
     assert_eq!(
-        d.decode_next::<u64>().unwrap_err().kind(),
+        decoder.decode_next::<u64>().unwrap_err().kind(),
         ErrorKind::Malformed
     );
-    assert_eq!(d.decode_next::<u64>().unwrap(), 3);
+    assert_eq!(decoder.decode_next::<u64>().unwrap(), 3);
 }
 
-/// A reader that returns one byte at a time, with an interruption before each.
-struct Drip<'a> {
+/// A reader that returns one byte at a time, and fails with `Interrupted` before each byte.
+struct OneByteReader<'a> {
     rest: &'a [u8],
     taken: &'a Cell<usize>,
     interrupt: bool,
 }
 
-impl Read for Drip<'_> {
+impl Read for OneByteReader<'_> {
     fn read(&mut self, out: &mut [u8]) -> io::Result<usize> {
         self.interrupt = !self.interrupt;
         if self.interrupt {
@@ -286,7 +294,7 @@ impl Read for Drip<'_> {
 }
 
 #[test]
-fn a_slow_reader_and_nothing_read_ahead() {
+fn the_decoder_handles_short_reads_and_never_reads_ahead() {
     let long = "x".repeat(300);
     let mut data = Vec::new();
     LabEncoder::new(&mut data).encode(&long).unwrap();
@@ -294,20 +302,20 @@ fn a_slow_reader_and_nothing_read_ahead() {
     LabEncoder::new(&mut data).encode(&(1u8, 2u64)).unwrap();
 
     let taken = Cell::new(0);
-    let mut d = LabDecoder::new(Drip {
+    let mut decoder = LabDecoder::new(OneByteReader {
         rest: &data,
         taken: &taken,
         interrupt: false,
     });
-    assert_eq!(d.decode_next::<String>().unwrap(), long);
+    assert_eq!(decoder.decode_next::<String>().unwrap(), long);
     assert_eq!(taken.get(), first);
-    assert_eq!(d.decode_next::<(u8, u64)>().unwrap(), (1, 2));
-    assert_eq!(d.decode_next_or_end::<u8>().unwrap(), None);
+    assert_eq!(decoder.decode_next::<(u8, u64)>().unwrap(), (1, 2));
+    assert_eq!(decoder.decode_next_or_end::<u8>().unwrap(), None);
 }
 
-/// This test fixes the format: sizes count in Lab 3B, and old persisters must stay readable.
+/// Pins the format. Sizes matter in Lab 3B, and previously persisted state must stay readable.
 #[test]
-fn the_bytes_are_few_and_fixed() {
+fn the_wire_format_is_stable() {
     let stream = |len: usize| {
         let mut data = Vec::new();
         LabEncoder::new(&mut data)
@@ -326,7 +334,7 @@ fn the_bytes_are_few_and_fixed() {
     );
     assert_eq!(encode(&Op::Get("k".into())).unwrap(), [3, 1, 1, b'k']);
     assert_eq!(
-        encode(&Inner {
+        encode(&LogEntry {
             term: 5,
             command: Bytes::from(vec![9])
         })
@@ -337,7 +345,7 @@ fn the_bytes_are_few_and_fixed() {
 }
 
 #[test]
-fn a_length_has_one_form() {
+fn invalid_length_prefixes_are_rejected() {
     let decode = |data: &[u8]| {
         LabDecoder::new(data)
             .decode_next_or_end::<u8>()
@@ -360,9 +368,10 @@ fn a_length_has_one_form() {
     }
 }
 
-/// Asserts the error's kind and text, and that `Debug`, which `unwrap` uses, prints both.
+/// Asserts the error's kind and message, and that its `Debug` output, which `unwrap` prints, shows
+/// both.
 #[track_caller]
-fn fails<T: Debug>(result: Result<T, Error>, kind: ErrorKind, text: &str) {
+fn assert_error<T: Debug>(result: Result<T, Error>, kind: ErrorKind, text: &str) {
     let error = result.unwrap_err();
     assert_eq!(
         (error.kind(), error.to_string()),
@@ -372,62 +381,66 @@ fn fails<T: Debug>(result: Result<T, Error>, kind: ErrorKind, text: &str) {
 }
 
 #[test]
-fn decoding_errors_say_what_where_and_why() {
+fn decoding_errors_name_the_type_offset_and_cause() {
     use ErrorKind::{Malformed, Truncated};
     #[track_caller]
-    fn check<T: DeserializeOwned + Debug>(bytes: &[u8], kind: ErrorKind, why: &str) {
+    fn assert_decode_error<T: DeserializeOwned + Debug>(
+        bytes: &[u8],
+        kind: ErrorKind,
+        reason: &str,
+    ) {
         let name = std::any::type_name::<T>();
-        let text = format!("decode {name}: {why}; were these bytes encoded from another type?");
-        // The length comes first.
-        fails(
+        let text = format!("decode {name}: {reason}; were these bytes encoded from another type?");
+        // Prepend the length prefix.
+        assert_error(
             decode::<T>(&[&[bytes.len() as u8], bytes].concat()),
             kind,
             &text,
         );
     }
-    check::<(u8, String)>(
+    assert_decode_error::<(u8, String)>(
         &[1],
         Truncated,
         "the input ended after 0 of 1 bytes, at byte 1 of 1",
     );
-    check::<(u8, String)>(
+    assert_decode_error::<(u8, String)>(
         &[1, 17, b'a'],
         Truncated,
         "the input ended after 1 of 17 bytes, at byte 2 of 3",
     );
-    check::<char>(
+    assert_decode_error::<char>(
         &[0xe2, 0x82],
         Truncated,
         "the input ended after 1 of 2 bytes, at byte 1 of 2",
     );
-    check::<u8>(
+    assert_decode_error::<u8>(
         &[1, 0, 0],
         Malformed,
         "bytes are left over after the value, at byte 1 of 3",
     );
-    check::<bool>(
+    assert_decode_error::<bool>(
         &[7],
         Malformed,
-        "a bool must be 0 or 1 and is 7, at byte 1 of 1",
+        "a bool must be 0 or 1, but is 7, at byte 1 of 1",
     );
-    check::<char>(&[0xff], Malformed, "a char is not UTF-8, at byte 1 of 1");
-    let why = "an Option must begin with 0 or 1 and begins with 2, at byte 1 of 2";
-    check::<Option<u8>>(&[2, 0], Malformed, why);
-    let why =
+    assert_decode_error::<char>(&[0xff], Malformed, "a char is not UTF-8, at byte 1 of 1");
+    let reason = "the tag of an Option must be 0 or 1, but is 2, at byte 1 of 2";
+    assert_decode_error::<Option<u8>>(&[2, 0], Malformed, reason);
+    let reason =
         "a string is not UTF-8 (invalid utf-8 sequence of 1 bytes from index 0), at byte 2 of 2";
-    check::<String>(&[1, 0xff], Malformed, why);
-    let why = "invalid value: integer `9`, expected variant index 0 <= i < 4, at byte 1 of 1";
-    check::<Op>(&[9], Malformed, why);
+    assert_decode_error::<String>(&[1, 0xff], Malformed, reason);
+    let reason = "invalid value: integer `9`, expected variant index 0 <= i < 4, at byte 1 of 1";
+    assert_decode_error::<Op>(&[9], Malformed, reason);
 }
 
 #[test]
-fn errors_say_what_is_wrong_with_the_length() {
+fn length_prefix_errors_explain_the_cause() {
     use ErrorKind::{Malformed, Truncated};
-    let nothing = "there are no bytes: nothing was saved or sent here (a persister without state or snapshot returns no \
-                   bytes; check is_empty() before you decode)";
-    let no_length = "it begins with what is no length: the bytes are not a labgob stream";
-    for (bytes, kind, why) in [
-        (&[][..], Truncated, nothing),
+    let empty_input = "the input is empty (a persister returns no bytes until it has state or a \
+                       snapshot, so check is_empty() before you decode)";
+    let invalid_prefix = "the length prefix is invalid, so this is not labgob data";
+    for (bytes, kind, reason) in [
+        (&[][..], Truncated, empty_input),
         (
             &[9, 7],
             Truncated,
@@ -436,28 +449,29 @@ fn errors_say_what_is_wrong_with_the_length() {
         (
             &[0x80],
             Truncated,
-            "the input ended within the value's length",
+            "the input ended inside the value's length prefix",
         ),
-        (&[0x81, 0], Malformed, no_length),
+        (&[0x81, 0], Malformed, invalid_prefix),
     ] {
-        fails(decode::<u64>(bytes), kind, &format!("decode u64: {why}"));
-        let text = format!("decode u64 (value 1 of the stream): {why}");
-        fails(LabDecoder::new(bytes).decode_next::<u64>(), kind, &text);
+        assert_error(decode::<u64>(bytes), kind, &format!("decode u64: {reason}"));
+        let text = format!("decode u64 (value 1 of the stream): {reason}");
+        assert_error(LabDecoder::new(bytes).decode_next::<u64>(), kind, &text);
     }
-    let text = "decode u64: after the value, 3 bytes are left over: if they are further values, read them with a LabDecoder";
-    fails(decode::<u64>(&[1, 7, 2, 1, b'x']), Malformed, text);
+    let text = "decode u64: 3 bytes are left over after the value; to read several values, use a \
+                LabDecoder";
+    assert_error(decode::<u64>(&[1, 7, 2, 1, b'x']), Malformed, text);
 }
 
-/// A stream that always fails.
-struct Broken;
+/// A reader and writer that always fails.
+struct FailingStream;
 
-impl Read for Broken {
+impl Read for FailingStream {
     fn read(&mut self, _: &mut [u8]) -> io::Result<usize> {
         Err(io::Error::other("the cable is cut"))
     }
 }
 
-impl Write for Broken {
+impl Write for FailingStream {
     fn write(&mut self, _: &[u8]) -> io::Result<usize> {
         Err(io::Error::other("the cable is cut"))
     }
@@ -468,102 +482,105 @@ impl Write for Broken {
 }
 
 #[test]
-fn failures_of_reader_and_writer_come_through() {
-    let reading = LabDecoder::new(Broken).decode_next::<u8>().unwrap_err();
-    let within = LabDecoder::new([3, 1].chain(Broken))
+fn io_errors_are_propagated() {
+    let reading = LabDecoder::new(FailingStream)
         .decode_next::<u8>()
         .unwrap_err();
-    let writing = LabEncoder::new(Broken).encode(&7u8).unwrap_err();
+    let within = LabDecoder::new([3, 1].chain(FailingStream))
+        .decode_next::<u8>()
+        .unwrap_err();
+    let writing = LabEncoder::new(FailingStream).encode(&7u8).unwrap_err();
     for error in [reading, within, writing] {
         assert_eq!(error.kind(), ErrorKind::Io);
         assert!(error.to_string().ends_with(": the cable is cut"), "{error}");
-        // `?` does this conversion in a function that returns any error.
+        // `?` performs this conversion in a function that returns a boxed error.
         let error: Box<dyn std::error::Error + Send + Sync> = error.into();
         assert_eq!(error.source().unwrap().to_string(), "the cable is cut");
     }
 }
 
-struct UnknownLength;
+struct UnknownLengthMap;
 
-impl Serialize for UnknownLength {
+impl Serialize for UnknownLengthMap {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         serializer.serialize_map(None)?.end()
     }
 }
 
 #[test]
-fn types_that_cannot_work_are_named() {
+fn errors_for_unsupported_types_name_the_type() {
     let mut data = Vec::new();
     let error = LabEncoder::new(&mut data)
-        .encode(&(1u8, UnknownLength))
+        .encode(&(1u8, UnknownLengthMap))
         .unwrap_err();
     assert_eq!(error.kind(), ErrorKind::Unsupported);
-    let text = "UnknownLength): a sequence or map in it does not know its length";
+    let text = "UnknownLengthMap): it contains a sequence or map of unknown length";
     assert!(error.to_string().contains(text), "{error}");
-    assert!(data.is_empty(), "half a value has been written: {data:?}");
+    assert!(data.is_empty(), "a partial value was written: {data:?}");
 
     #[derive(Deserialize, Debug)]
     #[serde(untagged)]
     enum Untagged {
-        Number(#[expect(dead_code, reason = "never made")] u8),
+        Number(#[expect(dead_code, reason = "never constructed")] u8),
     }
     let name = std::any::type_name::<Untagged>();
     let text = format!(
-        "decode {name}: the type asks what the bytes hold (serde's untagged, tag, flatten), which they do not say, at byte 0 of 1"
+        "decode {name}: the type needs a self-describing format (because of serde's untagged, \
+         tag or flatten), at byte 0 of 1"
     );
-    fails(decode::<Untagged>(&[1, 1]), ErrorKind::Unsupported, &text);
+    assert_error(decode::<Untagged>(&[1, 1]), ErrorKind::Unsupported, &text);
 }
 
-/// The description of a value, which is the same as what `Debug` prints, except for `Bytes`.
+/// Asserts that `describe` prints `x` the same way as `Debug` does. This does not hold for `Bytes`.
 #[track_caller]
-fn described<T: Serialize + DeserializeOwned + Debug>(x: T) {
+fn assert_described_like_debug<T: Serialize + DeserializeOwned + Debug>(x: T) {
     assert_eq!(describe::<T>(&encode(&x).unwrap()), format!("{x:?}"));
 }
 
 #[test]
-fn values_are_described_with_the_names_of_their_fields() {
-    described((1u8, -70_000i64, 1u128 << 100, 0.5f32, -1.5, 'x', true, ()));
-    described((
+fn descriptions_include_field_names() {
+    assert_described_like_debug((1u8, -70_000i64, 1u128 << 100, 0.5f32, -1.5, 'x', true, ()));
+    assert_described_like_debug((
         "two \"words\"".to_string(),
         None::<u8>,
         Some(Some(3)),
         (1, 2),
     ));
-    described(vec![
+    assert_described_like_debug(vec![
         Op::Nothing,
         Op::Get("k".into()),
         Op::Append("k".into(), "v".into()),
     ]);
-    described(Op::Put {
+    assert_described_like_debug(Op::Put {
         key: "k".into(),
         value: Some(Box::new(Op::Nothing)),
     });
-    described(BTreeMap::from([
+    assert_described_like_debug(BTreeMap::from([
         ("a".to_string(), vec![1, 2]),
         ("b".to_string(), vec![]),
     ]));
-    described((Unit, Newtype(-3), NonZeroU32::MIN));
+    assert_described_like_debug((Unit, Newtype(-3), NonZeroU32::MIN));
     assert_eq!(
         describe::<(&'static str, u8)>(&encode(&("OK", 7u8)).unwrap()),
         r#"("OK", 7)"#
     );
-    let inner = encode(&Inner {
+    let entry = encode(&LogEntry {
         term: 3,
         command: vec![0, b'x'].into(),
     })
     .unwrap();
     assert_eq!(
-        describe::<Inner>(&inner),
-        r#"Inner { term: 3, command: 2 bytes "\x00x" }"#
+        describe::<LogEntry>(&entry),
+        r#"LogEntry { term: 3, command: 2 bytes "\x00x" }"#
     );
 }
 
 #[test]
-fn a_description_ends_where_the_bytes_do() {
+fn descriptions_of_invalid_or_long_values_end_with_an_ellipsis() {
     let bytes = encode(&vec![Op::Get("key".into()), Op::Get("another".into())]).unwrap();
     assert_eq!(describe::<Vec<Op>>(&bytes[..7]), r#"[Get("key"), ..."#);
     assert_eq!(describe::<Vec<Op>>(&[]), "[...");
-    assert_eq!(describe::<bool>(&[1, 7]), "...", "no bool");
+    assert_eq!(describe::<bool>(&[1, 7]), "...", "7 is not a bool");
     assert_eq!(
         describe::<bool>(&[1, 1, 1]),
         "true...",
@@ -577,7 +594,7 @@ fn a_description_ends_where_the_bytes_do() {
 }
 
 #[test]
-fn bytes_are_shared_and_print_briefly() {
+fn bytes_clones_share_memory_and_debug_output_is_truncated() {
     let bytes = Bytes::from(vec![b'x'; 1000]);
     let clone = bytes.clone();
     assert_eq!(bytes, clone);

@@ -1,0 +1,174 @@
+//! Decoding. This file reads each value's length prefix, and `deserializer.rs` reads the value.
+
+use crate::deserializer;
+use crate::error::{Error, ErrorKind};
+use crate::length_prefix::{self, ParsedPrefix};
+use serde::de::DeserializeOwned;
+use std::io::{self, Read};
+
+/// The most memory that a [`LabDecoder`] reserves on the strength of a length prefix alone.
+const MAX_PREALLOCATED_BYTES: u64 = 4096;
+
+/// The error text for an empty input, which usually means that nothing has been persisted yet.
+const EMPTY_INPUT_MESSAGE: &str = "the input is empty (a persister returns no bytes until it has \
+                                   state or a snapshot, so check is_empty() before you decode)";
+
+/// Decodes a single value that [`encode`](crate::encode) or a [`LabEncoder`](crate::LabEncoder)
+/// produced.
+///
+/// # Errors
+///
+/// Fails unless the bytes hold exactly one `T`. The error is [`ErrorKind::Truncated`] if the input
+/// is empty or too short, and [`ErrorKind::Malformed`] if it is invalid or has trailing bytes.
+pub fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, Error> {
+    let (prefix, payload) = length_prefix::split(bytes);
+    let Some(expected_len) = validate_prefix::<T>(prefix)? else {
+        let reason = EMPTY_INPUT_MESSAGE.to_string();
+        return Err(Error::decode_failed::<T>(ErrorKind::Truncated, reason));
+    };
+    let actual_len = payload.len() as u64;
+    if actual_len < expected_len {
+        return Err(truncated_value_error::<T>(actual_len, expected_len));
+    }
+    if actual_len > expected_len {
+        let reason = format!(
+            "{} bytes are left over after the value; to read several values, use a LabDecoder",
+            actual_len - expected_len
+        );
+        return Err(Error::decode_failed::<T>(ErrorKind::Malformed, reason));
+    }
+    deserializer::decode_payload(payload)
+}
+
+/// Reads a sequence of values in the order in which a [`LabEncoder`](crate::LabEncoder) wrote them
+/// (Go: `labgob.NewDecoder`).
+///
+/// It never reads past the end of the value that it returns.
+pub struct LabDecoder<R> {
+    reader: R,
+    /// Holds the value being decoded. It is kept between calls to reuse its allocation.
+    buffer: Vec<u8>,
+    /// The number of values that the decoder has started to read, for error messages.
+    values_started: u64,
+}
+
+impl<R: Read> LabDecoder<R> {
+    /// Creates a decoder that reads from `reader`, which is usually a `&[u8]`.
+    pub fn new(reader: R) -> LabDecoder<R> {
+        LabDecoder {
+            reader,
+            buffer: Vec::new(),
+            values_started: 0,
+        }
+    }
+
+    /// Reads the next value into `target`, like Go's `Decode`.
+    ///
+    /// # Errors
+    ///
+    /// Fails in the same cases as [`decode_next`](LabDecoder::decode_next), and then leaves
+    /// `target` unchanged.
+    pub fn decode<T: DeserializeOwned>(&mut self, target: &mut T) -> Result<(), Error> {
+        *target = self.decode_next()?;
+        Ok(())
+    }
+
+    /// Reads and returns the next value.
+    ///
+    /// # Errors
+    ///
+    /// - [`ErrorKind::Truncated`] if the stream ends before or inside the value.
+    /// - [`ErrorKind::Malformed`] if the bytes do not encode a `T`.
+    /// - [`ErrorKind::Io`] if the reader fails.
+    pub fn decode_next<T: DeserializeOwned>(&mut self) -> Result<T, Error> {
+        self.decode_next_or_end()?.ok_or_else(|| {
+            let reason = match self.values_started {
+                0 => EMPTY_INPUT_MESSAGE,
+                _ => "the input has no more values",
+            };
+            Error::decode_failed::<T>(ErrorKind::Truncated, reason.to_string())
+                .with_value_number(self.values_started + 1)
+        })
+    }
+
+    /// Reads the next value, or returns `None` at the end of the stream. Use this if you do not
+    /// know how many values the stream holds.
+    ///
+    /// # Errors
+    ///
+    /// Fails in the same cases as [`decode_next`](LabDecoder::decode_next), except that the stream
+    /// may end between two values. Ending inside a value is still an error.
+    pub fn decode_next_or_end<T: DeserializeOwned>(&mut self) -> Result<Option<T>, Error> {
+        let result = match self.read_prefix::<T>() {
+            Ok(Some(len)) => self.read_value(len).map(Some),
+            Ok(None) => Ok(None),
+            Err(error) => Err(error),
+        };
+        result.map_err(|error| error.with_value_number(self.values_started))
+    }
+
+    fn read_value<T: DeserializeOwned>(&mut self, len: u64) -> Result<T, Error> {
+        self.buffer.clear();
+        // The length may be corrupt, so reserve little and let the buffer grow as bytes arrive.
+        self.buffer
+            .reserve(len.min(MAX_PREALLOCATED_BYTES) as usize);
+        let bytes_read = self
+            .reader
+            .by_ref()
+            .take(len)
+            .read_to_end(&mut self.buffer)
+            .map_err(Error::read_failed::<T>)?;
+        if (bytes_read as u64) < len {
+            return Err(truncated_value_error::<T>(bytes_read as u64, len));
+        }
+        deserializer::decode_payload(&self.buffer)
+    }
+
+    /// Reads the length of the next value, or returns `None` at the end of the stream.
+    fn read_prefix<T>(&mut self) -> Result<Option<u64>, Error> {
+        let mut has_started = false;
+        let prefix = length_prefix::read(|| {
+            let byte = self.read_byte()?;
+            has_started |= byte.is_some();
+            Ok(byte)
+        });
+        if has_started {
+            self.values_started += 1;
+        }
+        validate_prefix::<T>(prefix.map_err(Error::read_failed::<T>)?)
+    }
+
+    fn read_byte(&mut self) -> io::Result<Option<u8>> {
+        let mut byte = [0];
+        loop {
+            match self.reader.read(&mut byte) {
+                Ok(0) => return Ok(None),
+                Ok(_) => return Ok(Some(byte[0])),
+                Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
+                Err(error) => return Err(error),
+            }
+        }
+    }
+}
+
+/// Returns the length in a valid prefix, `None` if the input ended before the prefix, or an error
+/// if the prefix is invalid.
+fn validate_prefix<T>(prefix: ParsedPrefix) -> Result<Option<u64>, Error> {
+    match prefix {
+        ParsedPrefix::Length(len) => Ok(Some(len)),
+        ParsedPrefix::EndOfInput => Ok(None),
+        ParsedPrefix::Truncated => {
+            let reason = String::from("the input ended inside the value's length prefix");
+            Err(Error::decode_failed::<T>(ErrorKind::Truncated, reason))
+        }
+        ParsedPrefix::Malformed => {
+            let reason = String::from("the length prefix is invalid, so this is not labgob data");
+            Err(Error::decode_failed::<T>(ErrorKind::Malformed, reason))
+        }
+    }
+}
+
+fn truncated_value_error<T>(actual_len: u64, expected_len: u64) -> Error {
+    let reason = format!("the input ended after {actual_len} of the value's {expected_len} bytes");
+    Error::decode_failed::<T>(ErrorKind::Truncated, reason)
+}
