@@ -1,9 +1,11 @@
-//! The timer: one thread that does what is due at a time, and that looks again and again at what takes long.
+//! A timer thread that runs delayed events, and polls long-running operations to see whether they
+//! should be aborted.
 //!
-//! The timer does not know what it keeps; see [`Pending`].
+//! The timer knows nothing about RPCs. It works through the [`PendingOperation`] trait.
 //!
-//! Lock order: the timer's queue, then whatever lock [`Pending::is_doomed`] takes. The queue is not locked while anything
-//! happens or ends.
+//! Lock order: the timer's queue comes before any lock that [`PendingOperation::needs_polling`] or
+//! [`PendingOperation::should_abort`] takes. The queue is unlocked while an event is handled or an
+//! operation is aborted.
 
 use parking_lot::{Condvar, Mutex, MutexGuard};
 use std::cmp::{Ordering, Reverse};
@@ -11,218 +13,238 @@ use std::collections::{BinaryHeap, VecDeque};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-/// Something that a timer waits for.
-pub(crate) trait Pending {
-    /// What can happen to it later.
+/// An operation, such as an RPC, that a [`Timer`] can deliver events to and poll.
+pub(crate) trait PendingOperation {
+    /// The type of event that can be scheduled for the operation.
     type Event;
 
-    /// The time from one look at it to the next, for as long as it is watched.
-    const LOOK_INTERVAL: Duration;
+    /// The time between two polls of the same operation.
+    const POLL_INTERVAL: Duration;
 
-    /// Lets an event happen that is due. Runs on the timer's thread, and must not block.
-    fn happen(self: Arc<Self>, event: Self::Event);
+    /// Handles an event that is due. It runs on the timer thread and must not block.
+    fn handle_event(self: Arc<Self>, event: Self::Event);
 
-    /// True while it is to be looked at.
-    fn is_watched(&self) -> bool;
+    /// Returns whether the timer should keep polling the operation.
+    fn needs_polling(&self) -> bool;
 
-    /// A look at it. True: it cannot succeed any more, and is to end.
-    fn is_doomed(&self) -> bool;
+    /// Returns whether the operation can no longer succeed. The timer calls this on each poll.
+    fn should_abort(&self) -> bool;
 
-    /// Ends it before its time. Must not block.
-    fn end(&self);
+    /// Fails the operation. It must not block.
+    fn abort(&self);
 }
 
-pub(crate) struct Timer<P: Pending> {
-    queue: Mutex<Queue<P>>,
-    wake: Condvar,
+/// A queue of delayed events and periodic polls, served by the thread that calls [`Timer::run`].
+pub(crate) struct Timer<P: PendingOperation> {
+    queue: Mutex<TimerQueue<P>>,
+    wakeup: Condvar,
 }
 
-struct Queue<P: Pending> {
-    events: BinaryHeap<Reverse<Entry<P>>>,
-    /// What is watched, by the time of the next look. Each waits for the same time, so new ones go to the back. One that is
-    /// not watched any more leaves when it gets to the front.
-    looks: VecDeque<(Instant, Arc<P>)>,
-    /// The `seq` of the next entry.
-    seq: u64,
+struct TimerQueue<P: PendingOperation> {
+    events: BinaryHeap<Reverse<ScheduledEvent<P>>>,
+    /// The operations to poll, ordered by their next poll. They all have the same interval, so new
+    /// ones go to the back. One that no longer needs polling is dropped when it reaches the front.
+    polls: VecDeque<ScheduledPoll<P>>,
+    next_sequence_number: u64,
     is_stopped: bool,
-    /// Until when the thread sleeps. None: until it is woken.
+    /// When the timer thread will wake up by itself, or `None` if it sleeps until it is notified.
     asleep_until: Option<Instant>,
 }
 
-struct Entry<P: Pending> {
-    at: Instant,
-    /// Of the events that are due at the same time, the one with the lowest number happens first.
-    seq: u64,
-    pending: Arc<P>,
+struct ScheduledEvent<P: PendingOperation> {
+    due: Instant,
+    /// Breaks ties, so that events that are due at the same time run in the order of scheduling.
+    sequence_number: u64,
+    operation: Arc<P>,
     event: P::Event,
 }
 
-impl<P: Pending> Timer<P> {
+struct ScheduledPoll<P> {
+    due: Instant,
+    operation: Arc<P>,
+}
+
+enum PollOutcome<P> {
+    /// This operation must be aborted.
+    Abort(Arc<P>),
+    /// An operation was polled, and will be polled again.
+    Rescheduled,
+    NothingDue,
+}
+
+impl<P: PendingOperation> Timer<P> {
     pub(crate) fn new() -> Timer<P> {
-        let queue = Queue {
+        let queue = TimerQueue {
             events: BinaryHeap::new(),
-            looks: VecDeque::new(),
-            seq: 0,
+            polls: VecDeque::new(),
+            next_sequence_number: 0,
             is_stopped: false,
             asleep_until: None,
         };
         Timer {
             queue: Mutex::new(queue),
-            wake: Condvar::new(),
+            wakeup: Condvar::new(),
         }
     }
 
-    /// Lets `event` happen after `delay`. Once the timer has stopped, ends `pending` at once.
-    pub(crate) fn after(&self, delay: Duration, pending: Arc<P>, event: P::Event) {
+    /// Delivers `event` to `operation` after `delay`. If the timer has stopped, aborts the
+    /// operation instead.
+    pub(crate) fn schedule(&self, delay: Duration, operation: Arc<P>, event: P::Event) {
         let mut queue = self.queue.lock();
         if queue.is_stopped {
             drop(queue);
-            return pending.end();
+            operation.abort();
+            return;
         }
-        let (at, seq) = (Instant::now() + delay, queue.seq);
-        queue.seq += 1;
-        queue.events.push(Reverse(Entry {
-            at,
-            seq,
-            pending,
+        let due = Instant::now() + delay;
+        let sequence_number = queue.next_sequence_number;
+        queue.next_sequence_number += 1;
+        queue.events.push(Reverse(ScheduledEvent {
+            due,
+            sequence_number,
+            operation,
             event,
         }));
-        self.wake_for(&queue, at);
+        self.ensure_awake_by(&queue, due);
     }
 
-    /// Looks at `pending` once in each interval, for as long as it is watched. False when the timer has stopped: then `pending`
-    /// has ended.
-    pub(crate) fn watch(&self, pending: &Arc<P>) -> bool {
+    /// Polls `operation` periodically for as long as it needs polling. If the timer has stopped,
+    /// aborts the operation instead and returns `false`.
+    pub(crate) fn start_polling(&self, operation: &Arc<P>) -> bool {
         let mut queue = self.queue.lock();
         if queue.is_stopped {
             drop(queue);
-            pending.end();
+            operation.abort();
             return false;
         }
-        let at = Instant::now() + P::LOOK_INTERVAL;
-        queue.looks.push_back((at, pending.clone()));
-        self.wake_for(&queue, at);
+        let due = Instant::now() + P::POLL_INTERVAL;
+        queue.polls.push_back(ScheduledPoll {
+            due,
+            operation: operation.clone(),
+        });
+        self.ensure_awake_by(&queue, due);
         true
     }
 
-    fn wake_for(&self, queue: &Queue<P>, at: Instant) {
-        if queue.asleep_until.is_none_or(|until| at < until) {
-            self.wake.notify_one();
+    /// Wakes the timer thread if it would otherwise sleep past `due`.
+    fn ensure_awake_by(&self, queue: &TimerQueue<P>, due: Instant) {
+        if queue.asleep_until.is_none_or(|until| due < until) {
+            self.wakeup.notify_one();
         }
     }
 
-    /// Ends all that is pending, and the thread.
+    /// Aborts all pending operations and makes [`Timer::run`] return.
     pub(crate) fn stop(&self) {
         let mut queue = self.queue.lock();
         queue.is_stopped = true;
         let events = std::mem::take(&mut queue.events);
-        let looks = std::mem::take(&mut queue.looks);
+        let polls = std::mem::take(&mut queue.polls);
         drop(queue);
-        self.wake.notify_one();
-        for Reverse(entry) in events {
-            entry.pending.end();
+        self.wakeup.notify_one();
+        for Reverse(scheduled) in events {
+            scheduled.operation.abort();
         }
-        for (_, pending) in looks {
-            pending.end();
+        for poll in polls {
+            poll.operation.abort();
         }
     }
 
-    /// The thread.
+    /// Runs events and polls as they become due, until the timer is stopped.
     pub(crate) fn run(&self) {
         let mut queue = self.queue.lock();
         while !queue.is_stopped {
             let now = Instant::now();
-            if let Some(Entry { pending, event, .. }) = queue.pop_due(now) {
-                MutexGuard::unlocked(&mut queue, || pending.happen(event));
+            if let Some(ScheduledEvent {
+                operation, event, ..
+            }) = queue.pop_due_event(now)
+            {
+                MutexGuard::unlocked(&mut queue, || operation.handle_event(event));
                 continue;
             }
-            match queue.look(now) {
-                Look::Doomed(pending) => MutexGuard::unlocked(&mut queue, || pending.end()),
-                Look::GoesOn => {}
-                Look::NothingDue => self.sleep(&mut queue),
+            match queue.poll_next(now) {
+                PollOutcome::Abort(operation) => {
+                    MutexGuard::unlocked(&mut queue, || operation.abort());
+                }
+                PollOutcome::Rescheduled => {}
+                PollOutcome::NothingDue => self.sleep_until_due(&mut queue),
             }
         }
     }
 
-    fn sleep(&self, queue: &mut MutexGuard<'_, Queue<P>>) {
-        queue.asleep_until = queue.next();
+    fn sleep_until_due(&self, queue: &mut MutexGuard<'_, TimerQueue<P>>) {
+        queue.asleep_until = queue.next_deadline();
         match queue.asleep_until {
-            Some(until) => drop(self.wake.wait_until(queue, until)),
-            None => self.wake.wait(queue),
+            Some(deadline) => {
+                self.wakeup.wait_until(queue, deadline);
+            }
+            None => self.wakeup.wait(queue),
         }
-        // Nothing is due before now, so nobody wakes the thread while it is awake: it sees for itself what is new.
+        // New work is never due in the past, so this suppresses notifications while the thread is
+        // awake. It checks the queue again before it sleeps.
         queue.asleep_until = Some(Instant::now());
     }
 }
 
-/// What became of one look.
-enum Look<P> {
-    Doomed(Arc<P>),
-    GoesOn,
-    NothingDue,
-}
-
-impl<P: Pending> Queue<P> {
-    /// When the thread has to do something next.
-    fn next(&self) -> Option<Instant> {
-        let event = self.events.peek().map(|Reverse(entry)| entry.at);
-        let look = self.looks.front().map(|(at, _)| *at);
-        [event, look].into_iter().flatten().min()
+impl<P: PendingOperation> TimerQueue<P> {
+    /// Returns the time at which the next event or poll is due.
+    fn next_deadline(&self) -> Option<Instant> {
+        let next_event = self.events.peek().map(|Reverse(event)| event.due);
+        let next_poll = self.polls.front().map(|poll| poll.due);
+        [next_event, next_poll].into_iter().flatten().min()
     }
 
-    fn pop_due(&mut self, now: Instant) -> Option<Entry<P>> {
-        if self
-            .events
-            .peek()
-            .is_some_and(|Reverse(entry)| entry.at <= now)
-        {
-            return self.events.pop().map(|Reverse(entry)| entry);
+    fn pop_due_event(&mut self, now: Instant) -> Option<ScheduledEvent<P>> {
+        let Reverse(next) = self.events.peek()?;
+        if next.due > now {
+            return None;
         }
-        None
+        self.events.pop().map(|Reverse(event)| event)
     }
 
-    /// Drops what is not watched any more from the front, and takes one look if its time has come.
-    fn look(&mut self, now: Instant) -> Look<P> {
-        while let Some((at, pending)) = self.looks.pop_front() {
-            if !pending.is_watched() {
+    /// Drops operations that no longer need polling from the front of the queue, and then polls the
+    /// first remaining one if it is due.
+    fn poll_next(&mut self, now: Instant) -> PollOutcome<P> {
+        while let Some(mut poll) = self.polls.pop_front() {
+            if !poll.operation.needs_polling() {
                 continue;
             }
-            if at > now {
-                self.looks.push_front((at, pending));
-                return Look::NothingDue;
+            if poll.due > now {
+                self.polls.push_front(poll);
+                return PollOutcome::NothingDue;
             }
-            if pending.is_doomed() {
-                return Look::Doomed(pending);
+            if poll.operation.should_abort() {
+                return PollOutcome::Abort(poll.operation);
             }
-            self.looks.push_back((at + P::LOOK_INTERVAL, pending));
-            return Look::GoesOn;
+            poll.due += P::POLL_INTERVAL;
+            self.polls.push_back(poll);
+            return PollOutcome::Rescheduled;
         }
-        Look::NothingDue
+        PollOutcome::NothingDue
     }
 }
 
-impl<P: Pending> Entry<P> {
-    fn key(&self) -> (Instant, u64) {
-        (self.at, self.seq)
+impl<P: PendingOperation> ScheduledEvent<P> {
+    fn sort_key(&self) -> (Instant, u64) {
+        (self.due, self.sequence_number)
     }
 }
 
-impl<P: Pending> PartialEq for Entry<P> {
-    fn eq(&self, other: &Entry<P>) -> bool {
-        self.key() == other.key()
+impl<P: PendingOperation> PartialEq for ScheduledEvent<P> {
+    fn eq(&self, other: &Self) -> bool {
+        self.sort_key() == other.sort_key()
     }
 }
 
-impl<P: Pending> Eq for Entry<P> {}
+impl<P: PendingOperation> Eq for ScheduledEvent<P> {}
 
-impl<P: Pending> PartialOrd for Entry<P> {
-    fn partial_cmp(&self, other: &Entry<P>) -> Option<Ordering> {
+impl<P: PendingOperation> PartialOrd for ScheduledEvent<P> {
+    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
         Some(self.cmp(other))
     }
 }
 
-impl<P: Pending> Ord for Entry<P> {
-    fn cmp(&self, other: &Entry<P>) -> Ordering {
-        self.key().cmp(&other.key())
+impl<P: PendingOperation> Ord for ScheduledEvent<P> {
+    fn cmp(&self, other: &Self) -> Ordering {
+        self.sort_key().cmp(&other.sort_key())
     }
 }

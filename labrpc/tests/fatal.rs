@@ -1,4 +1,5 @@
-//! A mistake in the program, unlike a fault of the network, ends the process, as in Go.
+//! Checks that programming errors terminate the process, as in Go, instead of looking like network
+//! faults.
 
 use labrpc::{Network, Receiver, Server, Service, make_service};
 use serde::Serialize;
@@ -8,12 +9,12 @@ use std::sync::Arc;
 struct JunkServer;
 
 impl JunkServer {
-    #[expect(clippy::ptr_arg, reason = "a handler takes the type that was decoded")]
+    #[expect(clippy::ptr_arg, reason = "a handler borrows the decoded type")]
     fn handler1(&self, args: &String, reply: &mut i32) {
         *reply = args.parse().expect("the test sends a number");
     }
 
-    fn panics(&self, _args: &i32, _reply: &mut i32) {
+    fn always_panic(&self, _args: &i32, _reply: &mut i32) {
         panic!("index out of luck");
     }
 }
@@ -22,11 +23,12 @@ impl Receiver for JunkServer {
     fn service(self: Arc<Self>) -> Service {
         Service::new("JunkServer")
             .method("Handler1", &self, Self::handler1)
-            .method("Panics", &self, Self::panics)
+            .method("Panics", &self, Self::always_panic)
     }
 }
 
-fn die_calling(svc_meth: &str, args: &impl Serialize) {
+/// Makes a call that is expected to terminate the process.
+fn make_fatal_call(svc_meth: &str, args: &impl Serialize) {
     let net = Network::new();
     let mut server = Server::new();
     server.add_service(make_service(Arc::new(JunkServer)));
@@ -38,69 +40,70 @@ fn die_calling(svc_meth: &str, args: &impl Serialize) {
     println!("the call returned {ok}: the panic became a lost reply");
 }
 
-/// Runs the ignored test `name` of this binary in a process of its own, and returns what it prints before it dies.
-fn last_words_of(name: &str) -> String {
-    let exe = std::env::current_exe().expect("this test binary");
+/// Runs the ignored test `name` in a child process, asserts that it exits with code 2, and returns
+/// its standard error.
+fn run_fatal_test(name: &str) -> String {
+    let exe = std::env::current_exe().expect("the test binary should have a path");
     let output = Command::new(exe)
         .args(["--exact", name, "--ignored"])
         .output()
-        .expect("it starts");
-    let words = String::from_utf8_lossy(&output.stderr).into_owned();
-    assert_eq!(output.status.code(), Some(2), "{words}");
-    words
+        .expect("the test binary should start");
+    let stderr = String::from_utf8_lossy(&output.stderr).into_owned();
+    assert_eq!(output.status.code(), Some(2), "{stderr}");
+    stderr
 }
 
 #[test]
-#[ignore = "ends the process; a_handlers_panic_ends_the_process runs it"]
-fn die_in_a_handler() {
-    die_calling("JunkServer.Panics", &1);
+#[ignore = "exits the process; a_panic_in_a_handler_is_fatal runs it"]
+fn call_panicking_handler() {
+    make_fatal_call("JunkServer.Panics", &1);
 }
 
 #[test]
-#[ignore = "ends the process; an_unknown_method_is_fatal_and_names_the_choices runs it"]
-fn die_of_an_unknown_method() {
-    die_calling("JunkServer.Handler9", &1);
+#[ignore = "exits the process; an_unknown_handler_is_fatal_and_the_error_lists_handlers runs it"]
+fn call_unknown_method() {
+    make_fatal_call("JunkServer.Handler9", &1);
 }
 
 #[test]
-#[ignore = "ends the process; an_unknown_method_is_fatal_and_names_the_choices runs it"]
-fn die_of_an_unknown_service() {
-    die_calling("Raft.RequestVote", &1);
+#[ignore = "exits the process; an_unknown_handler_is_fatal_and_the_error_lists_handlers runs it"]
+fn call_unknown_service() {
+    make_fatal_call("Raft.RequestVote", &1);
 }
 
 #[test]
-#[ignore = "ends the process; arguments_of_the_wrong_type_are_fatal runs it"]
-fn die_of_wrong_arguments() {
-    die_calling("JunkServer.Handler1", &300_u16);
+#[ignore = "exits the process; arguments_of_the_wrong_type_are_fatal runs it"]
+fn call_with_wrong_argument_type() {
+    make_fatal_call("JunkServer.Handler1", &300_u16);
 }
 
 #[test]
-fn a_handlers_panic_ends_the_process() {
-    let words = last_words_of("die_in_a_handler");
+fn a_panic_in_a_handler_is_fatal() {
+    let stderr = run_fatal_test("call_panicking_handler");
     assert!(
-        words.contains("server s: JunkServer.Panics handler panicked: index out of luck"),
-        "{words}"
+        stderr.contains("server s: JunkServer.Panics handler panicked: index out of luck"),
+        "{stderr}"
     );
 }
 
 #[test]
-fn an_unknown_method_is_fatal_and_names_the_choices() {
-    let choices = "there are JunkServer.Handler1, JunkServer.Panics";
-    for (test, what) in [
-        ("die_of_an_unknown_method", "unknown method Handler9"),
-        ("die_of_an_unknown_service", "unknown service Raft"),
+fn an_unknown_handler_is_fatal_and_the_error_lists_handlers() {
+    let handler_list = "available handlers: JunkServer.Handler1, JunkServer.Panics";
+    for (test, problem) in [
+        ("call_unknown_method", "unknown method Handler9"),
+        ("call_unknown_service", "unknown service Raft"),
     ] {
-        let words = last_words_of(test);
-        assert!(words.contains(what) && words.contains(choices), "{words}");
+        let stderr = run_fatal_test(test);
+        assert!(
+            stderr.contains(problem) && stderr.contains(handler_list),
+            "{stderr}"
+        );
     }
 }
 
 #[test]
 fn arguments_of_the_wrong_type_are_fatal() {
-    let words = last_words_of("die_of_wrong_arguments");
-    assert!(
-        words
-            .contains("JunkServer.Handler1: the caller's arguments are not what the handler takes"),
-        "{words}"
-    );
+    let stderr = run_fatal_test("call_with_wrong_argument_type");
+    let expected = "JunkServer.Handler1: the caller and the handler use different argument types";
+    assert!(stderr.contains(expected), "{stderr}");
 }

@@ -1,270 +1,274 @@
-//! The pool of threads behind the `go` statement. Threads are reused, because to start one costs a hundred times as much as
-//! to start a goroutine.
+//! The thread pool behind [`go()`]. Threads are reused because starting one costs a hundred times
+//! as much as starting a goroutine.
 //!
-//! Lock order: the pool, then a worker's `running`. Neither is held while a task runs.
+//! Lock order: the pool comes before a worker's `task_info`. Neither is held while a task runs.
 
-use super::handover::Handover;
-use super::shortage::{self, OTHERS_HAVE_THREADS_CODE, others_have_threads};
+use super::oneshot::Oneshot;
 use super::task_name::TaskName;
+use crate::thread_limits::{OTHERS_HAVE_THREADS_CODE, explain_spawn_failure, others_have_threads};
 use parking_lot::Mutex;
 use std::any::Any;
 use std::cell::RefCell;
 use std::collections::BTreeMap;
+use std::io::Write;
 use std::panic::{AssertUnwindSafe, Location, catch_unwind};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, LazyLock, OnceLock};
 use std::thread::ThreadId;
 use std::time::{Duration, Instant};
 
-/// In a box: in a simulation, heap addresses are the same in each run, so the address of the pool's lock is too.
-static POOL: LazyLock<Box<Mutex<Pool>>> = LazyLock::new(Box::default);
+/// The stack size of a pool thread. Only the part that the thread touches uses physical memory.
+const WORKER_STACK_BYTES: usize = 512 << 10;
 
-#[derive(Default)]
-struct Pool {
-    /// All threads of the pool. An idle thread waits for the next task and never ends: there are few, and they cost no
-    /// processor time.
-    workers: Vec<Arc<Worker>>,
-    /// The idle threads. The last to become idle is the first to get a task, because it may still be spinning.
-    idle: Vec<Arc<Worker>>,
-    /// How many threads the process could have when its test began, if somebody has told it.
-    told: Option<usize>,
+/// The exit code of a Go program in which a goroutine panics.
+const PANIC_EXIT_CODE: i32 = 2;
+
+/// The process-wide pool. It is boxed because the simulator makes heap addresses deterministic, so
+/// the pool's lock has the same address in every simulated run.
+static THREAD_POOL: LazyLock<Box<Mutex<ThreadPool>>> = LazyLock::new(Box::default);
+
+thread_local! {
+    static CURRENT_TASK: RefCell<Option<TaskName>> = const { RefCell::new(None) };
 }
 
-/// The size of a thread's stack in bytes. Only what a thread uses takes memory.
-const STACK: usize = 512 << 10;
+#[derive(Default)]
+struct ThreadPool {
+    /// All workers, busy or idle. They never exit, because there are few of them and idle ones use
+    /// no CPU time.
+    workers: Vec<Arc<Worker>>,
+    /// A stack of the idle workers. The most recent one gets the next task, because it may still
+    /// be spinning.
+    idle: Vec<Arc<Worker>>,
+}
 
 /// One thread of the pool.
 pub(crate) struct Worker {
-    /// The next task. There is at most one: a worker is given a task only when it is on the idle list.
-    tasks: Handover<Task>,
-    /// The task that was handed to the thread, and the time. None: the thread is on the idle list. It changes together with
-    /// the idle list, so that a task counts as running from the moment in which it is handed over.
-    running: Mutex<Option<Noted>>,
-    /// True if the current task has put the thread on the idle list already. Only the thread itself uses it: the next task
-    /// may have been handed to it meanwhile.
-    is_at_rest: AtomicBool,
-    thread: OnceLock<ThreadId>,
+    /// The worker's next task. One slot is enough, because only idle workers are given tasks.
+    next_task: Oneshot<Task>,
+    /// Describes the assigned task, or is `None` if the worker is idle. It is updated together
+    /// with the idle list, so a task counts as running as soon as it is assigned.
+    task_info: Mutex<Option<TaskInfo>>,
+    /// Whether the current task has already called [`Worker::mark_idle`]. Only the worker's own
+    /// thread uses it. `task_info` cannot serve this purpose, because the next task may already
+    /// have been assigned.
+    is_marked_idle: AtomicBool,
+    thread_id: OnceLock<ThreadId>,
 }
 
 struct Task {
     name: TaskName,
-    started_at: Option<&'static Location<'static>>,
-    run: Run,
+    spawn_location: Option<&'static Location<'static>>,
+    body: TaskBody,
 }
 
-/// What is noted of a task that runs.
+type TaskBody = Box<dyn FnOnce(&Arc<Worker>) + Send>;
+
+/// The details of an assigned task that [`running`] reports.
 #[derive(Clone)]
-struct Noted {
+struct TaskInfo {
     name: TaskName,
-    since: Instant,
-    started_at: Option<&'static Location<'static>>,
+    assigned_at: Instant,
+    spawn_location: Option<&'static Location<'static>>,
 }
 
-type Run = Box<dyn FnOnce(&Arc<Worker>) + Send>;
-
-thread_local! {
-    static CURRENT: RefCell<Option<TaskName>> = const { RefCell::new(None) };
-}
-
-/// Runs `f` on another thread, as Go's `go f()` does. The thread comes from a pool and returns to it.
+/// Runs `f` on a thread from a pool, like Go's `go f()`.
 ///
-/// `name` says whose thread it is and what it is for ("server 2: applier"). Messages about panics, deadlocks and threads
-/// that did not end use it; see [`TaskName`].
+/// `name` should identify the server and the purpose of the task, as in `"server 2: applier"`. It
+/// appears in messages about panics, deadlocks and leaked threads. See [`TaskName`].
 ///
 /// # Panics
-/// As in a goroutine, a panic in `f` ends the process with exit code 2, after a message with the name. So does a limit of the system on
-/// threads; the message says how many run, and what the limit is.
+///
+/// If `f` panics, the process prints a message and exits with code 2, as it does when a goroutine
+/// panics. It also exits if the operating system cannot start another thread. That message shows
+/// how many threads are running and which limit applies.
 #[track_caller]
 pub fn go(name: impl Into<TaskName>, f: impl FnOnce() + Send + 'static) {
-    let started_at = Some(Location::caller());
-    hand_over(Task {
+    spawn_task(Task {
         name: name.into(),
-        started_at,
-        run: Box::new(|_| f()),
+        spawn_location: Some(Location::caller()),
+        body: Box::new(|_| f()),
     });
 }
 
-/// The name of the task that the calling thread is running. None if the thread is not one of the pool.
-pub fn current_task() -> Option<TaskName> {
-    // `CURRENT` may be gone: a destructor may log a line, and ask for the task, while its thread is ending.
-    CURRENT
-        .try_with(|name| name.borrow().clone())
-        .ok()
-        .flatten()
-}
-
-/// A task that is running on the pool.
-pub struct Running {
-    /// The name of the task.
-    pub name: TaskName,
-    /// The time since the task was handed to its thread.
-    pub elapsed: Duration,
-    /// The thread that runs the task. None for a moment after the thread's start.
-    pub thread: Option<ThreadId>,
-    /// The number of that thread in the pool. The thread's name is "labrpc-" and this number.
-    pub worker: usize,
-    /// The call of [`go`] that started the task. None for a handler.
-    pub started_at: Option<&'static Location<'static>>,
-}
-
-/// The tasks that are running on the pool. Tasks that still run when a test has killed its servers and cleaned up its
-/// network were leaked.
-pub fn running() -> Vec<Running> {
-    let workers = POOL.lock().workers.clone();
-    let task = |(index, worker): (usize, &Arc<Worker>)| {
-        let Noted {
-            name,
-            since,
-            started_at,
-        } = worker.running.lock().clone()?;
-        let thread = worker.thread.get().copied();
-        Some(Running {
-            name,
-            elapsed: since.elapsed(),
-            thread,
-            worker: index + 1,
-            started_at,
-        })
-    };
-    workers.iter().enumerate().filter_map(task).collect()
-}
-
-/// The number of threads of the pool that wait for a task.
-pub fn idle_threads() -> usize {
-    POOL.lock().idle.len()
-}
-
-/// Runs a handler. It may call [`Worker::rest`] before its last step, if that step does not block.
-pub(crate) fn start(name: TaskName, run: impl FnOnce(&Arc<Worker>) + Send + 'static) {
-    hand_over(Task {
+/// Runs an RPC handler on a pool thread. `body` may call [`Worker::mark_idle`] before its last
+/// step, provided that this step does not block.
+pub(crate) fn spawn_handler(name: TaskName, body: impl FnOnce(&Arc<Worker>) + Send + 'static) {
+    spawn_task(Task {
         name,
-        started_at: None,
-        run: Box::new(run),
+        spawn_location: None,
+        body: Box::new(body),
     });
 }
 
-/// Tells how many threads this process can have now. If there are fewer later, the message says that others have taken them.
-pub fn limit_threads(most: usize) {
-    POOL.lock().told = Some(most);
-}
+/// Assigns a task to an idle worker, or starts a new worker for it.
+fn spawn_task(task: Task) {
+    let mut pool = THREAD_POOL.lock();
+    if let Some(worker) = pool.idle.pop() {
+        worker.set_task_info(&task);
+        drop(pool);
+        worker.next_task.send(task);
+        return;
+    }
 
-/// None: no task waits for a thread. Each gets one, or the process ends.
-pub fn shortage() -> Option<String> {
-    None
-}
-
-/// Hands a task to an idle thread, or to a new one.
-fn hand_over(task: Task) {
-    let mut pool = POOL.lock();
-    let idle = pool.idle.pop();
-    let is_new = idle.is_none();
-    let worker = idle.unwrap_or_else(|| {
-        let (running, is_at_rest, thread) =
-            (Mutex::new(None), AtomicBool::new(false), OnceLock::new());
-        let worker = Arc::new(Worker {
-            tasks: Handover::new(),
-            running,
-            is_at_rest,
-            thread,
-        });
-        pool.workers.push(worker.clone());
-        worker
-    });
-    let number = pool.workers.len();
-    worker.note(&task);
+    let worker = Arc::new(Worker::new());
+    pool.workers.push(worker.clone());
+    let worker_number = pool.workers.len();
+    worker.set_task_info(&task);
     drop(pool);
-    let name = is_new.then(|| task.name.clone());
-    worker.tasks.put(task);
-    let Some(name) = name else { return };
-    let builder = std::thread::Builder::new()
-        .name(format!("labrpc-{number}"))
-        .stack_size(STACK);
-    if let Err(e) = builder.spawn(move || worker.work()) {
-        fatal(&format!(
-            "cannot start a thread for \"{name}\": {e}. {}",
+    let task_name = task.name.clone();
+    worker.next_task.send(task);
+    let spawned = std::thread::Builder::new()
+        .name(format!("labrpc-{worker_number}"))
+        .stack_size(WORKER_STACK_BYTES)
+        .spawn(move || worker.run_tasks());
+    if let Err(e) = spawned {
+        exit_with_error(&format!(
+            "cannot start a thread for \"{task_name}\": {e}. {}",
             thread_census()
         ));
     }
 }
 
 impl Worker {
-    /// Runs tasks for ever.
-    fn work(self: Arc<Worker>) {
-        self.thread.get_or_init(|| std::thread::current().id());
-        loop {
-            let Task { name, run, .. } = self.tasks.take();
-            self.is_at_rest.store(false, Ordering::Relaxed);
-            CURRENT.set(Some(name.clone()));
-            if let Err(panic) = catch_unwind(AssertUnwindSafe(|| run(&self))) {
-                fatal(&format!("{name} panicked: {}", panic_message(&*panic)));
-            }
-            CURRENT.set(None);
-            self.rest();
+    fn new() -> Worker {
+        Worker {
+            next_task: Oneshot::new(),
+            task_info: Mutex::new(None),
+            is_marked_idle: AtomicBool::new(false),
+            thread_id: OnceLock::new(),
         }
     }
 
-    /// Puts the thread on the idle list, unless it is there already. A handler's task calls this before it hands over the
-    /// reply: the caller's next RPC then finds this thread at the top of the list, and still awake.
-    pub(crate) fn rest(self: &Arc<Worker>) {
-        if !self.is_at_rest.swap(true, Ordering::Relaxed) {
-            let mut pool = POOL.lock();
-            *self.running.lock() = None;
+    /// Runs the tasks assigned to this worker, forever.
+    fn run_tasks(self: Arc<Worker>) {
+        self.thread_id.get_or_init(|| std::thread::current().id());
+        loop {
+            let Task { name, body, .. } = self.next_task.recv();
+            self.is_marked_idle.store(false, Ordering::Relaxed);
+            CURRENT_TASK.set(Some(name.clone()));
+            if let Err(payload) = catch_unwind(AssertUnwindSafe(|| body(&self))) {
+                exit_with_error(&format!("{name} panicked: {}", panic_message(&*payload)));
+            }
+            CURRENT_TASK.set(None);
+            self.mark_idle();
+        }
+    }
+
+    /// Puts this worker on the idle list, unless the current task has already done so.
+    ///
+    /// A handler's task calls this just before it passes the reply to the caller. The caller's next
+    /// RPC then finds this worker on top of the list and still awake.
+    pub(crate) fn mark_idle(self: &Arc<Worker>) {
+        if !self.is_marked_idle.swap(true, Ordering::Relaxed) {
+            let mut pool = THREAD_POOL.lock();
+            *self.task_info.lock() = None;
             pool.idle.push(self.clone());
         }
     }
 
-    fn note(&self, task: &Task) {
-        let Task {
-            name, started_at, ..
-        } = task;
-        *self.running.lock() = Some(Noted {
-            name: name.clone(),
-            since: Instant::now(),
-            started_at: *started_at,
+    fn set_task_info(&self, task: &Task) {
+        *self.task_info.lock() = Some(TaskInfo {
+            name: task.name.clone(),
+            assigned_at: Instant::now(),
+            spawn_location: task.spawn_location,
         });
     }
 }
 
-/// Prints why the process cannot go on, and ends it as Go ends a process in which a goroutine panicked.
-///
-/// Writes to the real standard error: a test's output by `eprintln!` is captured, and would be lost here.
-fn fatal(message: &str) -> ! {
-    use std::io::Write;
-    // Ignore the error: if standard error is closed, the message cannot be printed at all.
+/// Prints a fatal error and terminates the process, as Go does when a goroutine panics.
+fn exit_with_error(message: &str) -> ! {
+    // libtest captures `eprintln!`, and would lose the message when the process exits. If the write
+    // fails, there is no other way to report the error.
     let _ = writeln!(std::io::stderr(), "fatal: {message}");
-    std::process::exit(if others_have_threads() {
+    let exit_code = if others_have_threads() {
         OTHERS_HAVE_THREADS_CODE
     } else {
-        2
-    });
+        PANIC_EXIT_CODE
+    };
+    std::process::exit(exit_code);
 }
 
-fn panic_message(panic: &(dyn Any + Send)) -> &str {
-    let text = panic.downcast_ref::<&str>().copied();
-    text.or_else(|| panic.downcast_ref::<String>().map(String::as_str))
-        .unwrap_or("(no message)")
+fn panic_message(payload: &(dyn Any + Send)) -> &str {
+    if let Some(message) = payload.downcast_ref::<&str>() {
+        message
+    } else if let Some(message) = payload.downcast_ref::<String>() {
+        message
+    } else {
+        "(no message)"
+    }
 }
 
-/// The number of threads, their limit, and what labrpc's threads are doing: the end of a message that no thread can be
-/// started.
+/// Returns the name of the task that the calling thread is running, or `None` if it is not a pool
+/// thread.
+pub fn current_task() -> Option<TaskName> {
+    // The thread-local may already be destroyed. That happens if another destructor logs a line,
+    // and so asks for the task's name, while the thread is exiting.
+    CURRENT_TASK
+        .try_with(|name| name.borrow().clone())
+        .ok()
+        .flatten()
+}
+
+/// A task that is running on the thread pool, as returned by [`running`].
+pub struct Running {
+    /// The name of the task.
+    pub name: TaskName,
+    /// The time since the task was assigned to its thread.
+    pub elapsed: Duration,
+    /// The thread that runs the task, or `None` if that thread is still starting.
+    pub thread: Option<ThreadId>,
+    /// The thread's number in the pool, counting from 1. The thread is named `labrpc-<number>`.
+    pub worker: usize,
+    /// The source location of the [`go`] call that started the task, or `None` for an RPC handler.
+    pub started_at: Option<&'static Location<'static>>,
+}
+
+/// Lists the tasks that are running on the thread pool.
+///
+/// A task has leaked if it is still running after a test has killed its servers and shut down its
+/// network.
+pub fn running() -> Vec<Running> {
+    let workers = THREAD_POOL.lock().workers.clone();
+    let mut tasks = Vec::new();
+    for (index, worker) in workers.iter().enumerate() {
+        let Some(info) = worker.task_info.lock().clone() else {
+            continue;
+        };
+        tasks.push(Running {
+            name: info.name,
+            thread: worker.thread_id.get().copied(),
+            elapsed: info.assigned_at.elapsed(),
+            worker: index + 1,
+            started_at: info.spawn_location,
+        });
+    }
+    tasks
+}
+
+/// Returns the number of pool threads that are waiting for a task.
+pub fn idle_threads() -> usize {
+    THREAD_POOL.lock().idle.len()
+}
+
+/// Returns an explanation to append to a "cannot start a thread" error. It gives the number of
+/// threads, the limit that applies, some advice, and the tasks that are running on the pool.
 pub fn thread_census() -> String {
     let mut counts: BTreeMap<String, usize> = BTreeMap::new();
-    running()
-        .iter()
-        .for_each(|task| *counts.entry(task.name.to_string()).or_default() += 1);
-    let names = counts.into_iter().map(|(name, n)| {
-        if n > 1 {
-            format!("{name} ({n} times)")
+    for task in running() {
+        *counts.entry(task.name.to_string()).or_default() += 1;
+    }
+    let mut tasks = Vec::new();
+    for (name, count) in counts {
+        if count > 1 {
+            tasks.push(format!("{name} ({count} times)"));
         } else {
-            name
+            tasks.push(name);
         }
-    });
-    let names: Vec<String> = names.collect();
-    let told = POOL.lock().told;
+    }
     format!(
-        "{} Start fewer threads, end those of killed servers, raise the limit, or simulate the test (LAB_SIM=1): there, threads are free. \
-         Running on labrpc's threads: {}",
-        shortage::threads_in_words(told),
-        names.join("; ")
+        "{} Start fewer threads, make those of killed servers exit, or raise the limit. Simulated \
+         tests (LAB_SIM=1) are not affected by the limit. Running on labrpc's threads: {}",
+        explain_spawn_failure(),
+        tasks.join("; ")
     )
 }

@@ -1,12 +1,17 @@
-//! The names of the tasks that run on the pool of threads. This is the only place that parses "server 2: ticker".
+//! The names of the tasks that run on the thread pool.
+//!
+//! Use [`TaskName`] to take apart a name such as "server 2: ticker", instead of parsing it again.
 
 use std::borrow::Cow;
 use std::fmt;
 use std::sync::Arc;
 
-/// The name of a task that runs on a thread of [`go`](crate::go())'s pool.
+/// The name of a task on the thread pool, which is either an RPC handler or a closure passed to
+/// [`go`](crate::go()).
 ///
-/// A name is made from a text, and displays as that text:
+/// Any string converts to a name, which displays as that same string. A string of the form
+/// `"server N: purpose"` also associates the task with that server.
+///
 /// ```
 /// use labrpc::TaskName;
 ///
@@ -21,40 +26,45 @@ use std::sync::Arc;
 /// ```
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum TaskName {
-    /// The network runs a handler: "server 2: Raft.AppendEntries handler".
+    /// An RPC handler. It displays as `"server 2: Raft.AppendEntries handler"`.
     Handler {
         /// The server's name on the network.
         server: Arc<str>,
-        /// The handler that was called: "Raft.AppendEntries".
+        /// The service and method that were called, such as `"Raft.AppendEntries"`.
         svc_meth: Arc<str>,
     },
-    /// The name given to [`go`](crate::go()) is of the form "server N: purpose".
+    /// A task started by [`go`](crate::go()) with a name of the form `"server N: purpose"`.
     OfServer {
         /// The server's number.
         server: usize,
-        /// What the task does for the server: "ticker".
+        /// The part of the name after the colon, such as `"ticker"`.
         purpose: String,
     },
-    /// Any other name given to [`go`](crate::go()).
+    /// A task started by [`go`](crate::go()) with any other name.
     Other(String),
 }
 
 impl TaskName {
-    /// The number of the server that the task works for. None if it works for no server, and if the server's name is not a
-    /// number.
+    /// Returns the number of the server that this task belongs to. Returns `None` if it belongs to
+    /// no server, or if the server's name is not a number.
     pub fn server(&self) -> Option<usize> {
         match self {
-            TaskName::Handler { server, .. } => number(server),
+            TaskName::Handler { server, .. } => parse_server_number(server),
             TaskName::OfServer { server, .. } => Some(*server),
             TaskName::Other(_) => None,
         }
     }
 }
 
-/// The number that `text` is. None for "02" and "+2", which would not display as they were written.
-fn number(text: &str) -> Option<usize> {
-    let is_number = text == "0" || text.starts_with(|first| matches!(first, '1'..='9'));
-    if is_number { text.parse().ok() } else { None }
+/// Parses a server number. Rejects forms such as "02" and "+2", because the name would then display
+/// differently from how it was written.
+fn parse_server_number(text: &str) -> Option<usize> {
+    let is_canonical = text == "0" || text.starts_with(|first| matches!(first, '1'..='9'));
+    if is_canonical {
+        text.parse().ok()
+    } else {
+        None
+    }
 }
 
 impl From<&str> for TaskName {
@@ -83,20 +93,19 @@ impl From<Cow<'_, str>> for TaskName {
 
 impl From<String> for TaskName {
     fn from(mut name: String) -> TaskName {
-        let parts = name
-            .strip_prefix("server ")
-            .and_then(|rest| rest.split_once(": "));
-        let parts = parts.and_then(|(server, purpose)| Some((number(server)?, purpose.len())));
-        match parts {
-            Some((server, length)) => {
-                name.drain(..name.len() - length);
-                TaskName::OfServer {
-                    server,
-                    purpose: name,
-                }
-            }
-            None => TaskName::Other(name),
+        if let Some(rest) = name.strip_prefix("server ")
+            && let Some((server, purpose)) = rest.split_once(": ")
+            && let Some(server) = parse_server_number(server)
+        {
+            // Strip the prefix in place, to reuse the allocation.
+            let prefix_len = name.len() - purpose.len();
+            name.drain(..prefix_len);
+            return TaskName::OfServer {
+                server,
+                purpose: name,
+            };
         }
+        TaskName::Other(name)
     }
 }
 
@@ -126,7 +135,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_convention_names_the_server() {
+    fn only_names_of_the_form_server_n_purpose_have_a_server() {
         for (text, server) in [
             ("server 2: ticker", Some(2)),
             ("server 0: asks 1: for a vote", Some(0)),
@@ -150,19 +159,19 @@ mod tests {
     }
 
     #[test]
-    fn a_name_can_be_any_text() {
+    fn all_string_types_convert_to_the_same_name() {
         let name = String::from("server 2: ticker");
-        for same in [
+        for converted in [
             TaskName::from(&name),
             Cow::from(&name).into(),
             name.clone().into_boxed_str().into(),
         ] {
-            assert_eq!(same, name.as_str().into());
+            assert_eq!(converted, name.as_str().into());
         }
     }
 
     #[test]
-    fn a_handlers_server_may_have_any_name() {
+    fn a_handler_has_a_server_number_only_if_the_server_name_is_numeric() {
         for (server, number) in [("2", Some(2)), ("s", None), ("02", None)] {
             let name = TaskName::Handler {
                 server: server.into(),

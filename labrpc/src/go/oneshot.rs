@@ -1,0 +1,109 @@
+//! A channel with room for one value. One carries each task to its pool thread, and another carries
+//! each reply to its caller.
+//!
+//! A crossbeam channel would work, but it calls `yield_now` a few times before it parks a thread.
+//! On a busy machine, each yield lets every other runnable process go first, whereas a thread that
+//! is woken from parking runs ahead of them. Yielding makes RPCs several times slower there.
+
+use parking_lot::{Condvar, Mutex};
+use std::cell::Cell;
+use std::hint::spin_loop;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::{Duration, Instant};
+
+/// How long a receiver spins before it parks. At 5 µs, back-to-back RPCs are often several times
+/// slower.
+const MAX_SPIN_TIME: Duration = Duration::from_micros(20);
+
+/// A thread stops spinning after it has had to park this many times in a row. Either its RPCs are
+/// rare, or the sender is waiting for the same core.
+const MAX_FAILED_SPINS: u32 = 2;
+
+/// A thread that has stopped spinning tries it again after parking this many times in a row.
+const PARKS_BETWEEN_SPIN_RETRIES: u32 = 1024;
+
+thread_local! {
+    /// How many times in a row this thread has had to park to receive a value.
+    static CONSECUTIVE_PARKS: Cell<u32> = const { Cell::new(0) };
+}
+
+/// A channel that holds at most one value. It can be reused once that value has been received.
+pub(crate) struct Oneshot<T> {
+    /// A copy of `slot.is_some()`, so that the receiver can spin without taking the lock.
+    is_full: AtomicBool,
+    slot: Mutex<Option<T>>,
+    filled: Condvar,
+}
+
+impl<T> Oneshot<T> {
+    pub(crate) fn new() -> Oneshot<T> {
+        Oneshot {
+            is_full: AtomicBool::new(false),
+            slot: Mutex::new(None),
+            filled: Condvar::new(),
+        }
+    }
+
+    /// Stores a value and wakes the receiver. The channel must be empty.
+    pub(crate) fn send(&self, value: T) {
+        let previous = self.slot.lock().replace(value);
+        debug_assert!(previous.is_none(), "the previous value was not received");
+        self.is_full.store(true, Ordering::Release);
+        self.filled.notify_one();
+    }
+
+    /// Waits for a value and takes it out of the channel.
+    pub(crate) fn recv(&self) -> T {
+        self.spin_until_full();
+        let mut slot = self.slot.lock();
+        loop {
+            if let Some(value) = slot.take() {
+                self.is_full.store(false, Ordering::Release);
+                return value;
+            }
+            self.filled.wait(&mut slot);
+        }
+    }
+
+    /// Spins briefly until a value arrives, unless spinning has not paid off recently.
+    fn spin_until_full(&self) {
+        let parks = CONSECUTIVE_PARKS.get();
+        if parks % PARKS_BETWEEN_SPIN_RETRIES < MAX_FAILED_SPINS {
+            let started = Instant::now();
+            while !self.is_full.load(Ordering::Acquire) && started.elapsed() < MAX_SPIN_TIME {
+                spin_loop();
+            }
+        }
+        if self.is_full.load(Ordering::Acquire) {
+            CONSECUTIVE_PARKS.set(0);
+        } else {
+            CONSECUTIVE_PARKS.set(parks.wrapping_add(1));
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn values_arrive_once_and_in_order() {
+        let requests = Oneshot::new();
+        let replies = Oneshot::new();
+        std::thread::scope(|scope| {
+            scope.spawn(|| {
+                for _ in 0..10_000 {
+                    replies.send(requests.recv() + 1);
+                }
+            });
+            for n in 0..10_000 {
+                // Occasionally give the other thread time to park.
+                if n % 1000 == 0 {
+                    std::thread::sleep(Duration::from_millis(1));
+                }
+                requests.send(n);
+                assert_eq!(replies.recv(), n + 1);
+            }
+        });
+    }
+}

@@ -1,0 +1,382 @@
+//! The life of an RPC. It follows the steps of `ProcessReq` in `labrpc.go`, in the same order.
+//!
+//! Go runs `ProcessReq` on one goroutine per RPC, which sleeps while a message is in flight. Here
+//! no thread sleeps on behalf of an RPC, so the steps are split across three functions:
+//!
+//! 1. [`process_request`] sends the request, on the caller's thread.
+//! 2. [`Call::run_handler`] runs the handler on a pool thread.
+//! 3. [`Call::send_reply`] sends the reply, on the same pool thread.
+//!
+//! Wherever Go would sleep, the network's timer schedules the next step instead.
+
+use crate::distributions;
+use crate::faults::{Departure, DepartureHook, Fate, FateCallback, Latency};
+use crate::go::{self, TaskName, Worker};
+use crate::observer::{Failure, Request, RpcReporter, Step};
+use crate::timer::{PendingOperation, Timer};
+use crate::wiring::{Endpoint, EndpointInfo, TargetServer, Wiring};
+use parking_lot::Mutex;
+use std::fmt;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock};
+use std::thread::sleep;
+use std::time::Duration;
+
+/// The state that a network shares with its endpoints and with the RPCs in flight.
+pub(crate) struct NetworkState {
+    pub(crate) wiring: Mutex<Wiring>,
+    pub(crate) timer: Timer<Call>,
+    /// A copy of `latency.stalls.is_some()`, so that networks without stalls can skip the lock.
+    pub(crate) has_stalls: AtomicBool,
+    pub(crate) departure_hook: DepartureHook,
+    /// Set only if the test intercepts individual messages.
+    pub(crate) fate_callback: OnceLock<Box<FateCallback>>,
+}
+
+impl NetworkState {
+    pub(crate) fn new() -> NetworkState {
+        NetworkState {
+            wiring: Mutex::new(Wiring::new()),
+            timer: Timer::new(),
+            has_stalls: AtomicBool::new(false),
+            departure_hook: DepartureHook::default(),
+            fate_callback: OnceLock::new(),
+        }
+    }
+
+    /// Stalls the calling thread at random, as configured by [`Latency::stalls`].
+    pub(crate) fn maybe_stall(&self) {
+        if self.has_stalls.load(Ordering::Relaxed) {
+            let stall = self.wiring.lock().latency.sample_stall(&mut rand::rng());
+            if let Some(stall) = stall {
+                sleep(stall);
+            }
+        }
+    }
+}
+
+/// Passes the encoded reply to the caller, or `None` if the RPC failed. It must not block.
+pub(crate) type ReplyCallback = Box<dyn FnOnce(Option<Vec<u8>>) + Send>;
+
+/// An RPC in flight.
+pub(crate) struct Call {
+    net: Arc<NetworkState>,
+    endpoint: Arc<Endpoint>,
+    /// The server that will handle the request, or `None` if no server is reachable.
+    target: Option<TargetServer>,
+    reliable: bool,
+    long_reordering: bool,
+    latency: Latency,
+    reporter: RpcReporter,
+    /// Whether the reply has been sent. From then on, it arrives even if the endpoint is disabled
+    /// or the server is deleted.
+    is_reply_sent: AtomicBool,
+    /// Becomes `None` when the call completes.
+    on_reply: Mutex<Option<ReplyCallback>>,
+}
+
+/// Starts an RPC by sending its request.
+///
+/// The target server and the network's settings are read once, here, and apply to the whole RPC.
+pub(crate) fn process_request(
+    net: &Arc<NetworkState>,
+    endpoint: Arc<Endpoint>,
+    svc_meth: &str,
+    args: Vec<u8>,
+    on_reply: ReplyCallback,
+) {
+    let Some(info) = Wiring::read_end_info(&net.wiring, &endpoint) else {
+        on_reply(None);
+        return;
+    };
+    endpoint.sent_count.fetch_add(1, Ordering::Relaxed);
+    let long_delays = info.long_delays;
+    let reporter = RpcReporter::start(Request {
+        end: &endpoint.name,
+        server: info.server_name.as_deref(),
+        svc_meth,
+        args: &args,
+    });
+    let call = Arc::new(Call::new(net.clone(), endpoint, info, reporter, on_reply));
+    let rng = &mut rand::rng();
+
+    let Some(target) = &call.target else {
+        // No server is reachable, so simulate a timeout.
+        let failure = if call.endpoint.enabled.load(Ordering::SeqCst) {
+            Failure::NoServer
+        } else {
+            Failure::Disconnected
+        };
+        reporter.report(Step::Fails(failure));
+        let timeout = distributions::sample_timeout(rng, long_delays);
+        log::trace!(
+            "{svc_meth} to an unreachable server, for {timeout:?}: {}",
+            Digest(&args)
+        );
+        call.finish_after(timeout, None);
+        return;
+    };
+
+    // An unreliable network delays the request briefly, and may lose it.
+    let base_delay = (!call.reliable).then(|| distributions::sample_request_delay(rng));
+    let fate = if !call.reliable && distributions::sample_message_loss(rng) {
+        Fate::Lost
+    } else {
+        call.choose_fate(MessageKind::Request)
+    };
+    let is_lost = fate == Fate::Lost;
+    if is_lost {
+        reporter.report(Step::Fails(Failure::RequestLost));
+    }
+    // The departure hook must run before the handler starts. If the hook crashes the sender, the
+    // request still arrives but no reply returns, however fast the handler is.
+    let delay = fate.extend_delay(call.depart(MessageKind::Request, base_delay));
+    log::trace!(
+        "{svc_meth} to server {}, for {:?}: {}{}",
+        target.name,
+        delay.unwrap_or_default(),
+        Digest(&args),
+        if is_lost { "; lost" } else { "" }
+    );
+
+    if is_lost {
+        call.finish_after(delay.unwrap_or_default(), None);
+    } else if let Some(delay) = delay {
+        let request = DelayedRequest {
+            svc_meth: svc_meth.into(),
+            args,
+        };
+        if matches!(fate, Fate::GivenUp(_)) {
+            reporter.report(Step::Fails(Failure::CutOff));
+            let timeout = distributions::sample_timeout(rng, false).min(delay);
+            call.clone().finish_after(timeout, None);
+        }
+        net.timer
+            .schedule(delay, call, CallEvent::Deliver(Box::new(request)));
+    } else {
+        call.run_handler(svc_meth.into(), args);
+    }
+}
+
+impl Call {
+    fn new(
+        net: Arc<NetworkState>,
+        endpoint: Arc<Endpoint>,
+        info: EndpointInfo,
+        reporter: RpcReporter,
+        on_reply: ReplyCallback,
+    ) -> Call {
+        Call {
+            net,
+            endpoint,
+            target: info.target,
+            reliable: info.reliable,
+            long_reordering: info.long_reordering,
+            latency: info.latency,
+            reporter,
+            is_reply_sent: AtomicBool::new(false),
+            on_reply: Mutex::new(Some(on_reply)),
+        }
+    }
+
+    /// Runs the handler on a pool thread. Meanwhile, the timer checks every 100 ms whether the
+    /// server is still reachable, and fails the call if it is not.
+    fn run_handler(self: Arc<Call>, svc_meth: Arc<str>, args: Vec<u8>) {
+        if !self.net.timer.start_polling(&self) {
+            return;
+        }
+        let name = TaskName::Handler {
+            server: self.target().name.clone(),
+            svc_meth: svc_meth.clone(),
+        };
+        let call = self.clone();
+        go::spawn_handler(name, move |worker| {
+            call.net.maybe_stall();
+            call.reporter.report(Step::Arrives);
+            let reply = call.target().server.dispatch(&svc_meth, &args);
+            call.reporter.report(Step::Answers(&reply));
+            call.net.maybe_stall();
+            call.send_reply(&svc_meth, reply, worker);
+        });
+    }
+
+    /// Sends the handler's reply. `worker` is the current thread. It is marked idle before the
+    /// caller is woken, so that the caller's next RPC can reuse it.
+    fn send_reply(self: Arc<Call>, svc_meth: &str, reply: Vec<u8>, worker: &Arc<Worker>) {
+        let rng = &mut rand::rng();
+        let server = &self.target().name;
+        let is_server_dead = self.is_server_dead();
+        let fate = if is_server_dead || (!self.reliable && distributions::sample_message_loss(rng))
+        {
+            Fate::Lost
+        } else {
+            self.choose_fate(MessageKind::Reply)
+        };
+        if fate == Fate::Lost {
+            let (failure, outcome) = if is_server_dead {
+                (Failure::CutOff, "disconnected")
+            } else {
+                (Failure::ReplyLost, "lost")
+            };
+            self.reporter.report(Step::Fails(failure));
+            log::trace!(
+                "{svc_meth} from server {server}: {}; {outcome}",
+                Digest(&reply)
+            );
+            worker.mark_idle();
+            self.finish(None);
+            return;
+        }
+
+        // The delay is sampled even if reordering is off. Skipping that would change the sequence
+        // of random numbers, and with it the run that each simulation seed produces.
+        let reordering_delay =
+            distributions::sample_reordering_delay(rng).filter(|_| self.long_reordering);
+        self.is_reply_sent.store(true, Ordering::SeqCst);
+        if reordering_delay.is_some() {
+            self.reporter.report(Step::IsHeldBack);
+        }
+        let delay = fate.extend_delay(self.depart(MessageKind::Reply, reordering_delay));
+        log::trace!(
+            "{svc_meth} from server {server}, for {:?}: {}",
+            delay.unwrap_or_default(),
+            Digest(&reply)
+        );
+        match delay {
+            Some(delay) => self.finish_after(delay, Some(reply)),
+            None => {
+                worker.mark_idle();
+                self.finish(Some(reply));
+            }
+        }
+    }
+
+    /// Asks the test's callback, if there is one, whether to deliver, drop or delay a message.
+    fn choose_fate(&self, kind: MessageKind) -> Fate {
+        match self.net.fate_callback.get() {
+            Some(decide) => decide(&self.endpoint.name, matches!(kind, MessageKind::Reply)),
+            None => Fate::Usual,
+        }
+    }
+
+    /// Runs the departure hook for a message, and returns the message's delay, or `None` if it is
+    /// delivered immediately.
+    ///
+    /// `base_delay` is the delay imposed by an unreliable or reordering network. If there is none,
+    /// the configured latency applies. The endpoint's extra delay is added in either case.
+    fn depart(&self, kind: MessageKind, base_delay: Option<Duration>) -> Option<Duration> {
+        let rng = &mut rand::rng();
+        let delay = base_delay.or_else(|| self.latency.sample_message_delay(rng));
+        let extra_delay = self.endpoint.extra_delay.sample(rng);
+        let departure = match kind {
+            MessageKind::Request => Departure::Request {
+                end: &self.endpoint.name,
+            },
+            MessageKind::Reply => Departure::Reply {
+                server: &self.target().name,
+            },
+        };
+        self.net.departure_hook.call(departure);
+        if extra_delay.is_zero() {
+            delay
+        } else {
+            Some(delay.unwrap_or_default() + extra_delay)
+        }
+    }
+
+    fn target(&self) -> &TargetServer {
+        self.target
+            .as_ref()
+            .expect("a request without a target is never delivered")
+    }
+
+    fn is_server_dead(&self) -> bool {
+        self.net
+            .wiring
+            .lock()
+            .is_server_dead(&self.endpoint, self.target())
+    }
+
+    /// Schedules [`Call::finish`] to run after `delay`.
+    fn finish_after(self: Arc<Call>, delay: Duration, reply: Option<Vec<u8>>) {
+        let net = self.net.clone();
+        net.timer.schedule(delay, self, CallEvent::Finish(reply));
+    }
+
+    /// Passes `reply` to the caller, unless the call has already completed.
+    fn finish(&self, reply: Option<Vec<u8>>) {
+        let on_reply = self.on_reply.lock().take();
+        if let Some(on_reply) = on_reply {
+            self.reporter.report(Step::Ends(reply.is_some()));
+            on_reply(reply);
+        }
+    }
+}
+
+/// Fails the call if it is dropped before it completes, so that the caller does not wait forever.
+impl Drop for Call {
+    fn drop(&mut self) {
+        self.finish(None);
+    }
+}
+
+#[derive(Clone, Copy)]
+enum MessageKind {
+    Request,
+    Reply,
+}
+
+/// A step of a call that the timer runs after a delay.
+pub(crate) enum CallEvent {
+    /// The request reaches its server. It is boxed to keep the entries of the timer's heap small.
+    Deliver(Box<DelayedRequest>),
+    /// The call completes with this reply, or fails if there is none.
+    Finish(Option<Vec<u8>>),
+}
+
+/// A request that is waiting in the timer's queue to be delivered.
+pub(crate) struct DelayedRequest {
+    svc_meth: Arc<str>,
+    args: Vec<u8>,
+}
+
+impl PendingOperation for Call {
+    type Event = CallEvent;
+
+    const POLL_INTERVAL: Duration = Duration::from_millis(100);
+
+    fn handle_event(self: Arc<Call>, event: CallEvent) {
+        match event {
+            CallEvent::Deliver(request) => self.run_handler(request.svc_meth, request.args),
+            CallEvent::Finish(reply) => self.finish(reply),
+        }
+    }
+
+    /// Returns `true` while the caller is waiting for the handler to return.
+    fn needs_polling(&self) -> bool {
+        !self.is_reply_sent.load(Ordering::SeqCst) && self.on_reply.lock().is_some()
+    }
+
+    fn should_abort(&self) -> bool {
+        self.is_server_dead()
+    }
+
+    fn abort(&self) {
+        self.reporter.report(Step::Fails(Failure::CutOff));
+        self.finish(None);
+    }
+}
+
+/// Displays a message in the debug log as its length and a hash of its bytes.
+struct Digest<'a>(&'a [u8]);
+
+impl fmt::Display for Digest<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        // This is the FNV-1a hash.
+        let mut hash: u64 = 0xcbf2_9ce4_8422_2325;
+        for &byte in self.0 {
+            hash = (hash ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3);
+        }
+        write!(f, "{} bytes, {:08x}", self.0.len(), hash as u32)
+    }
+}

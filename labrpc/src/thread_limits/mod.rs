@@ -1,0 +1,14 @@
+//! Diagnostics for a machine that has run out of threads or CPU time. They have nothing to do with
+//! RPCs, so you can skip this module.
+//!
+//! The thread pool uses them to explain why it cannot start a thread. The harness and the grader
+//! use them to avoid blaming a submission for an overloaded machine.
+
+mod cgroup;
+mod spawn_failure;
+
+pub use cgroup::{CgroupLimit, cgroup_limit, throttled_time};
+pub(crate) use spawn_failure::explain_spawn_failure;
+pub use spawn_failure::{
+    OTHERS_HAVE_THEM, OTHERS_HAVE_THREADS_CODE, limit_threads, others_have_threads, shortage,
+};

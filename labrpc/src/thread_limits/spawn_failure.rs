@@ -1,0 +1,170 @@
+//! Explains why the operating system cannot start a thread: how many threads this process has,
+//! which limit it hit, and whether other processes are to blame.
+
+use super::cgroup::cgroup_limit;
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+
+/// The sentence that a spawn failure message contains if other processes used up the thread limit.
+pub const OTHERS_HAVE_THEM: &str = "Other processes of the same user have taken the rest";
+
+/// The exit code of a process that cannot start a thread because other processes used up the limit.
+pub const OTHERS_HAVE_THREADS_CODE: i32 = 75;
+
+/// Other processes are blamed only if this process fell short of its initial allowance by more than
+/// this many threads, because the allowance is an estimate.
+const THREAD_ALLOWANCE_TOLERANCE: usize = 10;
+
+/// A stack size that very few threads exceed. If less address space than this is left, a spawn
+/// failure is attributed to the memory limit.
+const LARGE_STACK_BYTES: usize = 8 << 20;
+
+/// The number of threads that this process could have had when its test began, or 0 if unknown.
+static INITIAL_THREAD_ALLOWANCE: AtomicUsize = AtomicUsize::new(0);
+
+/// Whether a spawn failure has been blamed on other processes.
+static BLAMED_OTHER_PROCESSES: AtomicBool = AtomicBool::new(false);
+
+/// Records how many threads this process could have right now. Despite its name, it does not
+/// enforce a limit.
+///
+/// If starting a thread later fails well below this number, the error blames other processes.
+pub fn limit_threads(allowance: usize) {
+    INITIAL_THREAD_ALLOWANCE.store(allowance, Ordering::Relaxed);
+}
+
+/// Always returns `None`. It exists only so that programs that call it still compile.
+pub fn shortage() -> Option<String> {
+    None
+}
+
+/// Returns whether this process has reported that it could not start a thread because other
+/// processes of the same user had used up the limit.
+pub fn others_have_threads() -> bool {
+    BLAMED_OTHER_PROCESSES.load(Ordering::Relaxed)
+}
+
+/// Describes how many threads this process has and which limit prevents it from starting more.
+///
+/// If other processes are to blame, the text says so, and [`others_have_threads`] returns `true`
+/// from then on.
+pub(crate) fn explain_spawn_failure() -> String {
+    let Some(threads) = process_thread_count() else {
+        return "The number of threads and their limit are only available on Linux.".to_string();
+    };
+    let limit = ResourceLimits::read().describe_exceeded_limit();
+    let mut message = format!("This process has {threads} threads; {limit}.");
+    let allowance = INITIAL_THREAD_ALLOWANCE.load(Ordering::Relaxed);
+    if threads.saturating_add(THREAD_ALLOWANCE_TOLERANCE) < allowance {
+        BLAMED_OTHER_PROCESSES.store(true, Ordering::Relaxed);
+        message +=
+            &format!(" There was room for {allowance} when the test began. {OTHERS_HAVE_THEM}.");
+    }
+    message
+}
+
+/// Returns the number of threads in this process, including those outside the pool. Returns `None`
+/// on systems without `/proc`.
+fn process_thread_count() -> Option<usize> {
+    read_proc_field("/proc/self/status", "Threads:")?
+        .parse()
+        .ok()
+}
+
+/// The limits that can prevent this process from starting a thread.
+struct ResourceLimits {
+    used_address_bytes: Option<usize>,
+    /// The value of `ulimit -v`, or `None` if it is unlimited or unknown.
+    max_address_bytes: Option<usize>,
+    /// The value of `ulimit -u` as text, because it may be "unlimited" or "unknown".
+    max_user_threads: String,
+    /// The cgroup's thread limit, if it is lower than the user's.
+    max_cgroup_threads: Option<u64>,
+}
+
+impl ResourceLimits {
+    fn read() -> ResourceLimits {
+        let used_address_kib: Option<usize> =
+            read_proc_field("/proc/self/status", "VmSize:").and_then(|kib| kib.parse().ok());
+        let max_address_bytes = read_proc_field("/proc/self/limits", "Max address space")
+            .and_then(|bytes| bytes.parse().ok());
+        let max_user_threads = read_proc_field("/proc/self/limits", "Max processes")
+            .unwrap_or_else(|| "unknown".to_string());
+        // The per-user limit does not apply to root.
+        let is_root = read_proc_field("/proc/self/status", "Uid:").is_some_and(|uid| uid == "0");
+        let effective_user_limit = match max_user_threads.parse() {
+            Ok(limit) if !is_root => limit,
+            _ => u64::MAX,
+        };
+        let max_cgroup_threads = cgroup_limit()
+            .map(|limit| limit.most)
+            .filter(|limit| *limit < effective_user_limit);
+        ResourceLimits {
+            used_address_bytes: used_address_kib.map(|kib| kib << 10),
+            max_address_bytes,
+            max_user_threads,
+            max_cgroup_threads,
+        }
+    }
+
+    /// Describes the limit that most likely caused a spawn failure.
+    fn describe_exceeded_limit(&self) -> String {
+        if let (Some(used), Some(max)) = (self.used_address_bytes, self.max_address_bytes)
+            && used + LARGE_STACK_BYTES > max
+        {
+            format!(
+                "it uses {} KiB of its {} KiB of address space (ulimit -v), which leaves no room \
+                 for another thread's stack",
+                used >> 10,
+                max >> 10
+            )
+        } else if let Some(max) = self.max_cgroup_threads {
+            format!(
+                "the limit for all processes and threads in this container or service is {max} \
+                 (the cgroup's pids.max, set by `docker run --pids-limit` or systemd's TasksMax=)"
+            )
+        } else {
+            format!(
+                "the limit for all of this user's processes and threads is {} (ulimit -u)",
+                self.max_user_threads
+            )
+        }
+    }
+}
+
+/// Returns the first word after `label` on the first line of a `/proc` file that starts with it.
+fn read_proc_field(path: &str, label: &str) -> Option<String> {
+    let text = std::fs::read_to_string(path).ok()?;
+    let rest = text.lines().find_map(|line| line.strip_prefix(label))?;
+    rest.split_whitespace().next().map(str::to_string)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_memory_limit_is_blamed_only_if_address_space_is_exhausted() {
+        let describe = |used_address_bytes, max_address_bytes, max_cgroup_threads| {
+            let limits = ResourceLimits {
+                used_address_bytes,
+                max_address_bytes,
+                max_user_threads: "100".to_string(),
+                max_cgroup_threads,
+            };
+            limits.describe_exceeded_limit()
+        };
+        let message = describe(Some(1_999_780 << 10), Some(2_000_000 << 10), Some(50));
+        assert!(message.contains("1999780 KiB of its 2000000 KiB of address space (ulimit -v)"));
+        for (used, max) in [
+            (Some(90 << 20), Some(2_000_000 << 10)),
+            (Some(90 << 20), None),
+            (None, None),
+        ] {
+            assert_eq!(
+                describe(used, max, None),
+                "the limit for all of this user's processes and threads is 100 (ulimit -u)"
+            );
+            assert!(describe(used, max, Some(50)).contains("is 50 (the cgroup's pids.max"));
+        }
+    }
+}
