@@ -1,14 +1,14 @@
-//! A set of small numbers. The search keeps in it which of the running operations are placed.
+//! A fixed-size bitset. The search uses it to track which concurrent operations are linearized.
 //!
 //! Go counterpart: `linearizability/bitset.go`.
 
-/// A set of the numbers below a size that is fixed when it is made.
+/// A set of small integers, stored as one bit each.
 pub(crate) struct Bitset {
     words: Vec<u64>,
 }
 
 impl Bitset {
-    /// The empty set, with room for the numbers below `size`.
+    /// Creates an empty set that can hold the integers below `size`.
     pub(crate) fn new(size: usize) -> Bitset {
         Bitset {
             words: vec![0; size.div_ceil(64)],
@@ -16,32 +16,32 @@ impl Bitset {
     }
 
     pub(crate) fn insert(&mut self, number: u32) {
-        self.words[word(number)] |= bit(number);
+        self.words[word_index(number)] |= bit_mask(number);
     }
 
     pub(crate) fn remove(&mut self, number: u32) {
-        self.words[word(number)] &= !bit(number);
+        self.words[word_index(number)] &= !bit_mask(number);
     }
 
     pub(crate) fn contains(&self, number: u32) -> bool {
-        self.words[word(number)] & bit(number) != 0
+        self.words[word_index(number)] & bit_mask(number) != 0
     }
 
-    /// The set as words. Sets made with the same size have the same number of words.
+    /// Returns the words that store the bits. Sets of the same size have the same number of words.
     pub(crate) fn words(&self) -> &[u64] {
         &self.words
     }
 
-    /// Replaces this set by the one that had these words.
-    pub(crate) fn restore(&mut self, words: &[u64]) {
+    /// Overwrites this set with the [`words`](Bitset::words) of another set of the same size.
+    pub(crate) fn copy_from_words(&mut self, words: &[u64]) {
         self.words.copy_from_slice(words);
     }
 }
 
-fn word(number: u32) -> usize {
+fn word_index(number: u32) -> usize {
     number as usize / 64
 }
 
-fn bit(number: u32) -> u64 {
+fn bit_mask(number: u32) -> u64 {
     1 << (number % 64)
 }

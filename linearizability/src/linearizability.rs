@@ -1,117 +1,119 @@
-//! The checker: splits a history into parts, and searches each part.
+//! The checker's entry points, which split a history into independent parts and search each one.
 //!
 //! Go counterpart: `linearizability/linearizability.go`.
 
 use std::time::{Duration, Instant};
 
 use crate::model::{CheckResult, Event, Explanation, Model, Operation, PartExplanation, Prefix};
-use crate::part::{Part, check_events_are_paired};
-use crate::search::{Search, has_passed};
+use crate::part::{HistoryPart, OperationId, assert_events_are_paired};
+use crate::search::{Search, is_expired};
 
-/// How many steps the first turn of a search may take, in addition to the steps that the search takes if it never turns back.
-/// Most searches need no more.
-const FIRST_STEPS: usize = 512;
+/// The steps that each search gets in the first round, on top of those that it needs if it never
+/// backtracks. This is enough for most searches.
+const INITIAL_STEP_BUDGET: usize = 512;
 
-/// Each further turn may take this many times as many steps.
-const MORE_STEPS: usize = 8;
+/// The factor by which the step budget grows in each round.
+const STEP_BUDGET_GROWTH_FACTOR: usize = 8;
 
-/// Checks whether a history of operations is linearizable. The operations may be listed in any order. There is no time
-/// limit.
+/// Returns whether a history of operations is linearizable. The operations may be listed in any
+/// order. There is no timeout.
 ///
-/// An operation that never returned can be given `i64::MAX` as its return time, if the model allows any output for it
-/// (see [`Event`]).
+/// If an operation never returned, you can give it a return time of `i64::MAX`, provided that the
+/// model accepts any output for it. See [`Event`].
 ///
 /// # Panics
 ///
-/// If an operation returns before it is called. The message names the operation's index. A panic of the model is passed
-/// on.
+/// Panics if an operation returns before it is called, and names its index. Panics in the model are
+/// propagated.
 #[must_use]
 pub fn check_operations<M: Model>(model: &M, history: &[Operation<M::Input, M::Output>]) -> bool {
     check_operations_timeout(model, history, Duration::MAX) == CheckResult::Ok
 }
 
-/// Like [`check_operations`], but gives up with [`CheckResult::Unknown`] once `limit` has passed.
+/// Like [`check_operations`], but returns [`CheckResult::Unknown`] once `limit` has elapsed.
 ///
-/// The limit is for the whole check, however many parts the history has. The check looks at the clock at each step of the
-/// model, and can exceed the limit by the time that a step takes. A limit of zero is no time at all. (In the Go library,
-/// zero means no limit.)
+/// The limit covers the whole check, not each part of the history. The clock is read at each step
+/// of the model, so the check can overrun by the duration of one step. A limit of zero expires
+/// immediately, whereas in the Go library it means no limit.
 ///
 /// # Panics
 ///
-/// As for [`check_operations`].
+/// Panics in the same cases as [`check_operations`].
 pub fn check_operations_timeout<M: Model>(
     model: &M,
     history: &[Operation<M::Input, M::Output>],
     limit: Duration,
 ) -> CheckResult {
     let deadline = Instant::now().checked_add(limit);
-    check(model, &parts_of_operations(model, history), deadline)
+    check_parts(model, &partition_operations(model, history), deadline)
 }
 
-/// Checks whether a history of events is linearizable. The events are listed in the order in which they happened. There
-/// is no time limit.
+/// Returns whether a history of events is linearizable. The events must be listed in the order in
+/// which they happened. There is no timeout.
 ///
 /// # Panics
 ///
-/// If an id is called or returns twice, returns before it is called, or never returns. The message names the id and
-/// the event's index. A panic of the model is passed on.
+/// Panics unless each ID has exactly one call followed by exactly one return, and names the ID and
+/// the event's index. Panics in the model are propagated.
 #[must_use]
 pub fn check_events<M: Model>(model: &M, history: &[Event<M::Input, M::Output>]) -> bool {
     check_events_timeout(model, history, Duration::MAX) == CheckResult::Ok
 }
 
-/// Like [`check_events`], but gives up with [`CheckResult::Unknown`] once `limit` has passed. The limit works as for
-/// [`check_operations_timeout`].
+/// Like [`check_events`], but returns [`CheckResult::Unknown`] once `limit` has elapsed. See
+/// [`check_operations_timeout`] for how the limit works.
 ///
 /// # Panics
 ///
-/// As for [`check_events`].
+/// Panics in the same cases as [`check_events`].
 pub fn check_events_timeout<M: Model>(
     model: &M,
     history: &[Event<M::Input, M::Output>],
     limit: Duration,
 ) -> CheckResult {
     let deadline = Instant::now().checked_add(limit);
-    check(model, &parts_of_events(model, history), deadline)
+    check_parts(model, &partition_events(model, history), deadline)
 }
 
-/// Explains why a history of operations is not linearizable: finds the longest orders of its operations that explain
-/// their answers, and the operations that could not come next.
+/// Explains why a history of operations is not linearizable, by finding its longest partial
+/// linearizations and the operations that cannot follow them.
 ///
-/// Every part is searched to its end, even if another part is known to be illegal, so this takes longer than a check.
-/// Once `limit` has passed, the function returns what it has found so far. [`Duration::MAX`] means no limit.
+/// This takes longer than a check, because it searches every part of the history even after one has
+/// failed. Once `limit` has elapsed, it returns the results so far. Pass [`Duration::MAX`] for no
+/// limit.
 ///
 /// # Panics
 ///
-/// As for [`check_operations`].
+/// Panics in the same cases as [`check_operations`].
 pub fn explain_operations<M: Model>(
     model: &M,
     history: &[Operation<M::Input, M::Output>],
     limit: Duration,
 ) -> Explanation {
     let deadline = Instant::now().checked_add(limit);
-    explain(model, &parts_of_operations(model, history), deadline)
+    explain_parts(model, &partition_operations(model, history), deadline)
 }
 
-/// Like [`explain_operations`], for a history of events. The index of an operation is the index of its call.
+/// Like [`explain_operations`], but for a history of events. The result identifies each operation
+/// by the index of its call event.
 ///
 /// # Panics
 ///
-/// As for [`check_events`].
+/// Panics in the same cases as [`check_events`].
 pub fn explain_events<M: Model>(
     model: &M,
     history: &[Event<M::Input, M::Output>],
     limit: Duration,
 ) -> Explanation {
     let deadline = Instant::now().checked_add(limit);
-    explain(model, &parts_of_events(model, history), deadline)
+    explain_parts(model, &partition_events(model, history), deadline)
 }
 
-/// The parts of a history of operations.
-fn parts_of_operations<'a, M: Model>(
+/// Validates a history of operations and splits it into independent parts.
+fn partition_operations<'a, M: Model>(
     model: &M,
     history: &'a [Operation<M::Input, M::Output>],
-) -> Vec<Part<'a, M::Input, M::Output>> {
+) -> Vec<HistoryPart<'a, M::Input, M::Output>> {
     for (index, operation) in history.iter().enumerate() {
         let Operation { call, ret, .. } = operation;
         assert!(
@@ -122,132 +124,160 @@ fn parts_of_operations<'a, M: Model>(
     model
         .partition(history)
         .into_iter()
-        .map(|part| Part::from_operations(history, part))
+        .map(|part| HistoryPart::from_operations(history, part))
         .collect()
 }
 
-/// The parts of a history of events.
-fn parts_of_events<'a, M: Model>(
+/// Validates a history of events and splits it into independent parts.
+fn partition_events<'a, M: Model>(
     model: &M,
     history: &'a [Event<M::Input, M::Output>],
-) -> Vec<Part<'a, M::Input, M::Output>> {
-    // The model's partition may rely on a well-formed history.
-    check_events_are_paired(history);
+) -> Vec<HistoryPart<'a, M::Input, M::Output>> {
+    // `Model::partition_event` may assume that the history is well formed.
+    assert_events_are_paired(history);
     model
         .partition_event(history)
         .iter()
-        .map(|part| Part::from_events(history, part))
+        .map(|part| HistoryPart::from_events(history, part))
         .collect()
 }
 
-/// Checks the parts, until one is illegal.
-fn check<M: Model>(
+/// Checks all parts, and stops as soon as one turns out not to be linearizable.
+fn check_parts<M: Model>(
     model: &M,
-    parts: &[Part<'_, M::Input, M::Output>],
+    parts: &[HistoryPart<'_, M::Input, M::Output>],
     deadline: Option<Instant>,
 ) -> CheckResult {
     let mut searches: Vec<_> = parts
         .iter()
         .map(|part| Search::new(model, part, deadline))
         .collect();
-    worst(&run_by_turns(&mut searches, deadline, true))
+    let results = run_round_robin(&mut searches, deadline, StopCondition::FirstIllegalPart);
+    combine_results(&results)
 }
 
-/// Finds the longest orders of each part.
-fn explain<M: Model>(
+/// Checks all parts, and then finds the longest prefixes of those that are not linearizable.
+fn explain_parts<M: Model>(
     model: &M,
-    parts: &[Part<'_, M::Input, M::Output>],
+    parts: &[HistoryPart<'_, M::Input, M::Output>],
     deadline: Option<Instant>,
 ) -> Explanation {
     let mut searches: Vec<_> = parts
         .iter()
         .map(|part| Search::new(model, part, deadline))
         .collect();
-    let results = run_by_turns(&mut searches, deadline, false);
-    let mut explanations: Vec<_> = (parts.iter().zip(&searches).zip(&results))
-        .map(|((part, search), &result)| PartExplanation {
-            result,
-            operations: part.indexes.clone(),
-            prefixes: vec![prefix(part, &search.order())],
-            exact: result == CheckResult::Ok,
-        })
-        .collect();
+    let results = run_round_robin(&mut searches, deadline, StopCondition::AllPartsDecided);
 
-    let is_illegal = |part: &usize| results[*part] == CheckResult::Illegal;
-    let illegal: Vec<usize> = (0..parts.len()).filter(is_illegal).collect();
-    let mut searches: Vec<_> = illegal
+    let mut explanations = Vec::with_capacity(parts.len());
+    let mut illegal_parts = Vec::new();
+    for (index, part) in parts.iter().enumerate() {
+        let result = results[index];
+        explanations.push(PartExplanation {
+            result,
+            operations: part.history_indexes.clone(),
+            prefixes: vec![build_prefix(part, &searches[index].order())],
+            exact: result == CheckResult::Ok,
+        });
+        if result == CheckResult::Illegal {
+            illegal_parts.push(index);
+        }
+    }
+
+    let mut prefix_searches: Vec<_> = illegal_parts
         .iter()
-        .map(|&part| Search::for_longest(model, &parts[part], deadline))
+        .map(|&index| Search::for_longest_prefixes(model, &parts[index], deadline))
         .collect();
-    let ends = run_by_turns(&mut searches, deadline, false);
-    for ((part, search), end) in illegal.into_iter().zip(searches).zip(ends) {
-        let longest = search.into_longest();
-        explanations[part].prefixes = longest
+    let prefix_results = run_round_robin(
+        &mut prefix_searches,
+        deadline,
+        StopCondition::AllPartsDecided,
+    );
+    for (search_index, search) in prefix_searches.into_iter().enumerate() {
+        let index = illegal_parts[search_index];
+        explanations[index].prefixes = search
+            .into_longest_prefixes()
             .iter()
-            .map(|order| prefix(&parts[part], order))
+            .map(|order| build_prefix(&parts[index], order))
             .collect();
-        explanations[part].exact = end == CheckResult::Illegal;
+        // The search returns `Illegal` only after it has tried every order.
+        explanations[index].exact = prefix_results[search_index] == CheckResult::Illegal;
     }
     Explanation {
-        result: worst(&results),
+        result: combine_results(&results),
         parts: explanations,
     }
 }
 
-/// The verdict on a history whose parts have these results.
-fn worst(results: &[CheckResult]) -> CheckResult {
-    let is_worst = |result: &CheckResult| results.contains(result);
-    [CheckResult::Illegal, CheckResult::Unknown]
-        .into_iter()
-        .find(is_worst)
-        .unwrap_or(CheckResult::Ok)
+/// Returns the result for a whole history, given the results for its parts.
+fn combine_results(results: &[CheckResult]) -> CheckResult {
+    if results.contains(&CheckResult::Illegal) {
+        CheckResult::Illegal
+    } else if results.contains(&CheckResult::Unknown) {
+        CheckResult::Unknown
+    } else {
+        CheckResult::Ok
+    }
 }
 
-/// Runs searches by turns, until each has ended or the deadline has passed; with `until_illegal`, also until one finds that its
-/// part is illegal. Without turns, a hard part would hide an illegal part behind it.
-fn run_by_turns<M: Model>(
+/// When [`run_round_robin`] returns, unless the deadline comes first.
+#[derive(Clone, Copy)]
+enum StopCondition {
+    FirstIllegalPart,
+    AllPartsDecided,
+}
+
+/// Runs the searches in rounds with a growing step budget, and returns their results.
+///
+/// If they ran one after another, a hard part could use up the time before an easy illegal part was
+/// reached.
+fn run_round_robin<M: Model>(
     searches: &mut [Search<'_, M>],
     deadline: Option<Instant>,
-    until_illegal: bool,
+    stop_condition: StopCondition,
 ) -> Vec<CheckResult> {
     let mut results = vec![CheckResult::Unknown; searches.len()];
-    let mut steps = FIRST_STEPS;
-    while results.contains(&CheckResult::Unknown) && !has_passed(deadline) {
-        let left = searches
-            .iter_mut()
-            .zip(&mut results)
-            .filter(|(_, result)| **result == CheckResult::Unknown);
-        for (search, result) in left {
-            *result = search.run(steps.saturating_add(search.shortest()));
-            if until_illegal && *result == CheckResult::Illegal {
+    let mut budget = INITIAL_STEP_BUDGET;
+    while results.contains(&CheckResult::Unknown) && !is_expired(deadline) {
+        for (search, result) in searches.iter_mut().zip(&mut results) {
+            if *result != CheckResult::Unknown {
+                continue;
+            }
+            *result = search.run(budget.saturating_add(search.best_case_steps()));
+            if *result == CheckResult::Illegal
+                && matches!(stop_condition, StopCondition::FirstIllegalPart)
+            {
                 return results;
             }
         }
-        steps = steps.saturating_mul(MORE_STEPS);
+        budget = budget.saturating_mul(STEP_BUDGET_GROWTH_FACTOR);
     }
     results
 }
 
-/// An order in terms of the whole history, and the operations that could have come next.
-fn prefix<I, O>(part: &Part<'_, I, O>, order: &[u32]) -> Prefix {
-    let mut open = vec![true; part.len()];
-    order
+/// Converts an order of a part's operations to indexes into the whole history, and lists the
+/// candidates that could have come next.
+fn build_prefix<I, O>(part: &HistoryPart<'_, I, O>, order: &[OperationId]) -> Prefix {
+    let mut is_remaining = vec![true; part.len()];
+    for &id in order {
+        is_remaining[id as usize] = false;
+    }
+    let mut refused = Vec::new();
+    let frontier = part
+        .return_order
         .iter()
-        .for_each(|&number| open[number as usize] = false);
-    let index_of = |number: &u32| part.indexes[*number as usize];
-    let front = part
-        .returns
-        .iter()
-        .position(|&number| open[number as usize]);
-    let refused = front.map_or(Vec::new(), |front| {
-        part.returns[front..]
-            .iter()
-            .filter(|&&number| open[number as usize] && number < part.called[front])
-            .map(index_of)
-            .collect()
-    });
+        .position(|&id| is_remaining[id as usize]);
+    if let Some(frontier) = frontier {
+        for &id in &part.return_order[frontier..] {
+            if is_remaining[id as usize] && id < part.calls_before_return[frontier] {
+                refused.push(part.history_indexes[id as usize]);
+            }
+        }
+    }
     Prefix {
-        order: order.iter().map(index_of).collect(),
+        order: order
+            .iter()
+            .map(|&id| part.history_indexes[id as usize])
+            .collect(),
         refused,
     }
 }

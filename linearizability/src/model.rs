@@ -1,50 +1,55 @@
-//! The types of a history and of a verdict, and the model of the object under test.
+//! The types for histories and results, and the [`Model`] trait.
 //!
 //! Go counterpart: `linearizability/model.go`.
 
 use std::hash::Hash;
 
-/// One finished operation of one client.
+/// A completed client operation, with the times of its call and its return.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Operation<I, O> {
-    /// What the client asked.
+    /// The client's request.
     pub input: I,
-    /// The time of the call, in any unit from any origin: only the order of times matters.
+    /// The time of the call. The unit and the origin are arbitrary, because only the order of the
+    /// times matters.
     pub call: i64,
-    /// What the client was answered.
+    /// The result that the client received.
     pub output: O,
-    /// The time of the return, on the same clock as `call` and not before it.
+    /// The time of the return, on the same clock as `call`. It must not be earlier than `call`.
     pub ret: i64,
 }
 
-/// The call or the return of an operation. Its position in the history says when it happened.
+/// The call or the return of an operation. Events have no timestamps, and are ordered by their
+/// position in the history.
 ///
-/// A call and its return have the same `id`. An id names one operation in the whole history; it is not used again, even
-/// after its operation has returned.
+/// A call and its return have the same `id`. Each operation needs its own ID, which cannot be
+/// reused even after the operation has returned.
 ///
-/// A call that never returns is refused, because there is no output to check. If the operation does not change the state
-/// (a get), leave its call out. If the model allows every output for it (a put or an append), add a return at the end of
-/// the history. Then the operation may have taken effect at any time since its call. It may also have taken effect after
-/// all the others; they cannot tell this from an operation that never took effect.
+/// Every call needs a return, because otherwise there is no output to check. If an operation never
+/// returned, do one of the following:
+///
+/// - If it does not change the state, like a get, leave out its call.
+/// - If the model accepts any output for it, like a put or an append, add a return at the end of
+///   the history. The operation may then take effect at any time after its call. That includes
+///   taking effect last, which is indistinguishable from never taking effect.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Event<I, O> {
-    /// A client calls.
+    /// A client starts an operation.
     Call {
-        /// The name of the operation.
+        /// A unique ID for the operation.
         id: u64,
-        /// What the client asks.
+        /// The client's request.
         input: I,
     },
-    /// A client gets its answer.
+    /// An operation completes.
     Return {
-        /// The name of the operation. Its call comes earlier in the history.
+        /// The ID of the operation, whose call must come earlier in the history.
         id: u64,
-        /// What the client is answered.
+        /// The result that the client received.
         output: O,
     },
 }
 
-/// The verdict of a check.
+/// The result of a linearizability check.
 #[must_use]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum CheckResult {
@@ -52,82 +57,92 @@ pub enum CheckResult {
     Ok,
     /// The history is not linearizable.
     Illegal,
-    /// The time ran out before the verdict was known.
+    /// The check timed out before it could decide.
     Unknown,
 }
 
-/// Why a history is not linearizable: the longest orders of its operations that explain their answers.
+/// The result of a check, with the longest partial linearizations to show where it failed.
 ///
-/// An operation is named by its index in the history. In a history of events, that is the index of its call.
+/// Operations are identified by their index in the history. For a history of events, that is the
+/// index of the call event.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Explanation {
-    /// The verdict on the whole history.
+    /// The result for the whole history.
     pub result: CheckResult,
-    /// The parts into which the model has split the history.
+    /// One entry for each of the independent parts that the model split the history into.
     pub parts: Vec<PartExplanation>,
 }
 
-/// The longest orders of the operations of one part.
+/// The result and the longest partial linearizations for one independent part of a history.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PartExplanation {
-    /// The verdict on this part.
+    /// The result for this part.
     pub result: CheckResult,
-    /// The operations of the part, in the order of their calls.
+    /// The indexes of the operations in this part, sorted by call time.
     pub operations: Vec<usize>,
-    /// The longest orders that were found, the longest first. There is at least one; it is complete if `result` is
-    /// [`Ok`](CheckResult::Ok).
+    /// The longest partial linearizations that were found, longest first. There is always at least
+    /// one. If `result` is [`Ok`](CheckResult::Ok), it contains every operation.
     ///
-    /// If `result` is [`Illegal`](CheckResult::Illegal), an operation may be in several of them. The first prefix that
-    /// contains an operation is the longest order found with it.
+    /// If `result` is [`Illegal`](CheckResult::Illegal), an operation may appear in several
+    /// prefixes. The first of those is the longest linearization found that contains it.
     pub prefixes: Vec<Prefix>,
-    /// True if there are no longer orders, and if an operation that comes in none of the prefixes can come in no order.
-    /// False if the time ran out before this was known.
+    /// Whether the search finished before the timeout. If so, no longer prefixes exist, and an
+    /// operation that is in none of them cannot be linearized at all.
     pub exact: bool,
 }
 
-/// Some operations of a part, in an order that explains their outputs, and the operations at which the order ends.
+/// A partial linearization, which is a valid order for some of the operations in a part, together
+/// with the operations at which it gets stuck.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Prefix {
-    /// The operations in the order in which they may have taken effect.
+    /// The indexes of the linearized operations, in the order in which they take effect.
     pub order: Vec<usize>,
-    /// The operations that could have come next. The model accepts none of them after `order`, or the order that continues
-    /// with it is another prefix. They are sorted by their returns: the first one cannot wait for any other. Empty if
-    /// `order` is complete.
+    /// The indexes of the operations whose timing would allow them to come next. For each one,
+    /// either the model rejects it after `order`, or the continuation is reported as another
+    /// prefix.
+    ///
+    /// They are sorted by return time, so the first one is the most urgent. The list is empty if
+    /// `order` contains every operation.
     pub refused: Vec<usize>,
 }
 
-/// What a model knows about an operation without knowing the state.
+/// A classification of an operation that holds in every state. See [`Model::kind`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Kind {
-    /// Nothing.
+    /// No guarantee. The operation may change the state, and some states may reject it.
     Any,
-    /// The operation changes no state that accepts it.
+    /// The operation never changes the state.
     Read,
-    /// Every state accepts the operation.
+    /// The operation may change the state, and every state accepts it.
     Update,
 }
 
-/// The sequential specification of an object: what it answers when its operations come one at a time.
+/// The sequential specification of an object, which defines its outputs when operations run one at
+/// a time.
 ///
-/// All methods are pure: equal arguments give equal results, and a method changes nothing. The methods may be called in any
-/// order, and far more often than there are operations.
+/// Only [`init`](Model::init) and [`step`](Model::step) are required. [`describe`](Model::describe)
+/// labels operations in reports, and the other methods speed up the search.
 ///
-/// [`Eq`] and [`Hash`] replace `Equal` of the Go model: equal states are treated as one state. (In Go, a model without
-/// `Equal` has shallow equality.) Very many states are cloned and kept. A large state should be shared, by an
-/// [`Arc`](std::sync::Arc), and not copied.
+/// All methods must be pure functions of their arguments. They may be called in any order, and far
+/// more often than there are operations.
+///
+/// The checker merges equal states, using [`Eq`] and [`Hash`] in place of the Go model's `Equal`.
+/// It clones and stores a great many states, so put large data behind an
+/// [`Arc`](std::sync::Arc).
 pub trait Model {
-    /// What a client asks with an operation.
+    /// The type of a client's request.
     type Input;
-    /// What an operation answers.
+    /// The type of an operation's result.
     type Output;
     /// The state of the object.
     type State: Clone + Eq + Hash;
 
-    /// Splits a history into parts that do not influence each other; optional.
+    /// Splits a history into independent parts, such as the operations on each key of a map. By
+    /// default, the whole history is one part.
     ///
-    /// The history must be linearizable if and only if each part is. Operations on different keys of a map are an example.
-    /// A part is a history of its own and starts from [`init`](Model::init). Parts make the search much shorter: it need
-    /// not try how the operations of different parts interleave. Without this method, the whole history is one part.
+    /// The history must be linearizable if and only if every part is. Each part is checked
+    /// separately, starting from [`init`](Model::init). This makes the search much faster, because
+    /// it does not have to interleave operations from different parts.
     fn partition<'a>(
         &self,
         history: &'a [Operation<Self::Input, Self::Output>],
@@ -135,10 +150,10 @@ pub trait Model {
         vec![history.iter().collect()]
     }
 
-    /// The same as [`partition`](Model::partition) for a history of events; optional.
+    /// Like [`partition`](Model::partition), but for a history of events.
     ///
-    /// A part has both events of each of its operations, in the order of the history. The history is well formed: every id
-    /// is called once and later returns once.
+    /// Each part must contain both events of each of its operations, in their original order. You
+    /// can assume that every ID in `history` has one call followed by one return.
     fn partition_event<'a>(
         &self,
         history: &'a [Event<Self::Input, Self::Output>],
@@ -146,32 +161,35 @@ pub trait Model {
         vec![history.iter().collect()]
     }
 
-    /// What is known about an operation with this input and this output; optional.
+    /// Classifies an operation as a read or an update, which lets the search skip many orders.
     ///
-    /// The more is known, the less the search has to try. A false answer can lead to a wrong verdict.
+    /// The default, [`Kind::Any`], is always safe. A wrong classification can make the check return
+    /// a wrong result.
     fn kind(&self, input: &Self::Input, output: &Self::Output) -> Kind {
         _ = (input, output);
         Kind::Any
     }
 
-    /// False if no state that can follow `state` accepts this read, unless an operation in between
-    /// [brings](Model::brings) what was read; optional. `input` and `output` are those of an operation whose
-    /// [`kind`](Model::kind) is [`Kind::Read`].
+    /// Returns whether a read could still be accepted, either in `state` or in a later state.
+    /// `input` and `output` belong to an operation of kind [`Kind::Read`].
     ///
-    /// An example is a value that is only appended to: if the value is not a prefix of what was read, the read cannot be
-    /// accepted any more. The search turns back as soon as the answer is false, and not when the read is due. Without this
-    /// method the answer is true, which is never wrong.
+    /// The answer may ignore later operations for which [`brings`](Model::brings) returns `true`.
+    /// For example, [`KvModel`](crate::KvModel) considers only appends here, and returns `false` if
+    /// the current value is not a prefix of the value that was read.
+    ///
+    /// If this returns `false` and no remaining operation brings the read, the search backtracks
+    /// right away instead of when it reaches the read. The default, `true`, is always safe.
     fn leads_to(&self, state: &Self::State, input: &Self::Input, output: &Self::Output) -> bool {
         _ = (state, input, output);
         true
     }
 
-    /// True if a read may be accepted after this operation, at once or after further operations, although
-    /// [`leads_to`](Model::leads_to) was false for the state before the operation; optional. Both the operation and the
-    /// read are given as input and output.
+    /// Returns whether `operation` could make `read` acceptable, immediately or after further
+    /// operations, even though [`leads_to`](Model::leads_to) returned `false` before it. Each
+    /// argument is a pair of an input and an output.
     ///
-    /// An example is a put, if what was read begins with what was put. Without this method the answer is true, which is
-    /// never wrong.
+    /// For example, [`KvModel`](crate::KvModel) returns `true` for a put whose value is a prefix of
+    /// the value that was read. The default, `true`, is always safe.
     fn brings(
         &self,
         operation: (&Self::Input, &Self::Output),
@@ -181,17 +199,18 @@ pub trait Model {
         true
     }
 
-    /// What a picture of a history calls an operation, such as `get("x") → "ab"`; optional (Go: `DescribeOperation` in
-    /// newer versions of the library).
+    /// Returns the label of an operation in reports, such as `get("x") → "ab"` (Go:
+    /// `DescribeOperation`, in newer versions of the library).
     fn describe(&self, input: &Self::Input, output: &Self::Output) -> String {
         _ = (input, output);
         "operation".to_string()
     }
 
-    /// The state of the object at the start.
+    /// Returns the initial state of the object.
     fn init(&self) -> Self::State;
 
-    /// The state after an operation that runs in `state`. `None` if the object does not answer `output` in that state.
+    /// Applies an operation to `state` and returns the new state. Returns `None` to reject the
+    /// operation if the object could not have produced `output` in that state.
     fn step(
         &self,
         state: &Self::State,

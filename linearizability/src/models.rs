@@ -1,103 +1,104 @@
-//! Ready-made models: the lab's key/value store, a register, and a register with compare-and-set.
+//! The built-in models: the lab's key/value store, a register, and a compare-and-set register.
 //!
 //! Go counterpart: `linearizability/models.go`.
 
-use std::collections::HashMap;
 use std::hash::{Hash, Hasher};
 use std::sync::Arc;
 
+use crate::fast_hash::FastHashMap;
 use crate::model::{Event, Kind, Model, Operation};
-use crate::seen::FastMap;
 
-/// The kind of a key/value operation. The numbers are those of the Go library.
+/// The type of a key/value operation. The discriminants match the Go library.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum KvOp {
-    /// Reads the value. The value of an absent key is the empty string.
+    /// Reads the value. A missing key reads as the empty string.
     Get = 0,
     /// Replaces the value.
     Put = 1,
-    /// Adds to the end of the value. The value of an absent key is the empty string.
+    /// Appends to the value. A missing key is treated as the empty string.
     Append = 2,
 }
 
-/// What a client asks the key/value store.
+/// A request to the key/value store.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct KvInput {
-    /// The kind of operation.
+    /// Whether this is a get, a put or an append.
     pub op: KvOp,
-    /// The key.
+    /// The key to read or write.
     pub key: String,
     /// The value to put or to append. A get ignores it.
     pub value: String,
 }
 
-/// What the key/value store answers.
+/// The result of a key/value operation.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct KvOutput {
-    /// The value that a get read. Ignored for a put and an append.
+    /// The value that a get returned. It is ignored for puts and appends.
     pub value: String,
 }
 
-/// The key/value store of Lab 3.
+/// The model of Lab 3's key/value store.
 ///
-/// Operations on different keys are independent, so each key's operations are a part. (The Go library does not split
-/// histories of events.) The state of a part is the value of its key.
+/// Operations on different keys are independent, so each key is checked separately, and the state
+/// is the value of that one key. Unlike the Go library, this model also partitions histories of
+/// events.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct KvModel;
 
-/// The value of a part's key, in pieces that states share.
+/// The state of [`KvModel`], which is the value of one key.
 ///
-/// A value grows with every append, and the checker keeps every value that it has seen. For this reason a state holds only
-/// the last bytes of the value and refers to the others, and an append computes the new hash from the old one.
+/// The value grows with every append, and the checker stores every state that it visits. To keep
+/// that cheap, states share the value's fixed-size chunks and copy only its tail. The hash is
+/// updated incrementally.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct KvState {
     length: usize,
     hash: u64,
-    /// The bytes after the full pieces.
-    rest: Arc<[u8]>,
-    pieces: Arc<[Arc<[u8; PIECE]>]>,
+    /// The bytes after the last full chunk.
+    tail: Arc<[u8]>,
+    chunks: Arc<[Arc<[u8; CHUNK_BYTES]>]>,
 }
 
-/// The length of a piece in bytes.
-const PIECE: usize = 512;
+/// The size of the shared chunks of a [`KvState`].
+const CHUNK_BYTES: usize = 512;
 
 impl KvState {
-    /// The value with `suffix` appended.
+    /// Returns a copy of this value with `suffix` appended.
     fn append(&self, suffix: &str) -> KvState {
-        // A polynomial in an odd number, 2^64 divided by the golden ratio, modulo 2^64.
-        let hash = suffix.bytes().fold(self.hash, |hash, byte| {
-            hash.wrapping_mul(0x9E37_79B9_7F4A_7C15)
-                .wrapping_add(u64::from(byte) + 1)
-        });
-        let text = [&*self.rest, suffix.as_bytes()].concat();
-        let (full, rest) = text.as_chunks::<PIECE>();
-        let pieces = match full {
-            [] => self.pieces.clone(),
-            _ => self
-                .pieces
-                .iter()
-                .cloned()
-                .chain(full.iter().map(|piece| Arc::new(*piece)))
-                .collect(),
+        // This is a polynomial hash modulo 2^64. Its base is odd, and is 2^64 divided by the golden
+        // ratio.
+        let mut hash = self.hash;
+        for byte in suffix.bytes() {
+            hash = hash
+                .wrapping_mul(0x9E37_79B9_7F4A_7C15)
+                .wrapping_add(u64::from(byte) + 1);
+        }
+        let text = [&*self.tail, suffix.as_bytes()].concat();
+        let (full_chunks, tail) = text.as_chunks::<CHUNK_BYTES>();
+        let chunks = if full_chunks.is_empty() {
+            self.chunks.clone()
+        } else {
+            let new_chunks = full_chunks.iter().map(|chunk| Arc::new(*chunk));
+            self.chunks.iter().cloned().chain(new_chunks).collect()
         };
         KvState {
             length: self.length + suffix.len(),
             hash,
-            rest: rest.into(),
-            pieces,
+            tail: tail.into(),
+            chunks,
         }
     }
 
-    /// True if `value` is the value.
-    fn is(&self, value: &[u8]) -> bool {
-        let (full, rest) = value.as_chunks::<PIECE>();
-        // Compare from the end: different values of a key most often begin alike.
+    /// Returns whether this state holds exactly `value`.
+    fn equals_bytes(&self, value: &[u8]) -> bool {
+        let (full_chunks, tail) = value.as_chunks::<CHUNK_BYTES>();
+        // Compare from the end, because different values of a key usually share a prefix.
         value.len() == self.length
-            && *rest == *self.rest
-            && full
+            && *tail == *self.tail
+            && full_chunks
                 .iter()
                 .rev()
-                .eq(self.pieces.iter().rev().map(|piece| &**piece))
+                .eq(self.chunks.iter().rev().map(|chunk| &**chunk))
     }
 }
 
@@ -116,20 +117,20 @@ impl Model for KvModel {
         &self,
         history: &'a [Operation<KvInput, KvOutput>],
     ) -> Vec<Vec<&'a Operation<KvInput, KvOutput>>> {
-        by_key(history, |operation| &operation.input.key)
+        partition_by_key(history, |operation| &operation.input.key)
     }
 
     fn partition_event<'a>(
         &self,
         history: &'a [Event<KvInput, KvOutput>],
     ) -> Vec<Vec<&'a Event<KvInput, KvOutput>>> {
-        let mut keys: FastMap<u64, &str> = HashMap::default();
-        by_key(history, |event| match event {
+        let mut key_by_id: FastHashMap<u64, &str> = FastHashMap::default();
+        partition_by_key(history, |event| match event {
             Event::Call { id, input } => {
-                keys.insert(*id, &input.key);
+                key_by_id.insert(*id, &input.key);
                 &input.key
             }
-            Event::Return { id, .. } => keys
+            Event::Return { id, .. } => key_by_id
                 .get(id)
                 .copied()
                 .unwrap_or_else(|| panic!("id {id} returns before it is called")),
@@ -148,11 +149,15 @@ impl Model for KvModel {
             .value
             .as_bytes()
             .get(..state.length)
-            .is_some_and(|start| state.is(start))
+            .is_some_and(|prefix| state.equals_bytes(prefix))
     }
 
-    fn brings(&self, (input, _): (&KvInput, &KvOutput), (get, got): (&KvInput, &KvOutput)) -> bool {
-        input.op == KvOp::Put && input.key == get.key && got.value.starts_with(&input.value)
+    fn brings(
+        &self,
+        (input, _): (&KvInput, &KvOutput),
+        (get, read_output): (&KvInput, &KvOutput),
+    ) -> bool {
+        input.op == KvOp::Put && input.key == get.key && read_output.value.starts_with(&input.value)
     }
 
     fn describe(&self, KvInput { op, key, value }: &KvInput, output: &KvOutput) -> String {
@@ -169,19 +174,24 @@ impl Model for KvModel {
 
     fn step(&self, state: &KvState, input: &KvInput, output: &KvOutput) -> Option<KvState> {
         match input.op {
-            KvOp::Get => state.is(output.value.as_bytes()).then(|| state.clone()),
+            KvOp::Get => state
+                .equals_bytes(output.value.as_bytes())
+                .then(|| state.clone()),
             KvOp::Put => Some(KvState::default().append(&input.value)),
             KvOp::Append => Some(state.append(&input.value)),
         }
     }
 }
 
-/// Splits a history into one part for each key.
-fn by_key<'a, T>(history: &'a [T], mut key_of: impl FnMut(&'a T) -> &'a str) -> Vec<Vec<&'a T>> {
-    let mut part_of_key: FastMap<&str, usize> = HashMap::default();
+/// Splits a history into one part per key, in the order in which the keys first appear.
+fn partition_by_key<'a, T>(
+    history: &'a [T],
+    mut get_key: impl FnMut(&'a T) -> &'a str,
+) -> Vec<Vec<&'a T>> {
+    let mut part_by_key: FastHashMap<&str, usize> = FastHashMap::default();
     let mut parts: Vec<Vec<&T>> = Vec::new();
     for item in history {
-        let part = *part_of_key.entry(key_of(item)).or_insert(parts.len());
+        let part = *part_by_key.entry(get_key(item)).or_insert(parts.len());
         if part == parts.len() {
             parts.push(Vec::with_capacity(64));
         }
@@ -190,17 +200,18 @@ fn by_key<'a, T>(history: &'a [T], mut key_of: impl FnMut(&'a T) -> &'a str) -> 
     parts
 }
 
-/// What a client asks the register.
+/// A request to the register of [`RegisterModel`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RegisterInput {
-    /// Reads the number.
+    /// Reads the value.
     Read,
-    /// Replaces the number.
+    /// Replaces the value.
     Write(u64),
 }
 
-/// A register that holds one number, zero at the start. The output is the number that a read got; the output of a write
-/// is ignored.
+/// The model of a register that holds one integer, initially zero.
+///
+/// The output of a read is the value that it returned. The output of a write is ignored.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct RegisterModel;
 
@@ -220,8 +231,12 @@ impl Model for RegisterModel {
         state == output
     }
 
-    fn brings(&self, (input, _): (&RegisterInput, &u64), (_, got): (&RegisterInput, &u64)) -> bool {
-        *input == RegisterInput::Write(*got)
+    fn brings(
+        &self,
+        (input, _): (&RegisterInput, &u64),
+        (_, read_output): (&RegisterInput, &u64),
+    ) -> bool {
+        *input == RegisterInput::Write(*read_output)
     }
 
     fn describe(&self, input: &RegisterInput, output: &u64) -> String {
@@ -243,38 +258,40 @@ impl Model for RegisterModel {
     }
 }
 
-/// What a client asks the register with compare-and-set.
+/// A request to the compare-and-set register of [`CasModel`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum CasInput {
-    /// Reads the number.
+    /// Reads the value.
     Read,
-    /// Replaces the number.
+    /// Replaces the value.
     Write(u64),
-    /// Replaces the number if it is `expected`, otherwise fails.
+    /// Replaces the value if it equals `expected`, and otherwise fails.
     CompareAndSet {
-        /// The number that must be in the register.
+        /// The value that the register must hold.
         expected: u64,
-        /// The number that replaces it.
+        /// The value to store.
         new: u64,
     },
 }
 
-/// What the register with compare-and-set answers.
+/// The result of an operation on the compare-and-set register.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum CasOutput {
-    /// The number that a read got. `None` if nothing had been written.
+    /// A read returned this value, or `None` if the register had never been written.
     Read(Option<u64>),
-    /// A write is done.
+    /// A write completed.
     Written,
-    /// A compare-and-set is done. True if it found the number that it expected.
+    /// A compare-and-set completed. The flag is `true` if it found the expected value.
     Set(bool),
-    /// No answer came. The operation may have taken effect, with any outcome, or not. Give it a return after all others: it
-    /// may then take effect at the end, which the others cannot tell from an operation that never took effect.
+    /// The client read_output no reply, so the operation may or may not have taken effect.
+    ///
+    /// Give such an operation a return time after all others. It can then be linearized last, which
+    /// is indistinguishable from never taking effect.
     Unknown,
 }
 
-/// A register that holds one number, or none at the start, with compare-and-set. Jepsen tests etcd and other stores with
-/// this model.
+/// The model of an initially empty integer register that supports compare-and-set. Jepsen uses this
+/// model to test etcd and other stores.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct CasModel;
 
@@ -309,7 +326,7 @@ impl Model for CasModel {
     }
 
     fn describe(&self, input: &CasInput, output: &CasOutput) -> String {
-        let asked = match input {
+        let request = match input {
             CasInput::Read => "read".to_string(),
             CasInput::Write(value) => format!("write({value})"),
             CasInput::CompareAndSet { expected, new } => {
@@ -317,11 +334,11 @@ impl Model for CasModel {
             }
         };
         match output {
-            CasOutput::Read(Some(value)) => format!("{asked} \u{2192} {value}"),
-            CasOutput::Read(None) => format!("{asked} \u{2192} nothing"),
-            CasOutput::Written => asked,
-            CasOutput::Set(is_set) => format!("{asked} \u{2192} {is_set}"),
-            CasOutput::Unknown => format!("{asked} \u{2192} ?"),
+            CasOutput::Read(Some(value)) => format!("{request} \u{2192} {value}"),
+            CasOutput::Read(None) => format!("{request} \u{2192} nothing"),
+            CasOutput::Written => request,
+            CasOutput::Set(is_set) => format!("{request} \u{2192} {is_set}"),
+            CasOutput::Unknown => format!("{request} \u{2192} ?"),
         }
     }
 
@@ -335,7 +352,7 @@ impl Model for CasModel {
         input: &CasInput,
         output: &CasOutput,
     ) -> Option<Option<u64>> {
-        let (right, after) = match *input {
+        let (correct_output, next_state) = match *input {
             CasInput::Read => (CasOutput::Read(*state), *state),
             CasInput::Write(value) => (CasOutput::Written, Some(value)),
             CasInput::CompareAndSet { expected, new } if *state == Some(expected) => {
@@ -343,6 +360,6 @@ impl Model for CasModel {
             }
             CasInput::CompareAndSet { .. } => (CasOutput::Set(false), *state),
         };
-        (*output == right || *output == CasOutput::Unknown).then_some(after)
+        (*output == correct_output || *output == CasOutput::Unknown).then_some(next_state)
     }
 }

@@ -1,199 +1,244 @@
-//! A part of a history, prepared for the search.
+//! Converts one independent part of a history into the form that the search works on.
 
-use std::collections::HashMap;
 use std::ptr;
 
+use crate::fast_hash::FastHashMap;
 use crate::model::{Event, Operation};
-use crate::seen::FastMap;
 
-/// The operations of a part, numbered in the order of their calls, and the order of their calls and returns.
-pub(crate) struct Part<'a, I, O> {
-    /// The input and the output of each operation, by number.
+/// An operation's position within its part, in call order. Using 32 bits instead of 64 halves the
+/// memory that the search touches.
+pub(crate) type OperationId = u32;
+
+/// One independent part of a history, with its timestamps reduced to the relative order of calls
+/// and returns.
+pub(crate) struct HistoryPart<'a, I, O> {
+    /// The input and output of each operation, indexed by ID.
     pub(crate) operations: Vec<(&'a I, &'a O)>,
-    /// The index of each operation in the whole history. In a history of events, the index of its call.
-    pub(crate) indexes: Vec<usize>,
-    /// The operations in the order of their returns.
-    pub(crate) returns: Vec<u32>,
-    /// For each return, in the order of returns, how many operations were called before it.
-    pub(crate) called: Vec<u32>,
+    /// Each operation's index in the whole history. For a history of events, it is the index of
+    /// the call.
+    pub(crate) history_indexes: Vec<usize>,
+    /// The operations, sorted by return time.
+    pub(crate) return_order: Vec<OperationId>,
+    /// For each entry of `return_order`, the number of operations that were called before it
+    /// returned.
+    pub(crate) calls_before_return: Vec<u32>,
 }
 
-impl<'a, I, O> Part<'a, I, O> {
-    /// `part` refers to items of `history`.
+/// A borrowed operation, together with its index in the slice that it came from.
+struct IndexedOperation<'a, I, O> {
+    index: usize,
+    input: &'a I,
+    output: &'a O,
+    call: i64,
+    ret: i64,
+}
+
+/// A mapping from operations to slots, which are small integers. Operations that overlap in time
+/// never share a slot.
+pub(crate) struct SlotAssignment {
+    /// The slot of each operation, indexed by ID.
+    pub(crate) slots: Vec<u32>,
+    pub(crate) slot_count: usize,
+}
+
+impl<'a, I, O> HistoryPart<'a, I, O> {
+    /// Builds a part from operations, which must be references into `history`.
     pub(crate) fn from_operations(
         history: &'a [Operation<I, O>],
         part: Vec<&'a Operation<I, O>>,
-    ) -> Part<'a, I, O> {
-        let named = |operation: &'a Operation<I, O>| {
-            let Operation {
-                input,
-                call,
-                output,
-                ret,
-            } = operation;
-            (
-                index_in(history, operation),
-                Operation {
-                    input,
-                    call: *call,
-                    output,
-                    ret: *ret,
-                },
-            )
-        };
-        Part::new(part.into_iter().map(named).collect())
+    ) -> HistoryPart<'a, I, O> {
+        let operations = part.into_iter().map(|operation| IndexedOperation {
+            index: index_in_history(history, operation),
+            input: &operation.input,
+            output: &operation.output,
+            call: operation.call,
+            ret: operation.ret,
+        });
+        HistoryPart::new(operations.collect())
     }
 
-    /// `part` refers to events of `history`.
+    /// Builds a part from events, which must be references into `history`.
     pub(crate) fn from_events(
         history: &'a [Event<I, O>],
         part: &[&'a Event<I, O>],
-    ) -> Part<'a, I, O> {
-        let mut operations = paired("partition_event", part);
-        operations
-            .iter_mut()
-            .for_each(|(index, _)| *index = index_in(history, part[*index]));
-        Part::new(operations)
+    ) -> HistoryPart<'a, I, O> {
+        let mut operations = pair_events("partition_event", part);
+        for operation in &mut operations {
+            operation.index = index_in_history(history, part[operation.index]);
+        }
+        HistoryPart::new(operations)
     }
 
-    /// Operations with their indexes in the whole history.
-    fn new(mut part: Vec<(usize, Operation<&'a I, &'a O>)>) -> Part<'a, I, O> {
-        part.sort_by_key(|(_, operation)| operation.call);
-        let mut returns: Vec<u32> = (0..number_of(part.len())).collect();
-        returns.sort_by_key(|&number| part[number as usize].1.ret);
-        // Intervals are closed: a call comes before a return at the same time, and the two operations overlap.
+    /// Builds a part from operations whose indexes refer to the whole history.
+    fn new(mut operations: Vec<IndexedOperation<'a, I, O>>) -> HistoryPart<'a, I, O> {
+        operations.sort_by_key(|operation| operation.call);
+        let mut return_order: Vec<OperationId> = (0..to_operation_id(operations.len())).collect();
+        return_order.sort_by_key(|&id| operations[id as usize].ret);
+
+        let mut calls_before_return = Vec::with_capacity(operations.len());
         let mut calls = 0;
-        let called = returns.iter().map(|&number| {
-            let ret = part[number as usize].1.ret;
-            calls += part[calls..]
+        for &id in &return_order {
+            let ret = operations[id as usize].ret;
+            // Intervals are closed, so a call at the same time as a return counts as earlier.
+            while calls < operations.len() && operations[calls].call <= ret {
+                calls += 1;
+            }
+            calls_before_return.push(to_operation_id(calls));
+        }
+        HistoryPart {
+            operations: operations
                 .iter()
-                .take_while(|(_, other)| other.call <= ret)
-                .count();
-            number_of(calls)
-        });
-        Part {
-            called: called.collect(),
-            operations: part
-                .iter()
-                .map(|(_, operation)| (operation.input, operation.output))
+                .map(|operation| (operation.input, operation.output))
                 .collect(),
-            indexes: part.iter().map(|(index, _)| *index).collect(),
-            returns,
+            history_indexes: operations.iter().map(|operation| operation.index).collect(),
+            return_order,
+            calls_before_return,
         }
     }
 
-    /// The number of operations.
+    /// Returns the number of operations.
     pub(crate) fn len(&self) -> usize {
         self.operations.len()
     }
 
-    /// For each operation, by number, how many operations were called before it returns.
-    pub(crate) fn called_before_return(&self) -> Vec<u32> {
-        let mut called = vec![0; self.len()];
-        for (&number, &count) in self.returns.iter().zip(&self.called) {
-            called[number as usize] = count;
+    /// Returns [`HistoryPart::calls_before_return`], indexed by operation ID instead of by return
+    /// order.
+    pub(crate) fn calls_before_return_by_id(&self) -> Vec<u32> {
+        let mut by_id = vec![0; self.len()];
+        for (&id, &calls) in self.return_order.iter().zip(&self.calls_before_return) {
+            by_id[id as usize] = calls;
         }
-        called
+        by_id
     }
 
-    /// A seat for each operation, by number, and the number of seats. Two operations that run at the same time have
-    /// different seats. Each of the last `optional` operations to return has a seat that no other operation has. There are
-    /// as few seats as possible.
-    pub(crate) fn seats(&self, optional: usize) -> (Vec<u32>, usize) {
-        const NONE: u32 = u32::MAX;
-        let mut seats = vec![NONE; self.len()];
-        let (passing, lasting) = self.returns.split_at(self.len() - optional);
-        let mut count = 0;
-        let mut add = || {
-            count += 1;
-            count - 1
-        };
-        lasting
-            .iter()
-            .for_each(|&number| seats[number as usize] = add());
-        let (mut free, mut seated) = (Vec::new(), 0);
-        for (&number, &called) in passing.iter().zip(&self.called) {
-            for seat in &mut seats[seated..called as usize] {
-                if *seat == NONE {
-                    *seat = free.pop().unwrap_or_else(&mut add);
+    /// Assigns a slot to each operation, using as few slots as possible.
+    ///
+    /// The last `optional_count` operations to return each get a slot of their own. Every other
+    /// operation takes a free slot when it is called, and frees it when it returns.
+    pub(crate) fn assign_slots(&self, optional_count: usize) -> SlotAssignment {
+        const UNASSIGNED_SLOT: u32 = u32::MAX;
+        let mut slots = vec![UNASSIGNED_SLOT; self.len()];
+        let mut slot_count = 0;
+        let (required, optional) = self.return_order.split_at(self.len() - optional_count);
+        for &id in optional {
+            slots[id as usize] = slot_count;
+            slot_count += 1;
+        }
+
+        let mut free_slots = Vec::new();
+        let mut assigned_calls = 0;
+        for (&returning, &calls) in required.iter().zip(&self.calls_before_return) {
+            for slot in &mut slots[assigned_calls..calls as usize] {
+                if *slot != UNASSIGNED_SLOT {
+                    continue;
+                }
+                if let Some(free_slot) = free_slots.pop() {
+                    *slot = free_slot;
+                } else {
+                    *slot = slot_count;
+                    slot_count += 1;
                 }
             }
-            seated = called as usize;
-            free.push(seats[number as usize]);
+            assigned_calls = calls as usize;
+            free_slots.push(slots[returning as usize]);
         }
-        (seats, count as usize)
+        SlotAssignment {
+            slots,
+            slot_count: slot_count as usize,
+        }
     }
 }
 
-/// Checks that each operation is called once and later returns once.
-///
-/// # Panics
-/// If not. The message names the event and the id.
-pub(crate) fn check_events_are_paired<I, O>(history: &[Event<I, O>]) {
-    paired("history", &history.iter().collect::<Vec<_>>());
+/// Panics unless each operation is called exactly once and later returns exactly once. The message
+/// names the offending event and ID.
+pub(crate) fn assert_events_are_paired<I, O>(history: &[Event<I, O>]) {
+    pair_events("history", &history.iter().collect::<Vec<_>>());
 }
 
-/// The operations of these events, each with the position of its call. Positions serve as times. Panics if an event lacks its
-/// counterpart; `what` is the name of the events.
-fn paired<'a, I, O>(
-    what: &str,
+/// A call event, and its return event once that has been found.
+struct PartialOperation<'a, I, O> {
+    id: u64,
+    call_position: usize,
+    input: &'a I,
+    return_position: usize,
+    output: Option<&'a O>,
+}
+
+/// Pairs each call with its return. Positions in `events` serve as timestamps, and an operation's
+/// index is the position of its call.
+///
+/// # Panics
+///
+/// Panics if the events cannot be paired. `source` says in the message where they came from.
+fn pair_events<'a, I, O>(
+    source: &str,
     events: &[&'a Event<I, O>],
-) -> Vec<(usize, Operation<&'a I, &'a O>)> {
-    let mut numbers: FastMap<u64, usize> = HashMap::default();
+) -> Vec<IndexedOperation<'a, I, O>> {
+    let mut index_by_id: FastHashMap<u64, usize> = FastHashMap::default();
     let mut operations = Vec::with_capacity(events.len() / 2);
     for (position, event) in events.iter().enumerate() {
         match event {
             Event::Call { id, input } => {
-                let earlier = numbers.insert(*id, operations.len());
+                let previous = index_by_id.insert(*id, operations.len());
                 assert!(
-                    earlier.is_none(),
-                    "malformed {what}: event {position} calls id {id} again"
+                    previous.is_none(),
+                    "malformed {source}: event {position} calls id {id} again"
                 );
-                operations.push((position, id, input, None));
+                operations.push(PartialOperation {
+                    id: *id,
+                    call_position: position,
+                    input,
+                    return_position: 0,
+                    output: None,
+                });
             }
             Event::Return { id, output } => {
-                let Some(&number) = numbers.get(id) else {
-                    panic!("malformed {what}: event {position} returns id {id} before it is called")
+                let Some(&index) = index_by_id.get(id) else {
+                    panic!(
+                        "malformed {source}: event {position} returns id {id} before it is called"
+                    )
                 };
-                let earlier = operations[number].3.replace((output, position as i64));
+                let operation = &mut operations[index];
                 assert!(
-                    earlier.is_none(),
-                    "malformed {what}: event {position} returns id {id} again"
+                    operation.output.is_none(),
+                    "malformed {source}: event {position} returns id {id} again"
                 );
+                operation.return_position = position;
+                operation.output = Some(output);
             }
         }
     }
-    let finished = |(position, id, input, answer): (usize, _, _, Option<_>)| {
-        let Some((output, ret)) = answer else {
-            panic!("malformed {what}: event {position} calls id {id}, which never returns")
+    let complete = |operation: PartialOperation<'a, I, O>| {
+        let Some(output) = operation.output else {
+            panic!(
+                "malformed {source}: event {} calls id {}, which never returns",
+                operation.call_position, operation.id
+            )
         };
-        (
-            position,
-            Operation {
-                input,
-                call: position as i64,
-                output,
-                ret,
-            },
-        )
+        IndexedOperation {
+            index: operation.call_position,
+            input: operation.input,
+            output,
+            call: operation.call_position as i64,
+            ret: operation.return_position as i64,
+        }
     };
-    operations.into_iter().map(finished).collect()
+    operations.into_iter().map(complete).collect()
 }
 
-/// The number of an operation. 32 bits halve the memory that the search touches.
-fn number_of(index: usize) -> u32 {
-    u32::try_from(index).expect("a part of a history has fewer than 2^32 operations")
+fn to_operation_id(index: usize) -> OperationId {
+    OperationId::try_from(index).expect("a part of a history has fewer than 2^32 operations")
 }
 
-/// The index of an item of a slice.
-fn index_in<T>(slice: &[T], item: &T) -> usize {
-    let index = ptr::from_ref(item)
+/// Computes the index of `item` in `history` from its address.
+fn index_in_history<T>(history: &[T], item: &T) -> usize {
+    let byte_offset = ptr::from_ref(item)
         .addr()
-        .wrapping_sub(slice.as_ptr().addr())
-        / size_of::<T>();
+        .wrapping_sub(history.as_ptr().addr());
+    let index = byte_offset / size_of::<T>();
     assert!(
-        index < slice.len(),
-        "a partition gives what is not in the history"
+        index < history.len(),
+        "the model's partition returned an item that is not in the history"
     );
     index
 }

@@ -1,351 +1,377 @@
-//! The search for an order of a part's operations that explains every answer.
+//! The backtracking search for a linearization of one part of a history.
 //!
-//! It is the search of Wing and Gong ("Testing and verifying concurrent objects", 1993). The candidates for the next
-//! place in the order are the operations that are not placed yet and that were called before the first of them returned.
-//! Try one candidate after the other. If the model accepts it, place it and go on from there. If no candidate is left,
-//! take the last operation back and try the candidate after it. Lowe ("Testing for linearizability", 2017) makes the
-//! search practical: what can follow depends only on which operations are placed and on the state that they led to. This
-//! pair is a *configuration*, and a configuration that was seen before is not entered again.
+//! The algorithm is from Wing and Gong ("Testing and verifying concurrent objects", 1993). An
+//! operation is a *candidate* to be linearized next if it was called before any remaining operation
+//! returned. The search tries each candidate in turn. If the model accepts one, the search
+//! linearizes it and continues from there. When it runs out of candidates, it backtracks.
 //!
-//! [`Search::run`] and the five methods after it are this search. All the rest is optional reading. It makes the search
-//! fast, in these ways:
+//! Lowe ("Testing for linearizability", 2017) makes this practical with memoization. The rest of
+//! the search depends only on the set of linearized operations and on the resulting state. That
+//! pair is called a *configuration*, and no configuration is visited twice.
 //!
-//! - The *front* is the first operation, in the order of returns, that is not placed. All operations that return before
-//!   the front are placed. So a configuration needs to name only the placed operations that return after the front. They
-//!   ran at the same time, the time of the front's return, and each has a *seat* of its own among them
-//!   ([`Part::seats`]). There are few seats, so a set of them fits into a word, however long the history is.
-//! - An operation that only reads is placed as soon as the model accepts it, and no other place is tried for it
-//!   ([`Search::place_reads`]). This misses nothing: in an order that has the read later, the read can be moved forward,
-//!   and all answers stay explained. A configuration is looked up after its reads are placed, so configurations that
-//!   differ only by such reads are one.
-//! - The last operations to return are *optional* if every state accepts them: whatever order the others have, these can
-//!   follow at its end. They are tried after all other candidates.
-//! - The search turns back where an answer that is still to come cannot be explained any more ([`Foresight`]).
+//! [`Search::run`] and the five methods after it implement this algorithm. The rest of the file is
+//! optional reading. It supports these optimizations:
 //!
-//! A search can also look for the longest orders, for an explanation ([`Longest`]).
+//! - **Small configurations.** The *frontier* is the remaining operation that returned first. Every
+//!   operation that returned earlier is linearized, so a configuration only has to list the
+//!   linearized operations that returned later. These were all running when the frontier returned,
+//!   so each has a different *slot* ([`HistoryPart::assign_slots`]). There are few slots, so the
+//!   set usually fits in one word, however long the history is.
+//! - **Greedy reads.** A read is linearized as soon as the model accepts it, and no other position
+//!   is tried ([`Search::linearize_reads`]). This is safe because moving a read earlier changes no
+//!   other output. Configurations are looked up after their reads are linearized, which merges
+//!   those that differ only in such reads.
+//! - **Optional operations.** If every state accepts the last operations to return, they can be
+//!   appended to any order of the others. The search tries them after all other candidates, and can
+//!   succeed without them.
+//! - **Lookahead.** The search backtracks as soon as an upcoming read becomes impossible
+//!   ([`Lookahead`]).
+//!
+//! To explain a failure, a search can also collect the [`LongestPrefixes`].
 
 use std::rc::Rc;
 use std::time::Instant;
 
 use crate::bitset::Bitset;
-use crate::foresight::Foresight;
-use crate::longest::Longest;
+use crate::longest_prefixes::LongestPrefixes;
+use crate::lookahead::Lookahead;
 use crate::model::{CheckResult, Kind, Model};
-use crate::open::{List, Open};
-use crate::part::Part;
-use crate::seen::Seen;
+use crate::part::{HistoryPart, OperationId, SlotAssignment};
+use crate::remaining::{OperationGroup, RemainingOperations};
+use crate::visited::{ConfigurationId, VisitedSet};
 
-/// A search. It can be interrupted and taken up again.
+/// The most configurations for which a new search reserves room.
+const MAX_PREALLOCATED_CONFIGURATIONS: usize = 1024;
+
+/// A resumable search for a linearization of one part of a history.
 pub(crate) struct Search<'a, M: Model> {
     model: &'a M,
-    part: &'a Part<'a, M::Input, M::Output>,
-    /// The placed operations, in the order found so far.
-    order: Vec<u32>,
-    /// The operations that are not placed.
-    open: Open,
-    /// The steps that led here. The first one is the start: the reads before all updates.
-    path: Vec<Step>,
-    /// All configurations that the search has entered.
-    seen: Seen<M::State>,
-    /// The configuration that `order` leads to.
-    current: u32,
-    /// The next candidate in it, and the list that the candidate is in.
-    next: u32,
-    list: List,
-    /// How many returns have been passed: the front is the next one in the order of returns.
-    front: u32,
-    /// How many returns have to be passed. The operations of the others are optional.
-    required: u32,
-    /// The seat of each operation.
-    seats: Vec<u32>,
-    /// The seats of the placed operations that return after the front.
-    placed: Bitset,
-    foresight: Foresight<'a, M>,
-    /// None: the search looks for one complete order.
-    longest: Option<Longest>,
-    /// When the search ends, whatever it has found. None: it has no limit.
+    part: &'a HistoryPart<'a, M::Input, M::Output>,
+    /// The operations linearized so far, in order.
+    order: Vec<OperationId>,
+    remaining: RemainingOperations,
+    /// The choices that led to `order`. The first entry stands for the initial configuration, with
+    /// the reads that precede all updates.
+    stack: Vec<Choice>,
+    visited: VisitedSet<M::State>,
+    /// The configuration that `order` produces.
+    current: ConfigurationId,
+    /// The next operation to try in the current configuration.
+    candidate: OperationId,
+    /// The group that `candidate` is taken from.
+    candidate_group: OperationGroup,
+    /// The frontier's position in the order of returns.
+    frontier: u32,
+    /// The number of operations that are not optional. The search succeeds when `frontier` reaches
+    /// it.
+    required_count: u32,
+    /// The slot of each operation, indexed by ID.
+    slots: Vec<u32>,
+    /// The slots of the linearized operations that return after the frontier.
+    linearized_slots: Bitset,
+    lookahead: Lookahead<'a, M>,
+    /// Set if the search is explaining a failure, instead of looking for one complete order.
+    longest_prefixes: Option<LongestPrefixes>,
+    /// The time at which the search gives up, if any.
     deadline: Option<Instant>,
 }
 
-/// An update that was placed, and the reads after it.
-struct Step {
-    /// The configuration before the step.
-    before: u32,
-    /// How many operations had been placed before the step. The update is the next one in the order.
-    placed: usize,
-    /// The length of the longest order recorded since the step.
-    longest: usize,
+/// An entry on the backtracking stack. It covers one linearized update and the reads that were
+/// linearized right after it.
+struct Choice {
+    /// The configuration in which the choice was made.
+    parent: ConfigurationId,
+    /// The position of the update in [`Search::order`].
+    position: usize,
+    /// The length of the longest prefix that was recorded since this choice was made.
+    longest_recorded: usize,
 }
 
 impl<M: Model> Search<'_, M> {
-    /// Searches on, for at most `steps` steps, and until the deadline.
-    pub(crate) fn run(&mut self, steps: usize) -> CheckResult {
-        for _ in 0..steps {
+    /// Continues the search. Returns [`CheckResult::Unknown`] if it does not finish within
+    /// `max_steps` steps or before the deadline.
+    pub(crate) fn run(&mut self, max_steps: usize) -> CheckResult {
+        for _ in 0..max_steps {
             if self.is_complete() {
                 return CheckResult::Ok;
             }
-            if has_passed(self.deadline) {
+            if is_expired(self.deadline) {
                 break;
             }
-            // An operation that was called after the front returned is no candidate: the front must come first.
-            while self.next >= self.called() {
-                if self.list == List::Updates {
-                    self.list = List::Optional;
-                    self.next = self.open.first(List::Optional);
+            // An operation that was called after the frontier returned cannot precede it, so the
+            // candidates of this group are exhausted.
+            while self.candidate >= self.candidate_limit() {
+                if self.candidate_group == OperationGroup::Updates {
+                    self.candidate_group = OperationGroup::Optional;
+                    self.candidate = self.remaining.first(OperationGroup::Optional);
                 } else {
-                    self.record();
-                    if !self.turn_back() {
+                    self.record_prefix();
+                    if !self.backtrack() {
                         return CheckResult::Illegal;
                     }
                 }
             }
-            self.try_next();
+            self.try_candidate();
         }
         CheckResult::Unknown
     }
 
-    /// Places the next candidate, if the model accepts it and this leads to a new configuration. Otherwise goes on to the
-    /// candidate after it.
-    fn try_next(&mut self) {
-        let number = self.next;
-        let (input, output) = self.part.operations[number as usize];
-        let (_, _, state) = self.seen.get(self.current);
-        let Some(after) = self.model.step(state, input, output) else {
-            self.next = self.open.after(number);
+    /// Linearizes the candidate if the model accepts it and this leads to a new configuration.
+    /// Otherwise, moves on to the next candidate.
+    fn try_candidate(&mut self) {
+        let candidate = self.candidate;
+        let (input, output) = self.part.operations[candidate as usize];
+        let state = self.visited.get(self.current).state;
+        let Some(next_state) = self.model.step(state, input, output) else {
+            self.candidate = self.remaining.successor(candidate);
             return;
         };
-        let step = Step {
-            before: self.current,
-            placed: self.order.len(),
-            longest: 0,
+        let choice = Choice {
+            parent: self.current,
+            position: self.order.len(),
+            longest_recorded: 0,
         };
-        self.place(number);
-        self.place_reads(&after);
-        if !self.is_hopeless(&after) && self.enter(after) {
-            self.path.push(step);
+        self.linearize(candidate);
+        self.linearize_reads(&next_state);
+        if !self.is_dead_end(&next_state) && self.enter_configuration(next_state) {
+            self.stack.push(choice);
         } else {
-            self.undo(&step);
+            self.undo_choice(&choice);
         }
     }
 
-    /// Adds an operation to the order. If it is the front, moves the front to the next operation that is not placed.
-    fn place(&mut self, number: u32) {
-        self.open.take_out(number);
-        self.order.push(number);
-        self.placed.insert(self.seats[number as usize]);
+    /// Appends an operation to the order, and advances the frontier past any operations that are
+    /// now linearized.
+    fn linearize(&mut self, id: OperationId) {
+        self.remaining.remove(id);
+        self.order.push(id);
+        self.linearized_slots.insert(self.slots[id as usize]);
         while !self.is_complete() {
-            let first = self.part.returns[self.front as usize];
-            // The seat says whether `first` is placed: whoever had this seat before has been passed, and has left it.
-            let seat = self.seats[first as usize];
-            if !self.placed.contains(seat) {
+            let frontier_id = self.part.return_order[self.frontier as usize];
+            // The slot's bit can only refer to this operation. The frontier has passed all earlier
+            // owners of the slot, and cleared the bit each time.
+            let slot = self.slots[frontier_id as usize];
+            if !self.linearized_slots.contains(slot) {
                 break;
             }
-            self.placed.remove(seat);
-            self.front += 1;
+            self.linearized_slots.remove(slot);
+            self.frontier += 1;
         }
     }
 
-    /// Makes the placed operations and this state the current configuration. False if it was seen before.
-    fn enter(&mut self, state: M::State) -> bool {
-        let Some(number) = self.seen.insert(self.front, self.placed.words(), state) else {
+    /// Makes the linearized operations and `state` the current configuration. Returns `false` if
+    /// that configuration was already visited.
+    fn enter_configuration(&mut self, state: M::State) -> bool {
+        let slots = self.linearized_slots.words();
+        let Some(id) = self.visited.insert(self.frontier, slots, state) else {
             return false;
         };
-        self.current = number;
-        self.list = List::Updates;
-        self.next = self.open.first(self.list);
+        self.current = id;
+        self.candidate_group = OperationGroup::Updates;
+        self.candidate = self.remaining.first(self.candidate_group);
         true
     }
 
-    /// Takes the last step back. False if there is none.
-    fn turn_back(&mut self) -> bool {
-        if self.path.len() == 1 {
-            return false;
+    /// Undoes the most recent choice. Returns `false` if only the initial configuration is left.
+    fn backtrack(&mut self) -> bool {
+        if self.stack.len() > 1
+            && let Some(choice) = self.stack.pop()
+        {
+            self.undo_choice(&choice);
+            return true;
         }
-        let step = self.path.pop();
-        step.iter().for_each(|step| self.undo(step));
-        step.is_some()
+        false
     }
 
-    /// Undoes a step. Its update was the last candidate tried in the configuration before it; the next one is due.
-    fn undo(&mut self, step: &Step) {
-        self.order[step.placed..]
-            .iter()
-            .rev()
-            .for_each(|&number| self.open.put_back(number));
-        let number = self.order[step.placed];
-        self.order.truncate(step.placed);
-        let (front, set, _) = self.seen.get(step.before);
-        self.front = front;
-        self.placed.restore(set);
-        self.current = step.before;
-        self.list = self.open.list(number);
-        self.next = self.open.after(number);
+    /// Returns to the configuration in which `choice` was made, and selects the next candidate.
+    fn undo_choice(&mut self, choice: &Choice) {
+        for &id in self.order[choice.position..].iter().rev() {
+            self.remaining.restore(id);
+        }
+        let update = self.order[choice.position];
+        self.order.truncate(choice.position);
+        let parent = self.visited.get(choice.parent);
+        self.frontier = parent.frontier;
+        self.linearized_slots.copy_from_words(parent.slots);
+        self.current = choice.parent;
+        self.candidate_group = self.remaining.group(update);
+        self.candidate = self.remaining.successor(update);
     }
 }
 
-/// Optional reading from here on: how a search begins, what makes it fast, and what it gives beside the verdict.
+// The rest of this file is optional reading. It has the setup, the optimizations, and the results
+// that explanations need.
 impl<'a, M: Model> Search<'a, M> {
-    /// A search for one order of all operations.
+    /// Creates a search for one linearization of all operations.
     pub(crate) fn new(
         model: &'a M,
-        part: &'a Part<'a, M::Input, M::Output>,
+        part: &'a HistoryPart<'a, M::Input, M::Output>,
         deadline: Option<Instant>,
     ) -> Search<'a, M> {
-        let kinds: Vec<_> = part
-            .operations
-            .iter()
-            .map(|(input, output)| model.kind(input, output))
-            .collect();
-        let is_update = |number: &&u32| matches!(kinds[**number as usize], Kind::Update);
-        let optional = part.returns.iter().rev().take_while(is_update).count();
-        Search::with(model, part, kinds, optional, None, deadline)
+        let kinds = classify_operations(model, part);
+        let last_to_return = part.return_order.iter().rev();
+        let optional_count = last_to_return
+            .take_while(|&&id| matches!(kinds[id as usize], Kind::Update))
+            .count();
+        Search::with_options(model, part, &kinds, optional_count, None, deadline)
     }
 
-    /// A search for the longest orders. It turns back only where nothing more can be placed.
-    pub(crate) fn for_longest(
+    /// Creates a search for the longest partial linearizations. It backtracks only when it cannot
+    /// linearize anything more.
+    pub(crate) fn for_longest_prefixes(
         model: &'a M,
-        part: &'a Part<'a, M::Input, M::Output>,
+        part: &'a HistoryPart<'a, M::Input, M::Output>,
         deadline: Option<Instant>,
     ) -> Search<'a, M> {
-        let kinds = part
-            .operations
-            .iter()
-            .map(|(input, output)| model.kind(input, output))
-            .collect();
-        Search::with(
-            model,
-            part,
-            kinds,
-            0,
-            Some(Longest::new(part.len())),
-            deadline,
-        )
+        let kinds = classify_operations(model, part);
+        let longest_prefixes = Some(LongestPrefixes::new(part.len()));
+        Search::with_options(model, part, &kinds, 0, longest_prefixes, deadline)
     }
 
-    fn with(
+    fn with_options(
         model: &'a M,
-        part: &'a Part<'a, M::Input, M::Output>,
-        kinds: Vec<Kind>,
-        optional: usize,
-        longest: Option<Longest>,
+        part: &'a HistoryPart<'a, M::Input, M::Output>,
+        kinds: &[Kind],
+        optional_count: usize,
+        longest_prefixes: Option<LongestPrefixes>,
         deadline: Option<Instant>,
     ) -> Search<'a, M> {
-        let (seats, seat_count) = part.seats(optional);
-        let mut optional_seats = Bitset::new(seat_count);
-        let (required, optional) = part.returns.split_at(part.len() - optional);
-        optional
-            .iter()
-            .for_each(|&number| optional_seats.insert(seats[number as usize]));
+        let SlotAssignment { slots, slot_count } = part.assign_slots(optional_count);
+        let (required, optional) = part.return_order.split_at(part.len() - optional_count);
+        let mut optional_slots = Bitset::new(slot_count);
+        for &id in optional {
+            optional_slots.insert(slots[id as usize]);
+        }
+        // A search that never backtracks visits one configuration per update.
+        let expected_visits = part.len().min(MAX_PREALLOCATED_CONFIGURATIONS);
         let mut search = Search {
             model,
             part,
             order: Vec::with_capacity(part.len()),
-            open: Open::new(&kinds, optional),
-            path: vec![Step {
-                before: 0,
-                placed: 0,
-                longest: 0,
+            remaining: RemainingOperations::new(kinds, optional),
+            stack: vec![Choice {
+                parent: 0,
+                position: 0,
+                longest_recorded: 0,
             }],
-            // A search that never turns back enters one configuration for each update.
-            seen: Seen::new(&optional_seats, part.len().min(1024)),
+            visited: VisitedSet::new(&optional_slots, expected_visits),
             current: 0,
-            next: 0,
-            list: List::Updates,
-            front: 0,
-            required: required.len() as u32,
-            seats,
-            placed: Bitset::new(seat_count),
-            foresight: Foresight::new(model, part),
-            longest,
+            candidate: 0,
+            candidate_group: OperationGroup::Updates,
+            frontier: 0,
+            required_count: required.len() as u32,
+            slots,
+            linearized_slots: Bitset::new(slot_count),
+            lookahead: Lookahead::new(model, part),
+            longest_prefixes,
             deadline,
         };
-        let start = model.init();
-        search.place_reads(&start);
-        search.enter(start);
+        let initial_state = model.init();
+        search.linearize_reads(&initial_state);
+        search.enter_configuration(initial_state);
         search
     }
 
-    /// About how many steps a search takes that hardly ever turns back.
-    pub(crate) fn shortest(&self) -> usize {
+    /// Estimates the number of steps that this search takes if it rarely backtracks.
+    pub(crate) fn best_case_steps(&self) -> usize {
         2 * self.part.len()
     }
 
     fn is_complete(&self) -> bool {
-        self.front == self.required
+        self.frontier == self.required_count
     }
 
-    /// How many operations were called before the front returned. Operations are numbered in the order of their calls,
-    /// so these are the ones with lower numbers.
-    fn called(&self) -> u32 {
-        self.part.called[self.front as usize]
+    /// Returns the number of operations that were called before the frontier returned. IDs are in
+    /// call order, so only operations with a lower ID than this are candidates.
+    fn candidate_limit(&self) -> u32 {
+        self.part.calls_before_return[self.frontier as usize]
     }
 
-    /// Places all reads that the model accepts in this state. After the deadline it places no more.
-    fn place_reads(&mut self, state: &M::State) {
-        let mut number = self.open.first(List::Reads);
-        // `called` grows when the front is passed.
-        while !self.is_complete() && number < self.called() && !has_passed(self.deadline) {
-            let (input, output) = self.part.operations[number as usize];
+    /// Linearizes every candidate read that the model accepts in `state`. Stops early if the
+    /// deadline passes.
+    fn linearize_reads(&mut self, state: &M::State) {
+        let mut read = self.remaining.first(OperationGroup::Reads);
+        // The limit is recomputed each time, because it grows when the frontier advances.
+        while !self.is_complete() && read < self.candidate_limit() && !is_expired(self.deadline) {
+            let (input, output) = self.part.operations[read as usize];
             if self.model.step(state, input, output).is_some() {
-                self.place(number);
+                self.linearize(read);
             }
-            number = self.open.after(number);
+            read = self.remaining.successor(read);
         }
     }
 
-    /// True if no order that continues this one can be complete. A search for the longest orders does not ask: it needs
-    /// the orders that are not complete.
-    fn is_hopeless(&self, state: &M::State) -> bool {
-        self.longest.is_none()
-            && !self.is_complete()
-            && self
-                .foresight
-                .is_hopeless(state, &self.open, self.called(), self.seen.len())
+    /// Returns whether lookahead proves that the current order cannot be completed. A search for
+    /// the longest prefixes needs incomplete orders, so it never prunes them.
+    fn is_dead_end(&self, state: &M::State) -> bool {
+        if self.longest_prefixes.is_some() || self.is_complete() {
+            return false;
+        }
+        self.lookahead.has_impossible_read(
+            state,
+            &self.remaining,
+            self.candidate_limit(),
+            self.visited.len(),
+        )
     }
 
-    /// The order found. It is complete if the search has ended well.
-    pub(crate) fn order(&self) -> Vec<u32> {
+    /// Returns the order found so far. If the search has succeeded, it contains every operation.
+    pub(crate) fn order(&self) -> Vec<OperationId> {
         let mut order = self.order.clone();
         if self.is_complete() {
-            // Optional operations can come at the end: nothing is called after one of them returned.
-            let left = self.part.returns[self.required as usize..].iter();
-            order
-                .extend(left.filter(|&&number| !self.placed.contains(self.seats[number as usize])));
+            // Unused optional operations can go last, because nothing is called after they return.
+            for &id in &self.part.return_order[self.required_count as usize..] {
+                if !self.linearized_slots.contains(self.slots[id as usize]) {
+                    order.push(id);
+                }
+            }
         }
         order
     }
 
-    /// The longest orders found with each of the operations, the longest of all first.
-    pub(crate) fn into_longest(mut self) -> Vec<Rc<[u32]>> {
-        self.record();
-        self.longest
-            .unwrap_or_else(|| Longest::new(0))
+    /// Returns the longest prefix found for each operation, without duplicates and longest first.
+    pub(crate) fn into_longest_prefixes(mut self) -> Vec<Rc<[OperationId]>> {
+        self.record_prefix();
+        self.longest_prefixes
+            .unwrap_or_else(|| LongestPrefixes::new(0))
             .into_orders()
     }
 
-    /// Records the order found so far for those of its operations that have not been in one as long.
-    fn record(&mut self) {
-        let Some(longest) = &mut self.longest else {
+    /// Records the current order as the longest prefix of each of its operations that has not been
+    /// part of an equally long one.
+    fn record_prefix(&mut self) {
+        let Some(longest_prefixes) = &mut self.longest_prefixes else {
             return;
         };
-        // An order that was recorded since a step contains all operations up to that step. If it was as long as this
-        // one, these operations gain nothing.
-        let gaining = self
-            .path
-            .iter_mut()
-            .rev()
-            .take_while(|step| step.longest < self.order.len());
-        let first = gaining.map(|step| {
-            step.longest = self.order.len();
-            step.placed
-        });
-        if let Some(first) = first.last() {
-            longest.keep(&self.order, first);
+        // A prefix that was recorded since a choice contains every operation up to that choice. If
+        // it was at least as long as this order, those operations need no update.
+        let mut first_improved = None;
+        for choice in self.stack.iter_mut().rev() {
+            if choice.longest_recorded >= self.order.len() {
+                break;
+            }
+            choice.longest_recorded = self.order.len();
+            first_improved = Some(choice.position);
+        }
+        if let Some(start) = first_improved {
+            longest_prefixes.record(&self.order, start);
         }
     }
 }
 
-/// Whether this time has come. A limit that the clock cannot express, such as `Duration::MAX`, has no deadline.
-pub(crate) fn has_passed(deadline: Option<Instant>) -> bool {
+/// Returns the [`Kind`] of each operation, indexed by ID.
+fn classify_operations<M: Model>(
+    model: &M,
+    part: &HistoryPart<'_, M::Input, M::Output>,
+) -> Vec<Kind> {
+    part.operations
+        .iter()
+        .map(|(input, output)| model.kind(input, output))
+        .collect()
+}
+
+/// Returns whether the deadline has passed. `None` never expires. It results from a timeout that is
+/// too long for the clock to represent, such as `Duration::MAX`.
+pub(crate) fn is_expired(deadline: Option<Instant>) -> bool {
     deadline.is_some_and(|deadline| Instant::now() >= deadline)
 }

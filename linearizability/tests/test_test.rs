@@ -1,9 +1,9 @@
-//! Tests of the checker: histories with a known verdict, agreement with a checker that tries every order, time limits,
-//! and malformed histories.
+//! Tests of the checker, covering histories with a known result, timeouts and malformed histories.
+//! `brute_force.rs` compares it with a checker that tries every order.
 
 #![allow(
     clippy::unwrap_used,
-    reason = "clippy.toml allows it in tests; this is for their helpers"
+    reason = "clippy.toml allows unwrap in tests, but not in the functions that they call"
 )]
 
 #[path = "test_test/brute_force.rs"]
@@ -28,10 +28,17 @@ type KvOperation = Operation<KvInput, KvOutput>;
 type KvEvent = Event<KvInput, KvOutput>;
 type RegisterOperation = Operation<RegisterInput, u64>;
 
-/// Far more time than any check here needs. Only a check that would never end reaches this limit.
-const LONG: Duration = Duration::from_secs(60);
+/// Far more time than any of these checks needs, unless it would never finish.
+const GENEROUS_TIMEOUT: Duration = Duration::from_secs(60);
 
-fn kv(op: KvOp, key: &str, value: &str, call: i64, output: &str, ret: i64) -> KvOperation {
+fn kv_operation(
+    op: KvOp,
+    key: &str,
+    value: &str,
+    call: i64,
+    output: &str,
+    ret: i64,
+) -> KvOperation {
     let input = KvInput {
         op,
         key: key.into(),
@@ -48,15 +55,15 @@ fn kv(op: KvOp, key: &str, value: &str, call: i64, output: &str, ret: i64) -> Kv
 }
 
 fn get(key: &str, output: &str, call: i64, ret: i64) -> KvOperation {
-    kv(KvOp::Get, key, "", call, output, ret)
+    kv_operation(KvOp::Get, key, "", call, output, ret)
 }
 
 fn put(key: &str, value: &str, call: i64, ret: i64) -> KvOperation {
-    kv(KvOp::Put, key, value, call, "", ret)
+    kv_operation(KvOp::Put, key, value, call, "", ret)
 }
 
 fn append(key: &str, value: &str, call: i64, ret: i64) -> KvOperation {
-    kv(KvOp::Append, key, value, call, "", ret)
+    kv_operation(KvOp::Append, key, value, call, "", ret)
 }
 
 fn read(output: u64, call: i64, ret: i64) -> RegisterOperation {
@@ -77,11 +84,12 @@ fn write(value: u64, call: i64, ret: i64) -> RegisterOperation {
     }
 }
 
-/// The history as events, sorted by time. At equal times calls come first, since intervals are closed.
-fn events_of<I: Clone, O: Clone>(history: &[Operation<I, O>]) -> Vec<Event<I, O>> {
+/// Converts a history to events, sorted by time. At equal times, calls come first, because
+/// intervals are closed.
+fn to_events<I: Clone, O: Clone>(history: &[Operation<I, O>]) -> Vec<Event<I, O>> {
     let mut events = Vec::new();
     for (index, operation) in history.iter().enumerate() {
-        // Ids may be in any order and of any size.
+        // Scramble the IDs, because the checker must not depend on their order or size.
         let id = (index as u64).wrapping_mul(0x9E37_79B9_7F4A_7C15);
         events.push((
             operation.call,
@@ -104,10 +112,15 @@ fn events_of<I: Clone, O: Clone>(history: &[Operation<I, O>]) -> Vec<Event<I, O>
     events.into_iter().map(|(_, _, event)| event).collect()
 }
 
-/// Asserts that all four functions give this verdict, in whatever order the operations are listed.
+/// Asserts that all four `check_` functions return the expected result, and that reversing the
+/// list of operations makes no difference.
 #[track_caller]
-fn assert_verdict<M>(model: &M, history: &[Operation<M::Input, M::Output>], legal: bool, what: &str)
-where
+fn assert_check_result<M>(
+    model: &M,
+    history: &[Operation<M::Input, M::Output>],
+    legal: bool,
+    case: &str,
+) where
     M: Model<Input: Clone + Debug, Output: Clone + Debug>,
 {
     let expected = if legal {
@@ -115,28 +128,28 @@ where
     } else {
         CheckResult::Illegal
     };
-    let events = events_of(history);
+    let events = to_events(history);
     let reversed: Vec<_> = history.iter().rev().cloned().collect();
     assert_eq!(
         check_operations(model, history),
         legal,
-        "{what}: {history:#?}"
+        "{case}: {history:#?}"
     );
     assert_eq!(
         check_operations(model, &reversed),
         legal,
-        "{what}, reversed: {history:#?}"
+        "{case}, reversed: {history:#?}"
     );
     assert_eq!(
-        check_operations_timeout(model, history, LONG),
+        check_operations_timeout(model, history, GENEROUS_TIMEOUT),
         expected,
-        "{what}: {history:#?}"
+        "{case}: {history:#?}"
     );
-    assert_eq!(check_events(model, &events), legal, "{what}: {events:#?}");
+    assert_eq!(check_events(model, &events), legal, "{case}: {events:#?}");
     assert_eq!(
-        check_events_timeout(model, &events, LONG),
+        check_events_timeout(model, &events, GENEROUS_TIMEOUT),
         expected,
-        "{what}: {events:#?}"
+        "{case}: {events:#?}"
     );
 }
 
@@ -163,14 +176,14 @@ fn keys_are_independent() {
         get("x", "a", 4, 5),
         get("y", "b", 6, 7),
     ];
-    assert_verdict(&KvModel, &both, true, "two keys");
+    assert_check_result(&KvModel, &both, true, "two keys");
     let crossed = [
         put("x", "a", 0, 1),
         put("y", "b", 2, 3),
         get("x", "b", 4, 5),
         get("y", "a", 6, 7),
     ];
-    assert_verdict(&KvModel, &crossed, false, "two keys, answers exchanged");
+    assert_check_result(&KvModel, &crossed, false, "two keys, outputs swapped");
     for bad in ["a", "b", "c", "d", "e"] {
         let keys = ["a", "b", "c", "d", "e"];
         let history: Vec<_> = keys
@@ -182,7 +195,7 @@ fn keys_are_independent() {
                 ]
             })
             .collect();
-        assert_verdict(
+        assert_check_result(
             &KvModel,
             &history,
             false,
@@ -202,25 +215,25 @@ fn key_value_parts_have_one_key_each() {
         KvModel.partition(&history),
         [vec![&history[0], &history[2]], vec![&history[1]]]
     );
-    let events = events_of(&history);
-    let of_x = [0, 1, 4, 5].map(|index| &events[index]);
+    let events = to_events(&history);
+    let events_on_x = [0, 1, 4, 5].map(|index| &events[index]);
     assert_eq!(
         KvModel.partition_event(&events),
-        [of_x.to_vec(), vec![&events[2], &events[3]]]
+        [events_on_x.to_vec(), vec![&events[2], &events[3]]]
     );
 }
 
 #[test]
 fn intervals_are_closed() {
     let touching = [put("x", "a", 0, 10), get("x", "", 10, 20)];
-    assert_verdict(
+    assert_check_result(
         &KvModel,
         &touching,
         true,
         "a get called when the put returns may miss it",
     );
     let apart = [put("x", "a", 0, 10), get("x", "", 11, 20)];
-    assert_verdict(
+    assert_check_result(
         &KvModel,
         &apart,
         false,
@@ -231,9 +244,9 @@ fn intervals_are_closed() {
         append("x", "b", 5, 5),
         append("x", "a", 5, 5),
     ];
-    assert_verdict(&KvModel, &instant, true, "all at one instant, in any order");
+    assert_check_result(&KvModel, &instant, true, "all at one instant, in any order");
     let chain = [write(1, 0, 1), write(2, 1, 2), read(1, 2, 3)];
-    assert_verdict(
+    assert_check_result(
         &RegisterModel,
         &chain,
         true,
@@ -246,7 +259,7 @@ fn intervals_are_closed() {
         read(2, 5, 6),
         read(1, 6, 7),
     ];
-    assert_verdict(
+    assert_check_result(
         &RegisterModel,
         &broken_chain,
         false,
@@ -257,11 +270,11 @@ fn intervals_are_closed() {
         read(0, i64::MIN, 0),
         read(1, 0, i64::MAX),
     ];
-    assert_verdict(&RegisterModel, &extremes, true, "any time will do");
+    assert_check_result(&RegisterModel, &extremes, true, "extreme times are allowed");
 }
 
 #[test]
-fn operation_that_never_returned() {
+fn a_pending_operation_takes_effect_at_most_once() {
     let forever = |seen: &str| {
         [
             append("x", "a", 5, i64::MAX),
@@ -269,21 +282,17 @@ fn operation_that_never_returned() {
             get("x", seen, 20, 21),
         ]
     };
-    assert_verdict(&KvModel, &forever("a"), true, "took effect late");
-    assert_verdict(
-        &KvModel,
-        &forever(""),
-        true,
-        "took effect after everything that was seen",
-    );
-    assert_verdict(&KvModel, &forever("aa"), false, "took effect twice");
+    assert_check_result(&KvModel, &forever("a"), true, "took effect late");
+    assert_check_result(&KvModel, &forever(""), true, "took effect after both gets");
+    assert_check_result(&KvModel, &forever("aa"), false, "took effect twice");
 }
 
-/// The whole key/value store. Unlike the state of the model under test, it holds all keys.
-type Store = BTreeMap<String, String>;
+/// A reference implementation of the key/value store. Unlike the state of `KvModel`, it holds all
+/// keys.
+type ReferenceStore = BTreeMap<String, String>;
 
-/// Applies an input and returns the right output.
-fn run_store(store: &mut Store, input: &KvInput) -> String {
+/// Applies an input to the store and returns the correct output.
+fn apply_to_store(store: &mut ReferenceStore, input: &KvInput) -> String {
     match input.op {
         KvOp::Get => return store.get(&input.key).cloned().unwrap_or_default(),
         KvOp::Put => _ = store.insert(input.key.clone(), input.value.clone()),
@@ -295,9 +304,11 @@ fn run_store(store: &mut Store, input: &KvInput) -> String {
     String::new()
 }
 
-/// The history of a correct server and busy clients. The mix of operations is that of the lab's linearizability tests.
-fn lab_history(seed: u64, clients: usize, length: usize, keys: usize) -> Vec<KvOperation> {
+/// Generates a linearizable history of `length` operations from clients that are always busy. The
+/// mix of operations matches the lab's linearizability tests.
+fn random_kv_history(seed: u64, clients: usize, length: usize, keys: usize) -> Vec<KvOperation> {
     let rng = &mut StdRng::seed_from_u64(seed);
+    // Each operation is paired with the instant at which it takes effect.
     let mut planned = Vec::new();
     for client in 0..clients {
         let mut now = 0;
@@ -308,7 +319,7 @@ fn lab_history(seed: u64, clients: usize, length: usize, keys: usize) -> Vec<KvO
                 _ => KvOp::Get,
             };
             let key = rng.random_range(0..keys).to_string();
-            let operation = kv(
+            let operation = kv_operation(
                 op,
                 &key,
                 &format!("x {client} {number} y"),
@@ -324,35 +335,35 @@ fn lab_history(seed: u64, clients: usize, length: usize, keys: usize) -> Vec<KvO
         }
     }
     planned.sort_by_key(|&(effect, _)| effect);
-    let mut store = Store::new();
-    let answer = |(_, operation): (i64, KvOperation)| Operation {
-        output: KvOutput {
-            value: run_store(&mut store, &operation.input),
-        },
-        ..operation
-    };
-    planned.into_iter().map(answer).collect()
+    let mut store = ReferenceStore::new();
+    let mut history = Vec::new();
+    for (_, mut operation) in planned {
+        operation.output.value = apply_to_store(&mut store, &operation.input);
+        history.push(operation);
+    }
+    history
 }
 
 #[test]
-fn long_histories_of_the_lab() {
+fn long_kv_histories_are_checked_correctly() {
     for seed in 0..5 {
-        let mut history = lab_history(seed, 15, 5_000, 15);
-        let began = Instant::now();
+        let mut history = random_kv_history(seed, 15, 5_000, 15);
+        let started = Instant::now();
         assert!(check_operations(&KvModel, &history), "seed {seed}");
-        println!("{} operations: {:?}", history.len(), began.elapsed());
-        assert!(check_events(&KvModel, &events_of(&history)), "seed {seed}");
+        println!("{} operations: {:?}", history.len(), started.elapsed());
+        assert!(check_events(&KvModel, &to_events(&history)), "seed {seed}");
 
-        break_last_get(&mut history);
+        corrupt_last_get(&mut history);
         assert_eq!(
-            check_operations_timeout(&KvModel, &history, LONG),
+            check_operations_timeout(&KvModel, &history, GENEROUS_TIMEOUT),
             CheckResult::Illegal,
             "seed {seed}"
         );
     }
 }
 
-fn break_last_get(history: &mut [KvOperation]) {
+/// Makes a history illegal by truncating the output of its last get that read a long value.
+fn corrupt_last_get(history: &mut [KvOperation]) {
     let last = history
         .iter_mut()
         .rfind(|operation| operation.output.value.len() > 8)
@@ -360,20 +371,20 @@ fn break_last_get(history: &mut [KvOperation]) {
     last.output.value.pop();
 }
 
-/// Measures what a check costs, and prints the table in the documentation of the crate:
+/// Benchmarks the checker and prints the table in `src/cost.md`. Run it with
 /// `cargo test -p linearizability --test test_test cost -- --ignored --nocapture`.
 #[test]
-#[ignore = "it measures"]
-fn cost() {
-    fn least(check: impl Fn() -> CheckResult, expected: CheckResult) -> Duration {
+#[ignore = "this is a benchmark"]
+fn print_cost_table() {
+    fn fastest_check_time(check: impl Fn() -> CheckResult, expected: CheckResult) -> Duration {
         let time = |_| {
-            let began = Instant::now();
+            let started = Instant::now();
             assert_eq!(check(), expected);
-            began.elapsed()
+            started.elapsed()
         };
         (0..20).map(time).min().unwrap()
     }
-    println!("| history | legal | one wrong get |\n| --- | ---: | ---: |");
+    println!("| History | Linearizable | One wrong output |\n| --- | ---: | ---: |");
     for (clients, operations) in [
         (15, 100),
         (15, 1000),
@@ -384,20 +395,21 @@ fn cost() {
         (20, 5000),
         (50, 5000),
     ] {
-        let mut history = lab_history(1, clients, operations, 10);
-        let legal = least(
-            || check_operations_timeout(&KvModel, &history, LONG),
+        let mut history = random_kv_history(1, clients, operations, 10);
+        let legal = fastest_check_time(
+            || check_operations_timeout(&KvModel, &history, GENEROUS_TIMEOUT),
             CheckResult::Ok,
         );
-        break_last_get(&mut history);
-        let illegal = least(
-            || check_operations_timeout(&KvModel, &history, LONG),
+        corrupt_last_get(&mut history);
+        let illegal = fastest_check_time(
+            || check_operations_timeout(&KvModel, &history, GENEROUS_TIMEOUT),
             CheckResult::Illegal,
         );
-        println!("| {operations} operations, {clients} clients | {legal:.1?} | {illegal:.1?} |");
+        let noun = if clients == 1 { "client" } else { "clients" };
+        println!("| {operations} operations, {clients} {noun} | {legal:.1?} | {illegal:.1?} |");
     }
     for writes in [4, 8, 12, 16] {
-        // Writes that all run at once, and then a compare-and-set that expects a value which none of them wrote.
+        // All writes overlap. Then a compare-and-set finds a value that none of them wrote.
         let write = |value| Operation {
             input: CasInput::Write(value),
             call: 0,
@@ -408,19 +420,19 @@ fn cost() {
             .map(write)
             .chain([cas(writes, 0, CasOutput::Set(true), 2, 3)])
             .collect();
-        let illegal = least(
-            || check_operations_timeout(&CasModel, &history, LONG),
+        let illegal = fastest_check_time(
+            || check_operations_timeout(&CasModel, &history, GENEROUS_TIMEOUT),
             CheckResult::Illegal,
         );
-        println!("| the worst case: {writes} writes at once | | {illegal:.1?} |");
+        println!("| worst case, {writes} concurrent writes | | {illegal:.1?} |");
     }
 }
 
-/// The key/value store without the optional methods that make the search shorter.
+/// `KvModel` without `kind`, `leads_to` and `brings`, which speed up the search.
 #[derive(Clone, Copy)]
-struct Bare;
+struct UnoptimizedKvModel;
 
-impl Model for Bare {
+impl Model for UnoptimizedKvModel {
     type Input = KvInput;
     type Output = KvOutput;
     type State = <KvModel as Model>::State;
@@ -442,8 +454,8 @@ impl Model for Bare {
     }
 }
 
-/// Appends that all overlap, and a get that no order of them explains. Without the optional methods a checker has to try
-/// all 20! orders, because each leads to a different state.
+/// Returns 20 overlapping appends followed by a get that no order of them explains. Without
+/// lookahead, the checker must try all 20! orders, because each produces a different state.
 fn hard_history(key: &str) -> Vec<KvOperation> {
     let mut history: Vec<_> = ('a'..='t')
         .map(|letter| append(key, &letter.to_string(), 0, 1))
@@ -453,38 +465,38 @@ fn hard_history(key: &str) -> Vec<KvOperation> {
 }
 
 #[test]
-fn a_hard_history_ends_with_its_limit() {
+fn a_hard_history_times_out() {
     let limit = Duration::from_millis(50);
     for parts in [1, 1000] {
         let history: Vec<_> = (0..parts)
             .flat_map(|key| hard_history(&key.to_string()))
             .collect();
-        let began = Instant::now();
+        let started = Instant::now();
         assert_eq!(
-            check_operations_timeout(&Bare, &history, limit),
+            check_operations_timeout(&UnoptimizedKvModel, &history, limit),
             CheckResult::Unknown
         );
         assert_eq!(
-            check_events_timeout(&Bare, &events_of(&history), limit),
+            check_events_timeout(&UnoptimizedKvModel, &to_events(&history), limit),
             CheckResult::Unknown
         );
         assert!(
-            began.elapsed() >= 2 * limit,
+            started.elapsed() >= 2 * limit,
             "gave up too soon: {:?}",
-            began.elapsed()
+            started.elapsed()
         );
         assert!(
-            began.elapsed() < Duration::from_secs(5),
+            started.elapsed() < Duration::from_secs(5),
             "gave up too late: {:?}",
-            began.elapsed()
+            started.elapsed()
         );
     }
 }
 
-/// Each step takes long, as in a model that replays a transaction. The input is the operation's kind.
-struct Slow;
+/// A model with slow steps, like one that replays a transaction. Its input is the operation's kind.
+struct SlowModel;
 
-impl Model for Slow {
+impl Model for SlowModel {
     type Input = Kind;
     type Output = ();
     type State = ();
@@ -502,7 +514,7 @@ impl Model for Slow {
 }
 
 #[test]
-fn slow_steps_exceed_the_limit_by_one_step() {
+fn the_timeout_is_checked_at_every_model_step() {
     for input in [Kind::Read, Kind::Any] {
         let operation = |call| Operation {
             input,
@@ -511,22 +523,23 @@ fn slow_steps_exceed_the_limit_by_one_step() {
             ret: call + 1,
         };
         let history: Vec<_> = (0..100).map(operation).collect();
-        let began = Instant::now();
+        let started = Instant::now();
         assert_eq!(
-            check_operations_timeout(&Slow, &history, Duration::from_millis(50)),
+            check_operations_timeout(&SlowModel, &history, Duration::from_millis(50)),
             CheckResult::Unknown
         );
         assert!(
-            began.elapsed() < Duration::from_secs(1),
+            started.elapsed() < Duration::from_secs(1),
             "gave up too late: {:?}",
-            began.elapsed()
+            started.elapsed()
         );
     }
 }
 
 #[test]
-fn limits_at_the_edges() {
-    let (legal, illegal) = ([put("x", "a", 0, 1)], [get("x", "a", 0, 1)]);
+fn zero_and_maximum_timeouts_work() {
+    let legal = [put("x", "a", 0, 1)];
+    let illegal = [get("x", "a", 0, 1)];
     assert_eq!(
         check_operations_timeout(&KvModel, &legal, Duration::ZERO),
         CheckResult::Unknown
@@ -553,98 +566,108 @@ fn limits_at_the_edges() {
 fn an_illegal_part_ends_the_search_of_the_others() {
     let mut history = hard_history("x");
     history.push(get("y", "never put", 0, 1));
-    let began = Instant::now();
+    let started = Instant::now();
     assert_eq!(
-        check_operations_timeout(&Bare, &history, LONG),
+        check_operations_timeout(&UnoptimizedKvModel, &history, GENEROUS_TIMEOUT),
         CheckResult::Illegal
     );
     assert!(
-        began.elapsed() < LONG / 2,
+        started.elapsed() < GENEROUS_TIMEOUT / 2,
         "waited for the hard part: {:?}",
-        began.elapsed()
+        started.elapsed()
     );
 }
 
 #[test]
-fn what_can_no_longer_be_read_ends_the_search() {
-    let began = Instant::now();
+fn lookahead_prunes_impossible_reads() {
+    let started = Instant::now();
     for part in 0..1000 {
         let history = hard_history(&part.to_string());
         assert_eq!(
-            check_operations_timeout(&KvModel, &history, LONG),
+            check_operations_timeout(&KvModel, &history, GENEROUS_TIMEOUT),
             CheckResult::Illegal
         );
     }
-    println!("1000 histories in {:?}", began.elapsed());
+    println!("1000 histories in {:?}", started.elapsed());
 }
 
 #[test]
-fn what_was_seen_before_is_not_tried_again() {
+fn visited_configurations_are_not_searched_again() {
     // Sixteen gets have 16! orders, but only 2^16 subsets.
     let mut history: Vec<_> = (0..16).map(|_| get("x", "", 0, 1)).collect();
     history.push(get("x", "a", 2, 3));
     assert_eq!(
-        check_operations_timeout(&Bare, &history, LONG),
+        check_operations_timeout(&UnoptimizedKvModel, &history, GENEROUS_TIMEOUT),
         CheckResult::Illegal
     );
 }
 
-fn call(id: u64) -> Event<RegisterInput, u64> {
+fn call_event(id: u64) -> Event<RegisterInput, u64> {
     Event::Call {
         id,
         input: RegisterInput::Read,
     }
 }
 
-fn returned(id: u64) -> Event<RegisterInput, u64> {
+fn return_event(id: u64) -> Event<RegisterInput, u64> {
     Event::Return { id, output: 0 }
 }
 
 #[test]
-fn malformed_histories_are_refused_by_name() {
+fn malformed_histories_panic_and_name_the_event() {
     let cases = [
         (
-            vec![call(1), returned(1), returned(7)],
+            vec![call_event(1), return_event(1), return_event(7)],
             "event 2 returns id 7 before it is called",
         ),
         (
-            vec![returned(7), call(7)],
+            vec![return_event(7), call_event(7)],
             "event 0 returns id 7 before it is called",
         ),
         (
-            vec![call(7), call(7), returned(7), returned(7)],
+            vec![
+                call_event(7),
+                call_event(7),
+                return_event(7),
+                return_event(7),
+            ],
             "event 1 calls id 7 again",
         ),
         (
-            vec![call(7), returned(7), call(7), returned(7)],
+            vec![
+                call_event(7),
+                return_event(7),
+                call_event(7),
+                return_event(7),
+            ],
             "event 2 calls id 7 again",
         ),
         (
-            vec![call(7), returned(7), returned(7)],
+            vec![call_event(7), return_event(7), return_event(7)],
             "event 2 returns id 7 again",
         ),
         (
-            vec![call(1), call(7), returned(1)],
+            vec![call_event(1), call_event(7), return_event(1)],
             "event 1 calls id 7, which never returns",
         ),
     ];
-    for (history, complaint) in cases {
+    for (history, expected_message) in cases {
         let panic = catch_unwind(|| check_events(&RegisterModel, &history)).unwrap_err();
         assert_eq!(
             *panic.downcast_ref::<String>().unwrap(),
-            format!("malformed history: {complaint}")
+            format!("malformed history: {expected_message}")
         );
     }
     let history = [read(0, 3, 4), read(0, 6, 5)];
     let panic = catch_unwind(|| check_operations(&RegisterModel, &history)).unwrap_err();
-    let complaint = "malformed history: operation 1 returns at 5, before its call at 6";
-    assert_eq!(*panic.downcast_ref::<String>().unwrap(), complaint);
+    let expected_message = "malformed history: operation 1 returns at 5, before its call at 6";
+    assert_eq!(*panic.downcast_ref::<String>().unwrap(), expected_message);
 }
 
-/// A register with a wrong partition: it leaves out the returns.
-struct Forgetful;
+/// A model with a broken `partition_event` that drops all return events.
+struct DroppedReturnsModel;
 
-impl Model for Forgetful {
+impl Model for DroppedReturnsModel {
     type Input = RegisterInput;
     type Output = u64;
     type State = u64;
@@ -672,6 +695,6 @@ impl Model for Forgetful {
 
 #[test]
 #[should_panic(expected = "malformed partition_event: event 0 calls id 7, which never returns")]
-fn a_partition_that_tears_an_operation_apart_is_named() {
-    _ = check_events(&Forgetful, &[call(7), returned(7)]);
+fn a_partition_that_drops_a_return_panics() {
+    _ = check_events(&DroppedReturnsModel, &[call_event(7), return_event(7)]);
 }

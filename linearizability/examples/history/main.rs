@@ -1,93 +1,129 @@
-//! Checks a history that Jepsen has recorded, and draws it as an HTML page.
+//! Checks a history that Jepsen recorded, and writes an HTML report with its timeline.
 //!
-//!     cargo run -p linearizability --example history -- FILE.edn [PAGE.html] [--start VALUE]
+//! ```text
+//! cargo run -p linearizability --example history -- FILE.edn [PAGE.html] [--start VALUE]
+//! ```
 //!
-//! The file has a map for the call and one for the return of each operation, in EDN, as in Jepsen's `history.edn`:
+//! Like Jepsen's `history.edn`, the file has one EDN map for each call and one for each return:
 //!
-//!     {:process 0, :type :invoke, :f :write, :value 3, :time 1000}
-//!     {:process 0, :type :ok, :f :write, :value 3, :time 2000}
+//! ```text
+//! {:process 0, :type :invoke, :f :write, :value 3, :time 1000}
+//! {:process 0, :type :ok, :f :write, :value 3, :time 2000}
+//! ```
 //!
-//! The object is a register: `:f` is `:read`, `:write` or `:cas`. With pairs as values (`:value [7 4]`, from `jepsen.independent`), there is
-//! a register for each key. A register holds VALUE at the start, or `nil` if you do not say it. The exit code is 0 if the history is linearizable, 1 if it is not, and 2 if that could not be found out.
+//! The object is a register, so `:f` is `:read`, `:write` or `:cas`. If the values are pairs, such
+//! as `:value [7 4]` from `jepsen.independent`, each key has its own register. Each register
+//! initially holds `VALUE`, which defaults to `nil`.
+//!
+//! The exit code is 0 if the history is linearizable, 1 if it is not, and 2 after an error or a
+//! timeout.
 
 mod edn;
+mod jepsen;
 mod page;
 mod register;
 
 use encoding_rs_io::DecodeReaderBytes;
+use jepsen::History;
 use linearizability::{CheckResult, explain_operations};
+use std::ffi::OsString;
 use std::fs::File;
 use std::io::read_to_string;
 use std::path::PathBuf;
 use std::process::ExitCode;
 use std::time::Duration;
 
-/// How long the search may take.
-const LIMIT: Duration = Duration::from_secs(60);
+/// How long the search for a linearization may take.
+const SEARCH_TIMEOUT: Duration = Duration::from_secs(60);
+
+/// The command-line arguments.
+struct Arguments {
+    history_path: PathBuf,
+    report_path: PathBuf,
+    /// The value of `--start`.
+    initial_value: Option<OsString>,
+}
 
 fn main() -> ExitCode {
-    let (mut files, mut start, mut is_complete) = (Vec::new(), None, true);
+    let Some(arguments) = parse_arguments() else {
+        eprintln!("usage: history FILE.edn [PAGE.html] [--start VALUE]");
+        return ExitCode::from(2);
+    };
+    match check_and_report(&arguments) {
+        Ok(CheckResult::Ok) => ExitCode::SUCCESS,
+        Ok(CheckResult::Illegal) => ExitCode::from(1),
+        Ok(CheckResult::Unknown) => ExitCode::from(2),
+        Err(message) => {
+            eprintln!("history: {message}");
+            ExitCode::from(2)
+        }
+    }
+}
+
+/// Parses the command line, or returns `None` if it is invalid.
+fn parse_arguments() -> Option<Arguments> {
+    let mut paths = Vec::new();
+    let mut initial_value = None;
     let mut arguments = std::env::args_os().skip(1);
     while let Some(argument) = arguments.next() {
         if argument == "--start" {
-            start = arguments.next();
-            is_complete = start.is_some();
+            initial_value = Some(arguments.next()?);
         } else {
-            files.push(PathBuf::from(argument));
+            paths.push(PathBuf::from(argument));
         }
     }
-    let (file, page) = match &files[..] {
-        [file] if is_complete => (file, file.with_extension("html")),
-        [file, page] if is_complete => (file, page.clone()),
-        _ => {
-            eprintln!("usage: history FILE.edn [PAGE.html] [--start VALUE]");
-            return ExitCode::from(2);
-        }
+    let report_path = match &paths[..] {
+        [history_path] => history_path.with_extension("html"),
+        [_, report_path] => report_path.clone(),
+        _ => return None,
     };
-    // Decodes UTF-16, if a byte-order mark says so.
-    let read = File::open(file).and_then(|file| read_to_string(DecodeReaderBytes::new(file)));
-    let text = match read {
-        Ok(text) => text,
-        Err(e) => return fail(&format!("cannot read {}: {e}", file.display())),
-    };
-    let history = match edn::history(&text) {
-        Ok(history) => history,
-        Err(e) => return fail(&format!("{}: {e}", file.display())),
-    };
-    let edn::History {
+    Some(Arguments {
+        history_path: paths[0].clone(),
+        report_path,
+        initial_value,
+    })
+}
+
+/// Checks the history, writes the HTML report, and prints the result.
+fn check_and_report(arguments: &Arguments) -> Result<CheckResult, String> {
+    let history_name = arguments.history_path.display().to_string();
+    let report_name = arguments.report_path.display();
+    // `DecodeReaderBytes` converts UTF-16 if the file starts with a byte order mark.
+    let text = File::open(&arguments.history_path)
+        .and_then(|file| read_to_string(DecodeReaderBytes::new(file)))
+        .map_err(|e| format!("cannot read {history_name}: {e}"))?;
+    let History {
         mut registers,
         operations,
         clients,
-    } = history;
-    if let Some(start) = &start {
-        match edn::value(&start.to_string_lossy()) {
-            Ok(value) => registers = registers.starting_with(value),
-            Err(e) => return fail(&format!("--start {}: {e}", start.display())),
-        }
+    } = jepsen::parse_history(&text).map_err(|e| format!("{history_name}: {e}"))?;
+    if let Some(value) = &arguments.initial_value {
+        let value = edn::normalize_value(&value.to_string_lossy())
+            .map_err(|e| format!("--start {}: {e}", value.display()))?;
+        registers.set_initial_value(value);
     }
-    let explanation = explain_operations(&registers, &operations, LIMIT);
-    let title = file.display().to_string();
-    let drawn = page::html(&title, &registers, &operations, &clients, &explanation);
-    if let Err(e) = std::fs::write(&page, drawn) {
-        return fail(&format!("cannot write {}: {e}", page.display()));
-    }
-    let (verdict, code) = match explanation.result {
-        CheckResult::Ok => ("linearizable", 0),
-        CheckResult::Illegal => ("not linearizable", 1),
-        CheckResult::Unknown => ("not decided within a minute", 2),
-    };
-    println!(
-        "{} operations: {verdict}\n{}",
-        operations.len(),
-        page.display()
-    );
-    if start.is_none() && explanation.result == CheckResult::Illegal {
-        println!("Each register was taken to hold nil at the start. If it held 0, add: --start 0");
-    }
-    ExitCode::from(code)
-}
 
-fn fail(message: &str) -> ExitCode {
-    eprintln!("history: {message}");
-    ExitCode::from(2)
+    let explanation = explain_operations(&registers, &operations, SEARCH_TIMEOUT);
+    let html = page::render_html(
+        &history_name,
+        &registers,
+        &operations,
+        &clients,
+        &explanation,
+    );
+    std::fs::write(&arguments.report_path, html)
+        .map_err(|e| format!("cannot write {report_name}: {e}"))?;
+
+    let summary = match explanation.result {
+        CheckResult::Ok => "linearizable",
+        CheckResult::Illegal => "not linearizable",
+        CheckResult::Unknown => "not decided within a minute",
+    };
+    println!("{} operations: {summary}\n{report_name}", operations.len());
+    if arguments.initial_value.is_none() && explanation.result == CheckResult::Illegal {
+        println!(
+            "This assumes that each register starts as nil. If it starts as 0, add --start 0."
+        );
+    }
+    Ok(explanation.result)
 }

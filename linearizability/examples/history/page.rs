@@ -1,21 +1,22 @@
-//! Draws a history and its explanation as the page that the lab's tests leave when they fail.
+//! Renders a history and its explanation as HTML, using the template of the lab's failure reports.
 
 #[path = "../../../tools/debugging/report/src/page/script.rs"]
 mod script;
 
-use linearizability::{CheckResult, Explanation, Model, Operation};
+use linearizability::{CheckResult, Explanation, Model, Operation, PartExplanation};
 use script::{PAGE, SCRIPT};
 use serde_json::{Value, json};
 
-/// The page of a history of any model. `clients` names the client of each operation. Times are taken as nanoseconds.
-pub fn html<M: Model>(
+/// Renders the report for a history of any model. `clients` has the name of the client that ran
+/// each operation. Times are interpreted as nanoseconds.
+pub fn render_html<M: Model>(
     title: &str,
     model: &M,
     history: &[Operation<M::Input, M::Output>],
     clients: &[String],
     explanation: &Explanation,
 ) -> String {
-    let data = data(title, model, history, clients, explanation)
+    let data = build_page_data(title, model, history, clients, explanation)
         .to_string()
         .replace('<', "\\u003c");
     let title = title.replace('&', "&amp;").replace('<', "&lt;");
@@ -23,94 +24,154 @@ pub fn html<M: Model>(
     page.replace("@MESSAGES@", "[]").replace("@DATA@", &data)
 }
 
-/// The data of the page; tools/debugging/report/src/page.rs says what its fields are.
-fn data<M: Model>(
+/// Builds the JSON that the report's script displays. The `page` module of the `report` crate
+/// documents its fields.
+fn build_page_data<M: Model>(
     title: &str,
     model: &M,
     history: &[Operation<M::Input, M::Output>],
     clients: &[String],
     explanation: &Explanation,
 ) -> Value {
-    let first = history
-        .iter()
-        .map(|operation| operation.call)
-        .min()
-        .unwrap_or(0);
-    let micros = |time: i64| time.saturating_sub(first) / 1000;
-    let times = history
-        .iter()
-        .flat_map(|operation| [operation.call, operation.ret]);
-    let end = micros(times.filter(|time| *time != i64::MAX).max().unwrap_or(0)) + 1;
-    let mut lanes: Vec<(&str, Vec<Value>)> = Vec::new();
-    for (
-        id,
-        Operation {
-            input,
-            call,
-            output,
-            ret,
-        },
-    ) in history.iter().enumerate()
-    {
-        let lane = lanes
-            .iter()
-            .position(|(client, _)| *client == clients[id])
-            .unwrap_or_else(|| {
-                lanes.push((&clients[id], Vec::new()));
-                lanes.len() - 1
-            });
-        let pending = *ret == i64::MAX;
-        let ret = if pending { end } else { micros(*ret) };
-        lanes[lane].1.push(json!({
-            "kind": "operation", "id": id, "t": micros(*call), "end": ret, "pending": pending, "rpcs": [],
-            "what": model.describe(input, output),
-        }));
-    }
-    for (_, items) in &mut lanes {
-        items.sort_by_key(|item| item["t"].as_i64());
-    }
-    let lanes = lanes
-        .iter()
-        .map(|(name, items)| json!({ "kind": "client", "name": name, "items": items }));
-    let mut broken: Vec<_> = explanation
+    let mut illegal_parts: Vec<_> = explanation
         .parts
         .iter()
         .filter(|part| part.result == CheckResult::Illegal)
         .collect();
-    broken.sort_by_key(|part| part.prefixes[0].refused.first().map(|i| history[*i].ret));
-    let findings: Vec<Value> = (broken.iter())
-        .map(|part| {
-            let prefix = &part.prefixes[0];
-            let (done, all) = (prefix.order.len(), part.operations.len());
-            let note = format!("An order explains {done} of the {all} operations of this part.");
-            json!({ "order": prefix.order, "refused": prefix.refused, "part": part.operations, "note": note })
-        })
+    illegal_parts.sort_by_key(|part| stuck_operation(part).map(|index| history[index].ret));
+    let findings: Vec<Value> = illegal_parts
+        .iter()
+        .copied()
+        .map(counterexample_json)
         .collect();
-    let refused = broken
-        .first()
-        .and_then(|part| part.prefixes[0].refused.first());
-    let message = match explanation.result {
-        CheckResult::Ok => "linearizable".to_string(),
-        CheckResult::Illegal => match refused {
-            Some(i) => {
-                let Operation { input, output, .. } = &history[*i];
-                let what = model.describe(input, output);
-                format!(
-                    "not linearizable: no order of the operations explains {}: {what}",
-                    clients[*i]
-                )
-            }
-            None => "not linearizable".to_string(),
-        },
-        CheckResult::Unknown => "not decided: the time ran out".to_string(),
+    let first_stuck = illegal_parts.first().copied().and_then(stuck_operation);
+
+    let message = match (explanation.result, first_stuck) {
+        (CheckResult::Ok, _) => "linearizable".to_string(),
+        (CheckResult::Illegal, Some(index)) => format!(
+            "not linearizable: no order of the operations explains {}: {}",
+            clients[index],
+            model.describe(&history[index].input, &history[index].output)
+        ),
+        (CheckResult::Illegal, None) => "not linearizable".to_string(),
+        (CheckResult::Unknown, _) => "not decided: the check timed out".to_string(),
     };
+    let axis = TimeAxis::from_history(history);
     json!({
-        "name": title, "description": title, "message": message,
+        "name": title,
+        "description": title,
+        "message": message,
         "failed": explanation.result == CheckResult::Illegal,
-        "simulation": null, "end": end, "focus": refused.map(|i| json!({ "kind": "operation", "of": i })),
-        "remarks": [], "story": [], "storyLeftOut": 0, "sought": "", "lanes": lanes.collect::<Vec<_>>(), "logs": [],
+        "simulation": null,
+        "end": axis.end_micros,
+        "focus": first_stuck.map(|index| json!({ "kind": "operation", "of": index })),
+        "remarks": [],
+        "story": [],
+        "storyLeftOut": 0,
+        "sought": "",
+        "lanes": build_client_lanes(model, history, clients, &axis),
+        "logs": [],
         "clientIds": [],
         "messages": { "methods": [], "outcomes": [], "first": 0, "contents": [], "votes": [] },
         "findings": findings,
     })
+}
+
+/// Returns the index of the most urgent operation that cannot follow the part's longest prefix.
+fn stuck_operation(part: &PartExplanation) -> Option<usize> {
+    part.prefixes[0].refused.first().copied()
+}
+
+/// Describes the longest prefix of a part that is not linearizable.
+fn counterexample_json(part: &PartExplanation) -> Value {
+    let prefix = &part.prefixes[0];
+    let note = format!(
+        "The longest valid order contains {} of the {} operations in this part.",
+        prefix.order.len(),
+        part.operations.len()
+    );
+    json!({
+        "order": prefix.order,
+        "refused": prefix.refused,
+        "part": part.operations,
+        "note": note,
+    })
+}
+
+/// The timeline's horizontal axis, which counts microseconds since the first call.
+struct TimeAxis {
+    start_nanos: i64,
+    end_micros: i64,
+}
+
+impl TimeAxis {
+    fn from_history<I, O>(history: &[Operation<I, O>]) -> TimeAxis {
+        let start_nanos = history
+            .iter()
+            .map(|operation| operation.call)
+            .min()
+            .unwrap_or(0);
+        let end_nanos = history
+            .iter()
+            .flat_map(|operation| [operation.call, operation.ret])
+            .filter(|&time| time != i64::MAX)
+            .max()
+            .unwrap_or(0);
+        TimeAxis {
+            start_nanos,
+            end_micros: end_nanos.saturating_sub(start_nanos) / 1000 + 1,
+        }
+    }
+
+    fn offset_micros(&self, time_nanos: i64) -> i64 {
+        time_nanos.saturating_sub(self.start_nanos) / 1000
+    }
+}
+
+/// One client's row of the timeline.
+struct ClientLane<'a> {
+    client: &'a str,
+    items: Vec<Value>,
+}
+
+/// Builds one timeline row per client, in the order in which the clients first appear.
+fn build_client_lanes<M: Model>(
+    model: &M,
+    history: &[Operation<M::Input, M::Output>],
+    clients: &[String],
+    axis: &TimeAxis,
+) -> Vec<Value> {
+    let mut lanes: Vec<ClientLane<'_>> = Vec::new();
+    for (id, operation) in history.iter().enumerate() {
+        let is_pending = operation.ret == i64::MAX;
+        let end = if is_pending {
+            axis.end_micros
+        } else {
+            axis.offset_micros(operation.ret)
+        };
+        let item = json!({
+            "kind": "operation",
+            "id": id,
+            "t": axis.offset_micros(operation.call),
+            "end": end,
+            "pending": is_pending,
+            "rpcs": [],
+            "what": model.describe(&operation.input, &operation.output),
+        });
+        let client = clients[id].as_str();
+        match lanes.iter_mut().find(|lane| lane.client == client) {
+            Some(lane) => lane.items.push(item),
+            None => lanes.push(ClientLane {
+                client,
+                items: vec![item],
+            }),
+        }
+    }
+    for lane in &mut lanes {
+        lane.items.sort_by_key(|item| item["t"].as_i64());
+    }
+    lanes
+        .iter()
+        .map(|lane| json!({ "kind": "client", "name": lane.client, "items": lane.items }))
+        .collect()
 }

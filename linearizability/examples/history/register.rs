@@ -1,114 +1,128 @@
-//! The model of Jepsen's registers: each holds a value of any kind, with compare-and-set.
+//! The model of Jepsen's compare-and-set registers, whose keys and values can be any EDN value.
 
 use linearizability::{CasInput, CasModel, CasOutput, Kind, Model, Operation};
 use std::collections::BTreeMap;
 
-/// The registers. Keys and values are numbered in the order in which they appear; 0 is `nil`.
-pub struct Register {
-    names: Vec<String>,
-    /// The value of each register at the start.
-    start: u64,
+/// A model with one independent compare-and-set register per key.
+///
+/// [`CasModel`] only handles integers, so keys and values are interned as IDs. ID 0 is `nil`.
+pub struct KeyedRegisters {
+    /// The EDN text of each ID.
+    interned: Vec<String>,
+    /// The ID of the value that each register starts with.
+    initial_value: u64,
 }
 
-/// What a client asks.
+/// A request to the register with the given key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Input {
+pub struct KeyedInput {
     pub key: u64,
-    pub ask: CasInput,
+    pub request: CasInput,
 }
 
-impl Default for Register {
-    fn default() -> Register {
-        Register {
-            names: vec!["nil".to_string()],
-            start: 0,
+impl Default for KeyedRegisters {
+    fn default() -> KeyedRegisters {
+        KeyedRegisters {
+            interned: vec!["nil".to_string()],
+            initial_value: 0,
         }
     }
 }
 
-impl Register {
-    /// Registers that hold this value at the start.
-    pub fn starting_with(mut self, value: String) -> Register {
-        self.start = self.number(value);
-        self
+impl KeyedRegisters {
+    /// Sets the value that each register starts with.
+    pub fn set_initial_value(&mut self, text: String) {
+        self.initial_value = self.intern(text);
     }
 
-    /// The number of a value or a key.
-    pub fn number(&mut self, name: String) -> u64 {
-        let known = self.names.iter().position(|known| *known == name);
-        known.unwrap_or_else(|| {
-            self.names.push(name);
-            self.names.len() - 1
-        }) as u64
+    /// Returns the ID of a key or value, and assigns one if it is new.
+    pub fn intern(&mut self, text: String) -> u64 {
+        if let Some(id) = self.interned.iter().position(|known| *known == text) {
+            return id as u64;
+        }
+        self.interned.push(text);
+        self.interned.len() as u64 - 1
     }
 
-    fn name(&self, number: u64) -> &str {
-        &self.names[number as usize]
+    fn text_for_id(&self, id: u64) -> &str {
+        &self.interned[id as usize]
     }
 }
 
-impl Model for Register {
-    type Input = Input;
+impl Model for KeyedRegisters {
+    type Input = KeyedInput;
     type Output = CasOutput;
     type State = Option<u64>;
 
     fn partition<'a>(
         &self,
-        history: &'a [Operation<Input, CasOutput>],
-    ) -> Vec<Vec<&'a Operation<Input, CasOutput>>> {
+        history: &'a [Operation<KeyedInput, CasOutput>],
+    ) -> Vec<Vec<&'a Operation<KeyedInput, CasOutput>>> {
         let mut parts: BTreeMap<u64, Vec<_>> = BTreeMap::new();
-        history.iter().for_each(|operation| {
+        for operation in history {
             parts
                 .entry(operation.input.key)
                 .or_default()
-                .push(operation)
-        });
+                .push(operation);
+        }
         parts.into_values().collect()
     }
 
-    fn kind(&self, input: &Input, output: &CasOutput) -> Kind {
-        CasModel.kind(&input.ask, output)
+    fn kind(&self, input: &KeyedInput, output: &CasOutput) -> Kind {
+        CasModel.kind(&input.request, output)
     }
 
-    fn leads_to(&self, state: &Option<u64>, input: &Input, output: &CasOutput) -> bool {
-        CasModel.leads_to(state, &input.ask, output)
+    fn leads_to(&self, state: &Option<u64>, input: &KeyedInput, output: &CasOutput) -> bool {
+        CasModel.leads_to(state, &input.request, output)
     }
 
     fn brings(
         &self,
-        (input, output): (&Input, &CasOutput),
-        (read, got): (&Input, &CasOutput),
+        (input, output): (&KeyedInput, &CasOutput),
+        (read, read_output): (&KeyedInput, &CasOutput),
     ) -> bool {
-        CasModel.brings((&input.ask, output), (&read.ask, got))
+        CasModel.brings((&input.request, output), (&read.request, read_output))
     }
 
-    fn describe(&self, Input { key, ask }: &Input, output: &CasOutput) -> String {
-        let of = if *key == 0 {
+    fn describe(&self, KeyedInput { key, request }: &KeyedInput, output: &CasOutput) -> String {
+        let key_prefix = if *key == 0 {
             String::new()
         } else {
-            format!("{}: ", self.name(*key))
+            format!("{}: ", self.text_for_id(*key))
         };
-        let asked = match *ask {
+        let label = match *request {
             CasInput::Read => "read".to_string(),
-            CasInput::Write(value) => format!("write {}", self.name(value)),
+            CasInput::Write(value) => format!("write {}", self.text_for_id(value)),
             CasInput::CompareAndSet { expected, new } => {
-                format!("cas {} {}", self.name(expected), self.name(new))
+                format!(
+                    "cas {} {}",
+                    self.text_for_id(expected),
+                    self.text_for_id(new)
+                )
             }
         };
         match *output {
             CasOutput::Read(value) => {
-                format!("{of}{asked} \u{2192} {}", self.name(value.unwrap_or(0)))
+                format!(
+                    "{key_prefix}{label} \u{2192} {}",
+                    self.text_for_id(value.unwrap_or(0))
+                )
             }
-            CasOutput::Written | CasOutput::Set(_) => format!("{of}{asked}"),
-            CasOutput::Unknown => format!("{of}{asked} \u{2192} ?"),
+            CasOutput::Written | CasOutput::Set(_) => format!("{key_prefix}{label}"),
+            CasOutput::Unknown => format!("{key_prefix}{label} \u{2192} ?"),
         }
     }
 
     fn init(&self) -> Option<u64> {
-        Some(self.start)
+        Some(self.initial_value)
     }
 
-    fn step(&self, state: &Option<u64>, input: &Input, output: &CasOutput) -> Option<Option<u64>> {
-        CasModel.step(state, &input.ask, output)
+    fn step(
+        &self,
+        state: &Option<u64>,
+        input: &KeyedInput,
+        output: &CasOutput,
+    ) -> Option<Option<u64>> {
+        CasModel.step(state, &input.request, output)
     }
 }

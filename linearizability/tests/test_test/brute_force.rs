@@ -1,4 +1,5 @@
-//! Small random histories. The checker must agree with one that tries every order.
+//! Compares the checker with a brute-force checker, which tries every order, on small random
+//! histories.
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
@@ -7,47 +8,53 @@ use linearizability::{Explanation, PartExplanation, Prefix, explain_events, expl
 
 use super::*;
 
-/// The number of histories for each model.
-const COUNT: u64 = 100_000;
+/// The number of random histories to check for each model.
+const HISTORY_COUNT: u64 = 100_000;
 
-/// For this many of them the explanations are compared too.
-const EXPLAINED: u64 = 10_000;
+/// The number of those histories whose explanations are also checked.
+const EXPLAINED_HISTORY_COUNT: u64 = 10_000;
 
-/// An object, written anew for these tests, and how its histories are made.
-struct Object<I, O, S> {
-    start: S,
-    /// Applies an input and returns the right output.
-    run: fn(&mut S, &I) -> O,
-    input: fn(&mut StdRng) -> I,
-    /// Says whether the output of such an operation tells something about the state.
-    is_telling: fn(&I) -> bool,
-    /// Makes a wrong output of a right one.
-    change: fn(&O) -> O,
-    /// A history is changed fewer times than this.
-    changes: usize,
-    /// The output that stands for no answer. None: the operation must have an answer.
-    no_answer: fn(&I) -> Option<O>,
+/// An independent implementation of a model's object, with functions that generate its histories.
+struct ReferenceObject<I, O, S> {
+    initial_state: S,
+    /// Applies an input to the state and returns the correct output.
+    apply: fn(&mut S, &I) -> O,
+    random_input: fn(&mut StdRng) -> I,
+    /// Returns whether an operation's output depends on the state.
+    reveals_state: fn(&I) -> bool,
+    /// Turns a correct output into one that is probably wrong.
+    corrupt_output: fn(&O) -> O,
+    /// An exclusive upper bound on the number of mutations per history.
+    mutation_limit: usize,
+    /// Returns the output to use if the operation never returns, or `None` if it must return.
+    pending_output: fn(&I) -> Option<O>,
 }
 
-impl<I: Clone + Debug, O: Clone + Debug + PartialEq, S: Clone> Object<I, O, S> {
-    /// Applies an operation, and says whether its output is right.
+impl<I: Clone + Debug, O: Clone + Debug + PartialEq, S: Clone> ReferenceObject<I, O, S> {
+    /// Applies an operation to `state`, and returns whether its recorded output is correct.
     fn accepts(&self, state: &mut S, Operation { input, output, .. }: &Operation<I, O>) -> bool {
-        (self.run)(state, input) == *output || (self.no_answer)(input).as_ref() == Some(output)
+        (self.apply)(state, input) == *output
+            || (self.pending_output)(input).as_ref() == Some(output)
     }
 
-    /// True if some order of the operations explains all outputs. Tries every order.
-    fn explains(&self, left: &[&Operation<I, O>], state: &S) -> bool {
-        left.is_empty()
-            || (0..left.len()).any(|first| {
-                let others = [&left[..first], &left[first + 1..]].concat();
-                let in_time = others.iter().all(|other| other.ret >= left[first].call);
+    /// Returns whether some order of the operations explains all outputs, by trying every order.
+    fn is_linearizable(&self, remaining: &[&Operation<I, O>], state: &S) -> bool {
+        remaining.is_empty()
+            || (0..remaining.len()).any(|first| {
+                let others = [&remaining[..first], &remaining[first + 1..]].concat();
+                let respects_real_time = others
+                    .iter()
+                    .all(|other| other.ret >= remaining[first].call);
                 let mut state = state.clone();
-                in_time && self.accepts(&mut state, left[first]) && self.explains(&others, &state)
+                respects_real_time
+                    && self.accepts(&mut state, remaining[first])
+                    && self.is_linearizable(&others, &state)
             })
     }
 
-    /// Finds, for each operation, the length of the longest order that contains it; 0 if there is none. Tries every order.
-    fn longest_with(
+    /// Tries every continuation of `order`, and updates `longest` with the length of the longest
+    /// valid order that contains each operation.
+    fn find_longest_prefix_lengths(
         &self,
         part: &[&Operation<I, O>],
         state: &S,
@@ -57,59 +64,75 @@ impl<I: Clone + Debug, O: Clone + Debug + PartialEq, S: Clone> Object<I, O, S> {
         for &placed in order.iter() {
             longest[placed] = longest[placed].max(order.len());
         }
-        for next in next_of(part, order) {
+        for next in next_candidates(part, order) {
             let mut state = state.clone();
             if self.accepts(&mut state, part[next]) {
                 order.push(next);
-                self.longest_with(part, &state, order, longest);
+                self.find_longest_prefix_lengths(part, &state, order, longest);
                 order.pop();
             }
         }
     }
 
-    /// Operations at random times, changed a little: the history may be illegal. The times are so few that many are equal.
+    /// Generates a linearizable history and then mutates it, which may make it illegal. Times come
+    /// from a small range, so that many are equal.
     fn random_history(&self, rng: &mut StdRng) -> Vec<Operation<I, O>> {
         let length = rng.random_range(3..=6);
-        let mut planned: Vec<_> = (0..length)
-            .map(|_| {
-                let call = rng.random_range(0..2 * length);
-                let ret = call + rng.random_range(0..4);
-                (
-                    rng.random_range(call as f64..=ret as f64),
+        // Each operation is paired with the instant at which it takes effect.
+        let mut planned = Vec::new();
+        for _ in 0..length {
+            let call = rng.random_range(0..2 * length);
+            let ret = call + rng.random_range(0..4);
+            let instant = rng.random_range(call as f64..=ret as f64);
+            let input = (self.random_input)(rng);
+            planned.push((
+                instant,
+                Operation {
+                    input,
                     call,
-                    (self.input)(rng),
+                    output: (),
                     ret,
-                )
-            })
-            .collect();
-        planned.sort_by(|(one, ..), (other, ..)| one.total_cmp(other));
-        let mut state = self.start.clone();
-        let answered = |(_, call, input, ret)| Operation {
-            call,
-            output: (self.run)(&mut state, &input),
-            input,
-            ret,
-        };
-        let mut history: Vec<_> = planned.into_iter().map(answered).collect();
-        history.shuffle(rng);
-        for _ in 0..rng.random_range(0..self.changes) {
-            self.disturb(rng, &mut history);
+                },
+            ));
         }
-        self.leave_pending(rng, &mut history);
+        planned.sort_by(|(a, _), (b, _)| a.total_cmp(b));
+        let mut state = self.initial_state.clone();
+        let mut history = Vec::new();
+        for (
+            _,
+            Operation {
+                input, call, ret, ..
+            },
+        ) in planned
+        {
+            let output = (self.apply)(&mut state, &input);
+            history.push(Operation {
+                input,
+                call,
+                output,
+                ret,
+            });
+        }
+        history.shuffle(rng);
+        for _ in 0..rng.random_range(0..self.mutation_limit) {
+            self.mutate_history(rng, &mut history);
+        }
+        self.add_pending_operations(rng, &mut history);
         history
     }
 
-    /// Either one output becomes that of another operation, or it becomes wrong, or one operation moves in time.
-    fn disturb(&self, rng: &mut StdRng, history: &mut [Operation<I, O>]) {
-        let telling: Vec<_> = (0..history.len())
-            .filter(|&index| (self.is_telling)(&history[index].input))
+    /// Makes one random change. It copies one operation's output to another, corrupts an output, or
+    /// shifts an operation in time.
+    fn mutate_history(&self, rng: &mut StdRng, history: &mut [Operation<I, O>]) {
+        let revealing: Vec<_> = (0..history.len())
+            .filter(|&index| (self.reveals_state)(&history[index].input))
             .collect();
-        let (Some(&one), Some(&other)) = (telling.choose(rng), telling.choose(rng)) else {
+        let (Some(&one), Some(&other)) = (revealing.choose(rng), revealing.choose(rng)) else {
             return;
         };
         match rng.random_range(0..3) {
             0 => history[one].output = history[other].output.clone(),
-            1 => history[one].output = (self.change)(&history[one].output),
+            1 => history[one].output = (self.corrupt_output)(&history[one].output),
             _ => {
                 let shift = rng.random_range(-4..=4);
                 history[one].call += shift;
@@ -118,13 +141,17 @@ impl<I: Clone + Debug, O: Clone + Debug + PartialEq, S: Clone> Object<I, O, S> {
         }
     }
 
-    /// Sometimes takes away the answer of an operation, and sometimes adds an operation that may or may not have happened.
-    fn leave_pending(&self, rng: &mut StdRng, history: &mut Vec<Operation<I, O>>) {
+    /// Randomly turns a completed operation into a pending one, and randomly adds a new pending
+    /// operation.
+    fn add_pending_operations(&self, rng: &mut StdRng, history: &mut Vec<Operation<I, O>>) {
         for add in [false, true] {
             let index = rng.random_range(0..history.len());
             let mut operation = history[index].clone();
-            let no_answer = (self.no_answer)(&operation.input).filter(|_| rng.random_ratio(1, 3));
-            let Some(output) = no_answer else { continue };
+            let pending_output =
+                (self.pending_output)(&operation.input).filter(|_| rng.random_ratio(1, 3));
+            let Some(output) = pending_output else {
+                continue;
+            };
             if add {
                 operation.call = rng.random_range(0..2 * history.len() as i64);
             } else {
@@ -138,9 +165,13 @@ impl<I: Clone + Debug, O: Clone + Debug + PartialEq, S: Clone> Object<I, O, S> {
         }
     }
 
-    /// Asserts that an explanation agrees with what trying every order finds.
+    /// Asserts that an explanation matches the results of a brute-force search.
     #[track_caller]
-    fn assert_explains(&self, explanation: &Explanation, history: &[Operation<I, O>]) {
+    fn assert_explanation_is_correct(
+        &self,
+        explanation: &Explanation,
+        history: &[Operation<I, O>],
+    ) {
         let mut all: Vec<_> = explanation
             .parts
             .iter()
@@ -162,7 +193,12 @@ impl<I: Clone + Debug, O: Clone + Debug + PartialEq, S: Clone> Object<I, O, S> {
                 "the order of calls"
             );
             let mut longest = vec![0; operations.len()];
-            self.longest_with(&operations, &self.start, &mut Vec::new(), &mut longest);
+            self.find_longest_prefix_lengths(
+                &operations,
+                &self.initial_state,
+                &mut Vec::new(),
+                &mut longest,
+            );
             let is_legal = longest.iter().all(|&length| length == operations.len());
             assert_eq!(
                 part.result,
@@ -194,14 +230,15 @@ impl<I: Clone + Debug, O: Clone + Debug + PartialEq, S: Clone> Object<I, O, S> {
             let distinct: BTreeSet<_> = part.prefixes.iter().map(|prefix| &prefix.order).collect();
             assert_eq!(distinct.len(), part.prefixes.len(), "{part:#?}");
             for (number, prefix) in part.prefixes.iter().enumerate() {
-                self.assert_prefix(part, prefix, &operations, number == 0);
+                self.assert_prefix_is_valid(part, prefix, &operations, number == 0);
             }
         }
     }
 
-    /// Asserts that an order explains its outputs, and that the refused operations are those that could come next, sorted by
-    /// their returns. None of them continues the longest order.
-    fn assert_prefix(
+    /// Asserts that a prefix is a valid order, and that its `refused` list holds exactly the
+    /// candidates to come next, sorted by return time. If it is the longest prefix, the object must
+    /// reject all of them.
+    fn assert_prefix_is_valid(
         &self,
         part: &PartExplanation,
         prefix: &Prefix,
@@ -216,10 +253,10 @@ impl<I: Clone + Debug, O: Clone + Debug + PartialEq, S: Clone> Object<I, O, S> {
         };
         let order: Vec<usize> = prefix.order.iter().map(number).collect();
         let mut refused: Vec<usize> = prefix.refused.iter().map(number).collect();
-        let mut state = self.start.clone();
+        let mut state = self.initial_state.clone();
         for (length, &next) in order.iter().enumerate() {
             assert!(
-                next_of(operations, &order[..length]).contains(&next),
+                next_candidates(operations, &order[..length]).contains(&next),
                 "{order:?} of {operations:#?}"
             );
             assert!(
@@ -231,116 +268,121 @@ impl<I: Clone + Debug, O: Clone + Debug + PartialEq, S: Clone> Object<I, O, S> {
             refused.is_sorted_by_key(|&number| operations[number].ret),
             "{refused:?} of {operations:#?}"
         );
-        let goes_on = refused
+        let can_continue = refused
             .iter()
             .any(|&next| self.accepts(&mut state.clone(), operations[next]));
         assert!(
-            !is_longest || !goes_on,
-            "{order:?} of {operations:#?} can go on"
+            !is_longest || !can_continue,
+            "{order:?} of {operations:#?} can be extended"
         );
         refused.sort_unstable();
         assert_eq!(
             refused,
-            next_of(operations, &order),
-            "what follows {order:?} of {operations:#?}"
+            next_candidates(operations, &order),
+            "candidates after {order:?} of {operations:#?}"
         );
     }
 
-    /// Asserts that on random histories the checker agrees with trying every order, that both verdicts are frequent, and that
-    /// equal times make a difference.
-    fn agrees_with<M: Model<Input = I, Output = O>>(&self, model: &M) {
-        let (mut legal, mut differ_without_ties) = (0, 0);
-        for seed in 0..COUNT {
+    /// Asserts that the checker agrees with brute force on random histories. To show that the test
+    /// is meaningful, it also asserts that both results are common and that some depend on ties.
+    fn assert_checker_agrees<M: Model<Input = I, Output = O>>(&self, model: &M) {
+        let mut legal = 0;
+        let mut differ_without_ties = 0;
+        for seed in 0..HISTORY_COUNT {
             let rng = &mut StdRng::seed_from_u64(seed);
             let mut history = self.random_history(rng);
-            let [verdict, tieless_verdict] =
-                [&history, &without_ties(rng, &history)].map(|history| {
-                    let verdict = self.explains(&history.iter().collect::<Vec<_>>(), &self.start);
+            let [is_legal, is_legal_without_ties] = [&history, &break_time_ties(rng, &history)]
+                .map(|history| {
+                    let is_legal = self
+                        .is_linearizable(&history.iter().collect::<Vec<_>>(), &self.initial_state);
                     assert_eq!(
-                        check_events(model, &events_of(history)),
-                        verdict,
+                        check_events(model, &to_events(history)),
+                        is_legal,
                         "seed {seed}: {history:#?}"
                     );
-                    verdict
+                    is_legal
                 });
             assert_eq!(
                 check_operations(model, &history),
-                verdict,
+                is_legal,
                 "seed {seed}: {history:#?}"
             );
-            if seed < EXPLAINED {
-                // In the order of their calls, the operations of both forms correspond.
+            if seed < EXPLAINED_HISTORY_COUNT {
+                // Sort by call time, so that the operations are in the same order as their call
+                // events.
                 history.sort_by_key(|operation| operation.call);
-                let mut explanation = explain_operations(model, &history, LONG);
-                self.assert_explains(&explanation, &history);
-                let events = events_of(&history);
-                name_by_call(&mut explanation, &events);
+                let mut explanation = explain_operations(model, &history, GENEROUS_TIMEOUT);
+                self.assert_explanation_is_correct(&explanation, &history);
+                let events = to_events(&history);
+                convert_to_event_indexes(&mut explanation, &events);
                 assert_eq!(
-                    explain_events(model, &events, LONG),
+                    explain_events(model, &events, GENEROUS_TIMEOUT),
                     explanation,
                     "seed {seed}: {history:#?}"
                 );
             }
-            legal += u64::from(verdict);
-            differ_without_ties += u64::from(verdict != tieless_verdict);
+            legal += u64::from(is_legal);
+            differ_without_ties += u64::from(is_legal != is_legal_without_ties);
         }
-        println!("{legal} of {COUNT} legal; {differ_without_ties} depend on equal times");
+        println!("{legal} of {HISTORY_COUNT} legal; {differ_without_ties} depend on equal times");
         assert!(
-            (COUNT / 4..COUNT * 3 / 4).contains(&legal),
-            "{legal} of {COUNT} legal"
+            (HISTORY_COUNT / 4..HISTORY_COUNT * 3 / 4).contains(&legal),
+            "{legal} of {HISTORY_COUNT} legal"
         );
         assert!(
-            differ_without_ties > COUNT / 100,
-            "{differ_without_ties} of {COUNT} depend on equal times"
+            differ_without_ties > HISTORY_COUNT / 100,
+            "{differ_without_ties} of {HISTORY_COUNT} depend on equal times"
         );
     }
 }
 
-/// The operations that may come after this order: those before whose call none of the others had returned.
-fn next_of<I, O>(part: &[&Operation<I, O>], order: &[usize]) -> Vec<usize> {
-    let open: Vec<usize> = (0..part.len())
+/// Returns the operations that may follow `order`, which are those that were called before any
+/// remaining operation returned.
+fn next_candidates<I, O>(part: &[&Operation<I, O>], order: &[usize]) -> Vec<usize> {
+    let remaining: Vec<usize> = (0..part.len())
         .filter(|number| !order.contains(number))
         .collect();
     let is_next = |next: &usize| {
-        open.iter()
+        remaining
+            .iter()
             .all(|&other| part[other].ret >= part[*next].call)
     };
-    open.iter().copied().filter(is_next).collect()
+    remaining.iter().copied().filter(is_next).collect()
 }
 
-/// Names operations by the indexes of their calls in `events`.
-fn name_by_call<I, O>(explanation: &mut Explanation, events: &[Event<I, O>]) {
+/// Replaces each operation index in `explanation` with the index of its call in `events`.
+fn convert_to_event_indexes<I, O>(explanation: &mut Explanation, events: &[Event<I, O>]) {
     let calls: Vec<usize> = (0..events.len())
         .filter(|&index| matches!(events[index], Event::Call { .. }))
         .collect();
     for part in &mut explanation.parts {
-        let orders = part
-            .prefixes
-            .iter_mut()
-            .flat_map(|prefix| [&mut prefix.order, &mut prefix.refused]);
-        orders
-            .chain([&mut part.operations])
-            .flatten()
-            .for_each(|index| *index = calls[*index]);
+        let mut lists = vec![&mut part.operations];
+        for prefix in &mut part.prefixes {
+            lists.push(&mut prefix.order);
+            lists.push(&mut prefix.refused);
+        }
+        for index in lists.into_iter().flatten() {
+            *index = calls[*index];
+        }
     }
 }
 
-/// The same operations with distinct times. Equal times are put in a random order.
-fn without_ties<I: Clone, O: Clone>(
+/// Returns the same operations with distinct times, breaking ties at random.
+fn break_time_ties<I: Clone, O: Clone>(
     rng: &mut StdRng,
     history: &[Operation<I, O>],
 ) -> Vec<Operation<I, O>> {
-    let mut ends: Vec<_> = (history.iter().enumerate())
+    let mut timestamps: Vec<_> = (history.iter().enumerate())
         .flat_map(|(index, operation)| [(operation.call, index), (operation.ret, index)])
         .collect();
-    ends.shuffle(rng);
-    ends.sort_by_key(|&(time, _)| time);
+    timestamps.shuffle(rng);
+    timestamps.sort_by_key(|&(time, _)| time);
     let times = |(index, operation): (usize, &Operation<I, O>)| {
-        let is_own = |end: &(i64, usize)| end.1 == index;
-        let call = ends.iter().position(is_own).unwrap() as i64;
+        let belongs_to_operation = |end: &(i64, usize)| end.1 == index;
+        let call = timestamps.iter().position(belongs_to_operation).unwrap() as i64;
         Operation {
             call,
-            ret: ends.iter().rposition(is_own).unwrap() as i64,
+            ret: timestamps.iter().rposition(belongs_to_operation).unwrap() as i64,
             ..operation.clone()
         }
     };
@@ -348,13 +390,13 @@ fn without_ties<I: Clone, O: Clone>(
 }
 
 #[test]
-fn key_value_agrees_with_trying_every_order() {
-    let store = Object {
-        start: Store::new(),
-        run: |store, input| KvOutput {
-            value: run_store(store, input),
+fn kv_model_agrees_with_brute_force() {
+    let store = ReferenceObject {
+        initial_state: ReferenceStore::new(),
+        apply: |store, input| KvOutput {
+            value: apply_to_store(store, input),
         },
-        input: |rng| KvInput {
+        random_input: |rng| KvInput {
             op: *[
                 KvOp::Get,
                 KvOp::Get,
@@ -368,48 +410,48 @@ fn key_value_agrees_with_trying_every_order() {
             key: ["x", "y"].choose(rng).unwrap().to_string(),
             value: ["a", "b", "c", "ab", ""].choose(rng).unwrap().to_string(),
         },
-        is_telling: |input| input.op == KvOp::Get,
-        change: |output| KvOutput {
+        reveals_state: |input| input.op == KvOp::Get,
+        corrupt_output: |output| KvOutput {
             value: output.value.chars().skip(1).collect(),
         },
-        changes: 16,
-        no_answer: |input| {
+        mutation_limit: 16,
+        pending_output: |input| {
             (input.op != KvOp::Get).then(|| KvOutput {
                 value: String::new(),
             })
         },
     };
-    store.agrees_with(&KvModel);
+    store.assert_checker_agrees(&KvModel);
 }
 
 #[test]
-fn register_agrees_with_trying_every_order() {
-    let register = Object {
-        start: 0,
-        run: |number, input| match *input {
+fn register_model_agrees_with_brute_force() {
+    let register = ReferenceObject {
+        initial_state: 0,
+        apply: |number, input| match *input {
             RegisterInput::Read => *number,
             RegisterInput::Write(value) => {
                 *number = value;
                 0
             }
         },
-        input: |rng| match rng.random_range(0..6) {
+        random_input: |rng| match rng.random_range(0..6) {
             value @ 1..=3 => RegisterInput::Write(value),
             _ => RegisterInput::Read,
         },
-        is_telling: |input| *input == RegisterInput::Read,
-        change: |output| output.saturating_sub(1),
-        changes: 6,
-        no_answer: |input| (*input != RegisterInput::Read).then_some(0),
+        reveals_state: |input| *input == RegisterInput::Read,
+        corrupt_output: |output| output.saturating_sub(1),
+        mutation_limit: 6,
+        pending_output: |input| (*input != RegisterInput::Read).then_some(0),
     };
-    register.agrees_with(&RegisterModel);
+    register.assert_checker_agrees(&RegisterModel);
 }
 
 #[test]
-fn compare_and_set_agrees_with_trying_every_order() {
-    let register = Object {
-        start: None::<u64>,
-        run: |register, input| match *input {
+fn cas_model_agrees_with_brute_force() {
+    let register = ReferenceObject {
+        initial_state: None::<u64>,
+        apply: |register, input| match *input {
             CasInput::Read => CasOutput::Read(*register),
             CasInput::Write(value) => {
                 *register = Some(value);
@@ -421,7 +463,7 @@ fn compare_and_set_agrees_with_trying_every_order() {
                 CasOutput::Set(is_equal)
             }
         },
-        input: |rng| match rng.random_range(0..6) {
+        random_input: |rng| match rng.random_range(0..6) {
             0..2 => CasInput::Write(rng.random_range(0..3)),
             2..4 => CasInput::CompareAndSet {
                 expected: rng.random_range(0..3),
@@ -429,14 +471,14 @@ fn compare_and_set_agrees_with_trying_every_order() {
             },
             _ => CasInput::Read,
         },
-        is_telling: |input| !matches!(input, CasInput::Write(_)),
-        change: |output| match *output {
+        reveals_state: |input| !matches!(input, CasInput::Write(_)),
+        corrupt_output: |output| match *output {
             CasOutput::Set(is_equal) => CasOutput::Set(!is_equal),
             CasOutput::Read(Some(value)) => CasOutput::Read(Some((value + 1) % 3)),
             other => other,
         },
-        changes: 6,
-        no_answer: |input| (*input != CasInput::Read).then_some(CasOutput::Unknown),
+        mutation_limit: 6,
+        pending_output: |input| (*input != CasInput::Read).then_some(CasOutput::Unknown),
     };
-    register.agrees_with(&CasModel);
+    register.assert_checker_agrees(&CasModel);
 }

@@ -1,0 +1,88 @@
+//! Prunes the search by looking ahead for a read that can no longer be satisfied.
+//!
+//! This is optional reading. Without it the search reaches the same result, but it only notices a
+//! wrong order when it gets to the read, which can take exponentially longer. The model decides
+//! which reads are still possible, through [`Model::leads_to`] and [`Model::brings`].
+
+use crate::model::Model;
+use crate::part::{HistoryPart, OperationId};
+use crate::remaining::{OperationGroup, RemainingOperations};
+
+/// The maximum number of reads to examine among those called after the frontier returned.
+const MAX_LOOKAHEAD_READS: usize = 32;
+
+/// Checks whether the upcoming reads of one part can still be satisfied.
+pub(crate) struct Lookahead<'a, M: Model> {
+    model: &'a M,
+    part: &'a HistoryPart<'a, M::Input, M::Output>,
+    /// For each operation, the number of operations that were called before it returned.
+    calls_before_return: Vec<u32>,
+}
+
+impl<'a, M: Model> Lookahead<'a, M> {
+    pub(crate) fn new(
+        model: &'a M,
+        part: &'a HistoryPart<'a, M::Input, M::Output>,
+    ) -> Lookahead<'a, M> {
+        Lookahead {
+            model,
+            part,
+            calls_before_return: part.calls_before_return_by_id(),
+        }
+    }
+
+    /// Returns whether one of the upcoming reads is impossible in every order that continues from
+    /// `state`.
+    ///
+    /// `candidate_limit` is the number of operations that were called before the frontier returned.
+    /// `visited_count` is the number of configurations that the search has visited.
+    pub(crate) fn has_impossible_read(
+        &self,
+        state: &M::State,
+        remaining: &RemainingOperations,
+        candidate_limit: u32,
+        visited_count: usize,
+    ) -> bool {
+        let mut budget = self.read_budget(visited_count);
+        let mut read = remaining.first(OperationGroup::Reads);
+        while (read as usize) < self.part.len() && budget > 0 {
+            let (input, output) = self.part.operations[read as usize];
+            if !self.model.leads_to(state, input, output)
+                && !self.has_enabling_update(read, remaining)
+            {
+                return true;
+            }
+            if read >= candidate_limit {
+                budget -= 1;
+            }
+            read = remaining.successor(read);
+        }
+        false
+    }
+
+    /// Returns how many reads to examine among those called after the frontier returned. The more
+    /// the search has backtracked, the further it looks ahead.
+    fn read_budget(&self, visited_count: usize) -> usize {
+        let operation_count = self.part.len();
+        let excess_visits = visited_count.saturating_sub(operation_count);
+        (1 + 16 * excess_visits / operation_count).min(MAX_LOOKAHEAD_READS)
+    }
+
+    /// Returns whether a remaining update could precede `read` and make its output possible.
+    fn has_enabling_update(&self, read: OperationId, remaining: &RemainingOperations) -> bool {
+        let read_operation = self.part.operations[read as usize];
+        for group in [OperationGroup::Updates, OperationGroup::Optional] {
+            let mut update = remaining.first(group);
+            while update < self.calls_before_return[read as usize] {
+                if self
+                    .model
+                    .brings(self.part.operations[update as usize], read_operation)
+                {
+                    return true;
+                }
+                update = remaining.successor(update);
+            }
+        }
+        false
+    }
+}
