@@ -1,159 +1,190 @@
-//! `make handin`: packs the files that a student writes, if they keep the rules for hand-ins and compile.
+//! `make handin`: packs a student's files into a submission, provided that they contain no
+//! forbidden code and compile.
 //!
-//!     handin LAB          2, 2A, 2B, 2C, 3, 3A or 3B; empty: 3
-//!     handin --check      packs nothing, and says which rules the four files break
-//!     handin --fold FILE  prints one of the four files as it is packed
+//! ```text
+//! handin LAB          packs 2, 2A, 2B, 2C, 3, 3A or 3B; an empty LAB means 3
+//! handin --check      lists the forbidden code in the four student files, and packs nothing
+//! handin --fold FILE  prints one student file as it would be packed, with its modules inlined
+//! ```
 //!
-//! Runs in the workspace. Says so if the solution has more threads than `PROCESSES` (100), which a grader may allow.
+//! The workspace is the current directory. After packing, the program warns if the solution uses
+//! more threads than the `PROCESSES` variable allows (100 by default).
 #![forbid(unsafe_code)]
 
-mod threads;
+mod thread_warning;
 
-use anyhow::{Result, bail, ensure};
-use handin::{Solution, given, modules, ustar};
+use anyhow::{Context, Result, bail, ensure};
+use handin::inline_modules::read_with_inlined_modules;
+use handin::tar_writer::TarWriter;
+use handin::{Solution, handout, write_atomically};
 use lab::{Lab, Part};
 use std::fs;
 use std::io::IsTerminal;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::{Command, ExitCode};
 use std::time::SystemTime;
 
-/// Where the files are compiled if others in the workspace are not as they were given.
-const COPY: &str = "target/handin";
+/// The directory in which the student's files are compiled if other handout files were modified.
+const PRISTINE_BUILD_DIR: &str = "target/handin";
+
+/// The workspace root. An empty path refers to the current directory, and keeps the paths in
+/// messages relative. `lab::workspace_root` would be wrong here, because scripts run one
+/// workspace's `handin` on the files of another.
+const WORKSPACE_ROOT: &str = "";
 
 fn main() -> ExitCode {
     let mut arguments = std::env::args().skip(1);
-    let (word, file) = (arguments.next().unwrap_or_default(), arguments.next());
-    let (done, what) = match (&*word, file) {
-        ("--check", _) => (read(Lab::Three).map(drop), ""),
-        ("--fold", Some(file)) => (
-            modules::fold(Path::new(""), &file).map(|text| print!("{text}")),
-            "",
-        ),
-        _ => (pack(&word), "; nothing was packed"),
+    let first = arguments.next().unwrap_or_default();
+    let result = match (first.as_str(), arguments.next()) {
+        ("--check", _) => read_checked_solution(Lab::Three).map(drop),
+        ("--fold", Some(file)) => print_packed_file(&file),
+        (lab_variable, _) => pack_submission(lab_variable)
+            .map_err(|error| anyhow::anyhow!("{error:#}; nothing was packed")),
     };
-    if let Err(why) = done {
-        eprintln!("handin: {why:#}{what}");
+    if let Err(error) = result {
+        eprintln!("handin: {error:#}");
         return ExitCode::FAILURE;
     }
     ExitCode::SUCCESS
 }
 
-fn pack(word: &str) -> Result<()> {
-    let part = Part::chosen(word)?.unwrap_or(Part::Lab3);
-    let solution = read(part.lab())?;
-    compile(&solution)?;
+fn print_packed_file(path: &str) -> Result<()> {
+    let text = read_with_inlined_modules(Path::new(WORKSPACE_ROOT), path)?;
+    print!("{text}");
+    Ok(())
+}
+
+fn pack_submission(lab_variable: &str) -> Result<()> {
+    let selected_part = Part::from_lab_variable(lab_variable)?;
+    let part = selected_part.unwrap_or(Part::Lab3);
+    let solution = read_checked_solution(part.lab())?;
+    check_compiles(&solution)?;
 
     let now = SystemTime::now()
         .duration_since(SystemTime::UNIX_EPOCH)?
         .as_secs();
-    let mut archive = ustar::Archive::begin();
+    let mut archive = TarWriter::new();
     for (file, text) in &solution.files {
-        archive.file(Path::new(file.name), text.as_bytes(), now)?;
+        archive.add_file(Path::new(file.name), text.as_bytes(), now)?;
     }
-    let name = part.handin();
-    handin::write(Path::new(&name), archive.finish()?)?;
+    let name = part.submission_file_name();
+    write_atomically(Path::new(&name), archive.finish()?)?;
 
-    println!("{name} holds");
+    println!("Packed {name}:");
     for (file, text) in &solution.files {
         println!("  {:<10} {:>7} bytes", file.name, text.len());
     }
-    threads::warn(part);
-    let graded = if word.is_empty() {
-        String::new()
-    } else {
-        format!(" LAB={part}")
+    thread_warning::warn_if_many_threads(cargo_command(), part);
+    let lab_argument = match selected_part {
+        Some(part) => format!(" LAB={part}"),
+        None => String::new(),
     };
-    println!("List what is in it:                    tar tvf {name}");
-    println!("See the score before you upload it:    make grade{graded} HANDIN={name}");
+    println!("To list its contents:                  tar tvf {name}");
+    println!("To see your score before you upload:   make grade{lab_argument} HANDIN={name}");
     Ok(())
 }
 
-/// The solution in this workspace, if it breaks no rule.
-fn read(lab: Lab) -> Result<Solution> {
-    let mut solution = Solution {
-        lab,
-        files: Vec::new(),
-    };
+/// Reads the student's files from the workspace. If they contain forbidden code, prints each
+/// violation and fails.
+fn read_checked_solution(lab: Lab) -> Result<Solution> {
+    let mut files = Vec::new();
     for file in lab.files() {
         let path = Path::new(file.path);
         ensure!(path.exists(), "{} is missing", file.path);
         ensure!(
-            path.metadata()
-                .is_ok_and(|file| file.is_file() && file.len() > 0)
-                && fs::File::open(path).is_ok(),
+            is_readable_nonempty_file(path),
             "{} is empty, or is not a readable file",
             file.path
         );
-        solution
-            .files
-            .push((file, modules::fold(Path::new(""), file.path)?));
+        let text = read_with_inlined_modules(Path::new(WORKSPACE_ROOT), file.path)?;
+        files.push((file, text));
     }
-    let broken = solution
-        .violations()
-        .inspect(|violation| eprintln!("rules: {violation}"))
-        .count();
-    ensure!(broken == 0, "a file breaks a rule for hand-ins (see above)");
+    let solution = Solution { lab, files };
+
+    let violations: Vec<_> = solution.violations().collect();
+    for violation in &violations {
+        eprintln!("rules: {violation}");
+    }
+    ensure!(
+        violations.is_empty(),
+        "your files contain forbidden code (see above)"
+    );
     Ok(solution)
 }
 
-/// Compiles what is packed, with the files that the grader has.
-fn compile(solution: &Solution) -> Result<()> {
-    let changed = given::changed(Path::new(""))?;
-    let build = |command: &str| {
-        let mut cargo = cargo();
-        cargo.args([command, "--tests", "--package=raft"]);
-        // In a terminal, cargo shows how far it is.
-        cargo.args((!std::io::stderr().is_terminal()).then_some("--quiet"));
-        cargo.args((solution.lab == Lab::Three).then_some("--package=kvraft"));
-        cargo
-    };
-    if changed.is_empty() {
-        println!("Compiling the workspace with your files ...");
-        let is_built = build("build").status()?.success();
-        ensure!(
-            is_built,
-            "the workspace does not compile with your files (see above)"
-        );
-        return Ok(());
+fn is_readable_nonempty_file(path: &Path) -> bool {
+    let is_nonempty_file = path
+        .metadata()
+        .is_ok_and(|metadata| metadata.is_file() && metadata.len() > 0);
+    is_nonempty_file && fs::File::open(path).is_ok()
+}
+
+/// Fails unless the solution compiles together with the unmodified handout, as it must in the
+/// grader.
+fn check_compiles(solution: &Solution) -> Result<()> {
+    let modified = handout::modified_files(Path::new(WORKSPACE_ROOT))?;
+    if !modified.is_empty() {
+        return check_compiles_in_pristine_copy(solution, &modified);
     }
-    println!(
-        "The grader has these files as you were given them, without your changes: {}",
-        changed.join(", ")
+    println!("Compiling the workspace with your files ...");
+    let status = compile_command("build", solution.lab).status()?;
+    ensure!(
+        status.success(),
+        "the workspace does not compile with your files (see above)"
     );
-    println!("Compiling your files with them ...");
-    let copy = copy(solution)?;
-    let mut check = build("check");
-    check
-        .current_dir(&copy)
-        .env("CARGO_TARGET_DIR", copy.with_file_name("target"));
-    if !check.status()?.success() {
-        let is_root = |path: &String| path.ends_with("/src/lib.rs");
-        let advice = match changed.iter().find(|path| is_root(path)) {
-            Some(root) => format!(
-                ". If you have added a module to {root}: declare it in a file that you hand in, `mod election;` in raft.rs, with \
-                 the file raft/src/raft/election.rs"
-            ),
-            None => String::new(),
-        };
-        bail!("your files do not compile with the files that the grader has (see above){advice}");
-    }
     Ok(())
 }
 
-/// Makes a workspace of the given files and those of the hand-in.
-fn copy(solution: &Solution) -> Result<PathBuf> {
-    let home = std::env::current_dir()?.join(COPY);
-    let copy = home.join("lab");
-    if copy.exists() {
-        fs::remove_dir_all(&copy)?;
+/// Compiles the solution in a fresh copy of the handout, because the student has changed the
+/// handout files listed in `modified`.
+fn check_compiles_in_pristine_copy(solution: &Solution, modified: &[String]) -> Result<()> {
+    println!(
+        "The grader uses the original versions of these files, without your changes: {}",
+        modified.join(", ")
+    );
+    println!("Compiling your files with the original versions ...");
+    let build_dir = std::env::current_dir()?.join(PRISTINE_BUILD_DIR);
+    let workspace = build_dir.join("lab");
+    if workspace.exists() {
+        fs::remove_dir_all(&workspace)
+            .with_context(|| format!("cannot remove {}", workspace.display()))?;
     }
-    given::unpack(Path::new(""), &copy)?;
-    solution.lay(&copy)?;
-    Ok(copy)
+    handout::unpack_pristine_files(Path::new(WORKSPACE_ROOT), &workspace)?;
+    solution.write_to(&workspace)?;
+
+    let status = compile_command("check", solution.lab)
+        .current_dir(&workspace)
+        .env("CARGO_TARGET_DIR", build_dir.join("target"))
+        .status()?;
+    if status.success() {
+        return Ok(());
+    }
+    let advice = match modified.iter().find(|path| path.ends_with("/src/lib.rs")) {
+        Some(crate_root) => format!(
+            ". If you added a module to {crate_root}, declare it in a file that you submit \
+             instead. For example, put `mod election;` in raft.rs and its code in \
+             raft/src/raft/election.rs"
+        ),
+        None => String::new(),
+    };
+    bail!("your files do not compile with the original handout (see above){advice}");
 }
 
-/// The cargo that has started this program.
-fn cargo() -> Command {
+/// Returns the command that runs a cargo `subcommand`, such as `build`, on the lab's tests.
+fn compile_command(subcommand: &str, lab: Lab) -> Command {
+    let mut cargo = cargo_command();
+    cargo.args([subcommand, "--tests", "--package=raft"]);
+    // Show cargo's progress only in a terminal.
+    if !std::io::stderr().is_terminal() {
+        cargo.arg("--quiet");
+    }
+    if lab == Lab::Three {
+        cargo.arg("--package=kvraft");
+    }
+    cargo
+}
+
+/// Returns a command for the same cargo that started this program.
+fn cargo_command() -> Command {
     Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()))
 }

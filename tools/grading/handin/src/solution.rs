@@ -1,38 +1,43 @@
-//! What a student has written for a lab, wherever it comes from: a workspace, an archive or loose files.
+//! A student's source code for one lab, whether it came from a workspace, an archive or loose
+//! files.
 
-use crate::modules::unfold;
+use crate::atomic_write::write_atomically;
+use crate::inline_modules::split_inlined_modules;
 use anyhow::Result;
 use lab::{Lab, StudentFile};
 use std::path::Path;
 
-/// A solution.
+/// The source code that a student wrote for one lab.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Solution {
-    /// The lab that it is for.
+    /// The lab that the code is for.
     pub lab: Lab,
-    /// The lab's files as they are handed in: each with its modules in it.
+    /// Each of the lab's student files and its text as submitted, with its modules inlined.
     pub files: Vec<(&'static StudentFile, String)>,
 }
 
 impl Solution {
-    /// All source files as the student knows them, with their paths in the workspace. Each module has one.
+    /// Returns the workspace path and the text of every source file, with each inlined module split
+    /// back into its own file.
     pub fn sources(&self) -> impl Iterator<Item = (String, String)> {
         self.files
             .iter()
-            .flat_map(|(file, text)| unfold(file.path, text))
+            .flat_map(|(file, text)| split_inlined_modules(file.path, text))
     }
 
-    /// What breaks a rule for hand-ins.
+    /// Returns every piece of forbidden code in the source files.
     pub fn violations(&self) -> impl Iterator<Item = rules::Violation> {
         self.sources().flat_map(|(path, text)| {
             let name = path.split_once("/src/").map_or(&*path, |(_, name)| name);
-            rules::check(name, &text)
+            rules::check_source(name, &text)
         })
     }
 
-    /// Writes the source files into a workspace.
-    pub fn lay(&self, workspace: &Path) -> Result<()> {
-        self.sources()
-            .try_for_each(|(path, text)| crate::write(&workspace.join(path), text))
+    /// Writes the source files to their paths in `workspace`.
+    pub fn write_to(&self, workspace: &Path) -> Result<()> {
+        for (path, text) in self.sources() {
+            write_atomically(&workspace.join(path), text)?;
+        }
+        Ok(())
     }
 }

@@ -1,97 +1,115 @@
-//! Splits a text into tokens. Comments are none, and the words in a string are none.
+//! Splits source text into a flat list of tokens. Comments are dropped, and a string literal is a
+//! single token, so the words inside them are never mistaken for code.
 
 use proc_macro2::{Delimiter, TokenStream, TokenTree};
 use std::ops::Range;
 
-/// A token of a text. Brackets are marks of their own.
+/// One token of Rust code. Unlike in `proc_macro2`, each bracket is a token of its own.
 pub(crate) struct Token {
-    pub(crate) kind: Kind,
-    /// As it was written: `r#static` is a name, and `static` is a keyword.
+    pub(crate) kind: TokenKind,
+    /// The exact source text, which distinguishes the identifier `r#static` from the keyword.
     text: String,
-    /// The line, from 1 on.
+    /// The line number, starting at 1.
     pub(crate) line: usize,
-    /// True inside of `#[...]`.
+    /// Whether the token is inside `#[...]` or `#![...]`.
     pub(crate) is_in_attribute: bool,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Kind {
-    /// A keyword or a name. Lifetimes are marks.
+pub(crate) enum TokenKind {
+    /// A keyword or an identifier.
     Word,
     Literal,
-    Mark,
+    /// An operator character or a bracket. The name of a lifetime or label also counts as
+    /// punctuation, so that `'static` is not mistaken for the keyword.
+    Punctuation,
 }
 
 impl Token {
-    /// The name, without the `r#` that any name may have.
-    pub(crate) fn name(&self) -> &str {
+    /// The token's text, without the `r#` prefix of a raw identifier.
+    pub(crate) fn identifier(&self) -> &str {
         self.text.strip_prefix("r#").unwrap_or(&self.text)
     }
 }
 
-/// The text of a token; empty if there is none at this place.
-pub(crate) fn text(tokens: &[Token], i: usize) -> &str {
+/// Returns the text of token `i`, or an empty string if there is no such token.
+pub(crate) fn text_at(tokens: &[Token], i: usize) -> &str {
     tokens.get(i).map_or("", |token| &token.text)
 }
 
-/// Whether `::` stands here.
-pub(crate) fn is_path_mark(tokens: &[Token], i: usize) -> bool {
-    text(tokens, i) == ":" && text(tokens, i + 1) == ":"
+/// Returns the text of token `i - distance`, or an empty string if there is no such token.
+pub(crate) fn text_before(tokens: &[Token], i: usize, distance: usize) -> &str {
+    i.checked_sub(distance).map_or("", |i| text_at(tokens, i))
 }
 
-/// The tokens of a text. None: it cannot be split into tokens, and does not compile.
-pub(crate) fn of(text: &str) -> Option<Vec<Token>> {
-    text.parse().ok().map(flat)
+/// Whether tokens `i` and `i + 1` form `::`.
+pub(crate) fn is_path_separator(tokens: &[Token], i: usize) -> bool {
+    text_at(tokens, i) == ":" && text_at(tokens, i + 1) == ":"
 }
 
-/// The code of a text without what a formatter adds or takes, and without comments, which are attributes if they document something.
-pub(crate) fn without_form(code: &str) -> Option<Vec<String>> {
-    let (tokens, mut kept, mut i) = (of(code)?, Vec::new(), 0);
+/// Splits `source` into tokens. Returns `None` on a lexical error, which the compiler would reject.
+pub(crate) fn tokenize(source: &str) -> Option<Vec<Token>> {
+    source.parse().ok().map(flatten_token_trees)
+}
+
+/// Whether two source files contain the same code, ignoring comments and formatting.
+pub fn is_same_code(a: &str, b: &str) -> bool {
+    a == b || significant_tokens(a).is_some_and(|tokens| Some(tokens) == significant_tokens(b))
+}
+
+/// Returns the text of each token in `source`, leaving out doc comments, and the commas and braces
+/// that a formatter may add or remove.
+fn significant_tokens(source: &str) -> Option<Vec<String>> {
+    let tokens = tokenize(source)?;
+    let mut significant = Vec::new();
+    let mut i = 0;
     while i < tokens.len() {
-        let inside = i + if text(&tokens, i + 1) == "!" { 3 } else { 2 };
-        if text(&tokens, i) == "#"
-            && tokens
-                .get(inside)
-                .is_some_and(|t| t.is_in_attribute && t.text == "doc")
-        {
-            i = (inside..tokens.len())
-                .find(|i| !tokens[*i].is_in_attribute)
-                .unwrap_or(tokens.len());
+        if let Some(end) = skip_doc_attribute(&tokens, i) {
+            i = end;
             continue;
         }
-        kept.extend(
-            Some(text(&tokens, i))
-                .filter(|text| ![",", "{", "}"].contains(text))
-                .map(str::to_string),
-        );
+        let text = text_at(&tokens, i);
+        if ![",", "{", "}"].contains(&text) {
+            significant.push(text.to_string());
+        }
         i += 1;
     }
-    Some(kept)
+    Some(significant)
 }
 
-/// The place of the body of the module `name` in the tokens of a crate.
-pub(crate) fn module(tokens: &[Token], name: &str) -> Option<Range<usize>> {
-    let (mut depth, mut begin) = (0, None);
-    for (i, token) in tokens
-        .iter()
-        .enumerate()
-        .filter(|(_, token)| token.kind == Kind::Mark)
-    {
-        match &*token.text {
+/// If a `#[doc = ...]` attribute starts at token `i`, returns the index of the token after it. The
+/// lexer turns doc comments into such attributes.
+fn skip_doc_attribute(tokens: &[Token], i: usize) -> Option<usize> {
+    let is_inner = text_at(tokens, i + 1) == "!";
+    let name_index = if is_inner { i + 3 } else { i + 2 };
+    let name = tokens.get(name_index)?;
+    if text_at(tokens, i) != "#" || !name.is_in_attribute || name.text != "doc" {
+        return None;
+    }
+    let end = (name_index..tokens.len()).find(|i| !tokens[*i].is_in_attribute);
+    Some(end.unwrap_or(tokens.len()))
+}
+
+/// Returns the indexes of the tokens between the braces of the top-level module `name`.
+pub(crate) fn find_module_body(tokens: &[Token], name: &str) -> Option<Range<usize>> {
+    let mut depth = 0;
+    let mut body_start = None;
+    for (i, token) in tokens.iter().enumerate() {
+        match token.text.as_str() {
             "(" | "[" | "{" => {
-                if depth == 0
-                    && i >= 2
-                    && text(tokens, i - 2) == "mod"
-                    && text(tokens, i - 1) == name
-                {
-                    begin = Some(i + 1);
+                let follows_name =
+                    text_before(tokens, i, 2) == "mod" && text_before(tokens, i, 1) == name;
+                if depth == 0 && follows_name {
+                    body_start = Some(i + 1);
                 }
                 depth += 1;
             }
             ")" | "]" | "}" => {
                 depth -= 1;
-                if let (0, Some(begin)) = (depth, begin) {
-                    return Some(begin..i);
+                if depth == 0
+                    && let Some(start) = body_start
+                {
+                    return Some(start..i);
                 }
             }
             _ => {}
@@ -100,69 +118,86 @@ pub(crate) fn module(tokens: &[Token], name: &str) -> Option<Range<usize>> {
     None
 }
 
-/// Not recursive: a hand-in could nest its brackets deeper than the stack allows.
-fn flat(stream: TokenStream) -> Vec<Token> {
-    /// A group whose tokens are being read.
-    struct Open {
-        rest: proc_macro2::token_stream::IntoIter,
-        close: &'static str,
-        end: usize,
-        is_attribute: bool,
-    }
+/// A bracketed group that [`flatten_token_trees`] has entered but not finished.
+struct OpenGroup {
+    remaining: proc_macro2::token_stream::IntoIter,
+    /// Empty if the group has no visible brackets.
+    closing_bracket: &'static str,
+    closing_line: usize,
+    is_in_attribute: bool,
+}
+
+/// Converts nested token trees to a flat list.
+///
+/// It uses an explicit stack, because a submission could nest brackets deeply enough to overflow
+/// the call stack.
+fn flatten_token_trees(stream: TokenStream) -> Vec<Token> {
     let mut tokens: Vec<Token> = Vec::new();
-    let mut open = vec![Open {
-        rest: stream.into_iter(),
-        close: "",
-        end: 0,
-        is_attribute: false,
+    let mut stack = vec![OpenGroup {
+        remaining: stream.into_iter(),
+        closing_bracket: "",
+        closing_line: 0,
+        is_in_attribute: false,
     }];
-    while let Some(group) = open.last_mut() {
-        let is_in_attribute = group.is_attribute;
-        let token = |kind, text, line| Token {
+    while let Some(current) = stack.last_mut() {
+        let is_in_attribute = current.is_in_attribute;
+        let new_token = |kind, text, line| Token {
             kind,
             text,
             line,
             is_in_attribute,
         };
-        let Some(tree) = group.rest.next() else {
-            if !group.close.is_empty() {
-                tokens.push(token(Kind::Mark, group.close.to_string(), group.end));
+        let Some(tree) = current.remaining.next() else {
+            if !current.closing_bracket.is_empty() {
+                let bracket = current.closing_bracket.to_string();
+                tokens.push(new_token(
+                    TokenKind::Punctuation,
+                    bracket,
+                    current.closing_line,
+                ));
             }
-            open.pop();
+            stack.pop();
             continue;
         };
         let line = tree.span().start().line;
+        let previous = text_before(&tokens, tokens.len(), 1);
         match tree {
             TokenTree::Group(group) => {
-                let (begin, close) = match group.delimiter() {
+                let (opening_bracket, closing_bracket) = match group.delimiter() {
                     Delimiter::Parenthesis => ("(", ")"),
                     Delimiter::Brace => ("{", "}"),
                     Delimiter::Bracket => ("[", "]"),
                     Delimiter::None => ("", ""),
                 };
-                let before = |n| tokens.len().checked_sub(n).map_or("", |i| text(&tokens, i));
-                let begins_attribute =
-                    begin == "[" && (before(1) == "#" || before(1) == "!" && before(2) == "#");
-                if !begin.is_empty() {
-                    tokens.push(token(Kind::Mark, begin.to_string(), line));
+                let follows_hash = previous == "#"
+                    || (previous == "!" && text_before(&tokens, tokens.len(), 2) == "#");
+                let starts_attribute = opening_bracket == "[" && follows_hash;
+                if !opening_bracket.is_empty() {
+                    let bracket = opening_bracket.to_string();
+                    tokens.push(new_token(TokenKind::Punctuation, bracket, line));
                 }
-                open.push(Open {
-                    rest: group.stream().into_iter(),
-                    close,
-                    end: group.span_close().end().line,
-                    is_attribute: is_in_attribute || begins_attribute,
+                stack.push(OpenGroup {
+                    remaining: group.stream().into_iter(),
+                    closing_bracket,
+                    closing_line: group.span_close().end().line,
+                    is_in_attribute: is_in_attribute || starts_attribute,
                 });
             }
             TokenTree::Ident(ident) => {
-                let is_lifetime = tokens.last().is_some_and(|last| last.text == "'");
-                let kind = if is_lifetime { Kind::Mark } else { Kind::Word };
-                tokens.push(token(kind, ident.to_string(), line));
+                let is_lifetime = previous == "'";
+                let kind = if is_lifetime {
+                    TokenKind::Punctuation
+                } else {
+                    TokenKind::Word
+                };
+                tokens.push(new_token(kind, ident.to_string(), line));
             }
             TokenTree::Punct(punct) => {
-                tokens.push(token(Kind::Mark, punct.as_char().to_string(), line))
+                let text = punct.as_char().to_string();
+                tokens.push(new_token(TokenKind::Punctuation, text, line));
             }
             TokenTree::Literal(literal) => {
-                tokens.push(token(Kind::Literal, literal.to_string(), line))
+                tokens.push(new_token(TokenKind::Literal, literal.to_string(), line));
             }
         }
     }

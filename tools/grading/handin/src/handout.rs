@@ -1,0 +1,70 @@
+//! The pristine copy of the handout files that students do not submit.
+//!
+//! The grader uses the originals of these files, regardless of any changes that a student made.
+//! `make lab3.tar` stores them in an archive inside the handout. A clone of the repository has no
+//! such archive, because git tracks the changes there.
+
+use anyhow::{Context, Result};
+use flate2::read::GzDecoder;
+use std::fs::{self, File};
+use std::io::Read;
+use std::path::Path;
+use tar::Archive;
+
+/// The location of the archive, relative to the workspace root. `course/starter/pack` writes it.
+const PRISTINE_ARCHIVE_PATH: &str = "tools/grading/handin/given.tar.gz";
+
+/// Opens the workspace's archive of pristine files, or returns `None` if it has none.
+fn open_archive(workspace: &Path) -> Result<Option<Archive<GzDecoder<File>>>> {
+    let path = workspace.join(PRISTINE_ARCHIVE_PATH);
+    if !path.exists() {
+        return Ok(None);
+    }
+    let file = File::open(&path).with_context(|| format!("cannot read {}", path.display()))?;
+    Ok(Some(Archive::new(GzDecoder::new(file))))
+}
+
+/// Unpacks the pristine handout files into `destination`. Returns false if the workspace has no
+/// archive of them.
+pub fn unpack_pristine_files(workspace: &Path, destination: &Path) -> Result<bool> {
+    let Some(mut archive) = open_archive(workspace)? else {
+        return Ok(false);
+    };
+    archive
+        .unpack(destination)
+        .with_context(|| format!("cannot unpack {PRISTINE_ARCHIVE_PATH}"))?;
+    Ok(true)
+}
+
+/// Returns the paths of the handout files that were modified or deleted in `workspace`. The list is
+/// empty if the workspace has no archive to compare with.
+pub fn modified_files(workspace: &Path) -> Result<Vec<String>> {
+    let Some(mut archive) = open_archive(workspace)? else {
+        return Ok(Vec::new());
+    };
+    let mut modified = Vec::new();
+    for entry in archive.entries()? {
+        let mut entry = entry.with_context(|| format!("{PRISTINE_ARCHIVE_PATH} is damaged"))?;
+        let path = entry.path()?.into_owned();
+        // Cargo may update the lock file without the student's knowledge.
+        if path == Path::new("Cargo.lock") {
+            continue;
+        }
+        let mut pristine = Vec::new();
+        entry.read_to_end(&mut pristine)?;
+        let is_unchanged = fs::read(workspace.join(&path))
+            .is_ok_and(|current| eq_ignoring_line_endings(&current, &pristine));
+        if !is_unchanged {
+            modified.push(path.display().to_string());
+        }
+    }
+    Ok(modified)
+}
+
+/// Compares two files, ignoring carriage returns, because git adds them on some systems.
+fn eq_ignoring_line_endings(a: &[u8], b: &[u8]) -> bool {
+    let is_significant = |byte: &&u8| **byte != b'\r';
+    let a = a.iter().filter(is_significant);
+    let b = b.iter().filter(is_significant);
+    a.eq(b)
+}

@@ -1,0 +1,81 @@
+//! Warns students whose solution uses very many threads. The warning does not affect their score.
+
+use lab::{Part, ThreadStats};
+use std::process::{Command, Stdio};
+
+/// The thread count above which to warn, unless the `PROCESSES` variable sets another.
+const DEFAULT_WARNING_THRESHOLD: usize = 100;
+
+/// Advice for a solution in which most threads are waiting for RPC replies.
+const RPC_THREAD_ADVICE: &str =
+    "One thread can wait for many replies. See \"Calls without threads\" in docs/go-to-rust.md.";
+
+/// Advice for a solution in which most threads are RPC handlers. It lists several causes, because
+/// the threads' names do not reveal which one applies.
+const HANDLER_THREAD_ADVICE: &str = "\
+    Each RPC handler occupies a thread until it returns. Return as soon as the server is no \
+    longer\n\
+    the leader, and hold no lock while waiting. A clerk that retries before its previous call has\n\
+    returned leaves one more handler behind each time.";
+
+/// Simulates the most thread-intensive test of `part`, and prints a warning if it uses too many
+/// threads. `cargo` is a cargo command without arguments.
+///
+/// It does not matter whether the test passes, because the solution may be incomplete. Prints
+/// nothing on a system that cannot simulate.
+pub(crate) fn warn_if_many_threads(cargo: Command, part: Part) {
+    let threshold = std::env::var("PROCESSES")
+        .ok()
+        .and_then(|value| value.parse().ok())
+        .unwrap_or(DEFAULT_WARNING_THRESHOLD);
+    let test = most_thread_intensive_test(part);
+    let Some(stats) = measure_threads(cargo, part, test) else {
+        return;
+    };
+    if stats.peak <= threshold {
+        return;
+    }
+    println!(
+        "warning: your solution used {} threads in {test}.",
+        stats.peak
+    );
+    if !stats.busy.is_empty() {
+        println!("The most common tasks were: {}.", stats.busy.join(", "));
+    }
+    println!(
+        "This costs no points, but a grader with a low thread limit will simulate the tests \
+         instead\n\
+         of running them in real time."
+    );
+    match stats.busy.first() {
+        Some(task) if task.ends_with(" handler") => println!("{HANDLER_THREAD_ADVICE}"),
+        _ => println!("{RPC_THREAD_ADVICE}"),
+    }
+}
+
+fn most_thread_intensive_test(part: Part) -> &'static str {
+    match part {
+        Part::Lab2A => "test_re_election_2a",
+        Part::Lab2B => "test_backup_2b",
+        Part::Lab2C | Part::Lab2 => "test_figure8_unreliable_2c",
+        Part::Lab3 | Part::Lab3A | Part::Lab3B => {
+            "test_persist_partition_unreliable_linearizable_3a"
+        }
+    }
+}
+
+/// Simulates one test and returns its thread statistics, or `None` if it could not be run.
+fn measure_threads(mut cargo: Command, part: Part, test: &str) -> Option<ThreadStats> {
+    let output = cargo
+        .args(["test", "--quiet", "--package", part.lab().package()])
+        .args(["--test", "test_test", "--", "--exact", test])
+        .env("LAB_SIM", "1")
+        .env("LAB_SEED", "1")
+        .env("LAB_PEAK_THREADS", "1")
+        .env("LAB_PICTURE", "0")
+        .stdin(Stdio::null())
+        .stderr(Stdio::null())
+        .output()
+        .ok()?;
+    ThreadStats::from_test_output(&String::from_utf8_lossy(&output.stdout))
+}

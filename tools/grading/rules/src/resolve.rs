@@ -1,0 +1,178 @@
+//! Resolves paths through imports, to find out whether they refer to a forbidden item. For example,
+//! after `use std::panic as p`, the path `p::set_hook` refers to `std::panic::set_hook`.
+
+use crate::paths::CodePath;
+use crate::tokens::{Token, text_at, text_before};
+use std::collections::{HashMap, HashSet};
+
+/// The restricted modules, each with the items in it that a submission may not use.
+pub(crate) const RESTRICTED_MODULES: [(&str, &[&str]); 4] = [
+    ("std", &["fs", "net", "process", "env", "os"]),
+    ("std::panic", &["set_hook", "take_hook"]),
+    ("log", &["set_logger", "set_boxed_logger", "set_max_level"]),
+    (
+        "labrpc",
+        &[
+            "running",
+            "idle_threads",
+            "thread_census",
+            "limit_threads",
+            "shortage",
+            "set_observer",
+        ],
+    ),
+];
+
+/// Something that a path may refer to.
+enum Resolution {
+    /// A forbidden item, given by its full path.
+    ForbiddenItem(String),
+    /// One of the [`RESTRICTED_MODULES`].
+    RestrictedModule(&'static str),
+}
+
+/// Knows every name under which the code can reach one of the [`RESTRICTED_MODULES`].
+///
+/// It ignores scopes, and treats each import as visible everywhere.
+pub(crate) struct Resolver<'a> {
+    /// Pairs of a name and the module that it refers to. The name `*` means a glob import.
+    module_aliases: HashSet<(&'a str, &'static str)>,
+    /// The functions and macros that the code defines.
+    local_definitions: HashSet<&'a str>,
+    /// The code's variables and parameters. They can be called too, if they hold closures.
+    variables: HashSet<&'a str>,
+}
+
+impl<'a> Resolver<'a> {
+    pub(crate) fn new(tokens: &'a [Token], paths: &[CodePath<'a>]) -> Resolver<'a> {
+        let identifiers_where = |predicate: fn(&[Token], usize) -> bool| {
+            (0..tokens.len())
+                .filter(|i| predicate(tokens, *i))
+                .map(|i| tokens[i].identifier())
+                .collect()
+        };
+        let mut resolver = Resolver {
+            module_aliases: HashSet::new(),
+            local_definitions: identifiers_where(is_function_or_macro_definition),
+            variables: identifiers_where(is_variable_binding),
+        };
+        resolver.collect_module_aliases(paths);
+        resolver
+    }
+
+    /// Follows the imports in `paths` until no new alias of a restricted module turns up.
+    fn collect_module_aliases(&mut self, paths: &[CodePath<'a>]) {
+        // For each name, the imports to resolve again when that name becomes an alias. A new glob
+        // import can affect all of them.
+        let mut dependent_imports: HashMap<&str, Vec<(&CodePath<'a>, &'a str)>> = HashMap::new();
+        for path in paths {
+            let Some(alias) = path.imported_as else {
+                continue;
+            };
+            for name in path.segments.iter().copied().chain(["*"]) {
+                dependent_imports
+                    .entry(name)
+                    .or_default()
+                    .push((path, alias));
+            }
+        }
+
+        // A crate is reachable under its own name without any import.
+        let mut worklist: Vec<(&str, &str)> = RESTRICTED_MODULES
+            .iter()
+            .filter(|(module, _)| !module.contains(':'))
+            .map(|(name, _)| (*name, *name))
+            .collect();
+        while let Some((name, module)) = worklist.pop() {
+            if !self.module_aliases.insert((name, module)) {
+                continue;
+            }
+            for (path, alias) in dependent_imports.get(name).into_iter().flatten() {
+                for resolution in self.resolve_path(path) {
+                    if let Resolution::RestrictedModule(module) = resolution {
+                        worklist.push((alias, module));
+                    }
+                }
+            }
+        }
+    }
+
+    /// If `path` refers to a forbidden item, returns that item's full path, such as `std::fs`.
+    pub(crate) fn forbidden_item(&self, path: &CodePath<'_>) -> Option<String> {
+        self.resolve_path(path)
+            .into_iter()
+            .find_map(|resolution| match resolution {
+                Resolution::ForbiddenItem(item) => Some(item),
+                Resolution::RestrictedModule(_) => None,
+            })
+    }
+
+    /// Whether the code defines a function or macro with this name.
+    pub(crate) fn is_defined_locally(&self, name: &str) -> bool {
+        self.local_definitions.contains(name)
+    }
+
+    /// Returns every forbidden item and restricted module that `path` may refer to.
+    ///
+    /// Each suffix of the path is tried, because its first segments may name modules of the
+    /// submission that re-export an alias, as in `crate::common::p::set_hook`.
+    fn resolve_path(&self, path: &CodePath<'_>) -> Vec<Resolution> {
+        let mut resolutions = Vec::new();
+        for (i, segment) in path.segments.iter().enumerate() {
+            let suffix = &path.segments[i..];
+            // A lone name can come from a glob import only if it is imported again, or if it is
+            // called and is neither a local function nor a variable.
+            let is_external_call = path.is_called
+                && !self.is_defined_locally(segment)
+                && !self.variables.contains(segment);
+            let may_come_from_glob =
+                suffix.len() > 1 || path.imported_as.is_some() || is_external_call;
+            for (module, _) in RESTRICTED_MODULES {
+                if self.module_aliases.contains(&(*segment, module)) {
+                    resolutions.extend(resolve_in_module(module, &suffix[1..]));
+                }
+                if may_come_from_glob && self.module_aliases.contains(&("*", module)) {
+                    resolutions.extend(resolve_in_module(module, suffix));
+                }
+            }
+        }
+        resolutions
+    }
+}
+
+/// Whether token `i` is the name in a function or macro definition.
+fn is_function_or_macro_definition(tokens: &[Token], i: usize) -> bool {
+    match text_before(tokens, i, 1) {
+        "fn" => true,
+        "!" => text_before(tokens, i, 2) == "macro_rules",
+        _ => false,
+    }
+}
+
+/// Whether token `i` looks like the name in a `let` statement or a parameter list.
+fn is_variable_binding(tokens: &[Token], i: usize) -> bool {
+    match text_before(tokens, i, 1) {
+        "let" => true,
+        "mut" => text_before(tokens, i, 2) == "let",
+        "(" | "," | "|" => [":", "|"].contains(&text_at(tokens, i + 1)),
+        _ => false,
+    }
+}
+
+/// Resolves a path relative to a restricted module. Returns `None` if it leads to something
+/// harmless.
+fn resolve_in_module(mut module: &'static str, segments: &[&str]) -> Option<Resolution> {
+    for segment in segments {
+        let (_, forbidden) = RESTRICTED_MODULES
+            .iter()
+            .find(|(name, _)| *name == module)?;
+        if forbidden.contains(segment) {
+            return Some(Resolution::ForbiddenItem(format!("{module}::{segment}")));
+        }
+        let (submodule, _) = RESTRICTED_MODULES
+            .iter()
+            .find(|(name, _)| name.rsplit_once("::") == Some((module, segment)))?;
+        module = submodule;
+    }
+    Some(Resolution::RestrictedModule(module))
+}
