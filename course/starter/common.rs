@@ -1,19 +1,19 @@
-//! The RPCs between clerks and servers (Go: common.go).
+//! The arguments and replies of the RPCs between clerks and servers (Go: common.go).
 //!
-//! - "KVServer.Get": [`GetArgs`], [`GetReply`];
-//! - "KVServer.PutAppend": [`PutAppendArgs`], [`PutAppendReply`].
+//! - "KVServer.Get" uses [`GetArgs`] and [`GetReply`].
+//! - "KVServer.PutAppend" uses [`PutAppendArgs`] and [`PutAppendReply`].
 //!
-//! This file is yours to write, and is only a beginning. Add what a server needs to recognise a request that it has
-//! executed already.
+//! This file is yours to write, and these types are only a starting point. Add the fields that a
+//! server needs to detect a duplicate request.
 
 use serde::{Deserialize, Serialize};
 
-/// The result of a request.
+/// The status of a request.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Err {
     #[default]
     OK,
-    /// The key of a get has no value.
+    /// A get asked for a key that does not exist.
     ErrNoKey,
 }
 
@@ -33,7 +33,7 @@ pub(crate) struct PutAppendArgs {
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct PutAppendReply {
-    /// True: the server is not the leader. Ask another one.
+    /// True if the server is not the leader. The clerk should try another server.
     pub(crate) wrong_leader: bool,
     pub(crate) err: Err,
 }
@@ -46,7 +46,7 @@ pub(crate) struct GetArgs {
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct GetReply {
-    /// As in [`PutAppendReply`].
+    /// See [`PutAppendReply::wrong_leader`].
     pub(crate) wrong_leader: bool,
     pub(crate) err: Err,
     pub(crate) value: String,

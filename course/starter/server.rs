@@ -1,17 +1,17 @@
-//! A key/value server (Go: server.go): executes the commands in Raft's log, in the log's order.
+//! A key/value server, which applies the commands in Raft's log in order (Go: server.go).
 //!
-//! - [`start_kv_server`] starts a [`KVServer`], with a Raft server in it;
-//! - [`KVServer::raft`] returns its Raft server;
-//! - [`KVServer::kill`] ends both, with their threads;
-//! - clerks call the handlers "Get" and "PutAppend".
+//! - [`start_kv_server`] starts a [`KVServer`], which contains a Raft server.
+//! - [`KVServer::raft`] returns that Raft server.
+//! - [`KVServer::kill`] stops both servers and their threads.
+//! - Clerks call the "Get" and "PutAppend" handlers.
 //!
-//! This file is yours to write. Keep the signatures of these functions; everything else may change. So far the handlers
-//! answer without doing anything. The assignment is docs/lab3.md.
+//! This file is yours to write. Keep the signatures of these functions; everything else may change.
+//! So far, the handlers reply without doing anything. The assignment is in docs/lab3.md.
 //!
 //! # Locking
-//! `KVServer::state` guards everything that changes. If you add locks, write here what each one guards and in which
-//! order they are taken. No thread may wait for anything while it holds a lock.
-#![expect(dead_code, reason = "you will use all of this; then delete this line")]
+//! `KVServer::state` guards all mutable state. If you add locks, document here which data each one
+//! guards and the order in which to take them. Never wait for anything while holding a lock.
+#![expect(dead_code, reason = "delete this once all of the code is in use")]
 
 use crate::common::{GetArgs, GetReply, PutAppendArgs, PutAppendReply};
 use crossbeam_channel::{Receiver, bounded};
@@ -22,15 +22,19 @@ use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-/// A command in Raft's log. Your data here: all that a server needs to execute the command.
+/// A command in Raft's log.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-struct Op {}
+struct Op {
+    // Your data here: everything that a server needs to apply the command.
+}
 
-/// Everything that changes in a server. Your data here.
+/// A server's mutable state.
 #[derive(Default)]
-struct State {}
+struct State {
+    // Your data here.
+}
 
-/// A key/value server, with the Raft server under it.
+/// A key/value server, built on a Raft server.
 pub struct KVServer {
     me: usize,
     rf: Arc<Raft>,
@@ -38,24 +42,35 @@ pub struct KVServer {
     killed: AtomicBool,
 }
 
-/// Starts a server and returns at once (Go: `StartKVServer`). `servers` are the ends of all servers, in the same order
-/// everywhere, and `me` is this server's place among them; `persister` holds Raft's saved state. `maxraftstate` is the
-/// size of that state, in bytes, at which the server takes a snapshot; with None (-1 in Go) it need not take any.
+/// Starts a server and returns immediately (Go: `StartKVServer`).
+///
+/// `servers` holds the endpoints of all servers, in the same order on every server, and `me` is
+/// this server's index among them. `persister` holds Raft's persisted state. The server should take
+/// a snapshot when that state reaches `maxraftstate` bytes. If `maxraftstate` is `None` (-1 in Go),
+/// it does not need to take any.
 ///
 /// # Panics
-/// If `maxraftstate` is given: snapshots are Lab 3B. Delete this check when you write them.
+/// If `maxraftstate` is set. Delete this check when you implement snapshots in Lab 3B.
 pub fn start_kv_server(
     servers: Vec<ClientEnd>,
     me: usize,
     persister: Arc<Persister>,
     maxraftstate: Option<usize>,
 ) -> Arc<KVServer> {
-    assert!(maxraftstate.is_none(), "kvraft: this server takes no snapshots (Lab 3B)");
+    assert!(
+        maxraftstate.is_none(),
+        "kvraft: snapshots are not implemented yet (Lab 3B)"
+    );
     let (apply_ch, committed) = bounded(0);
     let rf = Raft::make(servers, me, persister, apply_ch);
-    let (state, killed) = (Mutex::new(State::default()), AtomicBool::new(false));
-    // 3B: the server needs `maxraftstate`, and the persister for Raft's size.
-    let kv = Arc::new(KVServer { me, rf, state, killed });
+
+    // 3B: also store `maxraftstate` and the persister, which knows the size of Raft's state.
+    let kv = Arc::new(KVServer {
+        me,
+        rf,
+        state: Mutex::new(State::default()),
+        killed: AtomicBool::new(false),
+    });
     labrpc::go(format!("server {me}: loop over applied entries"), {
         let kv = kv.clone();
         move || kv.apply_loop(&committed)
@@ -64,12 +79,12 @@ pub fn start_kv_server(
 }
 
 impl KVServer {
-    /// The Raft server under this one.
+    /// Returns the underlying Raft server.
     pub fn raft(&self) -> Arc<Raft> {
         self.rf.clone()
     }
 
-    /// Ends this server and its Raft server, with all their threads.
+    /// Stops this server, its Raft server and all their threads.
     pub fn kill(&self) {
         self.rf.kill();
         self.killed.store(true, Ordering::SeqCst);
@@ -80,32 +95,36 @@ impl KVServer {
         self.killed.load(Ordering::SeqCst)
     }
 
-    /// Receives the committed entries, all the time. Ends when the channel is closed: `Raft::kill` closes it.
+    /// Receives committed entries until the channel is closed, which `Raft::kill` does.
     fn apply_loop(&self, committed: &Receiver<ApplyMsg>) {
         for msg in committed {
-            // Your code here: execute the command, and pass the result to the handler that waits for it.
+            // Your code here: apply the command, and pass the result to the waiting handler.
             dprintf!("server {}: {msg:?} is committed", self.me);
         }
     }
 
-    /// The handler of KVServer.Get. Handlers run on the network's threads, several at a time. `reply` is at its
-    /// default on entry, and is sent on return.
+    /// Handles the KVServer.Get RPC.
+    ///
+    /// Handlers run concurrently on the network's threads. `reply` starts out with its default
+    /// value and is sent back when the handler returns.
     fn get(&self, args: &GetArgs, reply: &mut GetReply) {
         // Your code here.
         dprintf!("server {}: {args:?}, {reply:?}", self.me);
     }
 
-    /// The handler of KVServer.PutAppend.
+    /// Handles the KVServer.PutAppend RPC.
     fn put_append(&self, args: &PutAppendArgs, reply: &mut PutAppendReply) {
         // Your code here.
         dprintf!("server {}: {args:?}, {reply:?}", self.me);
     }
 }
 
-/// The handlers that can be called over the network, and their names.
+/// Registers the RPC handlers under the names that clerks call.
 impl labrpc::Receiver for KVServer {
     fn service(self: Arc<KVServer>) -> Service {
         let service = Service::new("KVServer");
-        service.method("Get", &self, KVServer::get).method("PutAppend", &self, KVServer::put_append)
+        service
+            .method("Get", &self, KVServer::get)
+            .method("PutAppend", &self, KVServer::put_append)
     }
 }

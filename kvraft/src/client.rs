@@ -1,7 +1,7 @@
-//! The client's side of the service (Go: client.go).
+//! The client side of the key/value service (Go: client.go).
 //!
-//! - [`make_clerk`] makes a [`Clerk`];
-//! - its `get`, `put` and `append` find the leader, and retry until they succeed.
+//! [`make_clerk`] creates a [`Clerk`]. Its `get`, `put` and `append` methods find the leader and
+//! retry until they succeed.
 #![warn(clippy::all, clippy::unwrap_used)]
 
 use crate::common::{
@@ -13,23 +13,26 @@ use serde::de::DeserializeOwned;
 use std::thread::sleep;
 use std::time::Duration;
 
-/// The pause before the first of the servers is asked again.
-const ELECTION_PAUSE: Duration = Duration::from_millis(20);
+/// How long a clerk waits each time it wraps around to the first server, to give an election time
+/// to finish.
+const RETRY_DELAY: Duration = Duration::from_millis(20);
 
-/// A client of the service, with one operation at a time.
+/// A client of the service. It runs one operation at a time.
 pub struct Clerk {
     servers: Vec<ClientEnd>,
+    /// This clerk's random ID.
     client: u64,
-    /// The number of the last request.
+    /// The sequence number of the latest request.
     seq: u64,
-    /// The server to ask first: the leader, as far as this clerk knows.
+    /// The server to try first, which is the leader as far as this clerk knows.
     leader: usize,
 }
 
-/// Makes a client that reaches the servers through these ends, which may be in any order (Go: `MakeClerk`).
+/// Creates a clerk that reaches the servers through these endpoints, which may be in any order (Go:
+/// `MakeClerk`).
 ///
 /// # Panics
-/// If there are no ends.
+/// If `servers` is empty.
 pub fn make_clerk(servers: Vec<ClientEnd>) -> Clerk {
     assert!(
         !servers.is_empty(),
@@ -44,13 +47,14 @@ pub fn make_clerk(servers: Vec<ClientEnd>) -> Clerk {
 }
 
 impl Clerk {
-    /// Returns the value of a key, or the empty string if the key has none. Retries until it succeeds.
+    /// Returns a key's value, or an empty string if the key does not exist. Retries until it
+    /// succeeds.
     pub fn get(&mut self, key: &str) -> String {
         let args = GetArgs {
             id: self.next_id(),
             key: key.to_string(),
         };
-        let reply = self.request("KVServer.Get", &args, |reply: &GetReply| {
+        let reply = self.call_leader("KVServer.Get", &args, |reply: &GetReply| {
             !reply.wrong_leader
         });
         match reply.err {
@@ -59,13 +63,13 @@ impl Clerk {
         }
     }
 
-    /// Replaces the value of a key. Retries until it succeeds. However often it retries, the value is replaced once.
+    /// Replaces a key's value. Retries until it succeeds, but takes effect exactly once.
     pub fn put(&mut self, key: &str, value: &str) {
         self.put_append(PutOrAppend::Put, key, value);
     }
 
-    /// Adds to the end of the value of a key; does the same as `put` if the key has no value. Retries until it
-    /// succeeds. However often it retries, it adds to the value once.
+    /// Appends to a key's value, or acts like `put` if the key does not exist. Retries until it
+    /// succeeds, but takes effect exactly once.
     pub fn append(&mut self, key: &str, value: &str) {
         self.put_append(PutOrAppend::Append, key, value);
     }
@@ -78,7 +82,7 @@ impl Clerk {
             value: value.to_string(),
         };
         let is_done = |reply: &PutAppendReply| !reply.wrong_leader && reply.err == Err::OK;
-        self.request("KVServer.PutAppend", &args, is_done);
+        self.call_leader("KVServer.PutAppend", &args, is_done);
     }
 
     fn next_id(&mut self) -> RequestId {
@@ -89,14 +93,15 @@ impl Clerk {
         }
     }
 
-    /// Asks the servers in turn, beginning with the last leader, until a reply says that the request is done.
-    fn request<R: Default + DeserializeOwned>(
+    /// Sends the request to each server in turn, starting with the last known leader, until a reply
+    /// satisfies `is_done`.
+    fn call_leader<R: Default + DeserializeOwned>(
         &mut self,
         svc_meth: &str,
         args: &impl Serialize,
         is_done: fn(&R) -> bool,
     ) -> R {
-        // One lost message says little about who leads, so the last leader is asked once more.
+        // One lost message does not mean that the leader changed, so retry the same server once.
         let mut may_retry = true;
         loop {
             let mut reply = R::default();
@@ -107,7 +112,7 @@ impl Clerk {
             if arrived || !may_retry {
                 self.leader = (self.leader + 1) % self.servers.len();
                 if self.leader == 0 {
-                    sleep(ELECTION_PAUSE);
+                    sleep(RETRY_DELAY);
                 }
             }
             may_retry = false;

@@ -1,27 +1,27 @@
-//! The RPCs between clerks and servers (Go: common.go).
+//! The arguments and replies of the RPCs between clerks and servers (Go: common.go).
 //!
-//! - "KVServer.Get": [`GetArgs`], [`GetReply`];
-//! - "KVServer.PutAppend": [`PutAppendArgs`], [`PutAppendReply`].
+//! - "KVServer.Get" uses [`GetArgs`] and [`GetReply`].
+//! - "KVServer.PutAppend" uses [`PutAppendArgs`] and [`PutAppendReply`].
 #![warn(clippy::all, clippy::unwrap_used)]
 
 use serde::{Deserialize, Serialize};
 
-/// The result of a request that the leader has executed.
+/// The status of a request that the leader applied.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Err {
     #[default]
     OK,
-    /// The key of a get has no value.
+    /// A get asked for a key that does not exist.
     ErrNoKey,
 }
 
-/// The identity of a request. A server uses it to recognise a request that it has executed already.
+/// Identifies a request, so that a server can detect duplicates.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct RequestId {
-    /// The clerk's random number.
+    /// The clerk's random ID.
     pub(crate) client: u64,
-    /// The request's number: 1 for the clerk's first request. A clerk has one request at a time, so a server remembers
-    /// only the last number of each clerk.
+    /// The request's sequence number, starting at 1. A clerk has only one request outstanding, so a
+    /// server needs to remember only each clerk's latest number.
     pub(crate) seq: u64,
 }
 
@@ -41,7 +41,8 @@ pub(crate) struct PutAppendArgs {
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct PutAppendReply {
-    /// True: the server does not lead, or has stopped leading. The request may be executed later, or never.
+    /// True if the server is not the leader, or lost its leadership while the request was pending.
+    /// The request may still be applied later.
     pub(crate) wrong_leader: bool,
     pub(crate) err: Err,
 }
@@ -54,7 +55,7 @@ pub(crate) struct GetArgs {
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct GetReply {
-    /// As in [`PutAppendReply`].
+    /// See [`PutAppendReply::wrong_leader`].
     pub(crate) wrong_leader: bool,
     pub(crate) err: Err,
     /// Empty unless `err` is OK.

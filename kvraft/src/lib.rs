@@ -1,15 +1,15 @@
-//! A linearizable key/value service that keeps working while a majority of its servers is alive and connected
-//! (Lab 3).
+//! A linearizable key/value service that keeps working while a majority of its servers are up and
+//! connected (Lab 3).
 //!
-//! | call | what it does |
+//! | function | purpose |
 //! | --- | --- |
-//! | [`make_clerk`] | makes a client: a [`Clerk`] |
-//! | [`Clerk::get`] | returns the value of a key; the empty string if the key has none |
-//! | [`Clerk::put`] | replaces the value of a key |
-//! | [`Clerk::append`] | adds to the end of the value of a key; does the same as `put` if the key has none |
-//! | [`start_kv_server`] | starts a server: a [`KVServer`], with a Raft server in it |
-//! | [`KVServer::raft`] | returns its Raft server |
-//! | [`KVServer::kill`] | ends the server and its threads |
+//! | [`make_clerk`] | creates a [`Clerk`], the service's client |
+//! | [`Clerk::get`] | returns a key's value, or an empty string if the key does not exist |
+//! | [`Clerk::put`] | replaces a key's value |
+//! | [`Clerk::append`] | appends to a key's value, or acts like `put` if the key does not exist |
+//! | [`start_kv_server`] | starts a [`KVServer`], which contains a Raft server |
+//! | [`KVServer::raft`] | returns that Raft server |
+//! | [`KVServer::kill`] | stops the server and its threads |
 //!
 //! Students write `client.rs`, `server.rs` and `common.rs`.
 #![forbid(unsafe_code)]
@@ -21,7 +21,7 @@
     clippy::complexity,
     clippy::perf,
     clippy::unwrap_used,
-    reason = "students' files: only warnings that point to mistakes"
+    reason = "students write these files, so warn only about likely mistakes"
 )]
 
 mod client;

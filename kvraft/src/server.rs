@@ -1,19 +1,20 @@
-//! A key/value server (Go: server.go): executes the commands in Raft's log, in the log's order.
+//! A key/value server, which applies the commands in Raft's log in order (Go: server.go).
 //!
-//! - [`start_kv_server`] starts a [`KVServer`];
-//! - the handlers "Get" and "PutAppend" put an [`Op`] into the log and wait until it has been executed;
-//! - the apply loop executes committed entries, and passes each result to the handler that waits for it.
+//! - [`start_kv_server`] starts a [`KVServer`].
+//! - The "Get" and "PutAppend" handlers add an [`Op`] to the log and wait until it is applied.
+//! - The apply loop applies committed entries and passes each result to the waiting handler.
 //!
-//! Gets go through the log too, so that they are linearizable (section 8 of the Raft paper): a leader that was deposed
-//! and does not know it yet cannot answer from an old store.
+//! Gets go through the log too, which makes them linearizable (section 8 of the Raft paper).
+//! Otherwise a leader that does not yet know that it was deposed could return stale data.
 //!
-//! When the log is too large, the apply loop passes a snapshot of the state machine to Raft. A snapshot that arrives
-//! from Raft replaces the state machine (Lab 3B).
+//! When the log grows too large, the apply loop passes a snapshot of the state machine to Raft. A
+//! snapshot that arrives from Raft replaces the state machine (Lab 3B).
 //!
 //! # Locking
-//! `KVServer::state` guards the state machine and the waiting handlers. A handler holds this lock across `Raft::start`,
-//! so that the apply loop cannot reach the new entry before the handler waits for it. The apply loop holds the lock
-//! across `Raft::snapshot`. Raft takes no lock of the service. No thread waits for anything while it holds this lock.
+//! `KVServer::state` guards the state machine and the waiting handlers. A handler holds this lock
+//! across `Raft::start`, so that the apply loop cannot reach the new entry before the handler has
+//! registered for it. The apply loop holds the lock across `Raft::snapshot`. Raft never takes this
+//! lock, and no thread waits for anything else while holding it.
 #![warn(clippy::all, clippy::unwrap_used)]
 
 use crate::common::{
@@ -28,61 +29,65 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// How often a waiting handler checks whether its server still leads. Operations that succeed do not wait for this.
-const LEADERSHIP_CHECK: Duration = Duration::from_millis(20);
+/// How often a waiting handler checks that its server is still the leader. A successful operation
+/// does not wait for this check.
+const LEADERSHIP_CHECK_INTERVAL: Duration = Duration::from_millis(20);
 
-/// The most committed entries that wait for the apply loop.
-const APPLY_QUEUE: usize = 64;
+/// How many committed entries can queue up for the apply loop.
+const APPLY_QUEUE_CAPACITY: usize = 64;
 
 /// A command in Raft's log.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 struct Op {
     id: RequestId,
     key: String,
-    kind: Kind,
+    kind: OpKind,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
-enum Kind {
+enum OpKind {
     Get,
     Put(String),
     Append(String),
 }
 
-impl Kind {
+impl OpKind {
     fn is_write(&self) -> bool {
-        !matches!(self, Kind::Get)
+        !matches!(self, OpKind::Get)
     }
 }
 
-/// The result of a request: a get's value, or None if there is no such key. None for puts and appends.
+/// The result of an operation. It is the value for a get whose key exists, and `None` otherwise.
 type Output = Option<String>;
 
-/// The state machine, and the content of a snapshot. Servers that have executed the same entries have the same content.
+/// The replicated state machine, which is also the content of a snapshot. It is identical on
+/// servers that have applied the same entries.
 #[derive(Default, Serialize, Deserialize)]
-struct Machine {
+struct StateMachine {
     store: HashMap<String, String>,
-    /// The number of each client's last executed put or append (section 8 of the Raft paper). A client has one request
-    /// at a time, so the last number is enough; replies to puts and appends hold no result that must be remembered.
+    /// The duplicate-detection table (section 8 of the Raft paper). It maps each client's ID to the
+    /// sequence number of its latest applied put or append. That is enough, because a client has
+    /// only one request outstanding, and writes have no result to remember.
     executed: HashMap<u64, u64>,
 }
 
 #[derive(Default)]
 struct State {
-    machine: Machine,
-    /// The waiting handlers, by the index of their entry.
-    waiting: HashMap<usize, Waiting>,
+    machine: StateMachine,
+    /// The waiting handlers, keyed by the log index of their entry.
+    waiting: HashMap<usize, WaitingHandler>,
     killed: bool,
 }
 
-struct Waiting {
+/// An RPC handler that is waiting for its operation to be applied.
+struct WaitingHandler {
     id: RequestId,
-    /// Passes the result to the handler. The slot is dropped without a result if another entry got the index, or if the
-    /// server is killed.
-    slot: Sender<Output>,
+    /// Sends the result to the handler. It is dropped without a result if another entry takes the
+    /// index or the server is killed.
+    result_tx: Sender<Output>,
 }
 
-/// A key/value server, with the Raft server under it.
+/// A key/value server, built on a Raft server.
 pub struct KVServer {
     me: usize,
     rf: Arc<Raft>,
@@ -91,16 +96,19 @@ pub struct KVServer {
     state: Mutex<State>,
 }
 
-/// Starts a server and returns at once (Go: `StartKVServer`). `servers` are the ends of all servers, in the same order
-/// everywhere, and `me` is this server's place among them; `persister` holds Raft's saved state. `maxraftstate` is the
-/// size of that state, in bytes, at which the server takes a snapshot; with None (-1 in Go) it never takes one.
+/// Starts a server and returns immediately (Go: `StartKVServer`).
+///
+/// `servers` holds the endpoints of all servers, in the same order on every server, and `me` is
+/// this server's index among them. `persister` holds Raft's persisted state. The server takes a
+/// snapshot when that state reaches `maxraftstate` bytes, or never if `maxraftstate` is `None` (-1
+/// in Go).
 pub fn start_kv_server(
     servers: Vec<ClientEnd>,
     me: usize,
     persister: Arc<Persister>,
     maxraftstate: Option<usize>,
 ) -> Arc<KVServer> {
-    let (apply_ch, committed) = bounded(APPLY_QUEUE);
+    let (apply_ch, committed) = bounded(APPLY_QUEUE_CAPACITY);
     let rf = Raft::make(servers, me, persister.clone(), apply_ch);
     let kv = Arc::new(KVServer {
         me,
@@ -111,18 +119,18 @@ pub fn start_kv_server(
     });
     labrpc::go(format!("server {me}: kv apply loop"), {
         let kv = kv.clone();
-        move || kv.apply(&committed)
+        move || kv.apply_loop(&committed)
     });
     kv
 }
 
 impl KVServer {
-    /// The Raft server under this one.
+    /// Returns the underlying Raft server.
     pub fn raft(&self) -> Arc<Raft> {
         self.rf.clone()
     }
 
-    /// Ends this server and its Raft server, with all their threads; waiting handlers return.
+    /// Stops this server, its Raft server and all their threads. Waiting handlers return.
     pub fn kill(&self) {
         self.rf.kill();
         let mut state = self.state.lock();
@@ -134,7 +142,7 @@ impl KVServer {
         let op = Op {
             id: args.id,
             key: args.key.clone(),
-            kind: Kind::Get,
+            kind: OpKind::Get,
         };
         match self.execute(op) {
             Some(Some(value)) => (reply.err, reply.value) = (Err::OK, value),
@@ -146,8 +154,8 @@ impl KVServer {
     fn put_append(&self, args: &PutAppendArgs, reply: &mut PutAppendReply) {
         let value = args.value.clone();
         let kind = match args.op {
-            PutOrAppend::Put => Kind::Put(value),
-            PutOrAppend::Append => Kind::Append(value),
+            PutOrAppend::Put => OpKind::Put(value),
+            PutOrAppend::Append => OpKind::Append(value),
         };
         match self.execute(Op {
             id: args.id,
@@ -159,11 +167,11 @@ impl KVServer {
         }
     }
 
-    /// Puts the operation into the log, waits until it has been executed, and returns its result. None if this server
-    /// does not lead, or stops leading meanwhile.
+    /// Adds the operation to the log, waits until it is applied, and returns its result. Returns
+    /// `None` if this server is not the leader or loses its leadership first.
     fn execute(&self, op: Op) -> Option<Output> {
         let id = op.id;
-        let (index, term, outcome) = {
+        let (index, term, result_rx) = {
             let mut state = self.state.lock();
             if op.kind.is_write() && state.machine.has_executed(id) {
                 return Some(None);
@@ -172,17 +180,19 @@ impl KVServer {
             if !is_leader || state.killed {
                 return None;
             }
-            let (slot, outcome) = bounded(1);
-            // If another handler waits at this index, its entry is lost: another leader has replaced it. Dropping that
-            // handler's slot makes it return.
-            state.waiting.insert(index, Waiting { id, slot });
-            (index, term, outcome)
+            let (result_tx, result_rx) = bounded(1);
+            // If another handler is waiting at this index, another leader has overwritten its
+            // entry. Dropping that handler's sender makes it return.
+            state
+                .waiting
+                .insert(index, WaitingHandler { id, result_tx });
+            (index, term, result_rx)
         };
         loop {
             select! {
-                // An error means that the slot was dropped without a result.
-                recv(outcome) -> output => return output.ok(),
-                recv(after(LEADERSHIP_CHECK)) -> _ => {}
+                // An error means that the sender was dropped without a result.
+                recv(result_rx) -> output => return output.ok(),
+                recv(after(LEADERSHIP_CHECK_INTERVAL)) -> _ => {}
             }
             if self.rf.get_state() != (term, true) {
                 let mut state = self.state.lock();
@@ -193,20 +203,21 @@ impl KVServer {
                 {
                     state.waiting.remove(&index);
                 }
-                // The operation may have been executed meanwhile.
-                return outcome.try_recv().ok();
+                // The operation may have been applied in the meantime.
+                return result_rx.try_recv().ok();
             }
         }
     }
 
-    /// The apply loop: executes committed entries. It ends when the Raft server has ended.
-    fn apply(&self, committed: &Receiver<ApplyMsg>) {
+    /// Applies committed entries and snapshots until the Raft server closes the channel.
+    fn apply_loop(&self, committed: &Receiver<ApplyMsg>) {
         let mut last_applied = 0;
-        // The size of the commands executed since the last snapshot.
+        // The total size of the commands applied since the last snapshot.
         let mut executed_bytes = 0;
         while let Ok(first) = committed.recv() {
             let mut state = self.state.lock();
-            for msg in std::iter::once(first).chain(committed.try_iter().take(APPLY_QUEUE)) {
+            for msg in std::iter::once(first).chain(committed.try_iter().take(APPLY_QUEUE_CAPACITY))
+            {
                 if msg.command_valid {
                     self.apply_entry(&mut state, &msg);
                     last_applied = msg.command_index;
@@ -217,7 +228,7 @@ impl KVServer {
                     executed_bytes = 0;
                 }
             }
-            if self.is_worth_a_snapshot(executed_bytes) {
+            if self.should_snapshot(executed_bytes) {
                 let snapshot = labgob::encode(&state.machine).unwrap_or_else(|e| {
                     panic!("server {}: cannot encode a snapshot: {e}", self.me)
                 });
@@ -227,9 +238,11 @@ impl KVServer {
         }
     }
 
-    /// Whether the log is too large, and a snapshot would remove a good part of it. A server that catches up has a long
-    /// log and has executed little of it: if it took a snapshot every few entries, it would never catch up.
-    fn is_worth_a_snapshot(&self, executed_bytes: usize) -> bool {
+    /// Whether the log is too large and a snapshot would remove at least about half of it.
+    ///
+    /// The second condition protects a server that is catching up, which has a long log but has
+    /// applied little of it. If it took a snapshot every few entries, it would never catch up.
+    fn should_snapshot(&self, executed_bytes: usize) -> bool {
         let Some(max) = self.maxraftstate else {
             return false;
         };
@@ -246,8 +259,8 @@ impl KVServer {
             )
         });
         dprintf!("server {}: has a snapshot up to entry {index}", self.me);
-        // The entries that the other handlers wait for are in the snapshot, or lost. Dropping their slots makes these
-        // handlers return, and their clients ask again.
+        // Entries up to `index` are either in the snapshot or were overwritten. Dropping their
+        // senders makes those handlers return, and their clients retry.
         state.waiting.retain(|waiting, _| *waiting > index);
     }
 
@@ -265,43 +278,45 @@ impl KVServer {
         let waiting = waiting.remove(&index);
         dprintf!("server {}: executes entry {index}, {id:?}", self.me);
         let output = match kind {
-            Kind::Get if waiting.is_some() => machine.store.get(&key).cloned(),
-            // No handler here waits for the value.
-            Kind::Get => None,
-            Kind::Put(value) => {
+            OpKind::Get if waiting.is_some() => machine.store.get(&key).cloned(),
+            // No handler on this server is waiting for the value.
+            OpKind::Get => None,
+            OpKind::Put(value) => {
                 if machine.record_if_new(id) {
                     machine.store.insert(key, value);
                 }
                 None
             }
-            Kind::Append(value) => {
+            OpKind::Append(value) => {
                 if machine.record_if_new(id) {
                     machine.store.entry(key).or_default().push_str(&value);
                 }
                 None
             }
         };
-        if let Some(Waiting {
+        if let Some(WaitingHandler {
             id: waited_for,
-            slot,
+            result_tx,
         }) = waiting
             && waited_for == id
         {
-            // The handler may just have given up. The slot has room for one message, so this does not block.
-            let _ = slot.try_send(output);
+            // The handler may have just given up. The channel has room for one message, so this
+            // does not block.
+            let _ = result_tx.try_send(output);
         }
     }
 }
 
-impl Machine {
-    /// Whether this put or append has been executed. A request that was sent twice may be in the log twice.
+impl StateMachine {
+    /// Whether this put or append was already applied. A retried request can be in the log twice.
     fn has_executed(&self, id: RequestId) -> bool {
         self.executed
             .get(&id.client)
             .is_some_and(|seq| *seq >= id.seq)
     }
 
-    /// Records that this put or append is executed. False if it was executed before.
+    /// Records this put or append in the duplicate-detection table. Returns false if it is a
+    /// duplicate.
     fn record_if_new(&mut self, id: RequestId) -> bool {
         let is_new = !self.has_executed(id);
         if is_new {
@@ -311,7 +326,7 @@ impl Machine {
     }
 }
 
-/// The handlers that can be called over the network, and their names.
+/// Registers the RPC handlers under the names that clerks call.
 impl labrpc::Receiver for KVServer {
     fn service(self: Arc<KVServer>) -> Service {
         let service = Service::new("KVServer");

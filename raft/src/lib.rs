@@ -1,17 +1,17 @@
-//! The Raft consensus algorithm (Lab 2): a replicated log that keeps working while a majority of its servers is alive
-//! and connected.
+//! The Raft consensus algorithm (Lab 2): a replicated log that keeps working while a majority of
+//! its servers are up and connected.
 //!
-//! | call | what it does |
+//! | function | purpose |
 //! | --- | --- |
 //! | [`Raft::make`] | starts a server |
-//! | [`Raft::start`] | starts agreement on a new log entry; returns its index, the term, and whether this server leads |
-//! | [`Raft::get_state`] | returns this server's term, and whether it thinks it leads |
-//! | [`Raft::kill`] | ends the server and its threads |
+//! | [`Raft::start`] | starts agreement on a new log entry |
+//! | [`Raft::get_state`] | returns the server's term and whether it thinks it is the leader |
+//! | [`Raft::kill`] | stops the server and its threads |
 //!
-//! Each time an entry is committed, each server sends an [`ApplyMsg`] to its service through the apply channel. A
-//! [`Persister`] holds the state that survives a crash.
+//! Each time an entry is committed, every server sends an [`ApplyMsg`] to its service on the apply
+//! channel. A [`Persister`] holds the state that survives a crash.
 //!
-//! Students write `raft.rs`. It follows Figure 2 of the extended Raft paper.
+//! Students write `raft.rs`, following Figure 2 of the extended Raft paper.
 #![forbid(unsafe_code)]
 
 mod persister;
@@ -23,7 +23,7 @@ mod persister;
     clippy::complexity,
     clippy::perf,
     clippy::unwrap_used,
-    reason = "a student's file: only warnings that point to mistakes"
+    reason = "students write this file, so warn only about likely mistakes"
 )]
 mod raft;
 pub mod util;

@@ -1,8 +1,9 @@
-//! The state that survives a crash of a server: the bytes of Raft's state, and the bytes of a snapshot (Go:
+//! Holds the state that survives a server crash: Raft's encoded state and a snapshot (Go:
 //! persister.go).
 //!
-//! A restarted server gets a copy. Threads of the server that crashed may still run, and cannot overwrite the copy.
-//! Each call is atomic: a crash happens before the call or after it.
+//! A restarted server gets a copy of the persister, so threads of the crashed server that are still
+//! running cannot overwrite its state. Each call is atomic, which means that a crash happens either
+//! before the call or after it.
 
 use labgob::Bytes;
 use parking_lot::Mutex;
@@ -11,19 +12,20 @@ use std::sync::Arc;
 /// Holds one server's persistent state, in memory.
 #[derive(Default)]
 pub struct Persister {
-    saved: Mutex<Saved>,
-    before_save: Mutex<Option<Hook>>,
-    after_save: Mutex<Option<Hook>>,
-    /// None: the contents are in memory alone. Held during a whole save.
-    disk: Option<Mutex<Disk>>,
+    contents: Mutex<Contents>,
+    before_save: Mutex<Option<SaveHook>>,
+    after_save: Mutex<Option<SaveHook>>,
+    /// Writes each change to disk, or `None` if the contents exist only in memory. Its lock is held
+    /// for the whole save.
+    disk: Option<Mutex<DiskWriter>>,
 }
 
-type Hook = Arc<dyn Fn() + Send + Sync>;
-type Disk = Box<dyn FnMut(&Persister, &Change<'_>) + Send>;
+type SaveHook = Arc<dyn Fn() + Send + Sync>;
+type DiskWriter = Box<dyn FnMut(&Persister, &Change<'_>) + Send>;
 
-/// What a save changes.
+/// The change that one save makes to a persister's contents.
 pub enum Change<'a> {
-    /// Adds these bytes to the end of Raft's state.
+    /// Appends these bytes to Raft's state.
     Append(&'a [u8]),
     /// Replaces Raft's state.
     State(Vec<u8>),
@@ -32,19 +34,19 @@ pub enum Change<'a> {
 }
 
 #[derive(Clone, Default)]
-struct Saved {
+struct Contents {
     raft_state: Vec<u8>,
     /// Shared by copies of the persister, because it may be large.
     snapshot: Bytes,
 }
 
-impl Saved {
+impl Contents {
     fn apply(&mut self, change: Change<'_>) {
         match change {
             Change::Append(bytes) => self.raft_state.extend_from_slice(bytes),
             Change::State(state) => self.raft_state = state,
             Change::StateAndSnapshot(raft_state, snapshot) => {
-                *self = Saved {
+                *self = Contents {
                     raft_state,
                     snapshot,
                 }
@@ -53,22 +55,32 @@ impl Saved {
     }
 }
 
+/// Calls the hook, if one is set. The lock is released first, because the hook may never return.
+fn run_hook(hook: &Mutex<Option<SaveHook>>) {
+    let hook = hook.lock().clone();
+    if let Some(hook) = hook {
+        hook();
+    }
+}
+
 impl Persister {
-    /// An empty persister, for a server that has never run (Go: `MakePersister`).
+    /// Creates an empty persister, for a server that has never run (Go: `MakePersister`).
     pub fn new() -> Persister {
         Persister::default()
     }
 
-    /// An independent persister with the same contents.
+    /// Returns an independent persister with the same contents.
     pub fn copy(&self) -> Persister {
         Persister {
-            saved: Mutex::new(self.saved.lock().clone()),
+            contents: Mutex::new(self.contents.lock().clone()),
             ..Persister::default()
         }
     }
 
-    /// This persister, which from now on also passes each change to `disk`, with what it held before. The change counts as saved when `disk`
-    /// has returned. Go's lab has no disk.
+    /// Makes this persister also pass every change to `disk`, which can write it to a real disk.
+    ///
+    /// `disk` receives the persister, which still has its old contents, and the change. The change
+    /// counts as saved when `disk` returns. The Go lab has no equivalent.
     pub fn on_disk(
         mut self,
         disk: impl FnMut(&Persister, &Change<'_>) + Send + 'static,
@@ -82,59 +94,57 @@ impl Persister {
         self.save(Change::State(state));
     }
 
-    /// Adds bytes to the end of Raft's state, as to a log file. Go has no such call: in Go each save writes the whole
-    /// state, which takes time in proportion to the length of the log.
+    /// Appends bytes to Raft's state, as if to a log file.
+    ///
+    /// The Go lab has no equivalent. There, every save writes the whole state, which takes time
+    /// proportional to the length of the log.
     pub fn append_raft_state(&self, bytes: &[u8]) {
         self.save(Change::Append(bytes));
     }
 
-    /// Raft's state, as saved last. It is empty if nothing was ever saved.
+    /// Returns Raft's most recently saved state, which is empty if nothing was ever saved.
     pub fn read_raft_state(&self) -> Vec<u8> {
-        self.saved.lock().raft_state.clone()
+        self.contents.lock().raft_state.clone()
     }
 
     /// The size of Raft's state, in bytes.
     pub fn raft_state_size(&self) -> usize {
-        self.saved.lock().raft_state.len()
+        self.contents.lock().raft_state.len()
     }
 
-    /// Replaces Raft's state and the snapshot together, in one step.
+    /// Replaces Raft's state and the snapshot in one atomic step.
     pub fn save_state_and_snapshot(&self, state: Vec<u8>, snapshot: impl Into<Bytes>) {
         self.save(Change::StateAndSnapshot(state, snapshot.into()));
     }
 
     fn save(&self, change: Change<'_>) {
-        let call = |hook: &Mutex<Option<Hook>>| {
-            let hook = hook.lock().clone();
-            hook.into_iter().for_each(|hook| hook());
-        };
-        call(&self.before_save);
+        run_hook(&self.before_save);
         let mut disk = self.disk.as_ref().map(Mutex::lock);
         if let Some(disk) = &mut disk {
             disk(self, &change);
         }
-        self.saved.lock().apply(change);
+        self.contents.lock().apply(change);
         drop(disk);
-        call(&self.after_save);
+        run_hook(&self.after_save);
     }
 
-    /// The snapshot, as saved last. It is empty if no snapshot was ever saved.
+    /// Returns the most recently saved snapshot, which is empty if there is none.
     pub fn read_snapshot(&self) -> Bytes {
-        self.saved.lock().snapshot.clone()
+        self.contents.lock().snapshot.clone()
     }
 
     /// The size of the snapshot, in bytes.
     pub fn snapshot_size(&self) -> usize {
-        self.saved.lock().snapshot.len()
+        self.contents.lock().snapshot.len()
     }
 
-    /// Calls `hook` before each save, on the thread that saves. Only tests use this.
+    /// Calls `hook` on the saving thread before each save. Only tests use this.
     pub fn before_save(&self, hook: impl Fn() + Send + Sync + 'static) {
         *self.before_save.lock() = Some(Arc::new(hook));
     }
 
-    /// Calls `hook` after each save, on the thread that saves. Only tests use this: a hook that does not return stops
-    /// the thread right after the save, as a crash of the machine would.
+    /// Calls `hook` on the saving thread after each save. Only tests use this. A hook that never
+    /// returns stops the thread right after the save, as a crash would.
     pub fn after_save(&self, hook: impl Fn() + Send + Sync + 'static) {
         *self.after_save.lock() = Some(Arc::new(hook));
     }

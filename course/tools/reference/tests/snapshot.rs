@@ -137,7 +137,7 @@ impl Follower {
     fn start(saved: Persister) -> Follower {
         let (net, saved) = (Network::new(), Arc::new(saved));
         let (apply_ch, applied) = bounded(0);
-        let rf = Raft::make_with(follows(), ends(&net, "0", 3), 0, saved.clone(), apply_ch);
+        let rf = Raft::make_with_timing(follows(), ends(&net, "0", 3), 0, saved.clone(), apply_ch);
         serve(&net, 0, rf.clone());
         let leader = ends(&net, "leader", 1).remove(0);
         Follower {
@@ -520,7 +520,7 @@ impl Stepped {
             }
         });
         let (requests, _) = self.rf.step(events.into_iter());
-        self.rf.save_new_entries();
+        self.rf.persist_new_entries();
         let what = |(peer, request): &(usize, Request)| match request {
             Request::Vote(_) => (*peer, "vote"),
             Request::Append(args, _) if args.entries.is_empty() => (*peer, "heartbeat"),
@@ -615,7 +615,7 @@ impl Member {
     fn start(net: &Network, i: usize, timing: Timing) -> Member {
         let saved = Arc::new(Persister::new());
         let (apply_ch, applied) = unbounded();
-        let rf = Raft::make_with(
+        let rf = Raft::make_with_timing(
             timing,
             ends(net, &i.to_string(), 3),
             i,

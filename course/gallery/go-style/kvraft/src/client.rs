@@ -15,17 +15,28 @@ pub struct Clerk {
 
 /// Makes a clerk.
 pub fn make_clerk(servers: Vec<ClientEnd>) -> Clerk {
-    Clerk { servers, leader: 0, client_id: rand::random(), request_id: 0 }
+    Clerk {
+        servers,
+        leader: 0,
+        client_id: rand::random(),
+        request_id: 0,
+    }
 }
 
 impl Clerk {
     /// The value of a key.
     pub fn get(&mut self, key: &str) -> String {
         self.request_id += 1;
-        let args = GetArgs { key: key.into(), client_id: self.client_id, request_id: self.request_id };
+        let args = GetArgs {
+            key: key.into(),
+            client_id: self.client_id,
+            request_id: self.request_id,
+        };
         loop {
             let mut reply = GetReply::default();
-            if self.servers[self.leader].call("KVServer.Get", &args, &mut reply) && !reply.wrong_leader {
+            if self.servers[self.leader].call("KVServer.Get", &args, &mut reply)
+                && !reply.wrong_leader
+            {
                 return reply.value;
             }
             self.next_server();
@@ -43,7 +54,9 @@ impl Clerk {
         };
         loop {
             let mut reply = PutAppendReply::default();
-            if self.servers[self.leader].call("KVServer.PutAppend", &args, &mut reply) && !reply.wrong_leader {
+            if self.servers[self.leader].call("KVServer.PutAppend", &args, &mut reply)
+                && !reply.wrong_leader
+            {
                 return;
             }
             self.next_server();

@@ -43,9 +43,15 @@ pub fn start_kv_server(
 ) -> Arc<KVServer> {
     let (apply_ch, applied) = unbounded();
     let rf = Raft::make(servers, me, persister, apply_ch);
-    let kv = Arc::new(KVServer { mu: Mutex::default(), rf, dead: AtomicBool::new(false) });
+    let kv = Arc::new(KVServer {
+        mu: Mutex::default(),
+        rf,
+        dead: AtomicBool::new(false),
+    });
     let looper = kv.clone();
-    labrpc::go(format!("server {me}: apply loop"), move || looper.apply_loop(&applied));
+    labrpc::go(format!("server {me}: apply loop"), move || {
+        looper.apply_loop(&applied)
+    });
     kv
 }
 
@@ -83,7 +89,8 @@ impl KVServer {
                     let mine = (done.client_id, done.request_id) == (op.client_id, op.request_id);
                     return mine.then_some(value);
                 }
-                Err(RecvTimeoutError::Timeout) if !self.killed() && self.rf.get_state() == (term, true) => {}
+                Err(RecvTimeoutError::Timeout)
+                    if !self.killed() && self.rf.get_state() == (term, true) => {}
                 Err(_) => {
                     self.mu.lock().waiting.remove(&index);
                     return None;
@@ -94,7 +101,13 @@ impl KVServer {
 
     fn get(&self, args: &GetArgs, reply: &mut GetReply) {
         let (client_id, request_id) = (args.client_id, args.request_id);
-        let op = Op { op: "Get".into(), key: args.key.clone(), value: String::new(), client_id, request_id };
+        let op = Op {
+            op: "Get".into(),
+            key: args.key.clone(),
+            value: String::new(),
+            client_id,
+            request_id,
+        };
         match self.execute(op) {
             None => reply.wrong_leader = true,
             Some(None) => reply.err = Err::ErrNoKey,
@@ -105,8 +118,15 @@ impl KVServer {
     fn put_append(&self, args: &PutAppendArgs, reply: &mut PutAppendReply) {
         let (client_id, request_id) = (args.client_id, args.request_id);
         let (key, value) = (args.key.clone(), args.value.clone());
-        reply.wrong_leader =
-            self.execute(Op { op: args.op.clone(), key, value, client_id, request_id }).is_none();
+        reply.wrong_leader = self
+            .execute(Op {
+                op: args.op.clone(),
+                key,
+                value,
+                client_id,
+                request_id,
+            })
+            .is_none();
     }
 
     fn apply_loop(&self, applied: &Receiver<ApplyMsg>) {
@@ -137,10 +157,8 @@ impl KVServer {
 
 impl labrpc::Receiver for KVServer {
     fn service(self: Arc<KVServer>) -> Service {
-        Service::new("KVServer").method("Get", &self, KVServer::get).method(
-            "PutAppend",
-            &self,
-            KVServer::put_append,
-        )
+        Service::new("KVServer")
+            .method("Get", &self, KVServer::get)
+            .method("PutAppend", &self, KVServer::put_append)
     }
 }

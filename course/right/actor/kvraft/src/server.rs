@@ -1,7 +1,8 @@
 //! A key/value server (Go: server.go): executes the commands in Raft's log, in the log's order.
 //!
 //! # Locking
-//! `KVServer::state` guards everything that changes. A handler holds it while it calls Raft; Raft never waits for the service.
+//! `KVServer::state` guards everything that changes. A handler holds it while it calls Raft; Raft
+//! never waits for the service.
 
 use crate::common::{Err, GetArgs, GetReply, PutAppendArgs, PutAppendReply, PutOrAppend};
 use crossbeam_channel::{Receiver, RecvTimeoutError, Sender, bounded};
@@ -55,7 +56,12 @@ pub fn start_kv_server(
 ) -> Arc<KVServer> {
     let (apply_ch, committed) = bounded(0);
     let rf = Raft::make(servers, me, persister.clone(), apply_ch);
-    let kv = Arc::new(KVServer { rf, persister, maxraftstate, state: Mutex::default() });
+    let kv = Arc::new(KVServer {
+        rf,
+        persister,
+        maxraftstate,
+        state: Mutex::default(),
+    });
     labrpc::go(format!("server {me}: loop over applied entries"), {
         let kv = kv.clone();
         move || kv.apply_loop(&committed)
@@ -84,7 +90,9 @@ impl KVServer {
                 // What became of these operations, only a repeated request can tell.
                 state.waiting = state.waiting.split_off(&(msg.snapshot_index + 1));
             } else if msg.command_valid {
-                let value = state.data.execute(decode(&msg.command).expect("a server encoded this command"));
+                let value = state
+                    .data
+                    .execute(decode(&msg.command).expect("a server encoded this command"));
                 state.applied = msg.command_index;
                 state.applied_bytes += msg.command.len() + 2;
                 if let Some((term, handler)) = state.waiting.remove(&msg.command_index) {
@@ -123,7 +131,9 @@ impl KVServer {
             match result.recv_timeout(Duration::from_millis(50)) {
                 Ok(value) => return value,
                 Err(RecvTimeoutError::Disconnected) => return None,
-                Err(RecvTimeoutError::Timeout) if self.rf.get_state() != (term, true) => return None,
+                Err(RecvTimeoutError::Timeout) if self.rf.get_state() != (term, true) => {
+                    return None;
+                }
                 Err(RecvTimeoutError::Timeout) => {}
             }
         }
@@ -132,7 +142,11 @@ impl KVServer {
     fn get(&self, args: &GetArgs, reply: &mut GetReply) {
         match self.submit(&Op::Get(args.clone())) {
             Some(value) => {
-                reply.err = if value.is_empty() { Err::ErrNoKey } else { Err::OK };
+                reply.err = if value.is_empty() {
+                    Err::ErrNoKey
+                } else {
+                    Err::OK
+                };
                 reply.value = value;
             }
             None => reply.wrong_leader = true,
@@ -167,6 +181,8 @@ impl Data {
 impl labrpc::Receiver for KVServer {
     fn service(self: Arc<KVServer>) -> Service {
         let service = Service::new("KVServer");
-        service.method("Get", &self, KVServer::get).method("PutAppend", &self, KVServer::put_append)
+        service
+            .method("Get", &self, KVServer::get)
+            .method("PutAppend", &self, KVServer::put_append)
     }
 }

@@ -52,24 +52,30 @@ impl Raft {
         let votes = Arc::new(Mutex::new(1));
         for peer in (0..self.peers.len()).filter(|peer| *peer != self.me) {
             let (rf, args, votes) = (self.clone(), args.clone(), votes.clone());
-            labrpc::go(format!("server {}: asks {peer} for a vote", self.me), move || {
-                let mut reply = RequestVoteReply::default();
-                if !rf.peers[peer].call("Raft.RequestVote", &args, &mut reply) {
-                    return;
-                }
-                let mut state = rf.mu.lock();
-                rf.step_down(&mut state, reply.term);
-                if state.current_term != term || state.role != Role::Candidate || !reply.vote_granted {
-                    return;
-                }
-                *votes.lock() += 1;
-                if *votes.lock() > rf.peers.len() / 2 {
-                    state.role = Role::Leader;
-                    state.next_index = vec![state.log.len(); rf.peers.len()];
-                    state.match_index = vec![0; rf.peers.len()];
-                    rf.broadcast(&mut state);
-                }
-            });
+            labrpc::go(
+                format!("server {}: asks {peer} for a vote", self.me),
+                move || {
+                    let mut reply = RequestVoteReply::default();
+                    if !rf.peers[peer].call("Raft.RequestVote", &args, &mut reply) {
+                        return;
+                    }
+                    let mut state = rf.mu.lock();
+                    rf.step_down(&mut state, reply.term);
+                    if state.current_term != term
+                        || state.role != Role::Candidate
+                        || !reply.vote_granted
+                    {
+                        return;
+                    }
+                    *votes.lock() += 1;
+                    if *votes.lock() > rf.peers.len() / 2 {
+                        state.role = Role::Leader;
+                        state.next_index = vec![state.log.len(); rf.peers.len()];
+                        state.match_index = vec![0; rf.peers.len()];
+                        rf.broadcast(&mut state);
+                    }
+                },
+            );
         }
     }
 }

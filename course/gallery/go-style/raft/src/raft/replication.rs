@@ -46,7 +46,12 @@ impl Raft {
         }
     }
 
-    pub(super) fn appended(self: &Arc<Raft>, peer: usize, args: &AppendEntriesArgs, reply: &AppendEntriesReply) {
+    pub(super) fn appended(
+        self: &Arc<Raft>,
+        peer: usize,
+        args: &AppendEntriesArgs,
+        reply: &AppendEntriesReply,
+    ) {
         let mut state = self.mu.lock();
         self.step_down(&mut state, reply.term);
         if state.current_term != args.term || state.role != Role::Leader {
@@ -55,7 +60,9 @@ impl Raft {
         if !reply.success {
             if reply.term == args.term && state.next_index[peer] == args.prev_log_index + 1 {
                 let lowest = state.match_index[peer] + 1;
-                state.next_index[peer] = reply.next_index.clamp(lowest, args.prev_log_index.max(lowest));
+                state.next_index[peer] = reply
+                    .next_index
+                    .clamp(lowest, args.prev_log_index.max(lowest));
             }
             return;
         }
