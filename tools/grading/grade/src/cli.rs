@@ -1,9 +1,9 @@
-//! The command line.
+//! Parses the command line and runs the chosen subcommand.
 
-use crate::confine::{self, Allowance};
-use crate::grading::Grading;
-use crate::options::{Options, WORKSPACE};
-use crate::strays;
+use crate::job::GradingJob;
+use crate::options::Options;
+use crate::reaper;
+use crate::sandbox::{self, SandboxPolicy};
 use anyhow::{Context, Result, ensure};
 use clap::{Parser, Subcommand};
 use std::ffi::OsString;
@@ -13,41 +13,50 @@ use std::process::{Command, ExitCode};
 use std::sync::Arc;
 use std::time::Instant;
 
-/// Grades hand-ins of Lab 2 and of Lab 3.
+/// The environment variable that `grade folder` sets for each grader that it starts. A grader that
+/// sees it exits when its parent does.
+pub const CLASS_RUN_ENV_VAR: &str = "GRADE_CLASS";
+
+/// The exit code for invalid options. Clap uses the same code.
+const USAGE_EXIT_CODE: i32 = 2;
+
+/// Grades submissions for Lab 2 and Lab 3.
 #[derive(Parser)]
 #[command(name = "grade")]
 struct Cli {
     #[command(subcommand)]
-    what: What,
+    command: GradeCommand,
 }
 
 #[derive(Subcommand)]
-enum What {
-    /// Grades one hand-in; if the output goes to a file or a pipe, its last line has the scores.
+enum GradeCommand {
+    /// Grades one submission. If the output goes to a file or a pipe, the last line holds the
+    /// scores as JSON.
     Handin {
-        /// The archive: lab3-handin.tar, or lab2-handin.tar with a part of Lab 2. Also a folder with it, or with the files.
+        /// The submission: an archive such as lab3-handin.tar, or a folder that contains the
+        /// archive or the source files.
         archive: PathBuf,
-        /// The file to which the scores are also written as Gradescope reads them (results.json).
+        /// Also write the scores to this file, in the format of Gradescope's results.json.
         #[arg(long, value_name = "FILE")]
         gradescope: Option<PathBuf>,
         #[command(flatten)]
         options: Options,
     },
-    /// Grades the hand-ins of a class. If it was stopped, it goes on where it was.
+    /// Grades the submissions of a whole class. An interrupted run resumes where it stopped.
     #[command(disable_help_flag = true)]
     Folder {
         #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
         arguments: Vec<OsString>,
     },
-    /// Fills the cache (--cache) with a build of everything that is not handed in.
+    /// Builds the lab's own crates and stores the build in the cache (--cache).
     Prepare {
         #[command(flatten)]
         options: Options,
     },
-    /// Runs a program that can do only what these arguments allow: for the grader's own use.
+    /// Runs a program in the sandbox. The grader uses this internally.
     #[command(hide = true)]
-    Confine(Allowance),
-    /// Writes what Autolab imports: another name for the program `assessment`, which has these arguments.
+    Confine(SandboxPolicy),
+    /// Writes the file that Autolab imports. This forwards to the `assessment` binary.
     #[command(hide = true, disable_help_flag = true)]
     Assessment {
         #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
@@ -55,88 +64,96 @@ enum What {
     },
 }
 
-/// This variable tells a grader that a run of a class has started it.
-pub const CLASS_RUN_ENV_VAR: &str = "GRADE_CLASS";
-
-/// The `main` of `grade`.
+/// Runs the grader with this process's command-line arguments.
 pub fn main() -> ExitCode {
-    let began = Instant::now();
+    let started = Instant::now();
     if std::env::var_os(CLASS_RUN_ENV_VAR).is_some() {
-        strays::end_with_parent();
+        reaper::terminate_with_parent();
     }
-    let done = match Cli::parse().what {
-        What::Handin {
+    let result = match Cli::parse().command {
+        GradeCommand::Handin {
             archive,
             gradescope,
             options,
-        } => grade(&archive, gradescope, options, began),
-        What::Folder { arguments } => instructors(
-            "class",
-            "class",
-            &[&["folder".into()], &arguments[..]].concat(),
-        ),
-        What::Prepare { options } => prepare(options, began),
-        What::Confine(allowance) => return confine::main(&allowance),
-        What::Assessment { arguments } => instructors("autolab", "assessment", &arguments),
+        } => grade_submission(&archive, gradescope, options, started),
+        GradeCommand::Folder { mut arguments } => {
+            arguments.insert(0, "folder".into());
+            exec_instructor_tool("class", "class", &arguments)
+        }
+        GradeCommand::Prepare { options } => prepare_cache(options, started),
+        GradeCommand::Confine(policy) => return sandbox::enter_and_exec(&policy),
+        GradeCommand::Assessment { arguments } => {
+            exec_instructor_tool("autolab", "assessment", &arguments)
+        }
     };
-    match done {
+    match result {
         Ok(()) => ExitCode::SUCCESS,
-        Err(why) => {
-            eprintln!("{why:#}");
+        Err(error) => {
+            eprintln!("{error:#}");
             ExitCode::FAILURE
         }
     }
 }
 
-fn grade(
-    archive: &Path,
-    gradescope: Option<PathBuf>,
+fn grade_submission(
+    submission: &Path,
+    gradescope_file: Option<PathBuf>,
     options: Options,
-    began: Instant,
+    started: Instant,
 ) -> Result<()> {
-    close_memory();
-    strays::adopt();
-    Arc::new(Grading::new(checked(options), gradescope, began)?).grade(archive)
+    forbid_memory_inspection();
+    reaper::become_subreaper();
+    exit_if_options_invalid(&options);
+    let job = GradingJob::new(options, gradescope_file, started)?;
+    Arc::new(job).grade_and_exit(submission)
 }
 
-fn prepare(options: Options, began: Instant) -> Result<()> {
-    Arc::new(Grading::new(checked(options), None, began)?).prepare()
+fn prepare_cache(options: Options, started: Instant) -> Result<()> {
+    exit_if_options_invalid(&options);
+    let job = GradingJob::new(options, None, started)?;
+    Arc::new(job).prepare_cache()
 }
 
-/// If the options contradict each other, ends this process as for an option that does not exist.
-fn checked(options: Options) -> Options {
-    if let Err(why) = options
+/// Exits with a usage error if the options contradict each other or this platform lacks support.
+fn exit_if_options_invalid(options: &Options) {
+    let result = options
         .validate()
-        .and_then(|()| options.validate_platform())
-    {
-        eprintln!("{why:#}");
-        std::process::exit(2)
+        .and_then(|()| options.validate_platform());
+    if let Err(error) = result {
+        eprintln!("{error:#}");
+        std::process::exit(USAGE_EXIT_CODE)
     }
-    options
 }
 
-/// Becomes a program that builds on this one, and that only instructors have. Returns if it cannot.
-fn instructors(package: &str, program: &str, arguments: &[OsString]) -> Result<()> {
-    let place = Path::new(WORKSPACE)
+/// Replaces this process with `cargo run` for a package in `course/tools`, which only instructors
+/// have. Returns only if that fails.
+fn exec_instructor_tool(package: &str, binary: &str, arguments: &[OsString]) -> Result<()> {
+    let manifest = lab::workspace_root()?
         .join("course/tools")
         .join(package)
         .join("Cargo.toml");
     ensure!(
-        place.exists(),
-        "only the instructors' copy of the lab has this program: {} is missing",
-        place.display()
+        manifest.exists(),
+        "this command needs the instructors' copy of the lab: {} is missing",
+        manifest.display()
     );
-    let mut command = Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
-    command.args(["run", "--bin", program, "--manifest-path"]);
-    Err(command.arg(place).arg("--").args(arguments).exec()).context("cannot start cargo")
+    let cargo = std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into());
+    let error = Command::new(cargo)
+        .args(["run", "--bin", binary, "--manifest-path"])
+        .arg(manifest)
+        .arg("--")
+        .args(arguments)
+        .exec();
+    Err(error).context("cannot start cargo")
 }
 
-/// Keeps other processes from reading this one's memory, which holds the word that makes a test pass.
-fn close_memory() {
+/// Prevents other processes from reading this process's memory, which holds the secret token that
+/// a test must send in order to pass.
+fn forbid_memory_inspection() {
     #[cfg(target_os = "linux")]
     {
         use rustix::process::{DumpableBehavior, set_dumpable_behavior};
-        // Ignore errors: the call fails for an unknown value only.
+        // This call can fail only if its argument is invalid.
         let _ = set_dumpable_behavior(DumpableBehavior::NotDumpable);
     }
 }

@@ -1,15 +1,15 @@
 //! Deprecated aliases that keep programs written against earlier releases compiling.
 
-use crate::archive::{self, Submission};
 use crate::cli::CLASS_RUN_ENV_VAR;
-use crate::folders;
-use crate::foreign::{escape_html, replace_control_chars};
+use crate::late_policy::{LATE_PENALTY_PERCENT_PER_DAY, MAX_LATE_DAYS};
 use crate::options::{ExtraTestPolicy, Options, forwarded_args, parse_positive_number};
-use crate::verdict::{GradingResult, REVIEW_MARKER, Reason, TestScore};
-use crate::{LATE_PENALTY_PERCENT_PER_DAY, MAX_LATE_DAYS};
+use crate::results::{GradingResult, REVIEW_MARKER, Reason, TestScore};
+use crate::sanitize::{escape_html, replace_control_chars};
+use crate::submission::{Submission, read_submission};
+use crate::work_dir::force_remove_dir;
 use anyhow::Result;
 use clap::ArgMatches;
-use lab::{Lab, Test};
+use lab::{GradedTest, Lab};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -44,13 +44,13 @@ pub const LATE: (f64, u32) = (LATE_PENALTY_PERCENT_PER_DAY, MAX_LATE_DAYS);
 #[doc(hidden)]
 #[deprecated(note = "renamed to `read_submission`")]
 pub fn read(paths: &[PathBuf], lab: Lab) -> Result<Result<Submission, String>> {
-    archive::read(paths, lab)
+    read_submission(paths, lab)
 }
 
 #[doc(hidden)]
 #[deprecated(note = "renamed to `force_remove_dir`")]
 pub fn remove(folder: &Path) {
-    folders::remove(folder);
+    force_remove_dir(folder);
 }
 
 #[doc(hidden)]
@@ -104,7 +104,7 @@ impl Options {
 
     #[doc(hidden)]
     #[deprecated(note = "renamed to `selected_tests`")]
-    pub fn tests(&self) -> Result<Vec<(&'static Test, f64)>> {
+    pub fn tests(&self) -> Result<Vec<(&'static GradedTest, f64)>> {
         self.selected_tests()
     }
 

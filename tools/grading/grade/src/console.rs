@@ -1,14 +1,17 @@
-//! Prints at once. Ignores errors: when nobody reads the output, there is nobody to be told.
+//! Unbuffered output to stdout. Write errors are ignored, because they mean that the reader is
+//! gone.
 
 use std::io::{Write, stdout};
 
-pub fn say(line: &str) {
-    print(&format!("{line}\n"));
+/// Prints `line` and a newline, then flushes stdout.
+pub fn print_line(line: &str) {
+    print_text(&format!("{line}\n"));
 }
 
-pub fn print(text: &str) {
+/// Prints `text` without adding a newline, then flushes stdout.
+pub fn print_text(text: &str) {
     let mut stdout = stdout().lock();
-    let _ = stdout
-        .write_all(text.as_bytes())
-        .and_then(|()| stdout.flush());
+    if stdout.write_all(text.as_bytes()).is_ok() {
+        let _ = stdout.flush();
+    }
 }

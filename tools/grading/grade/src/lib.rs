@@ -1,46 +1,45 @@
-//! Grades hand-ins of Lab 2 (`raft.rs`) and of Lab 3 (four files): builds the files with a pristine copy of the workspace (one
-//! without a student's changes), runs the tests of a part of the lab, and prints the scores as Autolab reads them.
+//! The grader for Lab 2 and Lab 3.
 //!
-//! The program is [`main`]; `grade --help` lists what it can do. What else is public is for two programs of instructors: `class` grades
-//! a class, and `autolab` sets up an assessment.
+//! It builds the student's files in a pristine copy of the workspace, runs the tests for one part
+//! of the lab in a sandbox, and prints the scores in the format that Autolab reads.
+//!
+//! [`main`] is the entry point, and `grade --help` lists the subcommands. The other public items
+//! exist for two instructor tools: `class`, which grades a whole class, and `autolab`, which sets
+//! up an assessment.
+//!
+//! To follow a submission through the grader, start at the `job` module.
 #![forbid(unsafe_code)]
 
-mod archive;
-mod busy;
-mod cargo_home;
-mod cargo_messages;
+mod build;
 mod cli;
 mod compat;
-mod compile;
-mod confine;
 mod console;
-mod deadlines;
-mod folders;
-mod foreign;
-mod grading;
-mod hunting;
+mod cpu_contention;
+mod hunt_stage;
+mod job;
+mod late_policy;
 mod options;
-mod outcome;
 mod plan;
-mod processes;
+mod procfs;
+mod reaper;
 mod report;
-mod run;
+mod results;
+mod runner;
+mod sandbox;
+mod sanitize;
+mod scoring;
 mod starter;
-mod strays;
-mod verdict;
+mod submission;
+mod time_budget;
+mod work_dir;
 pub mod workspace;
 
-pub use archive::{Submission, is_archive, read as read_submission};
 pub use cli::{CLASS_RUN_ENV_VAR, main};
 pub use compat::*;
-pub use folders::remove as force_remove_dir;
-pub use foreign::{escape_html, replace_control_chars};
 pub use lab;
+pub use late_policy::{LATE_PENALTY_PERCENT_PER_DAY, MAX_LATE_DAYS};
 pub use options::{Clock, ExtraTestPolicy, Options, forwarded_args, parse_positive_number};
-pub use verdict::{GradingResult, REVIEW_MARKER, Reason, TestScore};
-
-/// The rule for late hand-ins, as docs/lab3.md has it: what percentage of the points each day costs, and after how many days nothing counts.
-pub const LATE_PENALTY_PERCENT_PER_DAY: f64 = 10.0;
-
-/// A submission that is more than this many days late earns no points.
-pub const MAX_LATE_DAYS: u32 = 3;
+pub use results::{GradingResult, REVIEW_MARKER, Reason, TestScore};
+pub use sanitize::{escape_html, replace_control_chars};
+pub use submission::{Submission, is_archive, read_submission};
+pub use work_dir::force_remove_dir;

@@ -1,4 +1,4 @@
-//! The program `grade`. Its command line is read in the library's module `cli`.
+//! The `grade` binary. The library's `cli` module does the work.
 #![forbid(unsafe_code)]
 
 fn main() -> std::process::ExitCode {

@@ -1,41 +1,38 @@
-//! The options of `grade`: how to grade.
+//! The grading options that `grade handin` and `grade prepare` share, and their validation.
 
-use crate::deadlines;
-use crate::lab::{Part, Test};
+use crate::time_budget;
 use anyhow::{Context, Result, bail, ensure};
 use clap::parser::ValueSource;
-use clap::{ArgMatches, Args, Parser, ValueEnum};
+use clap::{ArgMatches, Args, Parser, ValueEnum, value_parser};
+use lab::{GradedTest, Part};
 use std::path::PathBuf;
 use std::str::FromStr;
 use std::time::Duration;
 
-/// The workspace in which the grader was built.
-pub const WORKSPACE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../..");
+/// The default number of seeds per test when simulation decides the result.
+const DEFAULT_SEEDS: u32 = 10;
 
-/// Which time the tests run in.
+/// Replaces [`DEFAULT_SEEDS`] for a test that is slow to simulate ([`GradedTest::is_long`]).
+const DEFAULT_LONG_TEST_SEEDS: u32 = 1;
+
+/// Options that describe the grading machine, so they make no sense on another machine.
+const MACHINE_SPECIFIC_OPTIONS: [&str; 4] = ["workspace", "work", "cache", "deadline"];
+
+/// Whether the tests run in real time or in simulated time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub enum Clock {
-    /// Real time. Seeds are simulated after that.
+    /// Run each test in real time, then simulate any seeds that --seeds asks for.
     Real,
-    /// Virtual time alone: each test runs with several seeds.
+    /// Only simulate each test, with several seeds.
     Simulated,
 }
 
-/// How many seeds decide about a test in simulation, and about one that takes long, unless the instructor says otherwise.
-const SEEDS: u32 = 10;
-const LONG_SEEDS: u32 = 1;
-
-/// The same for a test that would run in real time if the machine let it.
-pub fn seeds_instead(test: &Test) -> u32 {
-    if test.is_long { LONG_SEEDS } else { SEEDS }
-}
-
-/// What the tests beyond the Go lab's are for.
+/// How the extra tests, which the Go lab does not have, affect the score.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub enum ExtraTestPolicy {
-    /// If one of them fails, nothing counts. They have no points of their own.
+    /// The extra tests earn no points, and the total score is zero if any of them fails.
     Gate,
-    /// Each is worth so many points.
+    /// Each extra test is worth this many points.
     Points(f64),
 }
 
@@ -43,143 +40,180 @@ impl FromStr for ExtraTestPolicy {
     type Err = String;
 
     fn from_str(text: &str) -> Result<ExtraTestPolicy, String> {
-        match text.parse() {
-            _ if text == "gate" => Ok(ExtraTestPolicy::Gate),
-            Ok(points) if f64::is_finite(points) && points >= 0.0 => {
+        if text == "gate" {
+            return Ok(ExtraTestPolicy::Gate);
+        }
+        match text.parse::<f64>() {
+            Ok(points) if points.is_finite() && points >= 0.0 => {
                 Ok(ExtraTestPolicy::Points(points))
             }
-            _ => Err(
-                "it must be `gate`, or the points of each extra test: a number, 0 or more"
-                    .to_string(),
-            ),
+            _ => Err("expected `gate`, or the points per extra test (0 or more)".to_string()),
         }
     }
 }
 
-/// Of an option that is given twice, the last one counts: instructors add options to those of a job.
+/// Grading options. If an option is repeated, the last value wins, so an instructor can override
+/// the options of an autograder job by appending to them.
 #[derive(Parser, Clone)]
 #[command(name = "grade folder ... --", args_override_self = true)]
 pub struct Options {
-    /// The lab's workspace; everything that is not handed in comes from it.
-    #[arg(long, value_name = "FOLDER", default_value = WORKSPACE)]
+    /// The lab's workspace, which supplies every file that students do not submit. Default: the
+    /// workspace that contains this program, or else the current directory.
+    #[arg(
+        long,
+        value_name = "FOLDER",
+        default_value_os_t = default_workspace(),
+        hide_default_value = true
+    )]
     pub workspace: PathBuf,
-    /// The folder to work in; it is emptied first, and kept. Without this option, a temporary folder is used.
+    /// Build in this folder and keep it afterward. It must be absent, empty, or left over from an
+    /// earlier --work, in which case it is emptied first. Default: a temporary folder.
     #[arg(long, value_name = "FOLDER")]
     pub work: Option<PathBuf>,
-    /// The folder that keeps the build of everything that is not handed in, for the next grading. `make grade` and `grade folder` use
+    /// Cache the build of the lab's own crates in this folder. `make grade` and `grade folder` use
     /// target/grade-cache.
     #[arg(long, value_name = "FOLDER")]
     pub cache: Option<PathBuf>,
-    /// The grader ends at most so many seconds after its start, even if something hangs. The tests share this time: one that hangs
-    /// leaves enough of it to the later ones. Without this option it ends at most 870 seconds after the build, however long that takes.
-    #[arg(long, value_name = "SECONDS", value_parser = clap::value_parser!(u64).range(20..))]
+    /// Exit at most this many seconds after starting, even if something hangs. A test that hangs
+    /// is stopped early enough for the remaining tests to run. Default: 870 seconds, not counting
+    /// the build.
+    #[arg(long, value_name = "SECONDS", value_parser = value_parser!(u64).range(20..))]
     deadline: Option<u64>,
-    /// How many seconds of processor time the hand-in may take to compile. If it has got less by the deadline, the machine was too busy, and
-    /// there is no score.
+    /// The CPU time that the submission may take to compile. If the deadline comes first, the
+    /// machine was too busy and there is no score.
     #[arg(long, value_name = "SECONDS", default_value_t = 120)]
     pub build_limit: u64,
-    /// How many MiB of memory a test may use for its data (Linux only).
+    /// The memory limit for each test's data, in MiB (Linux only).
     #[arg(long, value_name = "MIB", default_value_t = 2048)]
     pub memory: u64,
-    /// How many processes and threads a test may have, beside those that the user has already. A lower limit of the system
-    /// (ulimit -u) holds too.
+    /// The number of processes and threads that a test may use, in addition to those that the user
+    /// already has. A lower system limit (ulimit -u) still applies.
     #[arg(long, value_name = "N", default_value_t = 2000)]
     pub processes: u64,
     /// The part of the lab to grade: 2, 2A, 2B, 2C, 3, 3A or 3B.
     #[arg(long, value_name = "PART", default_value_t = Part::Lab3A)]
     pub part: Part,
-    #[arg(long, value_delimiter = ',', value_name = "LIST", help = help_of_points())]
+    #[arg(long, value_delimiter = ',', value_name = "LIST", help = points_help_text())]
     points: Option<Vec<f64>>,
-    /// In real time, or in simulated time alone: there, each test must pass with each of several seeds (--seeds).
+    /// Whether to run the tests in real time or in simulated time.
     #[arg(long, value_enum, value_name = "CLOCK", default_value_t = Clock::Real)]
     pub time: Clock,
-    /// Runs the tests beyond the Go lab's too. N: each is worth so many points. `gate`: if one of them fails, no points count.
+    /// Also run the extra tests, which the Go lab does not have. With a number, each is worth that
+    /// many points. With `gate`, the total score is zero if any of them fails.
     #[arg(long, value_name = "N|gate")]
     pub extra: Option<ExtraTestPolicy>,
-    /// How many times each test may run.
-    #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u8).range(1..))]
+    /// The maximum number of real-time runs of each test.
+    #[arg(long, value_name = "N", default_value_t = 1, value_parser = value_parser!(u8).range(1..))]
     pub runs: u8,
-    /// How many of its runs a test must pass; all of them if this is not given.
-    #[arg(long, value_name = "M", value_parser = clap::value_parser!(u8).range(1..))]
-    must_pass: Option<u8>,
-    /// How many simulated seeds of each test must pass too (docs/simulation.md); 10 with --time simulated, otherwise 0, if this is
-    /// not given.
+    /// How many of its runs a test must pass. Default: all of them.
+    #[arg(long = "must-pass", value_name = "M", value_parser = value_parser!(u8).range(1..))]
+    required_passes: Option<u8>,
+    /// The number of simulated seeds that each test must pass (see docs/simulation.md). Default:
+    /// 10 with --time simulated, otherwise 0.
     #[arg(long, value_name = "N")]
     seeds: Option<u32>,
-    /// The same of each test that takes long to simulate (course/docs/simulated-time.md); 1 with --time simulated, otherwise as --seeds, if
-    /// this is not given.
+    /// Replaces --seeds for the tests that are slow to simulate. Default: 1 with --time simulated,
+    /// otherwise the value of --seeds.
     #[arg(long, value_name = "N")]
     long_seeds: Option<u32>,
-    /// For how many seconds to hunt for bugs, with short simulated runs (docs/hunt.md).
-    #[arg(long, value_name = "SECONDS", value_parser = clap::value_parser!(u64).range(1..))]
+    /// After the tests, hunt for bugs with short simulated trials for this many seconds (see
+    /// docs/hunt.md).
+    #[arg(long, value_name = "SECONDS", value_parser = value_parser!(u64).range(1..))]
     hunt: Option<u64>,
-    /// How many points are taken off if the hunt finds a bug; without this option, the bug is only shown.
+    /// The points to deduct if the hunt finds a bug. With 0, the bug is only reported.
     #[arg(long, value_name = "N", default_value_t = 0.0, requires = "hunt")]
     pub hunt_points: f64,
-    /// Measures what the hand-in costs (docs/cost.md), and says in the table what is far worse than in right solutions. It takes no points.
+    /// Measure the submission's efficiency (see docs/cost.md), and report any metric that is far
+    /// worse than in correct solutions. This does not affect the score.
     #[arg(long)]
     pub cost: bool,
-    /// The first seed, of the tests and of the hunt, to repeat a grading; a random one if this is not given.
-    #[arg(long, value_name = "SEED", default_value_t = harness::fresh_seed(), hide_default_value = true)]
+    /// The first seed for the tests and the hunt. Set it to repeat an earlier run. Default:
+    /// random.
+    #[arg(
+        long,
+        value_name = "SEED",
+        default_value_t = harness::random_seed(),
+        hide_default_value = true
+    )]
     pub first_seed: u64,
-    /// What percentage of the points a hand-in gets if it does not compile. A damaged archive and an untouched starter get none.
+    /// The percentage of the points to award to a submission that does not compile or contains
+    /// forbidden code. A damaged archive or unchanged starter code always gets zero.
     #[arg(long, value_name = "PERCENT", default_value_t = 0.0)]
     pub broken: f64,
-    /// Runs only the tests whose names contain one of these words, with commas between. A word that is in no
-    /// name is refused.
+    /// Run only the tests whose names contain one of these comma-separated words. A word that
+    /// matches no test is an error.
     #[arg(long, alias = "titles", value_delimiter = ',', value_name = "WORDS")]
     tests: Vec<String>,
-    /// What full marks are worth on Gradescope; the points of the assignment there if this is not given.
+    /// The number of Gradescope points that a perfect score is worth. Default: the assignment's
+    /// total on Gradescope.
     #[arg(long, value_name = "POINTS", value_parser = parse_positive_number)]
     pub gradescope_points: Option<f64>,
 }
 
-/// Reads a number above 0.
-pub fn parse_positive_number(text: &str) -> Result<f64, &'static str> {
-    text.parse()
-        .ok()
-        .filter(|points| *points > 0.0 && f64::is_finite(*points))
-        .ok_or("it must be a number above 0")
+/// Returns the default for `--workspace`.
+///
+/// This must not fail, because clap evaluates it even when `--workspace` is given. If the current
+/// directory is not a workspace either, copying it fails later with a message that names the
+/// option.
+fn default_workspace() -> PathBuf {
+    lab::workspace_root().unwrap_or_else(|_| PathBuf::from("."))
 }
 
-/// What `--help` says of `--points`.
-fn help_of_points() -> String {
-    let usual: Vec<String> = Part::Lab3A
+/// Returns the help text for `--points`, which lists the default points for Lab 3A.
+fn points_help_text() -> String {
+    let defaults: Vec<String> = Part::Lab3A
         .tests()
         .iter()
         .map(|test| test.points.to_string())
         .collect();
     format!(
-        "The points of its tests, with commas between; for 3A, {} if this is not given",
-        usual.join(",")
+        "The points for each test of the part, separated by commas. Default for 3A: {}",
+        defaults.join(",")
     )
 }
 
-/// Options that are about the machine on which a hand-in is graded.
-const OF_MACHINE: [&str; 4] = ["workspace", "work", "cache", "deadline"];
+/// Parses a finite number that is greater than zero.
+pub fn parse_positive_number(text: &str) -> Result<f64, &'static str> {
+    match text.parse::<f64>() {
+        Ok(number) if number > 0.0 && number.is_finite() => Ok(number),
+        _ => Err("expected a number greater than 0"),
+    }
+}
 
-/// The options among `matches` that are [`Options`], as they were given: for a grading on another machine.
+/// Returns the number of seeds to simulate when `test` cannot run in real time as planned.
+pub fn fallback_seed_count(test: &GradedTest) -> u32 {
+    if test.is_long {
+        DEFAULT_LONG_TEST_SEEDS
+    } else {
+        DEFAULT_SEEDS
+    }
+}
+
+/// Turns the [`Options`] that the user typed back into a command line, to pass to a grader on
+/// another machine. Machine-specific options such as `--cache` are left out.
 pub fn forwarded_args(matches: &ArgMatches) -> String {
-    let all = Options::augment_args(clap::Command::new("grade"));
-    let given = all.get_arguments().filter(|arg| {
+    let command = Options::augment_args(clap::Command::new("grade"));
+    let mut forwarded = Vec::new();
+    for arg in command.get_arguments() {
         let id = arg.get_id().as_str();
-        matches.value_source(id) == Some(ValueSource::CommandLine) && !OF_MACHINE.contains(&id)
-    });
-    let words = given.map(|arg| {
-        let values = matches.get_raw(arg.get_id().as_str()).into_iter().flatten();
-        let values: Vec<_> = values.map(|value| value.to_string_lossy()).collect();
-        let value = if arg.get_action().takes_values() {
-            format!("={}", values.join(","))
+        let was_typed = matches.value_source(id) == Some(ValueSource::CommandLine);
+        if !was_typed || MACHINE_SPECIFIC_OPTIONS.contains(&id) {
+            continue;
+        }
+        let name = arg.get_long().unwrap_or_default();
+        if arg.get_action().takes_values() {
+            let raw_values = matches.get_raw(id).into_iter().flatten();
+            let values: Vec<_> = raw_values.map(|value| value.to_string_lossy()).collect();
+            forwarded.push(format!("--{name}={}", values.join(",")));
         } else {
-            String::new()
-        };
-        format!("--{}{value}", arg.get_long().unwrap_or_default())
-    });
-    words.collect::<Vec<_>>().join(" ")
+            forwarded.push(format!("--{name}"));
+        }
+    }
+    forwarded.join(" ")
 }
 
 impl Options {
-    /// These, for a grader that prints the scores at most so many seconds after its start.
+    /// Returns a copy of these options with `--deadline` set to `deadline` seconds.
     pub fn with_deadline(&self, deadline: u64) -> Options {
         Options {
             deadline: Some(deadline),
@@ -187,100 +221,110 @@ impl Options {
         }
     }
 
-    /// How long a grading may take, as far as somebody has said it.
+    /// Returns the value of `--deadline`, or `None` if the option was not given.
     pub fn explicit_deadline(&self) -> Option<Duration> {
         self.deadline.map(Duration::from_secs)
     }
 
-    /// How long a grading may take.
+    /// Returns the time limit for grading one submission.
     pub fn deadline(&self) -> Duration {
-        self.explicit_deadline().unwrap_or(deadlines::DEADLINE)
+        self.explicit_deadline()
+            .unwrap_or(time_budget::DEFAULT_DEADLINE)
     }
 
-    /// How many runs of a test must pass.
+    /// Returns how many of its runs a test must pass.
     pub fn required_passes(&self) -> usize {
-        self.must_pass.unwrap_or(self.runs).into()
+        self.required_passes.unwrap_or(self.runs).into()
     }
 
-    /// How many seeds of each test are simulated.
+    /// Returns the number of seeds to simulate for each test.
     pub fn seeds(&self) -> u32 {
-        self.seeds.unwrap_or(if self.time == Clock::Simulated {
-            SEEDS
-        } else {
-            0
+        self.seeds.unwrap_or(match self.time {
+            Clock::Simulated => DEFAULT_SEEDS,
+            Clock::Real => 0,
         })
     }
 
-    /// The same of each long test ([`Test::is_long`]).
+    /// Returns the number of seeds for each test that is slow to simulate
+    /// ([`GradedTest::is_long`]).
     pub fn long_seeds(&self) -> u32 {
-        let usual = if self.time == Clock::Simulated {
-            self.seeds().min(LONG_SEEDS)
-        } else {
-            self.seeds()
-        };
-        self.long_seeds.unwrap_or(usual)
+        self.long_seeds.unwrap_or(match self.time {
+            Clock::Simulated => self.seeds().min(DEFAULT_LONG_TEST_SEEDS),
+            Clock::Real => self.seeds(),
+        })
     }
 
-    /// How long to hunt for bugs; None: not at all.
+    /// Returns how long to hunt for bugs, or `None` if no hunt was requested.
     pub fn hunt_duration(&self) -> Option<Duration> {
         self.hunt.map(Duration::from_secs)
     }
 
-    /// The tests that are run, with their points: those of the Go lab, and then the extra tests.
-    pub fn selected_tests(&self) -> Result<Vec<(&'static Test, f64)>> {
-        let usual = || self.part.tests().iter().map(|test| test.points).collect();
-        let points = self.points.clone().unwrap_or_else(usual);
-        let count = self.part.tests().len();
+    /// Returns the tests to run, each with the points that it is worth. Extra tests come last.
+    ///
+    /// # Errors
+    /// Fails if `--points` or `--tests` does not fit the chosen part.
+    pub fn selected_tests(&self) -> Result<Vec<(&'static GradedTest, f64)>> {
+        let points = self.regular_test_points()?;
+        let mut tests: Vec<_> = self.part.tests().iter().zip(points).collect();
+        if let Some(policy) = self.extra {
+            let points = match policy {
+                ExtraTestPolicy::Points(points) => points,
+                ExtraTestPolicy::Gate => 0.0,
+            };
+            tests.extend(self.part.extra_tests().iter().map(|test| (test, points)));
+        }
+
+        let filters: Vec<&String> = self.tests.iter().filter(|word| !word.is_empty()).collect();
+        let matches = |test: &GradedTest, word: &str| {
+            test.function.contains(word) || test.problem.contains(word)
+        };
+        for word in &filters {
+            ensure!(
+                tests.iter().any(|(test, _)| matches(test, word)),
+                "--tests: no graded test has {word:?} in its name"
+            );
+        }
+        if !filters.is_empty() {
+            tests.retain(|(test, _)| filters.iter().any(|word| matches(test, word)));
+        }
+        Ok(tests)
+    }
+
+    /// Returns the points for each test of the part, not including the extra tests.
+    fn regular_test_points(&self) -> Result<Vec<f64>> {
+        let tests = self.part.tests();
+        let points: Vec<f64> = match &self.points {
+            Some(points) => points.clone(),
+            None => tests.iter().map(|test| test.points).collect(),
+        };
         ensure!(
-            points.len() == count,
-            "--points needs {count} numbers, not {}",
+            points.len() == tests.len(),
+            "--points needs {} numbers, not {}",
+            tests.len(),
             points.len()
         );
         ensure!(
             points
                 .iter()
-                .all(|points| (0.0..f64::INFINITY).contains(points)),
+                .all(|value| value.is_finite() && *value >= 0.0),
             "--points: each number must be 0 or more"
         );
-        let own = self.part.tests().iter().zip(points);
-        let each = if let Some(ExtraTestPolicy::Points(points)) = self.extra {
-            points
-        } else {
-            0.0
-        };
-        let extras = self
-            .extra
-            .map_or(&[][..], |_| self.part.extra_tests())
-            .iter();
-        let mut tests: Vec<_> = own.chain(extras.map(|test| (test, each))).collect();
-        let words: Vec<&String> = self.tests.iter().filter(|word| !word.is_empty()).collect();
-        let fits =
-            |test: &Test, word: &str| test.function.contains(word) || test.problem.contains(word);
-        for word in &words {
-            let is_known = tests.iter().any(|(test, _)| fits(test, word));
-            ensure!(
-                is_known,
-                "--tests: no test that is graded has {word} in its name"
-            );
-        }
-        tests.retain(|(test, _)| words.is_empty() || words.iter().any(|word| fits(test, word)));
-        Ok(tests)
+        Ok(points)
     }
 
-    /// The points of full marks, without extra credit.
+    /// Returns the points for a perfect score, not counting extra tests or extra credit.
     pub fn max_regular_points(&self) -> Result<f64> {
-        // Where both parts of Lab 3 are graded, all tests are full marks.
-        let counts =
-            |test: &Test| !test.is_extra() && (self.part != test.part || !test.is_extra_credit);
+        // A test is extra credit only when its part is graded alone. With `--part 3`, it is not.
+        let is_extra_credit = |test: &GradedTest| test.is_extra_credit && self.part == test.part;
         Ok(self
             .selected_tests()?
             .into_iter()
-            .filter(|(test, _)| counts(test))
+            .filter(|(test, _)| !test.is_extra() && !is_extra_credit(test))
             .map(|(_, points)| points)
             .sum())
     }
 
-    /// Refuses what this machine cannot run.
+    /// Fails if an option needs the simulator and this platform does not support it.
     pub fn validate_platform(&self) -> Result<()> {
         for (option, is_given) in [
             ("--time simulated", self.time == Clock::Simulated),
@@ -291,99 +335,129 @@ impl Options {
         ] {
             ensure!(
                 !is_given || harness::CAN_SIMULATE,
-                "{option}: the simulator needs x86-64 or aarch64 Linux with glibc; grade there, or without {option}"
+                "{option}: the simulator needs x86-64 or aarch64 Linux with glibc. Grade on such a \
+                 machine, or leave out {option}."
             );
         }
         Ok(())
     }
 
-    /// Finds contradictions.
+    /// Fails if the options contradict each other or ask for more than the deadline allows.
     pub fn validate(&self) -> Result<()> {
-        let (seeds, long_seeds) = (self.seeds(), self.long_seeds());
-        let is_simulated = self.time == Clock::Simulated;
         self.workspace
             .canonicalize()
             .with_context(|| format!("cannot find {} (--workspace)", self.workspace.display()))?;
-        ensure!(
-            !is_simulated || (self.runs, self.must_pass) == (1, None),
-            "--runs and --must-pass are for runs in real time, and with --time simulated there are none"
-        );
-        let (must_pass, runs) = (self.required_passes(), self.runs);
-        ensure!(
-            must_pass <= runs.into(),
-            "--must-pass {must_pass}: there are only {runs} runs (--runs)"
-        );
+        self.validate_run_counts()?;
         ensure!(
             (0.0..=100.0).contains(&self.broken),
-            "--broken: the percentage must be from 0 to 100"
+            "--broken: expected a percentage from 0 to 100"
         );
-        for (option, seeds) in [("--seeds", seeds), ("--long-seeds", long_seeds)] {
+        self.validate_seed_counts()?;
+        self.validate_part()?;
+        self.validate_time_budget()
+    }
+
+    fn validate_run_counts(&self) -> Result<()> {
+        if self.time == Clock::Simulated {
             ensure!(
-                !is_simulated || seeds > 0,
-                "--time simulated: {option} must be 1 or more: there are no other runs"
+                self.runs == 1 && self.required_passes.is_none(),
+                "--runs and --must-pass apply only in real time. With --time simulated, use \
+                 --seeds."
             );
+        }
+        let required_passes = self.required_passes();
+        ensure!(
+            required_passes <= self.runs.into(),
+            "--must-pass {required_passes}: this cannot exceed --runs, which is {}",
+            self.runs
+        );
+        Ok(())
+    }
+
+    fn validate_seed_counts(&self) -> Result<()> {
+        let seeds = self.seeds();
+        let long_seeds = self.long_seeds();
+        if self.time == Clock::Simulated {
+            for (option, count) in [("--seeds", seeds), ("--long-seeds", long_seeds)] {
+                ensure!(
+                    count > 0,
+                    "--time simulated: {option} must be at least 1, or the tests would not run"
+                );
+            }
         }
         ensure!(
             long_seeds <= seeds,
-            "--long-seeds {long_seeds}: it must not be more than --seeds {seeds}"
+            "--long-seeds {long_seeds}: this cannot exceed --seeds, which is {seeds}"
         );
-        if self.extra.is_some() && self.part.extra_tests().is_empty() {
-            bail!(
-                "--extra: the extra tests of Lab 2 restart servers, so they need all of Raft: grade them with --part 2C or 2"
-            );
-        }
-        if self.hunt.is_some() && [Part::Lab2A, Part::Lab2B].contains(&self.part) {
-            bail!("--hunt: the hunt restarts servers, which 2C is about: hunt with --part 2C or 2");
-        }
-        if self.cost && self.part == Part::Lab2A {
-            bail!("--cost: 2A has no log that costs anything: measure with --part 2B, 2C or 2");
-        }
-        self.check_time()
+        Ok(())
     }
 
-    /// Refuses now what there will be no time for: otherwise each hand-in's table would say that some seeds were not run.
-    fn check_time(&self) -> Result<()> {
-        let (time, seeds) = (self.deadline(), self.seeds());
-        let deadline = time.as_secs();
+    /// Fails if an option needs more of Raft than the chosen part covers.
+    fn validate_part(&self) -> Result<()> {
+        if self.extra.is_some() && self.part.extra_tests().is_empty() {
+            bail!("--extra: Lab 2's extra tests need persistence. Use --part 2C or --part 2.");
+        }
+        if self.hunt.is_some() && matches!(self.part, Part::Lab2A | Part::Lab2B) {
+            bail!("--hunt: the hunt needs persistence. Use --part 2C or --part 2.");
+        }
+        if self.cost && self.part == Part::Lab2A {
+            bail!("--cost: measuring needs log replication. Use --part 2B, 2C or 2.");
+        }
+        Ok(())
+    }
+
+    /// Fails if the seeds or the hunt cannot finish before the deadline. Without this check, the
+    /// instructor would only find out from the feedback on each submission.
+    fn validate_time_budget(&self) -> Result<()> {
+        let deadline = self.deadline();
+        let deadline_seconds = deadline.as_secs();
+        let seeds = self.seeds();
         let tests = self.selected_tests()?;
-        let usual: Vec<f64> = tests.iter().map(|(test, _)| test.seconds).collect();
-        let (real_runs, besides) = match self.time {
-            Clock::Real => (self.required_passes(), "besides the runs in real time "),
-            Clock::Simulated => (0, ""),
+        let typical_seconds: Vec<f64> = tests.iter().map(|(test, _)| test.seconds).collect();
+        let real_runs = match self.time {
+            Clock::Real => self.required_passes(),
+            Clock::Simulated => 0,
         };
-        let most = deadlines::most_seeds(time, &usual, real_runs);
+
+        let max_seeds = time_budget::max_seeds(deadline, &typical_seconds, real_runs);
+        let after_real_runs = match self.time {
+            Clock::Real => " after the real-time runs",
+            Clock::Simulated => "",
+        };
         ensure!(
-            seeds <= most,
-            "--seeds {seeds}: {besides}there is time for at most {most} seeds of each test within {deadline} s; ask for fewer, or \
-             allow more time"
+            seeds <= max_seeds,
+            "--seeds {seeds}: at most {max_seeds} seeds per test fit in {deadline_seconds} \
+             s{after_real_runs}. Use fewer seeds or allow more time."
         );
-        let Some(hunt) = self.hunt else { return Ok(()) };
+
+        let Some(hunt_seconds) = self.hunt else {
+            return Ok(());
+        };
         ensure!(
             self.first_seed > 0,
-            "--first-seed 0: the seeds of a hunt begin with 1"
+            "--first-seed 0: the hunt needs a seed of at least 1"
         );
-        let (points, sum) = (
-            self.hunt_points,
-            tests.iter().map(|(_, points)| points).sum(),
-        );
+        let penalty = self.hunt_points;
+        let total_points: f64 = tests.iter().map(|(_, points)| points).sum();
         ensure!(
-            (0.0..=sum).contains(&points),
-            "--hunt-points {points}: a bug can cost from 0 to {sum} points, which is what all tests together are worth"
+            (0.0..=total_points).contains(&penalty),
+            "--hunt-points {penalty}: expected a number from 0 to {total_points}, the total for \
+             all tests"
         );
-        let most = deadlines::most_hunt(time, &usual, real_runs, seeds);
+        let max_hunt = time_budget::max_hunt_seconds(deadline, &typical_seconds, real_runs, seeds);
         ensure!(
-            hunt <= most,
-            "--hunt {hunt}: besides the tests and their seeds there is time for a hunt of at most {most} s within {deadline} s; ask \
-             for less, or allow more time"
+            hunt_seconds <= max_hunt,
+            "--hunt {hunt_seconds}: at most {max_hunt} s of hunting fit in {deadline_seconds} s \
+             after the tests. Shorten the hunt or allow more time."
         );
         Ok(())
     }
 }
 
-/// The options that these words give.
+/// Parses options from a whitespace-separated command line.
 #[cfg(test)]
-pub fn given(words: &str) -> Options {
-    Options::parse_from(std::iter::once("grade").chain(words.split_whitespace()))
+pub fn parse_options(args: &str) -> Options {
+    Options::parse_from(std::iter::once("grade").chain(args.split_whitespace()))
 }
 
 #[cfg(test)]
@@ -391,33 +465,28 @@ mod tests {
     use super::*;
 
     #[test]
-    fn contradictions_are_named_by_their_option() {
-        for right in [
+    fn accepts_consistent_options() {
+        for args in [
             "",
             "--hunt 60 --hunt-points 6",
             "--time simulated --seeds 20",
             "--runs 3 --must-pass 2",
-            // As scripts write it for all tests.
+            // Scripts pass an empty filter to select all tests.
             "--tests ,",
         ] {
-            given(right).validate().unwrap();
+            parse_options(args).validate().unwrap();
         }
-        for (wrong, says) in [
+    }
+
+    #[test]
+    fn validation_errors_start_with_the_offending_option() {
+        for (args, expected_start) in [
             ("--must-pass 2", "--must-pass 2"),
             ("--broken 150", "--broken"),
             ("--tests nothing", "--tests"),
-            (
-                "--tests basic,typo",
-                "--tests: no test that is graded has typo",
-            ),
-            (
-                "--seeds 1000",
-                "--seeds 1000: besides the runs in real time",
-            ),
-            (
-                "--time simulated --seeds 99",
-                "--seeds 99: there is time for at most 2",
-            ),
+            ("--tests basic,typo", "--tests: no graded test has \"typo\""),
+            ("--seeds 1000", "--seeds 1000: at most "),
+            ("--time simulated --seeds 99", "--seeds 99: at most 2"),
             ("--time simulated --seeds 0", "--time simulated: --seeds"),
             (
                 "--time simulated --long-seeds 0",
@@ -440,29 +509,38 @@ mod tests {
             ("--points 1,2", "--points needs "),
             ("--part 2A --points=-1,NaN", "--points: each number"),
         ] {
-            let error = given(wrong).validate().unwrap_err().to_string();
-            assert!(error.starts_with(says), "{wrong}: {error}");
+            let error = parse_options(args).validate().unwrap_err().to_string();
+            assert!(error.starts_with(expected_start), "{args}: {error}");
         }
     }
 
     #[test]
-    fn a_filter_keeps_the_points_and_extra_tests_come_last() {
-        let points = |words: &str| -> Vec<f64> {
-            given(words)
-                .selected_tests()
-                .unwrap()
-                .into_iter()
-                .map(|(_, points)| points)
-                .collect()
+    fn filtered_tests_keep_their_points_and_extra_tests_come_last() {
+        let points = |args: &str| -> Vec<f64> {
+            let tests = parse_options(args).selected_tests().unwrap();
+            tests.into_iter().map(|(_, points)| points).collect()
         };
-        let usual: Vec<f64> = Part::Lab3A.tests().iter().map(|test| test.points).collect();
-        assert_eq!(points(""), usual);
-        assert_eq!(points("--tests test_basic"), usual[..1]);
-        assert_eq!(points("--titles linearizability"), usual[usual.len() - 1..]);
-        assert_eq!(points("--extra 1.5")[usual.len()..], [1.5; 3]);
-        assert_eq!(points("--extra gate")[usual.len()..], [0.0; 3]);
-        for wrong in ["", "-1", "NaN", "inf", "all"] {
-            assert!(wrong.parse::<ExtraTestPolicy>().is_err(), "{wrong}");
+        let defaults: Vec<f64> = Part::Lab3A.tests().iter().map(|test| test.points).collect();
+        let count = defaults.len();
+        assert_eq!(points(""), defaults);
+        assert_eq!(points("--tests test_basic"), defaults[..1]);
+        assert_eq!(points("--titles linearizability"), defaults[count - 1..]);
+        assert_eq!(points("--extra 1.5")[count..], [1.5; 3]);
+        assert_eq!(points("--extra gate")[count..], [0.0; 3]);
+    }
+
+    #[test]
+    fn rejects_invalid_values_for_extra() {
+        for value in ["", "-1", "NaN", "inf", "all"] {
+            assert!(value.parse::<ExtraTestPolicy>().is_err(), "{value}");
         }
+    }
+
+    #[test]
+    fn forwards_typed_options_except_machine_specific_ones() {
+        let command = Options::augment_args(clap::Command::new("grade"));
+        let args = "grade --cache x --runs 3 --must-pass 2 --cost --deadline 99";
+        let matches = command.get_matches_from(args.split(' '));
+        assert_eq!(forwarded_args(&matches), "--runs=3 --must-pass=2 --cost");
     }
 }

@@ -1,320 +1,357 @@
-//! The plan of a grading: which runs each test gets, and the rule that makes a verdict of them.
+//! Plans the runs of each test, and decides what to do after each run.
 //!
-//! A test has passed if enough of the runs that decide have passed (`--must-pass`), and no seed has failed that it must pass besides
-//! (`--seeds`). A run can also show nothing: in real time, if there is too little time for it or it fails while the machine is busy; in
-//! simulation, if a seed takes too long. Then a run with the other clock decides. If that shows nothing either, the test has no result, and
-//! the hand-in no score: what the machine does never costs points.
+//! A test passes if enough of its deciding runs pass (`--must-pass`) and none of its confirming
+//! seeds fail (`--seeds`).
+//!
+//! A run can also be inconclusive. In real time, that happens if there is too little time for the
+//! test or if it fails while the machine is busy. In simulation, it happens if a seed takes too
+//! long. The test is then rerun with the other clock. If that run is inconclusive too, the
+//! submission gets no score at all, because a problem with the machine must never cost points.
 
-use crate::deadlines;
-use crate::lab::Test;
-use crate::options::{Clock, Options, seeds_instead};
-use crate::verdict::Reason;
+use crate::options::{Clock, Options, fallback_seed_count};
+use crate::results::{PassedRun, Reason};
+use crate::time_budget;
 use anyhow::{Result, bail};
-use harness::{CAN_SIMULATE, TestPass};
+use harness::CAN_SIMULATE;
+use lab::GradedTest;
 use std::fmt;
 use std::time::Duration;
 
-/// The runs of these tests, in their order.
-pub fn plan(options: &Options, tests: &[(&'static Test, f64)]) -> Vec<Run> {
-    let runs = |number: u8, why: Why, seeds: &dyn Fn(&Test) -> u32| -> Vec<Run> {
-        let (number, first_seed) = (
-            number.into(),
-            options.first_seed.wrapping_add(number.into()),
-        );
-        let run = |(test, seeds)| Run {
-            test,
-            number,
-            seeds,
-            first_seed,
-            why: why.clone(),
-        };
-        tests
-            .iter()
-            .map(|(test, _)| seeds(test))
-            .enumerate()
-            .map(run)
-            .collect()
-    };
-    let seeds = |test: &Test| {
+/// The advice that ends the error message when a test remains inconclusive.
+const REGRADE_ADVICE: &str =
+    "Regrade on a less busy machine, or use fewer --seeds or a longer --deadline.";
+
+/// One entry in the plan: either one run in real time, or a series of seeds that must all pass.
+#[derive(Clone, Debug, PartialEq)]
+pub struct PlannedRun {
+    /// The index of the test in [`Options::selected_tests`].
+    pub test_index: usize,
+    /// Which of the test's `--runs` this is, counting from 0.
+    pub attempt: usize,
+    /// The number of seeds to simulate, or 0 to run in real time.
+    pub seeds: u32,
+    /// The first seed to simulate. The other seeds follow it consecutively.
+    pub first_seed: u64,
+    pub purpose: RunPurpose,
+}
+
+impl PlannedRun {
+    pub fn is_real_time(&self) -> bool {
+        self.seeds == 0
+    }
+
+    /// Turns a deciding run in real time into a simulated one. Leaves any other run unchanged.
+    pub fn switch_to_simulation(&mut self, test: &GradedTest) {
+        if self.purpose == RunPurpose::Deciding && self.is_real_time() {
+            self.seeds = fallback_seed_count(test);
+        }
+    }
+
+    /// Returns the time to set aside for this run while earlier runs execute.
+    pub fn reserved_time(&self, test: &GradedTest) -> Duration {
+        if self.is_real_time() {
+            time_budget::real_run_reserve(test.seconds)
+        } else if self.purpose == RunPurpose::Confirming {
+            time_budget::confirming_seeds_reserve(self.seeds)
+        } else {
+            time_budget::deciding_seeds_reserve(self.seeds)
+        }
+    }
+}
+
+/// Why a run is in the plan.
+#[derive(Clone, Debug, PartialEq)]
+pub enum RunPurpose {
+    /// The run counts toward the passes that the test needs.
+    Deciding,
+    /// The test has already passed, and must also pass with these seeds.
+    Confirming,
+    /// The run replaces a deciding run that used the other clock and was inconclusive.
+    Replacing(Inconclusive),
+}
+
+/// The result of executing a [`PlannedRun`].
+pub enum RunResult {
+    Passed(PassedRun),
+    Failed(Reason),
+    Inconclusive(Inconclusive),
+}
+
+/// Why a run showed neither that the submission is correct nor that it is wrong.
+#[derive(Clone, Debug, PartialEq)]
+pub enum Inconclusive {
+    /// The test failed, but the machine may be to blame. `cause` completes the sentence "it failed
+    /// while ...".
+    Disturbed { failure: Reason, cause: String },
+    /// One seed took too long to simulate.
+    SlowSeed { seeds_passed: u32 },
+    /// The run's share of the time was used up, or was too short to start a run in real time.
+    OutOfTime { seeds_passed: u32 },
+}
+
+impl Inconclusive {
+    /// Returns the note to show when the replacement for this run passes with `seeds` seeds.
+    fn replacement_note(&self, seeds: u32) -> String {
+        match self {
+            Inconclusive::Disturbed { cause, .. } => format!(
+                "it failed in real time while {cause}, but passed with {seeds} simulated seeds, so \
+                 it counts as passed"
+            ),
+            Inconclusive::OutOfTime { .. } => {
+                format!("it was simulated with {seeds} seeds because time was short")
+            }
+            Inconclusive::SlowSeed { .. } => {
+                "it ran once in real time because it is too slow to simulate".to_string()
+            }
+        }
+    }
+}
+
+/// Formats the cause as a clause for use in a longer sentence.
+impl fmt::Display for Inconclusive {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Inconclusive::Disturbed { failure, cause } => {
+                let failure = failure.single_line_text();
+                write!(f, "it failed while {cause} ({failure})")
+            }
+            Inconclusive::SlowSeed { seeds_passed } => {
+                write!(f, "it was too slow to simulate after {seeds_passed} seeds")
+            }
+            Inconclusive::OutOfTime { seeds_passed } => {
+                write!(f, "time ran out after {seeds_passed} simulated seeds")
+            }
+        }
+    }
+}
+
+/// The action to take after a run.
+#[derive(Debug, PartialEq)]
+pub enum NextAction {
+    /// Record this pass or failure.
+    Record(Result<PassedRun, Reason>),
+    /// Execute this run, which uses the other clock, in place of the inconclusive one.
+    Rerun(PlannedRun),
+    /// Let the test keep its pass, although only some of its confirming seeds were simulated.
+    KeepPass { seeds_passed: u32 },
+}
+
+/// Returns all runs of `tests` in execution order. Deciding runs come before confirming runs.
+pub fn plan_runs(options: &Options, tests: &[(&'static GradedTest, f64)]) -> Vec<PlannedRun> {
+    let requested_seeds = |test: &GradedTest| {
         if test.is_long {
             options.long_seeds()
         } else {
             options.seeds()
         }
     };
+    let new_run = |test_index, attempt: u8, seeds, purpose| PlannedRun {
+        test_index,
+        attempt: attempt.into(),
+        seeds,
+        first_seed: options.first_seed.wrapping_add(attempt.into()),
+        purpose,
+    };
+
+    let mut plan = Vec::new();
     if options.time == Clock::Simulated {
-        return runs(0, Why::Decides, &seeds);
+        for (i, (test, _)) in tests.iter().enumerate() {
+            plan.push(new_run(i, 0, requested_seeds(test), RunPurpose::Deciding));
+        }
+        return plan;
     }
-    // Some extra tests measure time, and are always simulated.
-    let deciding =
-        (0..options.runs).flat_map(|run| runs(run, Why::Decides, &|test| test.is_simulated.into()));
-    let confirming = runs(0, Why::Confirms, &seeds)
-        .into_iter()
-        .filter(|run| run.seeds > 0);
-    deciding.chain(confirming).collect()
+    for attempt in 0..options.runs {
+        for (i, (test, _)) in tests.iter().enumerate() {
+            // Some extra tests measure time, so they are always simulated.
+            let seeds = if test.is_simulated { 1 } else { 0 };
+            plan.push(new_run(i, attempt, seeds, RunPurpose::Deciding));
+        }
+    }
+    for (i, (test, _)) in tests.iter().enumerate() {
+        let seeds = requested_seeds(test);
+        if seeds > 0 {
+            plan.push(new_run(i, 0, seeds, RunPurpose::Confirming));
+        }
+    }
+    plan
 }
 
-/// The rule: what follows from a run of this test. An error means that there can be no score.
-pub fn judge(run: &Run, test: &Test, shown: Shown) -> Result<Then> {
-    use Nothing::{Disturbed, NoTime, Slow};
-    let nothing = match (shown, &run.why) {
-        (Shown::Failed(why), _) => return Ok(Then::Counts(Err(why))),
-        (Shown::Passed(mut pass), why) => {
-            if let Why::Replaces(nothing) = why {
-                pass.remarks.insert(0, nothing.remark(run.seeds));
+/// Decides how to proceed after `run` finished with `result`.
+///
+/// # Errors
+/// Fails if the run was inconclusive and cannot be replaced. The submission then gets no score.
+pub fn next_action(run: &PlannedRun, test: &GradedTest, result: RunResult) -> Result<NextAction> {
+    use Inconclusive::{Disturbed, OutOfTime, SlowSeed};
+    let inconclusive = match result {
+        RunResult::Failed(reason) => return Ok(NextAction::Record(Err(reason))),
+        RunResult::Passed(mut pass) => {
+            if let RunPurpose::Replacing(replaced) = &run.purpose {
+                let note = replaced.replacement_note(run.seeds);
+                pass.notes.insert(0, note.into());
             }
-            return Ok(Then::Counts(Ok(pass)));
+            return Ok(NextAction::Record(Ok(pass)));
         }
-        (Shown::Nothing(nothing), _) => nothing,
+        RunResult::Inconclusive(inconclusive) => inconclusive,
     };
-    let instead = |seeds| {
-        Then::Instead(Run {
-            seeds,
-            why: Why::Replaces(nothing.clone()),
-            ..*run
-        })
+
+    let replacement_seeds = match (&run.purpose, &inconclusive) {
+        (RunPurpose::Confirming, &(SlowSeed { seeds_passed } | OutOfTime { seeds_passed })) => {
+            return Ok(NextAction::KeepPass { seeds_passed });
+        }
+        (RunPurpose::Deciding, Disturbed { .. } | OutOfTime { .. })
+            if run.is_real_time() && CAN_SIMULATE =>
+        {
+            fallback_seed_count(test)
+        }
+        (RunPurpose::Deciding, SlowSeed { .. }) if !run.is_real_time() => 0,
+        (RunPurpose::Replacing(replaced), _) => {
+            bail!("{replaced}, and then {inconclusive}. {REGRADE_ADVICE}")
+        }
+        _ => bail!("{inconclusive}. {REGRADE_ADVICE}"),
     };
-    Ok(match (&run.why, &nothing) {
-        (Why::Confirms, Slow(seeds) | NoTime(seeds)) => Then::Keeps(*seeds),
-        (Why::Decides, Disturbed { .. } | NoTime(_)) if run.seeds == 0 && CAN_SIMULATE => {
-            instead(seeds_instead(test))
-        }
-        (Why::Decides, Slow(_)) if run.seeds > 0 => instead(0),
-        (Why::Replaces(before), _) => bail!("{before}, and {nothing}{AGAIN}"),
-        _ => bail!("{nothing}{AGAIN}"),
-    })
-}
-
-/// How a message ends that there is no score.
-const AGAIN: &str =
-    ". Grade again, with less beside it, with fewer --seeds or with a later --deadline";
-
-/// One entry of the plan: a run in real time, or simulated runs, all of which must pass.
-#[derive(Clone, Debug, PartialEq)]
-pub struct Run {
-    /// The place of its test in the list of tests.
-    pub test: usize,
-    /// Which of the test's runs it is, from 0.
-    pub number: usize,
-    /// How many seeds are simulated; 0: it runs in real time.
-    pub seeds: u32,
-    /// The first of these seeds.
-    pub first_seed: u64,
-    pub why: Why,
-}
-
-impl Run {
-    /// Lets simulation decide about this test, if a run in real time was planned.
-    pub fn simulate(&mut self, test: &Test) {
-        if self.why == Why::Decides && self.seeds == 0 {
-            self.seeds = seeds_instead(test);
-        }
-    }
-
-    /// The time that is kept for it while others run.
-    pub fn reserve(&self, test: &Test) -> Duration {
-        match self.seeds {
-            0 => deadlines::of_test(test.seconds),
-            seeds => deadlines::of_seeds(seeds, self.why != Why::Confirms),
-        }
-    }
-}
-
-/// Why a run is made.
-#[derive(Clone, Debug, PartialEq)]
-pub enum Why {
-    /// The test must pass it, or enough runs like it.
-    Decides,
-    /// The test has passed, and must pass with these seeds too.
-    Confirms,
-    /// A run with the other clock has shown nothing.
-    Replaces(Nothing),
-}
-
-/// What a run has shown of its test.
-pub enum Shown {
-    Passed(TestPass),
-    Failed(Reason),
-    Nothing(Nothing),
-}
-
-/// Why a run has shown nothing.
-#[derive(Clone, Debug, PartialEq)]
-pub enum Nothing {
-    /// It failed for this reason while others had what it needs.
-    Disturbed { failure: Reason, others: String },
-    /// So many seeds had passed when the next one took too long.
-    Slow(u32),
-    /// So many seeds had passed when the time was up. In real time, there was too little time for the test.
-    NoTime(u32),
-}
-
-/// A clause.
-impl fmt::Display for Nothing {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Nothing::Disturbed { failure, others } => {
-                write!(
-                    f,
-                    "it failed while {others} ({})",
-                    failure.single_line_text()
-                )
-            }
-            Nothing::Slow(seeds) => write!(f, "it took too long to simulate, after {seeds} seeds"),
-            Nothing::NoTime(seeds) => write!(f, "the time was up, after {seeds} simulated seeds"),
-        }
-    }
-}
-
-impl Nothing {
-    /// What is said of a test that has passed all the same, with so many seeds.
-    fn remark(&self, seeds: u32) -> String {
-        match self {
-            Nothing::Disturbed { others, .. } => format!(
-                "it failed in real time while {others}; with {seeds} simulated seeds it passes, so it has passed"
-            ),
-            Nothing::NoTime(_) => {
-                format!(
-                    "it ran in simulation, with {seeds} seeds, because there was too little time"
-                )
-            }
-            Nothing::Slow(_) => {
-                "it ran in real time, once, because simulating it takes too long".to_string()
-            }
-        }
-    }
-}
-
-/// What follows from a run.
-#[derive(Debug, PartialEq)]
-pub enum Then {
-    /// The test has passed this run, or failed it for this reason.
-    Counts(Result<TestPass, Reason>),
-    /// This run decides instead.
-    Instead(Run),
-    /// The test keeps what it has earned, with so many seeds.
-    Keeps(u32),
+    Ok(NextAction::Rerun(PlannedRun {
+        seeds: replacement_seeds,
+        purpose: RunPurpose::Replacing(inconclusive),
+        ..*run
+    }))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::lab::Part;
-    use crate::options::given;
+    use crate::options::parse_options;
+    use lab::Part;
+
+    /// A deciding run in real time, of a test that is quick to simulate.
+    const REAL_TIME_RUN: PlannedRun = PlannedRun {
+        test_index: 3,
+        attempt: 1,
+        seeds: 0,
+        first_seed: 7,
+        purpose: RunPurpose::Deciding,
+    };
+    const SLOW_SEED: Inconclusive = Inconclusive::SlowSeed { seeds_passed: 2 };
+    const OUT_OF_TIME: Inconclusive = Inconclusive::OutOfTime { seeds_passed: 2 };
+
+    fn disturbed_failure() -> Inconclusive {
+        Inconclusive::Disturbed {
+            failure: "it hung".into(),
+            cause: "the machine was busy".to_string(),
+        }
+    }
+
+    fn action_after(run: &PlannedRun, result: RunResult) -> Result<NextAction> {
+        next_action(run, &Part::Lab3A.tests()[run.test_index], result)
+    }
+
+    fn expect_rerun(run: &PlannedRun, inconclusive: Inconclusive) -> PlannedRun {
+        match action_after(run, RunResult::Inconclusive(inconclusive)) {
+            Ok(NextAction::Rerun(replacement)) => replacement,
+            other => panic!("expected a rerun, got {other:?}"),
+        }
+    }
 
     #[test]
-    fn runs_in_real_time_come_first_and_then_the_seeds() {
-        use Why::{Confirms, Decides};
-        let planned = |words: &str| -> Vec<(usize, u32, Why)> {
-            let options = given(words);
-            let plan = plan(&options, &options.selected_tests().unwrap());
-            plan.into_iter()
-                .map(|run| (run.test, run.seeds, run.why))
+    fn deciding_runs_come_before_confirming_seeds() {
+        use RunPurpose::{Confirming, Deciding};
+        let plan = |args: &str| -> Vec<_> {
+            let options = parse_options(args);
+            plan_runs(&options, &options.selected_tests().unwrap())
+                .into_iter()
+                .map(|run| (run.test_index, run.seeds, run.purpose))
                 .collect()
         };
-        // Of these two tests, the first is long.
-        let two = "--tests 13,14";
-        assert_eq!(planned(two), [(0, 0, Decides), (1, 0, Decides)]);
+        // Test 13 is slow to simulate, and test 14 is not.
+        assert_eq!(plan("--tests 13,14"), [(0, 0, Deciding), (1, 0, Deciding)]);
         assert_eq!(
-            planned(&format!("{two} --runs 2 --seeds 3 --long-seeds 0")),
+            plan("--tests 13,14 --runs 2 --seeds 3 --long-seeds 0"),
             [
-                (0, 0, Decides),
-                (1, 0, Decides),
-                (0, 0, Decides),
-                (1, 0, Decides),
-                (1, 3, Confirms)
+                (0, 0, Deciding),
+                (1, 0, Deciding),
+                (0, 0, Deciding),
+                (1, 0, Deciding),
+                (1, 3, Confirming)
             ]
         );
         assert_eq!(
-            planned(&format!("{two} --time simulated")),
-            [(0, 1, Decides), (1, 10, Decides)]
+            plan("--tests 13,14 --time simulated"),
+            [(0, 1, Deciding), (1, 10, Deciding)]
         );
-        // This one measures time.
-        assert_eq!(planned("--part 2 --extra 1 --tests x9"), [(0, 1, Decides)]);
-    }
-
-    /// A run of a test that is not long, and which decides.
-    const REAL: Run = Run {
-        test: 3,
-        number: 1,
-        seeds: 0,
-        first_seed: 7,
-        why: Why::Decides,
-    };
-
-    fn judged(run: &Run, shown: Shown) -> Result<Then> {
-        judge(run, &Part::Lab3A.tests()[run.test], shown)
-    }
-
-    /// All that a run can be without a word about the hand-in.
-    fn nothings() -> [Nothing; 3] {
-        let (failure, others) = ("it hung".into(), "others had it".to_string());
-        [
-            Nothing::Disturbed { failure, others },
-            Nothing::Slow(2),
-            Nothing::NoTime(2),
-        ]
+        // Test x9 measures time, so it is always simulated.
+        assert_eq!(plan("--part 2 --extra 1 --tests x9"), [(0, 1, Deciding)]);
     }
 
     #[test]
-    fn no_test_fails_unless_a_run_has_shown_a_fault() {
-        let (mut runs, mut ends) = (vec![REAL, Run { seeds: 5, ..REAL }], 0);
-        while let Some(run) = runs.pop() {
-            for nothing in nothings() {
-                match judged(&run, Shown::Nothing(nothing)) {
-                    // The other clock decides, once.
-                    Ok(Then::Instead(other)) => {
-                        assert!((run.seeds == 0) != (other.seeds == 0) && run.why == Why::Decides);
-                        runs.push(other);
+    fn an_inconclusive_run_never_fails_a_test() {
+        let simulated_run = PlannedRun {
+            seeds: 5,
+            ..REAL_TIME_RUN
+        };
+        let mut pending = vec![REAL_TIME_RUN, simulated_run];
+        let mut errors = 0;
+        while let Some(run) = pending.pop() {
+            for inconclusive in [disturbed_failure(), SLOW_SEED, OUT_OF_TIME] {
+                match action_after(&run, RunResult::Inconclusive(inconclusive)) {
+                    // A run is replaced at most once, and the replacement uses the other clock.
+                    Ok(NextAction::Rerun(replacement)) => {
+                        assert_eq!(run.purpose, RunPurpose::Deciding);
+                        assert_ne!(run.is_real_time(), replacement.is_real_time());
+                        pending.push(replacement);
                     }
-                    Ok(then) => panic!("{run:?} decides: {then:?}"),
-                    Err(why) => {
-                        assert!(why.to_string().contains(". Grade again, "), "{why}");
-                        ends += 1;
+                    Ok(action) => panic!("{run:?} decided the test: {action:?}"),
+                    Err(error) => {
+                        assert!(error.to_string().ends_with(REGRADE_ADVICE), "{error}");
+                        errors += 1;
                     }
                 }
             }
         }
-        assert!(ends > 9, "{ends}");
+        assert!(errors > 9, "{errors}");
     }
 
     #[test]
-    fn a_test_that_others_disturb_passes_with_ten_seeds_or_one_if_it_is_long() {
-        let [disturbed, slow, _] = nothings();
-        let Ok(Then::Instead(seeds)) = judged(&REAL, Shown::Nothing(disturbed)) else {
-            panic!("it is simulated")
+    fn a_disturbed_test_is_rerun_with_ten_seeds() {
+        let replacement = expect_rerun(&REAL_TIME_RUN, disturbed_failure());
+        let expected = PlannedRun {
+            seeds: 10,
+            purpose: RunPurpose::Replacing(disturbed_failure()),
+            ..REAL_TIME_RUN
         };
-        assert_eq!(
-            (seeds.test, seeds.number, seeds.seeds, seeds.first_seed),
-            (3, 1, 10, 7)
-        );
-        let Ok(Then::Counts(Ok(passed))) = judged(&seeds, Shown::Passed(TestPass::default()))
-        else {
-            panic!("it has passed")
+        assert_eq!(replacement, expected);
+
+        let action = action_after(&replacement, RunResult::Passed(PassedRun::default()));
+        let Ok(NextAction::Record(Ok(pass))) = action else {
+            panic!("expected a pass, got {action:?}")
         };
-        assert!(
-            passed.remarks[0].starts_with("it failed in real time while others had it; with 10")
-        );
-        let mut long = Run { test: 0, ..REAL };
-        long.simulate(&Part::Lab3A.tests()[0]);
-        assert_eq!(long.seeds, 1);
-        let Ok(Then::Instead(real)) = judged(&long, Shown::Nothing(slow.clone())) else {
-            panic!("it runs in real time")
-        };
-        assert_eq!((real.seeds, real.why), (0, Why::Replaces(slow)));
+        let note = "it failed in real time while the machine was busy, but passed with 10";
+        assert!(pass.notes[0].text.starts_with(note), "{pass:?}");
     }
 
     #[test]
-    fn seeds_that_only_confirm_cost_nothing_without_time() {
-        let confirms = Run {
+    fn a_long_test_gets_one_seed_and_falls_back_to_real_time() {
+        let mut run = PlannedRun {
+            test_index: 0,
+            ..REAL_TIME_RUN
+        };
+        run.switch_to_simulation(&Part::Lab3A.tests()[0]);
+        assert_eq!(run.seeds, 1);
+
+        let replacement = expect_rerun(&run, SLOW_SEED);
+        assert!(replacement.is_real_time());
+        assert_eq!(replacement.purpose, RunPurpose::Replacing(SLOW_SEED));
+    }
+
+    #[test]
+    fn unfinished_confirming_seeds_cost_no_points() {
+        let run = PlannedRun {
             seeds: 5,
-            why: Why::Confirms,
-            ..REAL
+            purpose: RunPurpose::Confirming,
+            ..REAL_TIME_RUN
         };
-        for nothing in [Nothing::Slow(2), Nothing::NoTime(2)] {
+        for inconclusive in [SLOW_SEED, OUT_OF_TIME] {
             assert_eq!(
-                judged(&confirms, Shown::Nothing(nothing)).unwrap(),
-                Then::Keeps(2)
+                action_after(&run, RunResult::Inconclusive(inconclusive)).unwrap(),
+                NextAction::KeepPass { seeds_passed: 2 }
             );
         }
     }

@@ -1,84 +1,86 @@
-//! Recognises the starter, which students get to begin with. An instructor's workspace has it, and so does autograde.tar.
+//! Detects a submission that is just the starter code.
+//!
+//! This works only in an instructor's workspace and in autograde.tar. A student's workspace has no
+//! separate copy of the starter code to compare with.
 
 use handin::Solution;
 use std::fs;
 use std::path::Path;
 
-/// The folder of the starter's files in the workspace.
-pub const FOLDER: &str = "course/starter";
+/// The directory with the starter code, relative to the workspace.
+pub const STARTER_DIR: &str = "course/starter";
 
-/// If nothing was written for this lab, a sentence that says so. What was written for Lab 2 does not count in Lab 3.
-pub fn is_untouched(solution: &Solution, workspace: &Path) -> Option<String> {
-    let own = solution
-        .files
-        .iter()
-        .filter(|(file, _)| file.path.starts_with(solution.lab.package()));
-    let (names, is_same): (Vec<&str>, Vec<bool>) = own
-        .map(|(file, text)| {
-            let starter = fs::read_to_string(workspace.join(FOLDER).join(file.name));
-            (
-                file.name,
-                starter.is_ok_and(|starter| rules::is_same_code(text, &starter)),
-            )
-        })
-        .unzip();
-    is_same.iter().all(|same| *same).then(|| {
-        format!(
-            "This is the starter as it was handed out: nothing was written in {}.",
-            names.join(", ")
-        )
-    })
+/// Returns a message for the student if all the files for the graded lab still have the starter
+/// code.
+///
+/// Comments and formatting are ignored. For Lab 3, so is `raft.rs`, because it belongs to Lab 2.
+pub fn detect_unchanged_starter(solution: &Solution, workspace: &Path) -> Option<String> {
+    let mut unchanged_files = Vec::new();
+    for (file, text) in &solution.files {
+        if !file.path.starts_with(solution.lab.package()) {
+            continue;
+        }
+        let starter = fs::read_to_string(workspace.join(STARTER_DIR).join(file.name)).ok()?;
+        if !rules::is_same_code(text, &starter) {
+            return None;
+        }
+        unchanged_files.push(file.name);
+    }
+    Some(format!(
+        "This is the unchanged starter code. Write your solution in {}.",
+        unchanged_files.join(", ")
+    ))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::lab::{FILES, Lab};
+    use lab::{Lab, STUDENT_FILES};
+
+    fn starter_code(file_name: &str) -> String {
+        format!("// {file_name}\nfn f() {{\n    g({file_name:?})\n}}\n")
+    }
+
+    /// Returns a solution with new code in `edited_file`. The other files differ from the starter
+    /// code only in comments and formatting.
+    fn solution_with_edit(lab: Lab, edited_file: Option<&str>) -> Solution {
+        let mut files = Vec::new();
+        for file in lab.files() {
+            let text = if Some(file.name) == edited_file {
+                "fn f() {}".to_string()
+            } else {
+                let starter = starter_code(file.name);
+                starter.replace("// ", "/// ").replace("\n   ", "")
+            };
+            files.push((file, text));
+        }
+        Solution { lab, files }
+    }
 
     #[test]
-    fn the_starter_is_known_in_another_form_and_with_a_raft_of_its_own() {
+    fn only_code_changes_in_the_graded_lab_count() {
         let workspace = tempfile::tempdir().unwrap();
-        let starter = |name: &str| format!("// {name}\nfn f() {{\n    g({name:?})\n}}\n");
-        for file in FILES {
-            handin::write(
-                &workspace.path().join(FOLDER).join(file.name),
-                starter(file.name),
-            )
-            .unwrap();
+        for file in STUDENT_FILES {
+            let path = workspace.path().join(STARTER_DIR).join(file.name);
+            handin::write_atomically(&path, starter_code(file.name)).unwrap();
         }
-        let said = |lab: Lab, changed: &str| {
-            let text = |name: &str| {
-                if name == changed {
-                    "fn f() {}".to_string()
-                } else {
-                    starter(name).replace("// ", "/// ").replace("\n   ", "")
-                }
-            };
-            let files = lab
-                .files()
-                .iter()
-                .map(|file| (file, text(file.name)))
-                .collect();
-            is_untouched(&Solution { lab, files }, workspace.path())
+        let detect = |lab, edited_file| {
+            detect_unchanged_starter(&solution_with_edit(lab, edited_file), workspace.path())
         };
-        assert!(
-            said(Lab::Three, "")
-                .unwrap()
-                .ends_with("written in server.rs, client.rs, common.rs.")
-        );
-        assert!(said(Lab::Three, "raft.rs").is_some() && said(Lab::Three, "client.rs").is_none());
-        assert!(said(Lab::Two, "").is_some() && said(Lab::Two, "raft.rs").is_none());
-        // A student's workspace has no starter to compare with.
-        let files = vec![(&FILES[0], String::new())];
-        assert_eq!(
-            is_untouched(
-                &Solution {
-                    lab: Lab::Two,
-                    files
-                },
-                Path::new("none")
-            ),
-            None
-        );
+        let message = detect(Lab::Three, None).unwrap();
+        assert!(message.ends_with(" in server.rs, client.rs, common.rs."));
+        assert!(detect(Lab::Three, Some("raft.rs")).is_some());
+        assert!(detect(Lab::Three, Some("client.rs")).is_none());
+        assert!(detect(Lab::Two, None).is_some());
+        assert!(detect(Lab::Two, Some("raft.rs")).is_none());
+    }
+
+    #[test]
+    fn detects_nothing_in_a_workspace_without_starter_code() {
+        let solution = Solution {
+            lab: Lab::Two,
+            files: vec![(&STUDENT_FILES[0], String::new())],
+        };
+        assert_eq!(detect_unchanged_starter(&solution, Path::new("none")), None);
     }
 }

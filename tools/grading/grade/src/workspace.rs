@@ -1,19 +1,19 @@
-//! Copies the workspace that a hand-in is built in, and puts the files of the hand-in into it.
+//! Makes the pristine copy of the lab's workspace in which a submission is built.
 
-use crate::lab::FILES;
-use crate::starter;
+use crate::starter::STARTER_DIR;
 use anyhow::{Context, Result};
-use handin::given;
-use handin::ustar::{Archive, TIME};
+use handin::handout;
+use handin::tar_writer::{FIXED_MTIME, TarWriter};
+use lab::STUDENT_FILES;
 use std::fs;
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::io;
 use std::path::Path;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-/// What students get of the workspace, without its pages: the lab's crates, the tools, and the manifests. The first folder makes that of
-/// the copy.
-const COPIED: [&str; 8] = [
+/// The top-level entries of the workspace that a build needs. The first entry must be a directory,
+/// because copying it also creates the destination.
+const COPIED_PATHS: [&str; 8] = [
     "labgob",
     "labrpc",
     "linearizability",
@@ -24,102 +24,131 @@ const COPIED: [&str; 8] = [
     "Cargo.lock",
 ];
 
-/// Copies the workspace `from`, without the four files, and the starter, which the grader recognises. Of a student's workspace, copies the
-/// files that he was given, without his changes.
+/// Copies the workspace at `from` to `to`, leaving out the files that students submit.
 ///
-/// All copies have one old time of change. Git gives new times to files that it writes, whatever is in them, and cargo would build again
-/// what the cache has.
+/// From a student's workspace, this copies the original handout and ignores any local changes. From
+/// an instructor's workspace, it also copies the starter code, so that the grader can recognize it.
+///
+/// Every copied file gets the same old modification time. Git updates modification times even if
+/// the contents are the same, which would make cargo rebuild the cached crates.
 pub fn copy(from: &Path, to: &Path) -> Result<()> {
-    let copied = || -> Result<()> {
-        let time = Some(UNIX_EPOCH + Duration::from_secs(TIME));
-        let given = tempfile::tempdir()?;
-        let from = if given::unpack(from, given.path())? {
-            given.path()
-        } else {
-            from
-        };
-        // A student's workspace has no starter.
-        let starter = Some(starter::FOLDER).filter(|folder| from.join(folder).exists());
-        for part in COPIED.into_iter().chain(starter) {
-            let (from, to) = (from.join(part), to.join(part));
-            if from.is_dir() {
-                copy_folder(&from, &to, time)?
-            } else {
-                copy_file(&from, &to, time)?
-            }
-        }
-        for path in FILES.iter().map(|file| to.join(file.path)) {
-            // The workspace inside autograde.tar has none of them.
-            if path.exists() {
-                fs::remove_file(&path)?;
-            }
-            let modules = path.with_extension("");
-            if modules.exists() {
-                fs::remove_dir_all(modules)?;
-            }
-        }
-        Ok(())
-    };
-    copied().with_context(|| {
+    let result = copy_handout(from, to).and_then(|()| remove_student_files(to));
+    result.with_context(|| {
         format!(
-            "cannot copy {}; is it the lab's workspace (--workspace)?",
+            "cannot copy the lab's workspace from {} (--workspace)",
             from.display()
         )
     })
 }
 
-/// Puts four empty files in their places: cargo loads every member's manifest and looks for its sources.
-pub(crate) fn lay_empty_files(workspace: &Path) -> Result<()> {
-    FILES
-        .iter()
-        .try_for_each(|file| handin::write(&workspace.join(file.path), ""))
-}
-
-/// Makes cargo take the sources of all dependencies from the folder `vendor`. A relative path starts at the workspace.
-pub fn use_vendored_sources(workspace: &Path, vendor: &Path) -> Result<()> {
-    let text = format!(
-        "[source.crates-io]\nreplace-with = \"vendored\"\n\n[source.vendored]\ndirectory = {:?}\n",
-        vendor.display().to_string()
-    );
-    handin::write(&workspace.join(".cargo/config.toml"), text)
-}
-
-/// Copies plain files and folders; passes over links. The copies have this time of change, or that of the originals.
-pub(crate) fn copy_folder(from: &Path, to: &Path, time: Option<SystemTime>) -> io::Result<()> {
-    fs::create_dir_all(to)?;
-    copy_entries(from, to, time)
-}
-
-/// Fails if somebody removes the folder `to` meanwhile.
-fn copy_entries(from: &Path, to: &Path, time: Option<SystemTime>) -> io::Result<()> {
-    for entry in fs::read_dir(from)? {
-        let entry = entry?;
-        let (kind, to) = (entry.file_type()?, to.join(entry.file_name()));
-        if kind.is_dir() {
-            fs::create_dir(&to).or_else(|e| if to.is_dir() { Ok(()) } else { Err(e) })?;
-            copy_entries(&entry.path(), &to, time)?;
-        } else if kind.is_file() {
-            copy_file(&entry.path(), &to, time)?;
+fn copy_handout(workspace: &Path, destination: &Path) -> Result<()> {
+    let unpacked_handout = tempfile::tempdir()?;
+    let source = if handout::unpack_pristine_files(workspace, unpacked_handout.path())? {
+        unpacked_handout.path()
+    } else {
+        workspace
+    };
+    let mut paths = COPIED_PATHS.to_vec();
+    if source.join(STARTER_DIR).exists() {
+        paths.push(STARTER_DIR);
+    }
+    let mtime = Some(UNIX_EPOCH + Duration::from_secs(FIXED_MTIME));
+    for path in paths {
+        let from = source.join(path);
+        let to = destination.join(path);
+        if from.is_dir() {
+            copy_dir(&from, &to, mtime)?;
+        } else {
+            copy_file(&from, &to, mtime)?;
         }
     }
     Ok(())
 }
 
-/// A number that changes with the names and contents of the files of a workspace.
+/// Removes the files that students submit, and their module directories, from a workspace copy.
+fn remove_student_files(workspace: &Path) -> Result<()> {
+    for file in STUDENT_FILES {
+        let path = workspace.join(file.path);
+        // The workspace inside autograde.tar already lacks these files.
+        if path.exists() {
+            fs::remove_file(&path)?;
+        }
+        let module_dir = path.with_extension("");
+        if module_dir.exists() {
+            fs::remove_dir_all(module_dir)?;
+        }
+    }
+    Ok(())
+}
+
+/// Creates empty placeholders for the files that students submit, so that cargo finds the sources
+/// of every workspace member.
+pub(crate) fn write_empty_student_files(workspace: &Path) -> Result<()> {
+    for file in STUDENT_FILES {
+        handin::write_atomically(&workspace.join(file.path), "")?;
+    }
+    Ok(())
+}
+
+/// Configures cargo in `workspace` to take all dependencies from the directory `vendor`, which is
+/// absolute or relative to the workspace.
+pub fn use_vendored_sources(workspace: &Path, vendor: &Path) -> Result<()> {
+    let config = format!(
+        "[source.crates-io]\nreplace-with = \"vendored\"\n\n[source.vendored]\ndirectory = {:?}\n",
+        vendor.display().to_string()
+    );
+    handin::write_atomically(&workspace.join(".cargo/config.toml"), config)
+}
+
+/// Returns a hash of the names and contents of all files under `workspace`.
+///
+/// The hash function may change between Rust releases, so use the result only as a cache key.
 pub fn fingerprint(workspace: &Path) -> io::Result<u64> {
-    let mut files = Archive::begin();
-    files.files_below(workspace)?;
+    let mut archive = TarWriter::new();
+    archive.add_tree(workspace)?;
     let mut hasher = DefaultHasher::new();
-    files.finish()?.hash(&mut hasher);
+    archive.finish()?.hash(&mut hasher);
     Ok(hasher.finish())
 }
 
-/// Cargo decides by the time of change what must be rebuilt.
-fn copy_file(from: &Path, to: &Path, time: Option<SystemTime>) -> io::Result<()> {
+/// Copies a directory recursively, skipping symlinks and special files. The copies get the
+/// modification time `mtime`, or keep the original one if it is `None`.
+pub(crate) fn copy_dir(from: &Path, to: &Path, mtime: Option<SystemTime>) -> io::Result<()> {
+    fs::create_dir_all(to)?;
+    copy_dir_entries(from, to, mtime)
+}
+
+/// Copies the contents of `from` into the existing directory `to`. If another thread removes `to`,
+/// this fails instead of creating it again.
+fn copy_dir_entries(from: &Path, to: &Path, mtime: Option<SystemTime>) -> io::Result<()> {
+    for entry in fs::read_dir(from)? {
+        let entry = entry?;
+        let file_type = entry.file_type()?;
+        let destination = to.join(entry.file_name());
+        if file_type.is_dir() {
+            if let Err(error) = fs::create_dir(&destination)
+                && !destination.is_dir()
+            {
+                return Err(error);
+            }
+            copy_dir_entries(&entry.path(), &destination, mtime)?;
+        } else if file_type.is_file() {
+            copy_file(&entry.path(), &destination, mtime)?;
+        }
+    }
+    Ok(())
+}
+
+/// Copies a file and sets its modification time, which cargo uses to decide whether to rebuild.
+/// If `mtime` is `None`, the copy keeps the original's time.
+fn copy_file(from: &Path, to: &Path, mtime: Option<SystemTime>) -> io::Result<()> {
     fs::copy(from, to)?;
-    let time = time.map_or_else(|| fs::metadata(from)?.modified(), Ok)?;
-    // The copy of a file that nobody may write cannot be opened for writing.
-    fs::File::open(to)?.set_modified(time)
+    let mtime = match mtime {
+        Some(mtime) => mtime,
+        None => fs::metadata(from)?.modified()?,
+    };
+    // Open it for reading, because the copy of a read-only file is read-only too.
+    fs::File::open(to)?.set_modified(mtime)
 }
 
 #[cfg(test)]
@@ -127,91 +156,91 @@ mod tests {
     use super::*;
     use std::path::PathBuf;
     use std::process::Command;
+    use tempfile::TempDir;
 
-    fn pristine() -> PathBuf {
-        Path::new(env!("CARGO_MANIFEST_DIR")).join("../../..")
+    fn copy_this_workspace() -> TempDir {
+        let destination = tempfile::tempdir().unwrap();
+        copy(&lab::workspace_root().unwrap(), destination.path()).unwrap();
+        destination
     }
 
     #[test]
-    fn a_fingerprint_changes_with_the_content_of_a_file_and_not_with_its_time() {
-        let folder = tempfile::tempdir().unwrap();
-        let file = folder.path().join("lib.rs");
-        let of = |text: &str, time| {
+    fn fingerprint_depends_on_contents_but_not_on_mtime() {
+        let dir = tempfile::tempdir().unwrap();
+        let file = dir.path().join("lib.rs");
+        let hash = |text: &str, mtime| {
             fs::write(&file, text).unwrap();
-            fs::File::open(&file).unwrap().set_modified(time).unwrap();
-            fingerprint(folder.path()).unwrap()
+            fs::File::open(&file).unwrap().set_modified(mtime).unwrap();
+            fingerprint(dir.path()).unwrap()
         };
-        assert_eq!(of("a", UNIX_EPOCH), of("a", SystemTime::now()));
-        assert_ne!(of("a", UNIX_EPOCH), of("b", UNIX_EPOCH));
+        assert_eq!(hash("a", UNIX_EPOCH), hash("a", SystemTime::now()));
+        assert_ne!(hash("a", UNIX_EPOCH), hash("b", UNIX_EPOCH));
     }
 
     #[test]
-    fn the_four_files_are_the_hand_ins_and_the_rest_is_pristine() {
-        let folder = tempfile::tempdir().unwrap();
-        let to = folder.path();
-        copy(&pristine(), to).unwrap();
-        assert!(FILES.iter().all(|file| !to.join(file.path).exists()));
-        let files = FILES
-            .iter()
-            .zip(["a", "b", "c", "d"].map(str::to_string))
-            .collect();
-        handin::Solution {
+    fn a_submission_supplies_only_the_student_files() {
+        let copy = copy_this_workspace();
+        let read = |path: &str| fs::read_to_string(copy.path().join(path)).unwrap();
+        for file in STUDENT_FILES {
+            assert!(!copy.path().join(file.path).exists(), "{}", file.path);
+        }
+
+        let texts = ["a", "b", "c", "d"].map(str::to_string);
+        let solution = handin::Solution {
             lab: lab::Lab::Three,
-            files,
-        }
-        .lay(to)
-        .unwrap();
-        assert_eq!(
-            fs::read_to_string(to.join("kvraft/src/server.rs")).unwrap(),
-            "b"
-        );
-        for root in ["raft/src/lib.rs", "kvraft/src/lib.rs"] {
-            assert!(
-                fs::read_to_string(to.join(root))
-                    .unwrap()
-                    .contains("#![forbid(unsafe_code)]"),
-                "{root}"
-            );
-            let changed = fs::metadata(to.join(root)).unwrap().modified().unwrap();
-            assert_eq!(changed, UNIX_EPOCH + Duration::from_secs(TIME));
+            files: STUDENT_FILES.iter().zip(texts).collect(),
+        };
+        solution.write_to(copy.path()).unwrap();
+        assert_eq!(read("kvraft/src/server.rs"), "b");
+        for crate_root in ["raft/src/lib.rs", "kvraft/src/lib.rs"] {
+            assert!(read(crate_root).contains("#![forbid(unsafe_code)]"));
+            let metadata = fs::metadata(copy.path().join(crate_root)).unwrap();
+            let fixed_mtime = UNIX_EPOCH + Duration::from_secs(FIXED_MTIME);
+            assert_eq!(metadata.modified().unwrap(), fixed_mtime);
         }
     }
 
-    /// Whatever the sources of the grader include from other folders must be in autograde.tar too.
+    /// The copy goes into autograde.tar, from which an autograder job builds the grader.
     #[test]
-    fn cargo_can_load_a_copy_and_it_has_all_that_the_grader_includes() {
-        let folder = tempfile::tempdir().unwrap();
-        copy(&pristine(), folder.path()).unwrap();
-        lay_empty_files(folder.path()).unwrap();
-        let mut cargo = Command::new(env!("CARGO"));
-        cargo.args(["metadata", "--no-deps", "--offline", "--format-version=1"]);
-        let output = cargo.current_dir(folder.path()).output().unwrap();
-        assert!(
-            String::from_utf8(output.stdout)
-                .unwrap()
-                .contains("/tools/grading/grade/Cargo.toml\"")
-        );
-        let mut places: Vec<PathBuf> = [
-            "grading/grade",
-            "grading/handin",
-            "testing/lab",
-            "grading/rules",
-        ]
-        .map(|tool| folder.path().join("tools").join(tool))
-        .into();
-        while let Some(place) = places.pop() {
-            if place.is_dir() {
-                places.extend(
-                    fs::read_dir(&place)
-                        .unwrap()
-                        .map(|entry| entry.unwrap().path()),
-                );
-                continue;
-            }
-            let text = fs::read_to_string(&place).unwrap();
-            for rest in text.split("include_str!(\"").skip(1) {
-                let path = rest.split('"').next().unwrap();
-                assert!(place.with_file_name(path).is_file(), "{path} is missing");
+    fn a_copy_has_every_package_that_the_grader_builds() {
+        let copy = copy_this_workspace();
+        write_empty_student_files(copy.path()).unwrap();
+        let output = Command::new(env!("CARGO"))
+            .args(["metadata", "--no-deps", "--offline", "--format-version=1"])
+            .current_dir(copy.path())
+            .output()
+            .unwrap();
+        let metadata: serde_json::Value = serde_json::from_slice(&output.stdout).unwrap();
+        let packages = metadata["packages"].as_array().unwrap();
+        for name in [
+            "grade",
+            "hunt-raft",
+            "hunt-kvraft",
+            "cost-raft",
+            "cost-kvraft",
+        ] {
+            let is_member = packages.iter().any(|package| package["name"] == name);
+            assert!(is_member, "{name} is missing");
+        }
+    }
+
+    #[test]
+    fn a_copy_has_every_file_that_the_grader_includes() {
+        let copy = copy_this_workspace();
+        let mut pending: Vec<PathBuf> = vec![
+            copy.path().join("tools/grading"),
+            copy.path().join("tools/testing/lab"),
+        ];
+        while let Some(path) = pending.pop() {
+            if path.is_dir() {
+                let entries = fs::read_dir(&path).unwrap();
+                pending.extend(entries.map(|entry| entry.unwrap().path()));
+            } else if path.extension().is_some_and(|extension| extension == "rs") {
+                let text = fs::read_to_string(&path).unwrap();
+                for rest in text.split("include_str!(\"").skip(1) {
+                    let included = path.with_file_name(rest.split('"').next().unwrap());
+                    assert!(included.is_file(), "{} is missing", included.display());
+                }
             }
         }
     }

@@ -1,0 +1,140 @@
+//! Parses the output of `cargo build --message-format json`.
+
+use crate::results::Reason;
+use crate::sanitize::truncate_middle;
+use serde_json::Value;
+use std::path::PathBuf;
+
+/// How many compiler errors the feedback shows.
+const MAX_SHOWN_ERRORS: usize = 3;
+
+/// The size limit for all compiler errors in the feedback together.
+const MAX_SHOWN_ERROR_BYTES: usize = 6000;
+
+/// Parses each line of `stdout` as JSON, and skips the lines that are not.
+fn parse_messages(stdout: &str) -> impl DoubleEndedIterator<Item = Value> {
+    stdout
+        .lines()
+        .filter_map(|line| serde_json::from_str(line).ok())
+}
+
+/// Returns the path of the executable that cargo built for the target named `target`.
+pub fn find_executable(stdout: &str, target: &str) -> Option<PathBuf> {
+    parse_messages(stdout)
+        .rev()
+        .filter(|message| message["target"]["name"] == target)
+        .find_map(|message| message["executable"].as_str().map(PathBuf::from))
+}
+
+/// Returns the directory that contains cargo's `deps` directory, usually `target/debug`.
+pub fn find_build_dir(stdout: &str) -> Option<PathBuf> {
+    for message in parse_messages(stdout) {
+        let artifacts = message["filenames"].as_array().into_iter().flatten();
+        for path in artifacts.filter_map(Value::as_str) {
+            if let Some((build_dir, _)) = path.rsplit_once("/deps/") {
+                return Some(build_dir.into());
+            }
+        }
+    }
+    None
+}
+
+/// Explains a failed build with a one-line summary of the first compiler error, followed by the
+/// first few errors in full. If the compiler reported no error, shows cargo's `stderr` instead.
+pub fn describe_compile_errors(stdout: &str, stderr: &str) -> Reason {
+    let errors: Vec<Value> = parse_messages(stdout)
+        .map(|mut message| message["message"].take())
+        .filter(|diagnostic| diagnostic["level"] == "error")
+        .filter(|error| !string_field(error, "message").starts_with("aborting"))
+        .collect();
+    let Some(first_error) = errors.first() else {
+        let details = truncate_middle(stderr, MAX_SHOWN_ERROR_BYTES);
+        return Reason::from(format!("It does not compile:\n{details}"));
+    };
+
+    let message = string_field(first_error, "message");
+    let message = message.lines().next().unwrap_or_default();
+    let mut summary = "It does not compile: ".to_string();
+    let mut location = None;
+    let mut spans = first_error["spans"].as_array().into_iter().flatten();
+    if let Some(span) = spans.find(|span| span["is_primary"] == true) {
+        let file = string_field(span, "file_name");
+        let line = &span["line_start"];
+        summary += &format!("{file}, line {line}: ");
+        location = Some(format!("{file}:{line}"));
+    }
+    summary += message;
+    if errors.len() > 1 {
+        summary += &format!(" (the first of {} errors)", errors.len());
+    }
+
+    let rendered: String = errors
+        .iter()
+        .take(MAX_SHOWN_ERRORS)
+        .map(|error| string_field(error, "rendered"))
+        .collect();
+    let details = truncate_middle(&rendered, MAX_SHOWN_ERROR_BYTES);
+    Reason {
+        rule: Some(message.to_string()),
+        line: location,
+        ..Reason::from(format!("{summary}\n{details}"))
+    }
+}
+
+/// Returns the string `object[key]`, or an empty string if there is none.
+fn string_field<'a>(object: &'a Value, key: &str) -> &'a str {
+    object[key].as_str().unwrap_or_default()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use serde_json::json;
+
+    /// Returns cargo's JSON line for a compiler diagnostic at line 7 of raft.rs.
+    fn diagnostic_line(level: &str, message: &str) -> String {
+        let diagnostic = json!({
+            "message": message,
+            "level": level,
+            "spans": [{ "file_name": "raft/src/raft.rs", "line_start": 7, "is_primary": true }],
+            "rendered": format!("{level}: {message}\n"),
+        });
+        let line = json!({ "reason": "compiler-message", "message": diagnostic });
+        format!("{line}\n")
+    }
+
+    #[test]
+    fn shows_the_first_errors_and_no_warnings() {
+        let mut stdout = diagnostic_line("warning", "unused");
+        for i in 0..5 {
+            stdout += &diagnostic_line("error", &format!("number {i}\nmore"));
+        }
+        stdout += &diagnostic_line("error", "aborting due to 5 previous errors");
+
+        let reason = describe_compile_errors(&stdout, "");
+        assert_eq!(reason.rule.as_deref(), Some("number 0"));
+        assert_eq!(reason.line.as_deref(), Some("raft/src/raft.rs:7"));
+        let expected = "\
+It does not compile: raft/src/raft.rs, line 7: number 0 (the first of 5 errors)
+error: number 0\nmore
+error: number 1\nmore
+error: number 2\nmore
+";
+        assert_eq!(reason.output, expected);
+    }
+
+    #[test]
+    fn omits_the_count_for_a_single_error() {
+        let reason = describe_compile_errors(&diagnostic_line("error", "wrong"), "");
+        assert_eq!(
+            reason.text,
+            "It does not compile: raft/src/raft.rs, line 7: wrong"
+        );
+    }
+
+    #[test]
+    fn falls_back_to_stderr_if_the_compiler_reported_no_error() {
+        let reason = describe_compile_errors("", "error: linker `cc` not found");
+        assert!(reason.output.contains("linker"));
+    }
+}

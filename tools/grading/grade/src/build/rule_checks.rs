@@ -1,0 +1,74 @@
+//! The checks for forbidden code that need the compiler's output.
+//!
+//! The submission's source text is checked before the build. These checks catch violations that
+//! macros hide.
+
+use super::toolchain::Toolchain;
+use crate::console::print_line;
+use crate::results::Reason;
+use anyhow::{Context, Result, ensure};
+use lab::Lab;
+use std::fs;
+use std::path::Path;
+
+/// Returns a violation if compiling the submission read anything from outside the lab, for example
+/// with `include_str!`. The evidence comes from rustc's dep-info (`.d`) files in `target_dir`.
+pub fn find_forbidden_read(target_dir: &Path) -> Result<Option<Reason>> {
+    let deps_dir = target_dir.join("debug/deps");
+    let mut has_dep_info = false;
+    for entry in fs::read_dir(&deps_dir).context("cannot read cargo's build directory")? {
+        let entry = entry?;
+        let file_name = entry.file_name();
+        let file_name = file_name.to_string_lossy();
+        // A dep-info file is named `<crate>-<hash>.d`.
+        let name_and_hash = file_name
+            .strip_suffix(".d")
+            .and_then(|stem| stem.rsplit_once('-'));
+        let Some((package @ ("raft" | "kvraft"), _hash)) = name_and_hash else {
+            continue;
+        };
+        has_dep_info = true;
+        let path = entry.path();
+        let bytes = fs::read(&path).with_context(|| format!("cannot read {}", path.display()))?;
+        if let Some(violation) = rules::check_dep_info(package, &String::from_utf8_lossy(&bytes)) {
+            return Ok(Some(violation.into()));
+        }
+    }
+    ensure!(
+        has_dep_info,
+        "cannot check which files the compiler read: {} has no dep-info file for the submission",
+        deps_dir.display()
+    );
+    Ok(None)
+}
+
+/// Returns the first violation in the macro expansions that the rustc wrapper saved.
+///
+/// An expansion that is missing or cannot be checked is a violation too, unless this toolchain
+/// cannot print expansions at all.
+pub fn find_violation_in_expansions(
+    lab: Lab,
+    expansions_dir: &Path,
+    toolchain: &Toolchain,
+) -> Option<Reason> {
+    for file in lab.files() {
+        let name = file.name;
+        let package = file.path.split('/').next().unwrap_or_default();
+        let expansion = fs::read_to_string(expansions_dir.join(package).with_extension("rs"));
+        match expansion.map(|text| rules::check_expanded(name, &text)) {
+            Ok(Ok(None)) => {}
+            Ok(Ok(Some(violation))) => return Some(violation.into()),
+            _ if toolchain.can_print_macro_expansion() => {
+                return Some(Reason::from(format!(
+                    "Cannot check {name} for forbidden code: its crate's macro expansion failed or \
+                     is too large. Use fewer or smaller macros."
+                )));
+            }
+            _ => print_line(&format!(
+                "warning: the macros in {name} were not checked, because this compiler cannot \
+                 print expansions"
+            )),
+        }
+    }
+    None
+}

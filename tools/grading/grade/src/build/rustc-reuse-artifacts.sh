@@ -1,0 +1,26 @@
+#!/bin/sh
+# The RUSTC_WRAPPER for building the lab's own crates. Its arguments are rustc's command line.
+#
+# If $GRADE_REUSABLE_BUILD has artifacts with the same hash in their names, they were built with the
+# same settings, and this script copies them instead of running rustc.
+crate='' artifact='' out_dir='' previous_arg=''
+for arg; do
+  case "$previous_arg $arg" in
+  "--crate-name "*) crate=$arg ;;
+  "-C extra-filename="*) artifact=$crate${arg#*=} ;;
+  "--out-dir "*) out_dir=$arg ;;
+  esac
+  previous_arg=$arg
+done
+
+# Use the same subdirectory in both builds: deps, or the directory of a build script.
+source_dir=$GRADE_REUSABLE_BUILD/${out_dir#*/debug/}
+build_dir=${out_dir%%/debug/*}/debug
+# The dep-info (.d) file lists paths in the other build, so rewrite them to point into this one.
+if [ -n "$artifact" ] &&
+  cp "$source_dir"/*"$artifact"* "$out_dir" 2>/dev/null &&
+  sed "s|$GRADE_REUSABLE_BUILD/|$build_dir/|g" "$source_dir/$artifact.d" >"$out_dir/$artifact.d"
+then
+  exit 0
+fi
+exec "$@"

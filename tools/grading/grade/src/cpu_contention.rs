@@ -1,0 +1,184 @@
+//! Detects whether a test that ran in real time had to compete for the CPU.
+//!
+//! On a busy machine, a correct solution can fail because its heartbeats are late. There are two
+//! sources of contention:
+//!
+//! - Other programs use the CPU. This includes time that a hypervisor steals from a virtual
+//!   machine.
+//! - The container has a CPU quota. Once that is used up, all its threads wait for the next period.
+
+use crate::procfs::ProcessStat;
+use std::time::{Duration, Instant};
+
+/// The fraction of the CPU time lost to other programs, or of the elapsed time lost to throttling,
+/// at which contention can explain a failure. Two graders on one small machine exceed it.
+const CONTENTION_THRESHOLD: f64 = 0.25;
+
+/// Measures CPU contention from the moment when it is started.
+pub struct ContentionMonitor {
+    started: Instant,
+    ticks_at_start: Option<CpuTicks>,
+    throttled_at_start: Duration,
+}
+
+impl ContentionMonitor {
+    pub fn start() -> ContentionMonitor {
+        ContentionMonitor {
+            started: Instant::now(),
+            ticks_at_start: CpuTicks::read(),
+            throttled_at_start: total_throttled_time(),
+        }
+    }
+
+    /// If there was significant contention, returns a phrase that completes "it failed while ...".
+    ///
+    /// Call this only after waiting for all child processes. Until then, their CPU time counts as
+    /// that of other programs.
+    pub fn describe_contention(&self) -> Option<String> {
+        if let Some(start) = self.ticks_at_start
+            && let Some(end) = CpuTicks::read()
+            && let Some(percent) = significant_outside_load_percent(start, end)
+        {
+            return Some(format!("other programs used {percent}% of the CPU"));
+        }
+        let throttled = total_throttled_time().saturating_sub(self.throttled_at_start);
+        let percent = significant_throttling_percent(throttled, self.started.elapsed())?;
+        Some(format!(
+            "the container was throttled for {percent}% of the time"
+        ))
+    }
+}
+
+/// The clock ticks since boot, summed over the cores that this process may run on.
+#[derive(Clone, Copy)]
+struct CpuTicks {
+    /// All ticks, including idle ones.
+    total: f64,
+    /// The busy ticks that belong neither to this process nor to the children it has waited for.
+    used_by_others: f64,
+}
+
+impl CpuTicks {
+    /// Reads the current counts. Returns `None` on systems without `/proc`.
+    fn read() -> Option<CpuTicks> {
+        let proc_stat = std::fs::read_to_string("/proc/stat").ok()?;
+        let own_ticks = ProcessStat::read_current()?.cpu_ticks;
+        #[cfg(target_os = "linux")]
+        if let Ok(affinity) = rustix::thread::sched_getaffinity(None) {
+            return CpuTicks::parse(&proc_stat, own_ticks, |core| affinity.is_set(core));
+        }
+        CpuTicks::parse(&proc_stat, own_ticks, |_| true)
+    }
+
+    /// Parses the contents of `/proc/stat`, counting only the cores that `is_usable_core` accepts.
+    fn parse(
+        proc_stat: &str,
+        own_ticks: u64,
+        is_usable_core: impl Fn(usize) -> bool,
+    ) -> Option<CpuTicks> {
+        let mut total = 0.0;
+        let mut busy = 0.0;
+        for line in proc_stat.lines() {
+            let Some((label, columns)) = line.split_once(' ') else {
+                continue;
+            };
+            // This skips the line labeled just `cpu`, which is the sum of all cores.
+            let core = label.strip_prefix("cpu").and_then(|core| core.parse().ok());
+            if !core.is_some_and(&is_usable_core) {
+                continue;
+            }
+            // The columns are user, nice, system, idle, iowait, irq, softirq and steal. The guest
+            // columns that follow are already included in user and nice.
+            let ticks: Vec<f64> = columns
+                .split_whitespace()
+                .map_while(|column| column.parse().ok())
+                .collect();
+            let core_total: f64 = ticks.get(..8)?.iter().sum();
+            let idle_and_iowait = ticks[3] + ticks[4];
+            total += core_total;
+            busy += core_total - idle_and_iowait;
+        }
+        (total > 0.0).then_some(CpuTicks {
+            total,
+            used_by_others: busy - own_ticks as f64,
+        })
+    }
+}
+
+/// Returns how long this process's cgroup has been throttled, or zero if that is unknown.
+fn total_throttled_time() -> Duration {
+    harness::throttled_time().unwrap_or_default()
+}
+
+/// Returns the percentage of the CPU that other programs used between two readings, or `None` if it
+/// is below [`CONTENTION_THRESHOLD`].
+fn significant_outside_load_percent(start: CpuTicks, end: CpuTicks) -> Option<u32> {
+    let total = end.total - start.total;
+    let fraction = (end.used_by_others - start.used_by_others) / total;
+    (total > 0.0 && fraction >= CONTENTION_THRESHOLD).then_some((100.0 * fraction) as u32)
+}
+
+/// Returns `throttled` as a percentage of `elapsed`, or `None` if it is below
+/// [`CONTENTION_THRESHOLD`].
+fn significant_throttling_percent(throttled: Duration, elapsed: Duration) -> Option<u32> {
+    let fraction = throttled.as_secs_f64() / elapsed.as_secs_f64();
+    // The kernel sums the throttled time over all cores, so the fraction can exceed 1.
+    (fraction >= CONTENTION_THRESHOLD).then_some((100.0 * fraction.min(1.0)) as u32)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Parses a fake `/proc/stat` with two usable cores and a third, busy core that is not usable.
+    fn fake_ticks(total: u64, idle: u64, own: u64) -> CpuTicks {
+        let busy = total - idle;
+        let proc_stat = format!(
+            "cpu  9 9 9 9 9 9 9 9 9 9\n\
+             cpu0 {busy} 0 0 0 0 0 0 0 99 0\n\
+             cpu1 0 0 0 {idle} 0 0 0 0 0 0\n\
+             cpu2 {} 0 0 0 0 0 0 0 0 0\n\
+             intr 1\n",
+            busy * 7
+        );
+        CpuTicks::parse(&proc_stat, own, |core| core < 2).unwrap()
+    }
+
+    #[test]
+    fn only_other_programs_count_as_load() {
+        let start = fake_ticks(1000, 500, 100);
+        let load_in_200_ticks = |idle: u64, own: u64| {
+            significant_outside_load_percent(start, fake_ticks(1200, 500 + idle, 100 + own))
+        };
+        assert_eq!(load_in_200_ticks(0, 0), Some(100));
+        assert_eq!(load_in_200_ticks(0, 100), Some(50));
+        assert_eq!(load_in_200_ticks(150, 0), Some(25));
+        assert_eq!(load_in_200_ticks(10, 190), None);
+        assert_eq!(load_in_200_ticks(160, 0), None);
+        assert_eq!(significant_outside_load_percent(start, start), None);
+    }
+
+    #[test]
+    fn parses_the_real_proc_stat_but_not_a_malformed_one() {
+        if cfg!(target_os = "linux") {
+            assert!(CpuTicks::read().is_some());
+        }
+        for text in ["", "cpu0 1 2\n", "cpu0 x\n"] {
+            assert!(CpuTicks::parse(text, 110, |_| true).is_none(), "{text:?}");
+        }
+    }
+
+    #[test]
+    fn throttling_counts_from_a_quarter_of_the_time() {
+        let percent = |throttled, elapsed| {
+            significant_throttling_percent(
+                Duration::from_secs(throttled),
+                Duration::from_secs(elapsed),
+            )
+        };
+        assert_eq!(percent(3, 10), Some(30));
+        assert_eq!(percent(15, 10), Some(100));
+        assert_eq!(percent(2, 10), None);
+        assert_eq!(percent(0, 0), None);
+    }
+}

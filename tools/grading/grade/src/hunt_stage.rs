@@ -1,0 +1,159 @@
+//! The optional hunt after the tests (`--hunt`).
+//!
+//! The hunt runs many short simulated trials, each with different faults, until one fails or time
+//! runs out. See docs/hunt.md.
+
+use crate::reaper;
+use crate::time_budget::MAX_SHRINK_TIME;
+use anyhow::Result;
+use hunt::{Found, Outcome, Search, Trial};
+use parking_lot::Mutex;
+use std::time::{Duration, Instant};
+
+/// The maximum number of trials that run in parallel. An autograder job has two cores, and other
+/// jobs may share the machine.
+const MAX_WORKERS: usize = 2;
+
+/// The minimum timeout for a trial, even if it starts just as the hunt ends. A typical trial takes
+/// a few milliseconds.
+const MIN_TRIAL_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// A function that runs one trial with the given timeout.
+type TrialRunner<'a> = dyn Fn(&Trial, Duration) -> Result<Outcome> + Sync + 'a;
+
+/// Configures a hunt that searches for the `requested` time and ends within `time_left`.
+///
+/// If time is short, the time for shrinking is cut first, and then the search itself.
+pub fn plan_search(
+    requested: Duration,
+    time_left: Duration,
+    first_seed: u64,
+    snapshots: bool,
+) -> Search {
+    let search_time = requested.min(time_left);
+    let cores = std::thread::available_parallelism().map_or(1, usize::from);
+    Search {
+        first_seed,
+        time: search_time,
+        shrinking: MAX_SHRINK_TIME.min(time_left - search_time),
+        workers: cores.min(MAX_WORKERS),
+        snapshots,
+        scenario: None,
+    }
+}
+
+/// Runs the hunt. A trial counts as failed only if it fails in the same way a second time.
+///
+/// # Errors
+/// Fails if the grader could not run a trial, which is not the submission's fault.
+pub fn run_search(run_trial: &TrialRunner<'_>, search: &Search) -> Result<Found> {
+    let deadline = Instant::now() + search.time + search.shrinking;
+    let first_error = Mutex::new(None);
+    let run_once = |trial: &Trial| {
+        let time_left = deadline.saturating_duration_since(Instant::now());
+        match run_trial(trial, time_left.max(MIN_TRIAL_TIMEOUT)) {
+            Ok(outcome) => outcome,
+            Err(error) => {
+                first_error.lock().get_or_insert(error);
+                // Report a failure, because that stops the search.
+                Outcome {
+                    failure: Some("the grader failed".to_string()),
+                    ..Outcome::default()
+                }
+            }
+        }
+    };
+    let run_confirmed = |trial: &Trial| run_and_confirm_failure(&|| run_once(trial));
+    let search_result = search.search(&run_confirmed, &|_| ());
+    reaper::kill_descendants();
+    match first_error.into_inner() {
+        Some(error) => Err(error),
+        None => Ok(search_result),
+    }
+}
+
+/// Runs a trial, and reruns it if it fails. A failure that does not recur becomes a warning.
+fn run_and_confirm_failure(run_trial: &dyn Fn() -> Outcome) -> Outcome {
+    let first_outcome = run_trial();
+    let Some(message) = &first_outcome.failure else {
+        return first_outcome;
+    };
+    match run_trial().failure {
+        Some(repeated) if first_line(&repeated) == first_line(message) => first_outcome,
+        _ => Outcome {
+            warning: Some(format!(
+                "a trial failed once but not when repeated, so it costs no points: {}",
+                first_line(message)
+            )),
+            ..Outcome::default()
+        },
+    }
+}
+
+fn first_line(message: &str) -> &str {
+    message.lines().next().unwrap_or_default()
+}
+
+/// Summarizes a finished hunt in one line, and notes if it was shorter than `requested`.
+pub fn summarize_search(result: &Found, requested: Duration) -> String {
+    let trials = result.runs;
+    let seconds = result.took.as_secs_f64();
+    if result.failure.is_some() {
+        return format!("trial {} failed after {seconds:.1} s", trials + 1);
+    }
+    let mut summary = format!("no failures in {trials} trials ({seconds:.1} s)");
+    if result.took < requested {
+        let requested = requested.as_secs();
+        summary += &format!("; there was no time for the full {requested} s");
+    }
+    summary
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::cell::Cell;
+
+    #[test]
+    fn shrinking_time_is_cut_before_search_time() {
+        let seconds = Duration::from_secs;
+        for (time_left, search_time, shrink_time) in [
+            (100, 20, 30),
+            (50, 20, 30),
+            (35, 20, 15),
+            (20, 20, 0),
+            (8, 8, 0),
+        ] {
+            let search = plan_search(seconds(20), seconds(time_left), 1, true);
+            assert_eq!(search.time, seconds(search_time), "{time_left}");
+            assert_eq!(search.shrinking, seconds(shrink_time), "{time_left}");
+        }
+    }
+
+    /// Runs a fake trial whose first and second run fail with the given messages, or pass.
+    fn run_fake_trial(failures: [Option<&str>; 2]) -> Outcome {
+        let runs = Cell::new(0);
+        run_and_confirm_failure(&|| {
+            let failure = failures[runs.get()];
+            runs.set(runs.get() + 1);
+            Outcome {
+                failure: failure.map(str::to_string),
+                ..Outcome::default()
+            }
+        })
+    }
+
+    #[test]
+    fn a_failure_counts_only_if_it_recurs() {
+        let recurring = run_fake_trial([Some("Order: a\nfirst"), Some("Order: a\nsecond")]);
+        assert_eq!(recurring.failure.as_deref(), Some("Order: a\nfirst"));
+        assert_eq!(recurring.warning, None);
+
+        for second_failure in [None, Some("Liveness: b")] {
+            let flaky = run_fake_trial([Some("Order: a"), second_failure]);
+            assert_eq!(flaky.failure, None);
+            assert!(flaky.warning.unwrap().contains("costs no points: Order: a"));
+        }
+        assert_eq!(run_fake_trial([None, Some("Order: a")]).failure, None);
+    }
+}

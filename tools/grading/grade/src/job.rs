@@ -1,0 +1,403 @@
+//! Grades one submission from start to finish: read, build, test, hunt, measure and report.
+//!
+//! Three threads can end a job: the main thread, a watchdog that enforces the deadline, and a
+//! thread that waits for signals. The first one to lock stdout keeps the lock until the process
+//! exits, so only one result is ever printed.
+
+mod execute;
+
+use crate::build::{Builder, SubmissionBinaries};
+use crate::console::{print_line, print_text};
+use crate::cpu_contention::ContentionMonitor;
+use crate::hunt_stage;
+use crate::options::{ExtraTestPolicy, Options};
+use crate::plan::{self, PlannedRun, RunPurpose};
+use crate::reaper;
+use crate::report::{gradescope, reproduce, table};
+use crate::results::{GradingResult, HuntResult, Reason};
+use crate::runner::{TestRunner, part_uses_snapshots};
+use crate::sandbox;
+use crate::sanitize::{quote_output, replace_control_chars};
+use crate::scoring::{Scoreboard, TestProgress};
+use crate::starter;
+use crate::submission::read_submission;
+use crate::work_dir::WorkDir;
+use anyhow::{Context, Result, anyhow};
+use handin::{Solution, handout};
+use lab::GradedTest;
+use parking_lot::Mutex;
+use signal_hook::consts::{SIGINT, SIGTERM};
+use signal_hook::iterator::Signals;
+use std::io::{IsTerminal, stdout};
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::thread;
+use std::time::{Duration, Instant};
+
+/// The time before the deadline that is reserved for cleaning up and printing the result.
+const CLEANUP_RESERVE: Duration = Duration::from_secs(10);
+
+/// How long before the deadline the watchdog ends a job that is still running.
+const WATCHDOG_MARGIN: Duration = Duration::from_secs(4);
+
+/// A seed or a hunt is not started if less time than this is available for it.
+const MIN_USEFUL_TIME: Duration = Duration::from_secs(1);
+
+/// The explanation for a hunt that was skipped for lack of time.
+const OUT_OF_TIME_MESSAGE: &str = "time ran out";
+
+/// The ID of the unprivileged user `nobody`. If the grader runs as root, tests run as this user.
+const NOBODY_UID: u32 = 65534;
+
+/// The state of one run of `grade handin` or `grade prepare`.
+pub struct GradingJob {
+    options: Options,
+    /// Where to write the results for Gradescope, if anywhere.
+    gradescope_file: Option<PathBuf>,
+    work_dir: WorkDir,
+    /// The user to run tests as. It is `None` unless the grader runs as root.
+    test_user: Option<u32>,
+    plan: Vec<PlannedRun>,
+    scoreboard: Mutex<Scoreboard>,
+    /// When the grader's process started.
+    started: Instant,
+    /// When the grader's process must have exited.
+    deadline: Mutex<Instant>,
+}
+
+impl GradingJob {
+    /// Plans the test runs and creates the work directory.
+    pub fn new(
+        options: Options,
+        gradescope_file: Option<PathBuf>,
+        started: Instant,
+    ) -> Result<GradingJob> {
+        let tests = options.selected_tests()?;
+        let plan = plan::plan_runs(&options, &tests);
+        let scoreboard = initial_scoreboard(&options, &tests, &plan);
+        let work_dir = WorkDir::create(options.work.as_deref())?;
+        let test_user = rustix::process::getuid().is_root().then_some(NOBODY_UID);
+        if test_user.is_some() {
+            work_dir.open_to_other_users()?;
+        }
+        let deadline = started + options.deadline();
+        Ok(GradingJob {
+            options,
+            gradescope_file,
+            work_dir,
+            test_user,
+            plan,
+            scoreboard: Mutex::new(scoreboard),
+            started,
+            deadline: Mutex::new(deadline),
+        })
+    }
+
+    /// Builds only the lab's own crates, which fills the cache.
+    pub fn prepare_cache(self: Arc<GradingJob>) -> Result<()> {
+        self.spawn_signal_handler()?;
+        let result = Builder::new(&self.options, &self.work_dir)
+            .and_then(|builder| builder.build_lab_crates(self.time_left()));
+        // If a signal interrupted the build, this blocks until the signal thread exits the process.
+        let _exit_lock = stdout().lock();
+        self.work_dir.remove_if_temporary();
+        result
+    }
+
+    /// Grades the submission at `path`, prints the result and exits the process. Returns only if a
+    /// helper thread cannot be started.
+    pub fn grade_and_exit(self: Arc<GradingJob>, path: &Path) -> Result<()> {
+        let job = self.clone();
+        thread::Builder::new()
+            .name("watchdog".to_string())
+            .spawn(move || job.enforce_deadline())
+            .context("cannot start a thread")?;
+        self.spawn_signal_handler()?;
+        match self.run_all_stages(path) {
+            Ok(()) => self.report_and_exit(),
+            Err(error) => self.exit_without_score(&error),
+        }
+    }
+
+    /// Starts a thread that cleans up and exits on `SIGINT` or `SIGTERM`.
+    fn spawn_signal_handler(self: &Arc<GradingJob>) -> Result<()> {
+        let mut signals =
+            Signals::new([SIGINT, SIGTERM]).context("cannot install signal handlers")?;
+        let job = self.clone();
+        thread::Builder::new()
+            .name("signals".to_string())
+            .spawn(move || {
+                if signals.forever().next().is_some() {
+                    job.exit_without_score(&anyhow!("it was interrupted"));
+                }
+            })
+            .context("cannot start a thread")?;
+        Ok(())
+    }
+
+    /// Grades the submission and records the results in the scoreboard.
+    ///
+    /// # Errors
+    /// An error means that the grader failed. Problems with the submission are results, not errors.
+    fn run_all_stages(&self, path: &Path) -> Result<()> {
+        let Some(solution) = self.read_and_check_submission(path)? else {
+            return Ok(());
+        };
+        let build_monitor = ContentionMonitor::start();
+        let binaries = match self.build_solution(&solution)? {
+            Ok(binaries) => binaries,
+            Err(reason) => {
+                self.reject_submission(reason, self.options.broken);
+                return Ok(());
+            }
+        };
+        for warning in sandbox::missing_protections() {
+            print_line(&format!("warning: {warning}"));
+        }
+
+        let workspace = self.work_dir.workspace_dir();
+        let runner_for = |binary| TestRunner {
+            options: &self.options,
+            workspace: &workspace,
+            binary,
+            user: self.test_user,
+        };
+        let build_contention = build_monitor.describe_contention();
+        self.run_tests(&runner_for(&binaries.tests), build_contention)?;
+
+        if let Some(duration) = self.options.hunt_duration()
+            && let Some(binary) = &binaries.hunt
+        {
+            let hunt = match self.run_hunt(&runner_for(binary), duration) {
+                Ok(hunt) => hunt,
+                // The scores for the tests still count, and nothing is deducted.
+                Err(error) => HuntResult::skipped(&format!("the grader failed: {error:#}")),
+            };
+            self.scoreboard.lock().result.hunt = Some(hunt);
+        }
+        if let Some(binary) = &binaries.cost {
+            let inefficiencies = runner_for(binary).find_inefficiencies(self.time_left());
+            self.scoreboard.lock().result.wastes = inefficiencies
+                .iter()
+                .map(|sentence| replace_control_chars(sentence))
+                .collect();
+        }
+        Ok(())
+    }
+
+    /// Reads the submission and checks its source text. Returns `None` if it was rejected.
+    fn read_and_check_submission(&self, path: &Path) -> Result<Option<Solution>> {
+        let submission = read_submission(&[path.to_path_buf()], self.options.part.lab())
+            .context("there is no submission to grade")?;
+        let submission = match submission {
+            Ok(submission) => submission,
+            Err(message) => {
+                self.reject_submission(message.into(), 0.0);
+                return Ok(None);
+            }
+        };
+        for remark in &submission.remarks {
+            print_line(&format!("note: {}", replace_control_chars(remark)));
+        }
+        let modified_files = handout::modified_files(&self.options.workspace)?;
+        if !modified_files.is_empty() {
+            let files = modified_files.join(", ");
+            print_line(&format!("note: ignoring your changes to {files}"));
+        }
+
+        let solution = submission.solution;
+        if let Some(message) = starter::detect_unchanged_starter(&solution, &self.options.workspace)
+        {
+            self.reject_submission(message.into(), 0.0);
+            return Ok(None);
+        }
+        if let Some(violation) = solution.violations().next() {
+            let reason = Reason {
+                output: format!("{violation}\nThe submission was not compiled."),
+                ..Reason::from(violation)
+            };
+            self.reject_submission(reason, self.options.broken);
+            return Ok(None);
+        }
+        Ok(Some(solution))
+    }
+
+    /// Prints and records why no test can run. Each test earns `credit_percent` of its points.
+    fn reject_submission(&self, reason: Reason, credit_percent: f64) {
+        print_line(&quote_output(&reason.output));
+        let mut scoreboard = self.scoreboard.lock();
+        scoreboard.build_failure_credit = credit_percent / 100.0;
+        scoreboard.result.build = Some(reason);
+        if self.options.hunt_duration().is_some() {
+            scoreboard.result.hunt = Some(HuntResult::skipped("the submission was not built"));
+        }
+    }
+
+    /// Builds the lab's own crates and then `solution`. The inner error is the submission's fault.
+    fn build_solution(&self, solution: &Solution) -> Result<Result<SubmissionBinaries, Reason>> {
+        let builder = Builder::new(&self.options, &self.work_dir)?;
+        print_line("building the lab's own crates");
+        builder.build_lab_crates(self.time_left())?;
+        self.restart_default_deadline();
+
+        self.print_stage_heading("building the submission");
+        solution.write_to(&self.work_dir.workspace_dir())?;
+        let result = builder.build_submission(self.time_left());
+        self.restart_default_deadline();
+        result
+    }
+
+    /// Restarts the countdown, so that a slow build takes no time away from the tests. An explicit
+    /// `--deadline` is never extended.
+    fn restart_default_deadline(&self) {
+        if self.options.explicit_deadline().is_none() {
+            *self.deadline.lock() = Instant::now() + self.options.deadline();
+        }
+    }
+
+    /// Hunts for the `requested` time, or for the time that is left, and prints the result.
+    fn run_hunt(&self, runner: &TestRunner<'_>, requested: Duration) -> Result<HuntResult> {
+        let time_left = self.time_left();
+        if time_left < MIN_USEFUL_TIME {
+            return Ok(HuntResult::skipped(OUT_OF_TIME_MESSAGE));
+        }
+        let part = self.options.part;
+        let first_seed = self.options.first_seed;
+        self.print_stage_heading(&format!(
+            "hunting for bugs with --hunt {} --first-seed {first_seed}",
+            requested.as_secs()
+        ));
+        print_text("hunt ... ");
+        let search =
+            hunt_stage::plan_search(requested, time_left, first_seed, part_uses_snapshots(part));
+        let run_trial = |trial: &_, timeout| runner.run_hunt_trial(trial, timeout);
+        let search_result = hunt_stage::run_search(&run_trial, &search)?;
+
+        let summary = hunt_stage::summarize_search(&search_result, requested);
+        let mut bug = None;
+        if let Some(failure) = &search_result.failure {
+            print_line(&format!("FAILED: {summary}"));
+            print_text(&quote_output(&failure.message));
+            print_text(&reproduce::hunt_failure_instructions(part, failure));
+            bug = Some(Reason::from_test_message(&failure.message));
+        } else {
+            print_line(&summary);
+        }
+        if let Some(warning) = &search_result.warning {
+            print_text(&quote_output(&format!("warning: {warning}")));
+        }
+        Ok(HuntResult {
+            summary,
+            seconds: Some(search_result.took.as_secs_f64()),
+            bug,
+            taken: 0.0,
+        })
+    }
+
+    /// Prints `heading`, followed by the time since the grader started.
+    fn print_stage_heading(&self, heading: &str) {
+        let seconds = self.started.elapsed().as_secs_f64();
+        print_line(&format!("{heading} ({seconds:.0} s elapsed)"));
+    }
+
+    /// Returns the time that remains for building and testing.
+    fn time_left(&self) -> Duration {
+        self.time_until_deadline(CLEANUP_RESERVE)
+    }
+
+    /// Returns the time until `margin` before the deadline, or zero if that point has passed.
+    fn time_until_deadline(&self, margin: Duration) -> Duration {
+        let deadline = *self.deadline.lock();
+        deadline.saturating_duration_since(Instant::now() + margin)
+    }
+
+    /// Sleeps until just before the deadline, then ends the job. This is the watchdog thread.
+    fn enforce_deadline(&self) {
+        loop {
+            // The deadline may have been extended during the last sleep.
+            let remaining = self.time_until_deadline(WATCHDOG_MARGIN);
+            if remaining.is_zero() {
+                self.report_and_exit();
+            }
+            thread::sleep(remaining);
+        }
+    }
+
+    /// Prints the scores and exits the process. If any test is still undecided, exits with an error
+    /// instead.
+    fn report_and_exit(&self) -> ! {
+        let _exit_lock = stdout().lock();
+        // Copy the results before killing anything, so that a killed test does not count as failed.
+        let scoreboard = self.scoreboard.lock().clone();
+        if let Some(test) = scoreboard.first_undecided_test() {
+            self.exit_without_score(&anyhow!(
+                "time ran out before {test:?} had a result. Regrade on a less busy machine, or use \
+                 a longer --deadline."
+            ));
+        }
+        reaper::kill_descendants();
+        self.work_dir.remove_if_temporary();
+
+        let result = scoreboard.into_result(self.options.hunt_points);
+        if let Some(path) = &self.gradescope_file
+            && let Err(error) = gradescope::write_results_file(path, &result, &self.options)
+        {
+            print_line(&format!("cannot write {}: {error}", path.display()));
+        }
+        print_line(&format!("\n{}", table::format_score_table(&result)));
+        // The JSON is for Autolab and for scripts, which never read from a terminal.
+        if !stdout().is_terminal() {
+            print_line(&result.to_autolab_json());
+        }
+        std::process::exit(0);
+    }
+
+    /// Cleans up, prints `error` and exits the process with a failure code.
+    ///
+    /// `grade folder` shows the last line of the output as the reason for the missing score, so
+    /// errors should fit on one line.
+    fn exit_without_score(&self, error: &anyhow::Error) -> ! {
+        let _exit_lock = stdout().lock();
+        reaper::kill_descendants();
+        self.work_dir.remove_if_temporary();
+        eprintln!("the grader failed, not the submission: {error:#}");
+        std::process::exit(1);
+    }
+}
+
+/// Returns the scoreboard for a job in which nothing has run yet.
+fn initial_scoreboard(
+    options: &Options,
+    tests: &[(&'static GradedTest, f64)],
+    plan: &[PlannedRun],
+) -> Scoreboard {
+    let required_passes = options.required_passes();
+    let extra_tests = options.part.extra_tests();
+    let mut progress = Vec::new();
+    for (index, &(test, max_points)) in tests.iter().enumerate() {
+        let is_extra = extra_tests.iter().any(|extra| std::ptr::eq(extra, test));
+        let confirming_run = plan
+            .iter()
+            .find(|run| run.test_index == index && run.purpose == RunPurpose::Confirming);
+        progress.push(TestProgress {
+            is_gate: is_extra && options.extra == Some(ExtraTestPolicy::Gate),
+            required_passes,
+            allowed_failures: usize::from(options.runs) - required_passes,
+            confirming_seeds_planned: confirming_run.map_or(0, |run| run.seeds),
+            ..TestProgress::new(test, max_points)
+        });
+    }
+    // This placeholder is reported if the deadline arrives before the hunt has finished.
+    let hunt = options
+        .hunt_duration()
+        .map(|_| HuntResult::skipped(OUT_OF_TIME_MESSAGE));
+    Scoreboard {
+        tests: progress,
+        build_failure_credit: 0.0,
+        result: GradingResult {
+            files: options.part.lab().describe_files().to_string(),
+            hunt,
+            ..GradingResult::default()
+        },
+    }
+}

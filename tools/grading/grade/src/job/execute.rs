@@ -1,0 +1,335 @@
+//! Executes the planned test runs in order, and prints the result of each.
+
+use super::{GradingJob, MIN_USEFUL_TIME};
+use crate::console::{print_line, print_text};
+use crate::cpu_contention::ContentionMonitor;
+use crate::options::Clock;
+use crate::plan::{Inconclusive, NextAction, PlannedRun, RunPurpose, RunResult, next_action};
+use crate::report::reproduce;
+use crate::results::{PassedRun, Reason};
+use crate::runner::{TestOutput, TestRunner, describe_environment_cause};
+use crate::sanitize::quote_output;
+use crate::time_budget;
+use anyhow::{Context, Result};
+use harness::{CAN_SIMULATE, TestFailure};
+use lab::GradedTest;
+use std::collections::VecDeque;
+use std::time::{Duration, Instant};
+
+impl GradingJob {
+    /// Executes the plan and records the results in the scoreboard.
+    ///
+    /// `build_contention` describes any CPU contention during the build. If there was some, the
+    /// tests are simulated, because real time would be unreliable.
+    pub(super) fn run_tests(
+        &self,
+        runner: &TestRunner<'_>,
+        build_contention: Option<String>,
+    ) -> Result<()> {
+        let mut queue = VecDeque::from(self.plan.clone());
+        if self.options.time == Clock::Real && CAN_SIMULATE {
+            let obstacle = build_contention
+                .or_else(|| runner.describe_low_thread_limit())
+                .or_else(|| self.describe_time_shortage(&queue));
+            if let Some(obstacle) = obstacle {
+                print_line(&format!(
+                    "simulating the tests with --time simulated --first-seed {}, because \
+                     {obstacle}",
+                    self.options.first_seed
+                ));
+                self.switch_queue_to_simulation(&mut queue);
+            }
+        }
+
+        let mut current_heading = String::new();
+        while let Some(run) = queue.pop_front() {
+            if !self.is_run_needed(&run) {
+                continue;
+            }
+            let heading = self.heading_for(&run);
+            if heading != current_heading {
+                self.print_stage_heading(&heading);
+                current_heading = heading;
+            }
+            let test = self.test_for(&run);
+            let budget = self.time_budget_for(&run, &queue);
+            let result = self.execute_run(runner, &run, test, budget)?;
+            let action = next_action(&run, test, result)
+                .with_context(|| format!("{:?} has no result", test.problem))?;
+            match action {
+                NextAction::Record(result) => {
+                    self.scoreboard.lock().tests[run.test_index].record_run(&run, result);
+                }
+                NextAction::KeepPass { seeds_passed } => {
+                    let progress = &mut self.scoreboard.lock().tests[run.test_index];
+                    progress.confirming_seeds_done = seeds_passed;
+                }
+                NextAction::Rerun(replacement) => {
+                    // Later tests would probably have the same problem, so switch their clock too.
+                    if replacement.is_real_time() {
+                        self.switch_slow_tests_to_real_time(&mut queue, test);
+                    } else {
+                        self.switch_queue_to_simulation(&mut queue);
+                    }
+                    queue.push_front(replacement);
+                }
+            }
+        }
+        Ok(())
+    }
+
+    fn test_for(&self, run: &PlannedRun) -> &'static GradedTest {
+        self.scoreboard.lock().tests[run.test_index].test
+    }
+
+    fn is_run_needed(&self, run: &PlannedRun) -> bool {
+        self.scoreboard.lock().tests[run.test_index].needs_run(run)
+    }
+
+    fn reserved_time_for(&self, run: &PlannedRun) -> Duration {
+        run.reserved_time(self.test_for(run))
+    }
+
+    /// Turns every deciding run in `queue` into a simulated run.
+    fn switch_queue_to_simulation(&self, queue: &mut VecDeque<PlannedRun>) {
+        for run in queue {
+            run.switch_to_simulation(self.test_for(run));
+        }
+    }
+
+    /// Switches the deciding runs in `queue` to real time if their tests are at least as slow to
+    /// simulate as `slow_test`, which has just timed out.
+    fn switch_slow_tests_to_real_time(
+        &self,
+        queue: &mut VecDeque<PlannedRun>,
+        slow_test: &GradedTest,
+    ) {
+        for run in queue {
+            let is_at_least_as_slow = self.test_for(run).is_long || !slow_test.is_long;
+            if run.purpose == RunPurpose::Deciding && !run.is_real_time() && is_at_least_as_slow {
+                run.seeds = 0;
+                run.purpose = RunPurpose::Replacing(Inconclusive::SlowSeed { seeds_passed: 0 });
+            }
+        }
+    }
+
+    /// If the real-time runs in `queue` may not fit in the time left, returns a phrase that says
+    /// so.
+    fn describe_time_shortage(&self, queue: &VecDeque<PlannedRun>) -> Option<String> {
+        let needed: Duration = queue
+            .iter()
+            .filter(|run| run.is_real_time() && self.is_run_needed(run))
+            .map(|run| self.reserved_time_for(run))
+            .sum();
+        let time_left = self.time_left();
+        (needed > time_left).then(|| {
+            format!(
+                "they may need {} s in real time and only {} s remain",
+                needed.as_secs(),
+                time_left.as_secs()
+            )
+        })
+    }
+
+    /// Returns the heading for the stage that `run` belongs to. It includes the options that repeat
+    /// a simulated stage.
+    fn heading_for(&self, run: &PlannedRun) -> String {
+        let start = match (&run.purpose, self.options.time) {
+            (RunPurpose::Confirming, _) => "confirming the passes in simulation with",
+            (_, Clock::Simulated) => "simulating the tests with --time simulated",
+            (_, Clock::Real) => return "running the tests".to_string(),
+        };
+        format!(
+            "{start} --seeds {} --long-seeds {} --first-seed {}",
+            self.options.seeds(),
+            self.options.long_seeds(),
+            self.options.first_seed
+        )
+    }
+
+    /// Returns how long `run` may take without starving `later_runs` or the hunt.
+    fn time_budget_for(&self, run: &PlannedRun, later_runs: &VecDeque<PlannedRun>) -> Duration {
+        let mut deciding_reserve = Duration::ZERO;
+        let mut confirming_reserve = Duration::ZERO;
+        for later in later_runs {
+            if later.purpose == RunPurpose::Confirming {
+                confirming_reserve += self.reserved_time_for(later);
+            } else if self.is_run_needed(later) {
+                deciding_reserve += self.reserved_time_for(later);
+            }
+        }
+        let hunt_reserve = time_budget::hunt_reserve(self.options.hunt_duration());
+        // Deciding runs take priority over confirming runs, which take priority over the hunt.
+        let (required_reserve, optional_reserve) = if run.purpose == RunPurpose::Confirming {
+            (confirming_reserve, hunt_reserve)
+        } else {
+            (deciding_reserve, confirming_reserve + hunt_reserve)
+        };
+        let available = time_budget::time_for_next_run(
+            self.time_left(),
+            self.reserved_time_for(run),
+            required_reserve,
+            optional_reserve,
+        );
+        available.min(time_budget::max_run_time(self.test_for(run)))
+    }
+
+    /// Executes one entry of the plan, and prints its progress and its result.
+    fn execute_run(
+        &self,
+        runner: &TestRunner<'_>,
+        run: &PlannedRun,
+        test: &GradedTest,
+        budget: Duration,
+    ) -> Result<RunResult> {
+        let name = test.problem;
+        let label = match &run.purpose {
+            RunPurpose::Replacing(Inconclusive::Disturbed { cause, .. }) => {
+                format!("retrying in simulation, because {cause}")
+            }
+            _ if !run.is_real_time() => format!("{name}, simulated"),
+            RunPurpose::Replacing(_) => format!("{name}, in real time instead"),
+            _ => name.to_string(),
+        };
+        print_text(&format!("{label} ... "));
+        if run.is_real_time() {
+            run_in_real_time(runner, test, budget)
+        } else {
+            self.simulate_seeds(runner, run, test, budget)
+        }
+    }
+
+    /// Simulates the seeds of `run` until one fails, all have passed, or `budget` is used up.
+    fn simulate_seeds(
+        &self,
+        runner: &TestRunner<'_>,
+        run: &PlannedRun,
+        test: &GradedTest,
+        budget: Duration,
+    ) -> Result<RunResult> {
+        let started = Instant::now();
+        let mut combined = PassedRun::default();
+        for seeds_passed in 0..run.seeds {
+            let seed = run.first_seed.wrapping_add(seeds_passed.into());
+            let budget_left = budget.saturating_sub(started.elapsed());
+            if budget_left < MIN_USEFUL_TIME {
+                let planned = run.seeds;
+                print_line(&format!(
+                    "time ran out after {seeds_passed} of {planned} seeds"
+                ));
+                return Ok(RunResult::Inconclusive(Inconclusive::OutOfTime {
+                    seeds_passed,
+                }));
+            }
+            // A seed that starts late may overrun the budget, so it has a fair chance to finish.
+            let available = budget_left.max(budget / 2).min(self.time_left());
+            let timeout = time_budget::seed_timeout(test, available);
+            let TestOutput { result, output } =
+                runner.run_test(test.function, timeout, Some(seed))?;
+            match result {
+                Ok(pass) => {
+                    print_notes(&pass);
+                    combined.stats = pass.stats;
+                    combined.notes.extend(pass.notes);
+                }
+                Err(TestFailure::Hung(_)) => {
+                    let seconds = started.elapsed().as_secs();
+                    print_line(&format!("seed {seed} had not finished after {seconds} s"));
+                    return Ok(RunResult::Inconclusive(Inconclusive::SlowSeed {
+                        seeds_passed,
+                    }));
+                }
+                Err(failure) => return Ok(self.report_failed_seed(test, seed, &failure, &output)),
+            }
+        }
+        let seconds = started.elapsed().as_secs_f64();
+        print_line(&format!("passed in {seconds:.1} s of real time"));
+        Ok(RunResult::Passed(combined))
+    }
+
+    /// Prints the failure of a simulated seed, and returns the result that it implies for the run.
+    fn report_failed_seed(
+        &self,
+        test: &GradedTest,
+        seed: u64,
+        failure: &TestFailure,
+        output: &str,
+    ) -> RunResult {
+        print_line(&format!("FAILED with seed {seed}"));
+        let mut reason = reason_with_output(failure, output);
+        print_text(&quote_output(&reason.output));
+        if let Some(cause) = describe_environment_cause(failure) {
+            return RunResult::Inconclusive(Inconclusive::Disturbed {
+                failure: reason,
+                cause,
+            });
+        }
+        let lab = self.options.part.lab();
+        print_text(&reproduce::failed_seed_instructions(
+            lab,
+            test.function,
+            seed,
+        ));
+        // The class report skips this prefix when it groups similar failures.
+        reason.text = format!("simulated with seed {seed}: {}", reason.text);
+        RunResult::Failed(reason)
+    }
+}
+
+/// Runs `test` once in real time. A failure is inconclusive if the machine may have caused it.
+fn run_in_real_time(
+    runner: &TestRunner<'_>,
+    test: &GradedTest,
+    timeout: Duration,
+) -> Result<RunResult> {
+    // With so little time, even a correct solution could fail.
+    if timeout.as_secs_f64() < test.seconds {
+        print_line("skipped, because there is not enough time");
+        return Ok(RunResult::Inconclusive(Inconclusive::OutOfTime {
+            seeds_passed: 0,
+        }));
+    }
+    let monitor = ContentionMonitor::start();
+    let TestOutput { result, output } = runner.run_test(test.function, timeout, None)?;
+    let failure = match result {
+        Ok(pass) => {
+            let seconds = pass.stats.map_or(0.0, |stats| stats.seconds);
+            print_line(&format!("passed in {seconds:.1} s"));
+            print_notes(&pass);
+            return Ok(RunResult::Passed(pass));
+        }
+        Err(failure) => failure,
+    };
+    let machine_problem =
+        describe_environment_cause(&failure).or_else(|| monitor.describe_contention());
+    let reason = reason_with_output(&failure, &output);
+    print_line("FAILED");
+    print_text(&quote_output(&reason.output));
+    Ok(match machine_problem {
+        Some(cause) => RunResult::Inconclusive(Inconclusive::Disturbed {
+            failure: reason,
+            cause,
+        }),
+        None => RunResult::Failed(reason),
+    })
+}
+
+/// Returns the reason for `failure`, with the test's output in front of the full failure message.
+fn reason_with_output(failure: &TestFailure, test_output: &str) -> Reason {
+    let message = failure.to_string();
+    let mut output = format!("{test_output}\n");
+    // The harness may have printed the message already.
+    if !test_output.contains(message.trim()) {
+        output += &message;
+    }
+    Reason {
+        output,
+        ..Reason::from(failure)
+    }
+}
+
+fn print_notes(pass: &PassedRun) {
+    for note in &pass.notes {
+        print_text(&quote_output(&format!("note: {}", note.output)));
+    }
+}

@@ -1,0 +1,62 @@
+//! Kills the processes that a test or a build leaves behind.
+//!
+//! Killing a test's process group would miss any process that has left the group. On Linux, the
+//! grader therefore becomes a subreaper, so every process that a test starts remains a descendant
+//! of the grader. The user's other processes are not descendants and are never killed. On other
+//! systems, the grader cannot find its descendants.
+
+use crate::procfs::ProcessStat;
+use rustix::process::{Pid, Signal, WaitOptions, getpid, kill_process, wait};
+use std::time::{Duration, Instant};
+
+/// How long to keep trying to kill descendants. An unkillable process must not block the result.
+const KILL_TIMEOUT: Duration = Duration::from_secs(10);
+
+const KILL_RETRY_DELAY: Duration = Duration::from_millis(2);
+
+/// Makes the kernel reparent this process's orphaned descendants to it.
+pub fn become_subreaper() {
+    // If this fails, only processes that have left their process group can escape.
+    #[cfg(target_os = "linux")]
+    let _ = rustix::process::set_child_subreaper(Some(getpid()));
+}
+
+/// Makes the kernel send `SIGTERM` to this process when its parent exits for any reason.
+pub fn terminate_with_parent() {
+    // If this fails, Ctrl-C still stops both processes.
+    #[cfg(target_os = "linux")]
+    let _ = rustix::process::set_parent_process_death_signal(Some(Signal::TERM));
+}
+
+/// Kills and reaps every descendant of this process. No other thread may be waiting for a child.
+pub fn kill_descendants() {
+    let deadline = Instant::now() + KILL_TIMEOUT;
+    loop {
+        let descendants = find_descendants();
+        // Stop all of them first, because a stopped process cannot fork.
+        for signal in [Signal::STOP, Signal::KILL] {
+            for pid in &descendants {
+                let _ = kill_process(*pid, signal);
+            }
+        }
+        while let Ok(Some(_)) = wait(WaitOptions::NOHANG) {}
+        if descendants.is_empty() || Instant::now() > deadline {
+            return;
+        }
+        std::thread::sleep(KILL_RETRY_DELAY);
+    }
+}
+
+/// Returns all descendants of this process, in breadth-first order.
+fn find_descendants() -> Vec<Pid> {
+    let mut unvisited: Vec<ProcessStat> = ProcessStat::read_all().collect();
+    let mut tree = vec![getpid().as_raw_nonzero().get()];
+    let mut next = 0;
+    while let Some(&parent) = tree.get(next) {
+        let children = unvisited.extract_if(.., |process| process.parent_pid == parent);
+        tree.extend(children.map(|child| child.pid));
+        next += 1;
+    }
+    // The first entry is this process.
+    tree.into_iter().skip(1).filter_map(Pid::from_raw).collect()
+}

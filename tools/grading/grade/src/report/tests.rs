@@ -1,0 +1,345 @@
+//! Tests that go from a scoreboard to each output format.
+
+use super::gradescope::format_results_json;
+use super::reproduce::{failed_seed_instructions, hunt_failure_instructions};
+use super::table::format_score_table;
+use crate::hunt_stage::summarize_search;
+use crate::results::{GradingResult, HuntResult, PassedRun, Reason};
+use crate::scoring::{Scoreboard, TestProgress};
+use harness::PassedLine;
+use hunt::{Failure, Found, Trial};
+use lab::{Lab, Part};
+use serde_json::{Value, json};
+use std::time::Duration;
+
+const HUNT_PENALTY_POINTS: f64 = 2.0;
+
+/// Returns a scoreboard with a passed test worth 5 points and a failed test worth 2.5.
+fn sample_scoreboard() -> Scoreboard {
+    let stats = PassedLine {
+        seconds: 15.1,
+        servers: 5,
+        rpcs: 4653,
+        rpc_width: 5,
+        operations: 126,
+    };
+    let mut passed = TestProgress::new(&Part::Lab3A.tests()[0], 5.0);
+    passed.runs.push(Ok(PassedRun {
+        stats: Some(stats),
+        notes: Vec::new(),
+    }));
+    let mut failed = TestProgress::new(&Part::Lab3A.tests()[9], 2.5);
+    failed.runs.push(Err("it: \"hung\"\x1b[2J\nmore".into()));
+    Scoreboard {
+        tests: vec![passed, failed],
+        build_failure_credit: 0.5,
+        result: GradingResult {
+            files: "the four files".to_string(),
+            ..GradingResult::default()
+        },
+    }
+}
+
+fn sample_result() -> GradingResult {
+    sample_scoreboard().into_result(HUNT_PENALTY_POINTS)
+}
+
+fn build_failure_result() -> GradingResult {
+    let mut scoreboard = sample_scoreboard();
+    for test in &mut scoreboard.tests {
+        test.runs.clear();
+    }
+    scoreboard.result.build = Some("no\nwhy".into());
+    assert_eq!(scoreboard.first_undecided_test(), None);
+    scoreboard.into_result(HUNT_PENALTY_POINTS)
+}
+
+/// Returns the sample scoreboard with a hunt that was meant to take 20 s and took `seconds`.
+fn scoreboard_with_hunt(trials: u64, seconds: u64, failure: Option<Failure>) -> Scoreboard {
+    let search_result = Found {
+        runs: trials,
+        took: Duration::from_secs(seconds),
+        warning: None,
+        failure,
+    };
+    let mut scoreboard = sample_scoreboard();
+    scoreboard.result.hunt = Some(HuntResult {
+        summary: summarize_search(&search_result, Duration::from_secs(20)),
+        seconds: Some(seconds as f64),
+        bug: search_result.failure.map(|failure| failure.message.into()),
+        taken: 0.0,
+    });
+    scoreboard
+}
+
+fn sample_hunt_failure() -> Failure {
+    let trial = |seed, scenario: &str| Trial {
+        seed,
+        scenario: scenario.parse().unwrap(),
+    };
+    Failure {
+        first: trial(3, "5 servers, 2 clients: loss, crash"),
+        smallest: trial(4, "3 servers, 1 client: crash"),
+        message: "Election Safety: two leaders\nterm 5".to_string(),
+    }
+}
+
+fn undecided_gate_test() -> TestProgress {
+    TestProgress {
+        is_gate: true,
+        ..TestProgress::new(&Part::Lab3A.extra_tests()[0], 0.0)
+    }
+}
+
+fn autolab_scores_line(result: &GradingResult) -> String {
+    result.to_autolab_json().lines().last().unwrap().to_string()
+}
+
+fn autolab_feedback(result: &GradingResult) -> Value {
+    serde_json::from_str(result.to_autolab_json().lines().next().unwrap()).unwrap()
+}
+
+fn gradescope_results(result: &GradingResult, scale: f64) -> Value {
+    serde_json::from_str(&format_results_json(result, scale)).unwrap()
+}
+
+#[test]
+fn autolab_can_parse_the_scores_line() {
+    let line = autolab_scores_line(&sample_result());
+    assert_eq!(
+        line,
+        r#"{"scores":{"01 one client":5,"10 restarts one client":0}}"#
+    );
+    // Autolab adds quotes around any word that precedes a colon, which would corrupt the JSON.
+    for (colon, _) in line.match_indices(':') {
+        assert!(line[..colon].ends_with('"'), "{line}");
+    }
+}
+
+#[test]
+fn a_build_failure_earns_the_configured_credit() {
+    assert_eq!(
+        autolab_scores_line(&build_failure_result()),
+        r#"{"scores":{"01 one client":2.5,"10 restarts one client":1.25}}"#
+    );
+}
+
+#[test]
+fn autolab_feedback_has_stages_and_hints() {
+    let feedback = autolab_feedback(&sample_result());
+    for stage in feedback["stages"].as_array().unwrap() {
+        assert!(feedback[stage.as_str().unwrap()].is_object(), "{stage}");
+    }
+    assert_eq!(feedback["Build"]["the four files"]["passed"], true);
+    assert_eq!(feedback["Tests"]["01 one client"]["passed"], true);
+    assert_eq!(
+        feedback["Tests"]["10 restarts one client"]["hint"],
+        "it: \"hung\"\u{fffd}[2J"
+    );
+
+    let feedback = autolab_feedback(&build_failure_result());
+    assert_eq!(feedback["Build"]["the four files"]["hint"], "no");
+    assert_eq!(
+        feedback["Tests"]["10 restarts one client"],
+        json!({ "passed": false })
+    );
+}
+
+#[test]
+fn a_gate_test_has_no_score_and_zeroes_the_total_if_it_fails() {
+    let failure_ending = "\nThe score is zero because the extra test \
+                          \"x1 append outlives its leader\" failed.\n0 of 7.5 points\n";
+    for (gate_result, first_score, table_ending) in [
+        (Ok(PassedRun::default()), 5, "\n5 of 7.5 points\n"),
+        (Err("it hung".into()), 0, failure_ending),
+    ] {
+        let mut scoreboard = sample_scoreboard();
+        assert_eq!(scoreboard.first_undecided_test(), None);
+        scoreboard.tests.push(undecided_gate_test());
+        assert_eq!(
+            scoreboard.first_undecided_test(),
+            Some("x1 append outlives its leader")
+        );
+
+        scoreboard.tests[2].runs.push(gate_result);
+        let result = scoreboard.into_result(HUNT_PENALTY_POINTS);
+        let scores = json!({ "01 one client": first_score, "10 restarts one client": 0 });
+        assert_eq!(
+            autolab_scores_line(&result),
+            json!({ "scores": scores }).to_string()
+        );
+        let table = format_score_table(&result);
+        assert!(table.contains(" gate\n"), "{table}");
+        assert!(table.ends_with(table_ending), "{table}");
+    }
+}
+
+#[test]
+fn gradescope_shows_the_output_of_failed_tests() {
+    let mut scoreboard = sample_scoreboard();
+    scoreboard.tests[1].runs = vec![Err(Reason {
+        output: "Test: one (3A) ...\nit: \"hung\"\x1b[2J".to_string(),
+        ..Reason::default()
+    })];
+    let results = gradescope_results(&scoreboard.into_result(HUNT_PENALTY_POINTS), 1.0);
+    assert_eq!(results["score"], 5);
+    let passed = &results["tests"][0];
+    assert_eq!(passed["score"], 5);
+    assert_eq!(passed["output"], "");
+    let failed = &results["tests"][1];
+    assert_eq!(failed["max_score"], 2.5);
+    assert_eq!(failed["status"], "failed");
+    assert_eq!(
+        failed["output"],
+        "Test: one (3A) ...\nit: \"hung\"\u{fffd}[2J"
+    );
+}
+
+#[test]
+fn gradescope_points_are_scaled_and_rounded() {
+    let results = gradescope_results(&sample_result(), 100.0 / 45.0);
+    assert_eq!(results["score"], 11.11);
+    assert_eq!(results["tests"][0]["max_score"], 11.11);
+}
+
+#[test]
+fn gradescope_shows_a_build_failure_once_as_plain_text() {
+    let results = gradescope_results(&build_failure_result(), 1.0);
+    assert_eq!(results["output"], "    | no\n    | why\n");
+    assert_eq!(results["output_format"], "text");
+    assert_eq!(results["tests"][1]["output"], "");
+}
+
+#[test]
+fn every_format_shows_a_bug_from_the_hunt_and_its_penalty() {
+    let scoreboard = scoreboard_with_hunt(7, 2, Some(sample_hunt_failure()));
+    let result = scoreboard.clone().into_result(HUNT_PENALTY_POINTS);
+    let expected_table = "\
+test                              result seconds     RPCs operations points
+01 one client                     pass      15.1     4653        126      5
+10 restarts one client            FAIL                                    0
+    it: \"hung\"\u{fffd}[2J
+hunt                              FAIL       2.0                         -2
+    trial 8 failed after 2.0 s
+    Election Safety: two leaders
+3 of 7.5 points
+The hunt found a bug, so 2 points were deducted from the last tests that earned any.
+";
+    assert_eq!(format_score_table(&result), expected_table);
+    assert_eq!(
+        autolab_scores_line(&result),
+        r#"{"scores":{"01 one client":3,"10 restarts one client":0}}"#
+    );
+    let feedback = autolab_feedback(&result);
+    assert_eq!(feedback["stages"], json!(["Build", "Tests", "Hunt"]));
+    assert_eq!(
+        feedback["Hunt"]["hunt"],
+        json!({ "passed": false, "hint": "Election Safety: two leaders" })
+    );
+    let results = gradescope_results(&result, 1.0);
+    assert_eq!(results["tests"][2]["status"], "failed");
+
+    let without_penalty = format_score_table(&scoreboard.into_result(0.0));
+    assert!(without_penalty.ends_with("two leaders\n5 of 7.5 points\n"));
+}
+
+#[test]
+fn the_table_counts_the_passes_of_a_repeated_test() {
+    for (required_passes, expected_status) in [(1, "pass 1/2"), (2, "FAIL 1/2")] {
+        let mut scoreboard = sample_scoreboard();
+        scoreboard.tests[0].runs.push(Err("it hung".into()));
+        scoreboard.tests[0].required_passes = required_passes;
+        let table = format_score_table(&scoreboard.into_result(HUNT_PENALTY_POINTS));
+        assert!(table.contains(expected_status), "{table}");
+    }
+}
+
+#[test]
+fn the_table_does_not_repeat_a_build_failure() {
+    let table = format_score_table(&build_failure_result());
+    assert!(table.contains(" -  "), "{table}");
+    assert!(!table.contains("why"), "{table}");
+}
+
+#[test]
+fn autolab_output_can_be_parsed_back() {
+    let reason = Reason {
+        rule: Some("A server votes once in a term.".to_string()),
+        ..Reason::needing_review("it hung\nWhy: it voted twice")
+    };
+    let mut scoreboard = scoreboard_with_hunt(7, 2, Some(sample_hunt_failure()));
+    scoreboard.tests[1].runs = vec![Err(reason.clone())];
+    scoreboard.tests.push(undecided_gate_test());
+    let json = scoreboard
+        .into_result(HUNT_PENALTY_POINTS)
+        .to_autolab_json();
+
+    let parsed = GradingResult::parse(&format!("other output\n{json}\n")).unwrap();
+    let scores: Vec<_> = parsed.tests.iter().map(|test| test.score).collect();
+    assert_eq!(scores, [Some(3.0), Some(0.0), None]);
+    let passes: Vec<_> = parsed.tests.iter().map(|test| test.has_passed).collect();
+    assert_eq!(passes, [true, false, false]);
+    let expected_reason = Reason {
+        text: reason.single_line_text(),
+        output: String::new(),
+        ..reason
+    };
+    assert_eq!(parsed.tests[1].reason, Some(expected_reason));
+}
+
+#[test]
+fn a_clean_or_skipped_hunt_costs_no_points() {
+    let mut skipped = sample_scoreboard();
+    skipped.result.hunt = Some(HuntResult::skipped("time ran out"));
+    for (scoreboard, summary, stage_count) in [
+        (
+            scoreboard_with_hunt(90, 20, None),
+            "no failures in 90 trials (20.0 s)\n",
+            3,
+        ),
+        (
+            scoreboard_with_hunt(90, 5, None),
+            "(5.0 s); there was no time for the full 20 s\n",
+            3,
+        ),
+        (skipped, "the hunt was skipped: time ran out\n", 2),
+    ] {
+        let result = scoreboard.into_result(HUNT_PENALTY_POINTS);
+        let table = format_score_table(&result);
+        assert!(table.contains(summary), "{table}");
+        assert!(table.ends_with("5 of 7.5 points\n"), "{table}");
+        let feedback = autolab_feedback(&result);
+        assert_eq!(feedback["stages"].as_array().unwrap().len(), stage_count);
+    }
+}
+
+/// Asserts that every line of `text` is indented, and that one of them is `expected`.
+#[track_caller]
+fn assert_has_indented_line(text: &str, expected: &str) {
+    assert!(text.lines().all(|line| line.starts_with("    ")), "{text}");
+    assert!(
+        text.lines().any(|line| line.trim() == expected),
+        "no {expected:?} in:\n{text}"
+    );
+}
+
+#[test]
+fn a_failed_seed_comes_with_its_replay_command() {
+    assert_has_indented_line(
+        &failed_seed_instructions(Lab::Three, "test_basic_3a", 17),
+        "LAB_SIM=1 LAB_SEED=17 cargo test -p kvraft --test test_test -- --exact test_basic_3a",
+    );
+}
+
+#[test]
+fn a_hunt_failure_comes_with_its_scenario_and_replay_commands() {
+    let scenario = "3 servers, 1 client, 1000 ms, uniform: crash";
+    for (part, lab_arg) in [(Part::Lab3A, "LAB=3A"), (Part::Lab2, "LAB=2")] {
+        let text = hunt_failure_instructions(part, &sample_hunt_failure());
+        assert_has_indented_line(&text, scenario);
+        let hunt_command = format!("make hunt {lab_arg} SCENARIO='{scenario}'");
+        assert_has_indented_line(&text, &hunt_command);
+        let replay_command = format!("make hunt {lab_arg} LAB_SEED=4 SCENARIO='{scenario}'");
+        assert_has_indented_line(&text, &replay_command);
+    }
+}

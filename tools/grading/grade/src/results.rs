@@ -1,0 +1,230 @@
+//! The result of grading one submission.
+//!
+//! The score table, Autolab's feedback, Gradescope's results file and the class report are all
+//! rendered from a [`GradingResult`]. Autolab's feedback doubles as the storage format, because
+//! `grade folder` saves each grader's output and parses it again later.
+
+mod autolab_parser;
+mod autolab_writer;
+
+use crate::sanitize::headline;
+use harness::{PassedLine, TestFailure};
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+
+/// The phrase that ends a message when an instructor should review the submission by hand.
+///
+/// The lab's tests use it to request a review, and results that early releases stored have no other
+/// record of the request. It must therefore never change.
+pub const REVIEW_MARKER: &str = "look at how the servers communicate";
+
+/// Everything that the grader found out about one submission.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct GradingResult {
+    /// A description of the submitted files, such as "the four files". It labels the build stage
+    /// in Autolab's feedback.
+    pub files: String,
+    /// Why the submission was rejected or failed to build, or `None` if the tests ran.
+    pub build: Option<Reason>,
+    /// The score for each test, in the order in which the lab lists the tests.
+    pub tests: Vec<TestScore>,
+    /// The result of the hunt, or `None` if no hunt was requested.
+    pub hunt: Option<HuntResult>,
+    /// One sentence for each inefficiency that `--cost` found.
+    pub wastes: Vec<String>,
+}
+
+impl GradingResult {
+    /// Returns the total score, after all deductions.
+    pub fn total_points(&self) -> f64 {
+        self.tests.iter().filter_map(|test| test.score).sum()
+    }
+
+    /// Returns the sum of the points that the tests are worth, including extra credit.
+    pub(crate) fn max_points(&self) -> f64 {
+        self.tests.iter().map(|test| test.worth).sum()
+    }
+
+    /// Returns the result of the hunt, unless the hunt was skipped or not requested.
+    pub(crate) fn completed_hunt(&self) -> Option<&HuntResult> {
+        self.hunt.as_ref().filter(|hunt| hunt.seconds.is_some())
+    }
+}
+
+/// The result and the points for one test.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct TestScore {
+    /// The test's problem name on Autolab, such as "01 one client".
+    pub name: String,
+    /// The maximum points for this test.
+    pub worth: f64,
+    /// The points that the test earned, before deductions.
+    pub earned: f64,
+    /// The points after deductions for a bug that the hunt found or for a failed gate test.
+    /// It is `None` for a gate test (`--extra gate`), which has no points of its own.
+    pub score: Option<f64>,
+    /// Whether the test passed.
+    pub has_passed: bool,
+    /// The total number of runs, followed by the number of runs that passed.
+    pub runs: [usize; 2],
+    /// The duration, RPC count and operation count of the last run that passed.
+    pub figures: Option<PassedLine>,
+    /// Why the test failed, or a note about a test that passed.
+    pub reason: Option<Reason>,
+}
+
+/// The result of the hunt for one submission.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct HuntResult {
+    /// A one-line summary, such as the number of trials that passed.
+    pub summary: String,
+    /// How long the hunt took, or `None` if it was skipped.
+    pub seconds: Option<f64>,
+    /// The bug that the hunt found, if any.
+    pub bug: Option<Reason>,
+    /// The points deducted for the bug.
+    pub taken: f64,
+}
+
+impl HuntResult {
+    /// Returns the result for a hunt that was requested but could not run.
+    pub(crate) fn skipped(cause: &str) -> HuntResult {
+        HuntResult {
+            summary: format!("the hunt was skipped: {}", headline(cause)),
+            ..HuntResult::default()
+        }
+    }
+}
+
+/// The details of one run in which a test passed.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub(crate) struct PassedRun {
+    /// The duration, RPC count and operation count, if the test reported them.
+    pub stats: Option<PassedLine>,
+    /// Warnings that do not affect the score.
+    pub notes: Vec<Reason>,
+}
+
+/// Explains a failure or a suspicious pass.
+///
+/// Only `rule`, `line` and `look` are serialized. The `text` goes in the `hint` or `remark` field
+/// of Autolab's feedback.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Reason {
+    /// A one-line summary. If there is a diagnosis, it follows on a second line.
+    #[serde(skip)]
+    pub text: String,
+    /// The full message, including any output from the test or the compiler.
+    #[serde(skip)]
+    pub output: String,
+    /// The rule that was broken, or the compiler's error message. It is identical for all students
+    /// who make the same mistake, so the class report groups failures by it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub rule: Option<String>,
+    /// The location in the student's code, such as `raft/src/raft.rs:12`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub line: Option<String>,
+    /// The review flag. It is set if the servers do not seem to replicate through RPCs, in which
+    /// case an instructor should read the code.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub look: bool,
+}
+
+impl Reason {
+    /// Returns `text` with its line breaks replaced by spaces.
+    pub fn single_line_text(&self) -> String {
+        self.text.replace('\n', " ")
+    }
+
+    /// Returns a reason that has the review flag set.
+    pub(crate) fn needing_review(message: &str) -> Reason {
+        Reason {
+            look: true,
+            ..Reason::from(message)
+        }
+    }
+
+    /// Decodes a failure message or a warning that a test process sent.
+    ///
+    /// The harness passes these on as plain strings, so a test requests a review by including
+    /// [`REVIEW_MARKER`]. The rest of the grader uses only the flag.
+    pub(crate) fn from_test_message(message: &str) -> Reason {
+        if message.contains(REVIEW_MARKER) {
+            Reason::needing_review(message)
+        } else {
+            Reason::from(message)
+        }
+    }
+}
+
+/// Uses the start of the message as the summary, and keeps the whole message as the output.
+impl From<&str> for Reason {
+    fn from(message: &str) -> Reason {
+        Reason {
+            text: headline(message),
+            output: message.to_string(),
+            ..Reason::default()
+        }
+    }
+}
+
+impl From<String> for Reason {
+    fn from(message: String) -> Reason {
+        Reason::from(message.as_str())
+    }
+}
+
+impl From<rules::Violation> for Reason {
+    fn from(violation: rules::Violation) -> Reason {
+        Reason {
+            rule: Some(violation.rule()),
+            line: violation.source_location(),
+            ..Reason::from(violation.to_string())
+        }
+    }
+}
+
+impl From<&TestFailure> for Reason {
+    fn from(failure: &TestFailure) -> Reason {
+        let rule = match failure {
+            TestFailure::Failed {
+                mistake: Some(mistake),
+                ..
+            } => Some(mistake.rule.clone()),
+            _ => None,
+        };
+        Reason {
+            rule,
+            ..Reason::from_test_message(&failure.to_string())
+        }
+    }
+}
+
+/// Rounds to six decimal places, which removes the floating-point error from sums of points.
+pub(crate) fn round_points(points: f64) -> f64 {
+    (points * 1e6).round() / 1e6
+}
+
+/// Converts points to a JSON number that prints without a decimal point if it is an integer.
+pub(crate) fn points_to_json(points: f64) -> Value {
+    let points = round_points(points);
+    if points.fract() == 0.0 {
+        json!(points as i64)
+    } else {
+        json!(points)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_messages_from_tests_can_request_a_review() {
+        let message = format!("server 2 sent no RPCs: {REVIEW_MARKER}");
+        assert!(Reason::from_test_message(&message).look);
+        assert!(!Reason::from_test_message("server 2 is slow").look);
+        assert!(!Reason::from(message).look);
+    }
+}

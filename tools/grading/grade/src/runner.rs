@@ -1,0 +1,301 @@
+//! Runs a binary that was built from the submission, one test at a time, in the sandbox.
+
+use crate::options::Options;
+use crate::procfs;
+use crate::reaper;
+use crate::results::{PassedRun, REVIEW_MARKER, Reason};
+use crate::sandbox::{self, ProcessKind, SandboxPolicy};
+use crate::sanitize;
+use anyhow::Result;
+use harness::{LeakPolicy, PassedLine, SimulatedRun, TestFailure, TestPass, TestRun, TrustLevel};
+use hunt::{Outcome, Trial};
+use lab::{Lab, Part};
+use rustix::process::{Signal, getuid};
+use std::os::unix::process::ExitStatusExt;
+use std::path::Path;
+use std::time::Duration;
+
+/// The number of threads that a test must be allowed to have in real time. A correct solution that
+/// starts a thread for each RPC uses up to 255.
+const MIN_REAL_TIME_THREAD_LIMIT: u64 = 300;
+
+/// The result of one test process, and the text that it printed. `P` describes a pass.
+pub struct TestOutput<P> {
+    pub result: Result<P, TestFailure>,
+    /// The process's output. If it was very long, the middle is missing.
+    pub output: String,
+}
+
+/// Runs the tests in one binary in the sandbox.
+#[derive(Clone, Copy)]
+pub struct TestRunner<'a> {
+    pub options: &'a Options,
+    /// The workspace copy in which the submission was built.
+    pub workspace: &'a Path,
+    pub binary: &'a Path,
+    /// The user to run tests as, or `None` for the grader's own user.
+    pub user: Option<u32>,
+}
+
+impl TestRunner<'_> {
+    /// If the thread limit is too low for a correct solution to run in real time, returns a phrase
+    /// that says so.
+    pub fn describe_low_thread_limit(&self) -> Option<String> {
+        let system_limit = procfs::process_headroom(self.test_uid()).unwrap_or(u64::MAX);
+        let limit = system_limit.min(self.options.processes);
+        (limit < MIN_REAL_TIME_THREAD_LIMIT)
+            .then(|| format!("a test may use only {limit} processes and threads here"))
+    }
+
+    /// Runs the test `function` once. It is simulated if there is a `seed`.
+    pub fn run_test(
+        &self,
+        function: &str,
+        timeout: Duration,
+        seed: Option<u64>,
+    ) -> Result<TestOutput<PassedRun>> {
+        let simulation = seed.map(|seed| SimulatedRun {
+            seed,
+            ..SimulatedRun::default()
+        });
+        let leak_policy = LeakPolicy::for_test(function, false);
+        let finished = self.run_sandboxed(function, timeout, simulation, leak_policy);
+        reaper::kill_descendants();
+        let TestOutput { result, output } = finished?;
+        Ok(TestOutput {
+            result: result.map(|pass| annotate_pass(self.options.part.lab(), pass)),
+            output,
+        })
+    }
+
+    /// Measures the submission and returns one sentence for each inefficiency. The runner's binary
+    /// must be the one that was built for `--cost`.
+    pub fn find_inefficiencies(&self, timeout: Duration) -> Vec<String> {
+        let part = self.options.part;
+        let package = part.lab().package();
+        let function = format!("cost_{package}");
+        let measure = |simulation| match self.run_sandboxed(
+            &function,
+            timeout,
+            Some(simulation),
+            LeakPolicy::Ignore,
+        ) {
+            Ok(finished) => finished.result.map_err(|failure| failure.to_string()),
+            Err(error) => Err(error.to_string()),
+        };
+        let inefficiencies = cost::wastes(package, part_uses_snapshots(part), 1, measure);
+        reaper::kill_descendants();
+        inefficiencies.unwrap_or_else(|error| vec![format!("the measurement failed: {error}")])
+    }
+
+    /// Runs one trial of the hunt. The runner's binary must be the one that was built for `--hunt`.
+    ///
+    /// Several threads may call this at once, so it is up to the caller to kill leftover processes.
+    pub fn run_hunt_trial(&self, trial: &Trial, timeout: Duration) -> Result<Outcome> {
+        let simulation = SimulatedRun {
+            seed: trial.seed,
+            strategy: trial.scenario.strategy,
+            scenario: Some(trial.scenario.to_string()),
+            ..SimulatedRun::default()
+        };
+        let function = match self.options.part.lab() {
+            Lab::Two => "hunt_raft",
+            Lab::Three => "hunt_kvraft",
+        };
+        let TestOutput { result, output } =
+            self.run_sandboxed(function, timeout, Some(simulation), LeakPolicy::Ignore)?;
+        if let Err(timed_out @ TestFailure::Hung(_)) = &result {
+            // Running out of real time proves nothing about the submission.
+            return Ok(Outcome {
+                warning: Some(timed_out.to_string()),
+                ..Outcome::default()
+            });
+        }
+        let (outcome, _) = Outcome::of(result, output.as_bytes());
+        Ok(outcome)
+    }
+
+    fn test_uid(&self) -> u32 {
+        self.user.unwrap_or_else(|| getuid().as_raw())
+    }
+
+    /// Runs the test `function` in a sandboxed process that cannot write to any file.
+    ///
+    /// # Errors
+    /// Fails if the process could not be started, which is not the submission's fault.
+    fn run_sandboxed(
+        &self,
+        function: &str,
+        timeout: Duration,
+        simulation: Option<SimulatedRun>,
+        leak_policy: LeakPolicy,
+    ) -> Result<TestOutput<TestPass>> {
+        let existing_threads = harness::user_thread_count(self.test_uid());
+        let mut command = sandbox::sandboxed_command(&SandboxPolicy {
+            kind: ProcessKind::Test,
+            memory_bytes: self.options.memory << 20,
+            max_processes: existing_threads + self.options.processes,
+            readable: vec![self.binary.into(), self.workspace.into()],
+            writable: Vec::new(),
+            user: self.user,
+            command_line: vec![self.binary.into()],
+        });
+        command.env_clear().current_dir(self.workspace);
+        let run = TestRun {
+            launch: command.into(),
+            test: function,
+            limit: timeout,
+            trust: TrustLevel::Foreign,
+            workspace: Some(self.workspace),
+            simulation,
+            left_threads: leak_policy,
+        };
+        let mut output = Vec::new();
+        match harness::run_test(run, &mut |bytes| {
+            sanitize::append_bounded(&mut output, bytes)
+        }) {
+            Err(failure @ TestFailure::NotStarted(_)) => Err(failure.into()),
+            result => Ok(TestOutput {
+                result,
+                output: String::from_utf8_lossy(&output).into_owned(),
+            }),
+        }
+    }
+}
+
+/// Returns whether servers must take snapshots in this part of the lab.
+pub fn part_uses_snapshots(part: Part) -> bool {
+    matches!(part, Part::Lab3 | Part::Lab3B)
+}
+
+/// If the machine caused the failure (no threads left, or the OOM killer), returns a phrase that
+/// completes "it failed while ...".
+pub fn describe_environment_cause(failure: &TestFailure) -> Option<String> {
+    const THREADS_EXHAUSTED: &str = "other processes were using up the thread limit";
+    const MEMORY_EXHAUSTED: &str = "the machine was probably out of memory (SIGKILL)";
+    let cause = match failure {
+        TestFailure::Failed {
+            lacks_threads: true,
+            ..
+        } => THREADS_EXHAUSTED,
+        TestFailure::Ended {
+            status: Some(status),
+        } => {
+            if status.code() == Some(harness::OTHERS_HAVE_THREADS_CODE) {
+                THREADS_EXHAUSTED
+            } else if status.signal() == Some(Signal::KILL.as_raw()) {
+                // Student code has no way to send this signal to itself.
+                MEMORY_EXHAUSTED
+            } else {
+                return None;
+            }
+        }
+        _ => return None,
+    };
+    Some(cause.to_string())
+}
+
+/// Converts the harness's record of a pass to the grader's. If there were suspiciously few RPCs,
+/// the first note requests a review.
+fn annotate_pass(lab: Lab, pass: TestPass) -> PassedRun {
+    let mut notes = Vec::new();
+    if pass.line.is_some_and(|stats| has_too_few_rpcs(lab, &stats)) {
+        let message = format!("fewer RPCs than operations: {REVIEW_MARKER}");
+        notes.push(Reason::needing_review(&message));
+    }
+    for warning in &pass.remarks {
+        notes.push(Reason::from_test_message(warning));
+    }
+    PassedRun {
+        stats: pass.line,
+        notes,
+    }
+}
+
+/// Returns whether a test sent fewer RPCs than any real implementation needs for its operations.
+fn has_too_few_rpcs(lab: Lab, stats: &PassedLine) -> bool {
+    let min_rpcs = match lab {
+        // A leader may batch all commands, but must still reach enough followers for a majority.
+        Lab::Two => stats.operations.min(stats.servers / 2),
+        // A client sends at least one request for each operation.
+        Lab::Three => stats.operations,
+    };
+    stats.rpcs < min_rpcs
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::options::parse_options;
+    use std::process::ExitStatus;
+
+    #[test]
+    fn reports_a_thread_limit_below_300() {
+        const UNUSED_UID: u32 = 64100;
+        let describe = |args: &str| {
+            let runner = TestRunner {
+                options: &parse_options(args),
+                workspace: Path::new(""),
+                binary: Path::new(""),
+                user: Some(UNUSED_UID),
+            };
+            runner.describe_low_thread_limit()
+        };
+        let message = describe("--processes 100").unwrap();
+        assert!(message.starts_with("a test may use only 100 processes"));
+        assert!(describe("--processes 299").is_some());
+        // The default is enough, unless this machine has a lower limit of its own.
+        let headroom = procfs::process_headroom(UNUSED_UID);
+        let is_machine_limited = headroom.is_some_and(|n| n < MIN_REAL_TIME_THREAD_LIMIT);
+        assert_eq!(describe("").is_some(), is_machine_limited);
+    }
+
+    #[test]
+    fn too_few_rpcs_request_a_review_but_lab_2_may_batch() {
+        let needs_review = |lab, rpcs| {
+            let stats = PassedLine {
+                seconds: 0.6,
+                servers: 5,
+                rpcs,
+                rpc_width: 5,
+                operations: 50,
+            };
+            let pass = TestPass {
+                line: Some(stats),
+                remarks: vec!["odd".to_string()],
+                figures: None,
+            };
+            annotate_pass(lab, pass).notes[0].look
+        };
+        assert!(needs_review(Lab::Two, 1));
+        assert!(!needs_review(Lab::Two, 2));
+        assert!(!needs_review(Lab::Two, 49));
+        assert!(needs_review(Lab::Three, 1));
+        assert!(needs_review(Lab::Three, 49));
+        assert!(!needs_review(Lab::Three, 50));
+    }
+
+    #[test]
+    fn the_machine_is_blamed_by_flag_or_exit_status_and_never_by_message() {
+        let blames_machine = |failure| describe_environment_cause(&failure).is_some();
+        let failed = |lacks_threads| TestFailure::Failed {
+            message: "Other processes have taken the rest".to_string(),
+            mistake: None,
+            drawing: None,
+            acts: Default::default(),
+            lacks_threads,
+        };
+        assert!(blames_machine(failed(true)));
+        assert!(!blames_machine(failed(false)));
+
+        let with_wait_status = |status: i32| TestFailure::Ended {
+            status: Some(ExitStatus::from_raw(status)),
+        };
+        let with_exit_code = |code: i32| with_wait_status(code << 8);
+        let out_of_threads = with_exit_code(harness::OTHERS_HAVE_THREADS_CODE);
+        assert!(blames_machine(out_of_threads));
+        assert!(!blames_machine(with_exit_code(2)));
+        assert!(blames_machine(with_wait_status(Signal::KILL.as_raw())));
+        assert!(!blames_machine(with_wait_status(Signal::ABORT.as_raw())));
+    }
+}

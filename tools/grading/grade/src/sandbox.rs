@@ -1,0 +1,130 @@
+//! The sandbox in which student code is compiled and run.
+//!
+//! The grader starts a second copy of itself with the hidden `confine` subcommand. That process
+//! drops its privileges and then calls `exec` on the real program. On Linux 5.13 or later, Landlock
+//! ensures that the program and all its descendants:
+//!
+//! - read and execute only system files and the files that the [`SandboxPolicy`] allows;
+//! - write only to `/dev/null` and the policy's writable directories, of which tests have none;
+//! - cannot open TCP connections or listen on TCP ports (Linux 6.7);
+//! - cannot use `ioctl` on devices (Linux 6.10);
+//! - cannot signal other processes or connect to their abstract Unix sockets (Linux 6.12).
+//!
+//! A seccomp filter, available on x86-64 and aarch64, covers the rest. The program cannot open
+//! sockets or inspect other processes, and a test cannot change a file's mode, owner or times.
+//!
+//! The program inherits only stdin, stdout and stderr. Resource limits cap its memory, its threads
+//! and the size of the files that it writes; for a test, that size is zero.
+//!
+//! If the grader runs as root, the program either runs as another user or loses all capabilities.
+//! In the second case, it can read only files that are owned by root or world-readable, and only if
+//! Landlock allows it.
+//!
+//! On a kernel that lacks Landlock or seccomp, the sandbox is weaker, and [`missing_protections`]
+//! reports that. Systems other than Linux have no sandbox.
+
+#[cfg(target_os = "linux")]
+mod linux;
+#[cfg(all(
+    target_os = "linux",
+    any(target_arch = "x86_64", target_arch = "aarch64")
+))]
+mod seccomp;
+
+use clap::{Args, ValueEnum};
+use std::ffi::OsString;
+use std::os::unix::process::CommandExt;
+use std::path::PathBuf;
+use std::process::{Command, ExitCode};
+
+/// The hidden subcommand of `grade` that runs [`enter_and_exec`].
+const SANDBOX_SUBCOMMAND: &str = "confine";
+
+/// The kind of program in the sandbox. Tests are restricted more than compilers.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub enum ProcessKind {
+    /// Cargo and the processes that it starts. They may write files and set their modes and times.
+    Compiler,
+    /// A test binary.
+    Test,
+}
+
+/// A program to run in the sandbox, with its resource limits and the paths that it may access.
+#[derive(Args)]
+pub struct SandboxPolicy {
+    /// The kind of program.
+    pub kind: ProcessKind,
+    /// The memory limit for the program's data.
+    pub memory_bytes: u64,
+    /// The limit on all processes and threads of the program's user, including existing ones.
+    pub max_processes: u64,
+    /// Files and directories that the program may read, in addition to system files.
+    #[arg(long = "read")]
+    pub readable: Vec<PathBuf>,
+    /// Directories that the program may read and modify.
+    #[arg(long = "write")]
+    pub writable: Vec<PathBuf>,
+    /// The user and group ID to run as. By default, the program runs as the grader's user.
+    #[arg(long)]
+    pub user: Option<u32>,
+    /// The program, followed by its arguments.
+    #[arg(last = true, required = true)]
+    pub command_line: Vec<OsString>,
+}
+
+/// Returns a command that runs the policy's program in the sandbox. Any arguments that the caller
+/// adds are passed on to that program.
+pub fn sandboxed_command(policy: &SandboxPolicy) -> Command {
+    let grader = if cfg!(target_os = "linux") {
+        // This path refers to the running binary even if its file has been replaced.
+        PathBuf::from("/proc/self/exe")
+    } else {
+        std::env::current_exe().unwrap_or_default()
+    };
+    let kind = match policy.kind {
+        ProcessKind::Compiler => "compiler",
+        ProcessKind::Test => "test",
+    };
+    let mut command = Command::new(grader);
+    command
+        .args([SANDBOX_SUBCOMMAND, kind])
+        .arg(policy.memory_bytes.to_string())
+        .arg(policy.max_processes.to_string());
+    if let Some(user) = policy.user {
+        command.arg("--user").arg(user.to_string());
+    }
+    for path in &policy.readable {
+        command.arg("--read").arg(path);
+    }
+    for path in &policy.writable {
+        command.arg("--write").arg(path);
+    }
+    command.arg("--").args(&policy.command_line);
+    command
+}
+
+/// Applies `policy` to this process and replaces it with the policy's program. Returns only if that
+/// fails.
+pub fn enter_and_exec(policy: &SandboxPolicy) -> ExitCode {
+    let program = &policy.command_line[0];
+    #[cfg(target_os = "linux")]
+    if let Err(error) = linux::apply_policy(policy) {
+        eprintln!("cannot sandbox {}: {error:#}", program.display());
+        return ExitCode::FAILURE;
+    }
+    let mut command = Command::new(program);
+    if let Some(user) = policy.user {
+        command.uid(user).gid(user);
+    }
+    let error = command.args(&policy.command_line[1..]).exec();
+    eprintln!("cannot start {}: {error}", program.display());
+    ExitCode::FAILURE
+}
+
+/// Returns one warning for each part of the sandbox that this machine cannot enforce.
+pub fn missing_protections() -> Vec<&'static str> {
+    #[cfg(target_os = "linux")]
+    return linux::missing_protections();
+    #[cfg(not(target_os = "linux"))]
+    vec!["no sandbox on this system. Student code will run with your full permissions."]
+}

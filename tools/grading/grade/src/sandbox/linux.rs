@@ -1,0 +1,173 @@
+//! Applies a [`SandboxPolicy`] on Linux, using resource limits, Landlock, capabilities and seccomp.
+
+use super::{ProcessKind, SandboxPolicy};
+use anyhow::{Context, Result};
+use landlock::{
+    ABI, Access, AccessFs, AccessNet, Ruleset, RulesetAttr, RulesetCreatedAttr, RulesetStatus,
+    Scope, path_beneath_rules,
+};
+use rustix::process::{Resource, Rlimit, getrlimit, getuid, setrlimit};
+use rustix::thread::{
+    CapabilitySet, CapabilitySets, remove_capability_from_bounding_set, set_capabilities,
+};
+use std::os::fd::RawFd;
+use std::path::PathBuf;
+
+/// The Landlock version to request. An older kernel enforces the features that it has.
+const LANDLOCK_ABI: ABI = ABI::V6;
+
+/// The size limit for each file that a compiler writes. It is many times more than a build needs.
+const MAX_COMPILER_FILE_BYTES: u64 = 256 << 20;
+
+/// The system paths that every sandboxed program may read.
+///
+/// From `/etc` and `/dev`, this lists only the entries that compilers and the C library need. Some
+/// of the others are secret, and a compiler that runs as root could otherwise read them.
+const READABLE_SYSTEM_PATHS: &[&str] = &[
+    "/usr",
+    "/bin",
+    "/lib",
+    "/lib32",
+    "/lib64",
+    "/nix/store",
+    "/proc",
+    "/sys/fs/cgroup",
+    "/etc/alternatives",
+    "/etc/clang",
+    "/etc/group",
+    "/etc/ld.so.cache",
+    "/etc/ld.so.conf",
+    "/etc/ld.so.conf.d",
+    "/etc/ld.so.preload",
+    "/etc/ld-nix.so.preload",
+    "/etc/localtime",
+    "/etc/lsb-release",
+    "/etc/nsswitch.conf",
+    "/etc/os-release",
+    "/etc/passwd",
+    "/etc/timezone",
+    "/dev/full",
+    "/dev/null",
+    "/dev/random",
+    "/dev/tty",
+    "/dev/urandom",
+    "/dev/zero",
+];
+
+/// Restricts the calling process according to `policy`. The caller switches to the policy's user.
+pub(super) fn apply_policy(policy: &SandboxPolicy) -> Result<()> {
+    // Make the OOM killer choose this process first. Some containers lack this file.
+    let _ = std::fs::write("/proc/self/oom_score_adj", "1000");
+    let max_file_bytes = match policy.kind {
+        ProcessKind::Compiler => MAX_COMPILER_FILE_BYTES,
+        ProcessKind::Test => 0,
+    };
+    lower_rlimit(Resource::Data, policy.memory_bytes)?;
+    lower_rlimit(Resource::Nproc, policy.max_processes)?;
+    lower_rlimit(Resource::Core, 0)?;
+    lower_rlimit(Resource::Fsize, max_file_bytes)?;
+    close_inherited_fds().context("cannot list the open file descriptors")?;
+    apply_landlock(&policy.readable, &policy.writable).context("cannot apply Landlock")?;
+    // Switching to another user drops all capabilities anyway.
+    if getuid().is_root() && policy.user.is_none() {
+        drop_capabilities().context("cannot drop root's capabilities")?;
+    }
+    // As with Landlock, grading continues if the kernel lacks seccomp. `missing_protections` warns
+    // about it.
+    let _ = apply_seccomp(policy.kind);
+    Ok(())
+}
+
+/// Installs the seccomp filter for the calling thread and its future children.
+fn apply_seccomp(kind: ProcessKind) -> Result<()> {
+    #[cfg(any(target_arch = "x86_64", target_arch = "aarch64"))]
+    return super::seccomp::install_filters(kind);
+    #[cfg(not(any(target_arch = "x86_64", target_arch = "aarch64")))]
+    anyhow::bail!("this architecture has no seccomp filter for a {kind:?}");
+}
+
+/// Drops all capabilities, in a way that `exec` cannot restore.
+fn drop_capabilities() -> rustix::io::Result<()> {
+    for capability in CapabilitySet::all().iter() {
+        // This fails if the kernel does not know the capability or the process lacks it.
+        let _ = remove_capability_from_bounding_set(capability);
+    }
+    let no_capabilities = CapabilitySets {
+        effective: CapabilitySet::empty(),
+        permitted: CapabilitySet::empty(),
+        inheritable: CapabilitySet::empty(),
+    };
+    set_capabilities(None, no_capabilities)
+}
+
+/// Closes every file descriptor except stdin, stdout and stderr.
+fn close_inherited_fds() -> std::io::Result<()> {
+    let fds: Vec<RawFd> = std::fs::read_dir("/proc/self/fd")?
+        .filter_map(|entry| entry.ok()?.file_name().to_str()?.parse().ok())
+        .filter(|fd| *fd > 2)
+        .collect();
+    for fd in fds {
+        // This fails for the descriptor that listed the directory, which is already closed.
+        let _ = nix::unistd::close(fd);
+    }
+    Ok(())
+}
+
+/// Restricts the calling thread and its future children to the system paths and the given paths.
+/// Paths that do not exist are skipped.
+fn apply_landlock(readable: &[PathBuf], writable: &[PathBuf]) -> Result<RulesetStatus> {
+    let full_access = AccessFs::from_all(LANDLOCK_ABI);
+    let read_access = AccessFs::from_read(LANDLOCK_ABI);
+    let file_access = AccessFs::from_file(LANDLOCK_ABI);
+    let status = Ruleset::default()
+        .handle_access(full_access)?
+        .handle_access(AccessNet::from_all(LANDLOCK_ABI))?
+        .scope(Scope::from_all(LANDLOCK_ABI))?
+        .create()?
+        .add_rules(path_beneath_rules(READABLE_SYSTEM_PATHS, read_access))?
+        .add_rules(path_beneath_rules(readable, read_access))?
+        .add_rules(path_beneath_rules(writable, full_access))?
+        .add_rules(path_beneath_rules(["/dev/null"], file_access))?
+        .restrict_self()?;
+    Ok(status.ruleset)
+}
+
+/// Lowers the soft and hard limits for `resource` to `value`. A limit that is already lower stays.
+fn lower_rlimit(resource: Resource, value: u64) -> Result<()> {
+    let old = getrlimit(resource);
+    let lower = |limit: Option<u64>| Some(limit.map_or(value, |limit| limit.min(value)));
+    let new = Rlimit {
+        current: lower(old.current),
+        maximum: lower(old.maximum),
+    };
+    Ok(setrlimit(resource, new)?)
+}
+
+/// Returns a warning for Landlock and one for seccomp, if this kernel does not fully enforce them.
+pub(super) fn missing_protections() -> Vec<&'static str> {
+    // Restrictions cannot be undone, so try them on a throwaway thread.
+    let probe = std::thread::spawn(|| {
+        let landlock_status = apply_landlock(&[], &[]).ok();
+        let has_seccomp = apply_seccomp(ProcessKind::Test).is_ok();
+        (landlock_status, has_seccomp)
+    });
+    let (landlock_status, has_seccomp) = probe.join().unwrap_or((None, false));
+
+    let mut warnings = Vec::new();
+    match landlock_status {
+        Some(RulesetStatus::FullyEnforced) => {}
+        Some(RulesetStatus::PartiallyEnforced) => warnings.push(
+            "the sandbox is incomplete before Linux 6.12. For example, student code can send \
+             signals.",
+        ),
+        _ => warnings.push(
+            "this kernel lacks Landlock. Student code will have this user's access to files.",
+        ),
+    }
+    if !has_seccomp {
+        warnings.push(
+            "this kernel lacks seccomp. Student code can open sockets and change file metadata.",
+        );
+    }
+    warnings
+}

@@ -1,0 +1,154 @@
+//! Makes untrusted text safe to display, such as the output of student code or of the compiler.
+//!
+//! The text is truncated, its control characters are replaced, and each line is quoted with a `|`.
+//! It therefore cannot imitate the grader's own output. Long lines are not wrapped.
+
+/// The size to which a failed test's output is truncated.
+const MAX_OUTPUT_BYTES: usize = 4000;
+
+/// The size at which [`append_bounded`] discards the middle of its buffer. It is much larger than
+/// [`MAX_OUTPUT_BYTES`], so the cost of moving bytes is rarely paid.
+const MAX_BUFFERED_BYTES: usize = 64 * MAX_OUTPUT_BYTES;
+
+/// The length to which each line of a [`headline`] is truncated.
+const MAX_HEADLINE_CHARS: usize = 400;
+
+/// Sanitizes and truncates `text`, and puts an indented `|` in front of each line.
+pub fn quote_output(text: &str) -> String {
+    let mut quoted = String::new();
+    for line in truncate_output(text).lines() {
+        quoted += &format!("    | {line}\n");
+    }
+    quoted
+}
+
+/// Sanitizes and truncates `text` without quoting it, for a field that holds nothing else.
+pub fn truncate_output(text: &str) -> String {
+    truncate_middle(text, MAX_OUTPUT_BYTES)
+}
+
+/// Sanitizes `text` and, if it is longer than `max_bytes`, replaces its middle with a short notice.
+pub fn truncate_middle(text: &str, max_bytes: usize) -> String {
+    let text = mask_control_chars(text);
+    if text.len() <= max_bytes {
+        return text;
+    }
+    let head_end = floor_char_boundary(&text, max_bytes / 4);
+    let tail_start = floor_char_boundary(&text, text.len() - max_bytes * 3 / 4);
+    format!(
+        "{}\n[output omitted]\n{}",
+        &text[..head_end],
+        &text[tail_start..]
+    )
+}
+
+/// Returns the first line of `text`, and also the second line if it is a diagnosis (`Why: ...`).
+/// Both are sanitized and truncated.
+pub fn headline(text: &str) -> String {
+    let mut lines = text.trim_start().lines().map(|line| {
+        let line = mask_control_chars(line);
+        match line.char_indices().nth(MAX_HEADLINE_CHARS) {
+            Some((end, _)) => format!("{} ...", &line[..end]),
+            None => line,
+        }
+    });
+    let first = lines.next().unwrap_or_default();
+    match lines.next() {
+        Some(second) if second.starts_with(harness::WHY) => {
+            format!("{first}\n{second}")
+        }
+        _ => first,
+    }
+}
+
+/// Replaces every control character with a space, so the result is always a single line.
+pub fn replace_control_chars(text: &str) -> String {
+    text.replace(is_unsafe_to_display, " ")
+}
+
+/// Escapes `text` as the content of an HTML or XML element, and replaces control characters with
+/// spaces. Quotes are not escaped, so the result is not suitable for an attribute.
+pub fn escape_html(text: &str) -> String {
+    replace_control_chars(text)
+        .replace('&', "&amp;")
+        .replace('<', "&lt;")
+}
+
+/// Returns whether `c` can move the cursor, break or reorder a line, or make an XML file invalid.
+fn is_unsafe_to_display(c: char) -> bool {
+    let is_bidi_control_or_separator = matches!(
+        c,
+        '\u{61c}' | '\u{200e}' | '\u{200f}' | '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}'
+    );
+    let is_invalid_in_xml = matches!(c, '\u{fffe}' | '\u{ffff}');
+    c.is_control() || is_bidi_control_or_separator || is_invalid_in_xml
+}
+
+/// Replaces every control character except newline and tab with U+FFFD.
+fn mask_control_chars(text: &str) -> String {
+    let must_mask = |c| is_unsafe_to_display(c) && c != '\n' && c != '\t';
+    text.replace(must_mask, "\u{fffd}")
+}
+
+/// Returns the last character boundary at or before `index`. The method of the same name on `str`
+/// needs Rust 1.91.
+fn floor_char_boundary(text: &str, index: usize) -> usize {
+    (0..=index)
+        .rev()
+        .find(|i| text.is_char_boundary(*i))
+        .unwrap_or(0)
+}
+
+/// Appends `bytes` to `buffer`. If the buffer grows too large, only its start and its end are kept.
+pub fn append_bounded(buffer: &mut Vec<u8>, bytes: &[u8]) {
+    buffer.extend_from_slice(bytes);
+    if buffer.len() > MAX_BUFFERED_BYTES {
+        buffer.drain(MAX_OUTPUT_BYTES..buffer.len() - MAX_OUTPUT_BYTES);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn quoted_output_cannot_imitate_the_scores_line() {
+        let quoted = quote_output("{\"scores\": {}}\r\n\n{\"scores\": {}}");
+        for line in quoted.lines() {
+            assert!(line.starts_with("    | "), "{quoted}");
+        }
+        assert!(!quoted.contains('\r'));
+    }
+
+    #[test]
+    fn headline_masks_control_characters_and_keeps_the_diagnosis() {
+        assert_eq!(headline("a\u{202e}b\u{2028}c\nmore"), "a\u{fffd}b\u{fffd}c");
+        assert_eq!(
+            headline("it hung\nWhy: it waits\nmore"),
+            "it hung\nWhy: it waits"
+        );
+    }
+
+    #[test]
+    fn truncation_handles_multibyte_characters() {
+        let quoted = quote_output(&"\u{e9}\n".repeat(100_000));
+        assert!(quoted.len() < 4 * MAX_OUTPUT_BYTES);
+    }
+
+    #[test]
+    fn long_output_keeps_its_start_and_its_end() {
+        let mut buffer = Vec::new();
+        append_bounded(&mut buffer, b"begin\n");
+        for _ in 0..100_000 {
+            append_bounded(&mut buffer, b"tick tick tick\n");
+        }
+        append_bounded(&mut buffer, b"end\n");
+        assert!(buffer.len() <= MAX_BUFFERED_BYTES);
+
+        let text = truncate_output(&String::from_utf8(buffer).unwrap());
+        assert!(text.starts_with("begin\n"), "{text}");
+        assert!(text.contains("[output omitted]"), "{text}");
+        assert!(text.ends_with("end\n"), "{text}");
+        assert!(text.len() < 2 * MAX_OUTPUT_BYTES);
+    }
+}

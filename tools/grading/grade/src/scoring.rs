@@ -1,0 +1,323 @@
+//! Accumulates the results of test runs and computes the scores from them.
+
+use crate::plan::{PlannedRun, RunPurpose};
+use crate::results::{GradingResult, PassedRun, Reason, TestScore, round_points};
+use lab::GradedTest;
+
+/// The results so far for one submission.
+#[derive(Clone)]
+pub struct Scoreboard {
+    /// One entry for each selected test.
+    pub tests: Vec<TestProgress>,
+    /// The fraction of its points that each test earns if the submission cannot be built.
+    pub build_failure_credit: f64,
+    /// The final result, except for its `tests`, which [`Scoreboard::into_result`] fills in.
+    pub result: GradingResult,
+}
+
+impl Scoreboard {
+    /// Returns the name of the first test that still needs a run. There can be no score while such
+    /// a test exists. If the build failed, no test needs a run.
+    pub fn first_undecided_test(&self) -> Option<&'static str> {
+        if self.result.build.is_some() {
+            return None;
+        }
+        let undecided = self.tests.iter().find(|test| !test.is_decided())?;
+        Some(undecided.test.problem)
+    }
+
+    /// Computes the final scores. If the hunt found a bug, `hunt_penalty` points are deducted.
+    pub fn into_result(self, hunt_penalty: f64) -> GradingResult {
+        let earned: Vec<f64> = self
+            .tests
+            .iter()
+            .map(|test| test.max_points * self.earned_fraction(test))
+            .collect();
+        let mut scores = if self.tests.iter().any(TestProgress::is_failed_gate) {
+            vec![0.0; earned.len()]
+        } else {
+            earned.clone()
+        };
+
+        let mut result = self.result;
+        let mut deduction = 0.0;
+        if let Some(hunt) = &mut result.hunt {
+            if hunt.bug.is_some() {
+                hunt.taken = hunt_penalty.min(scores.iter().sum());
+            }
+            deduction = hunt.taken;
+        }
+        deduct_from_last_tests(&mut scores, deduction);
+
+        let tests = self.tests.iter().enumerate().map(|(i, test)| TestScore {
+            name: test.test.problem.to_string(),
+            worth: test.max_points,
+            earned: earned[i],
+            score: (!test.is_gate).then_some(scores[i]),
+            has_passed: test.has_passed(),
+            runs: [test.runs.len(), test.passed_runs()],
+            figures: test.last_pass().and_then(|pass| pass.stats),
+            reason: test.reason(),
+        });
+        result.tests = tests.collect();
+        result
+    }
+
+    /// Returns the fraction of its maximum points that `test` earned, before deductions.
+    fn earned_fraction(&self, test: &TestProgress) -> f64 {
+        if self.result.build.is_some() {
+            self.build_failure_credit
+        } else if test.has_passed() {
+            1.0
+        } else {
+            0.0
+        }
+    }
+}
+
+/// Subtracts `deduction` from `scores`, starting at the last test. No score drops below zero.
+fn deduct_from_last_tests(scores: &mut [f64], mut deduction: f64) {
+    for score in scores.iter_mut().rev() {
+        let deducted_here = score.min(deduction);
+        deduction -= deducted_here;
+        *score = round_points(*score - deducted_here);
+    }
+}
+
+/// The runs of one test so far, and the conditions under which the test passes.
+#[derive(Clone, Debug)]
+pub struct TestProgress {
+    pub test: &'static GradedTest,
+    pub max_points: f64,
+    /// Whether this is a gate test, which earns no points and makes the total zero if it fails.
+    pub is_gate: bool,
+    /// How many runs must pass.
+    pub required_passes: usize,
+    /// How many runs may fail before the test as a whole fails.
+    pub allowed_failures: usize,
+    /// The results of the deciding runs, in order.
+    pub runs: Vec<Result<PassedRun, Reason>>,
+    /// The result of the confirming seeds ([`RunPurpose::Confirming`]), once they have finished.
+    pub confirmation: Option<Result<PassedRun, Reason>>,
+    /// The number of confirming seeds in the plan.
+    pub confirming_seeds_planned: u32,
+    /// The number of confirming seeds that have been simulated.
+    pub confirming_seeds_done: u32,
+}
+
+impl TestProgress {
+    /// Returns the initial state of a test that runs once and must pass that run.
+    pub fn new(test: &'static GradedTest, max_points: f64) -> TestProgress {
+        TestProgress {
+            test,
+            max_points,
+            is_gate: false,
+            required_passes: 1,
+            allowed_failures: 0,
+            runs: Vec::new(),
+            confirmation: None,
+            confirming_seeds_planned: 0,
+            confirming_seeds_done: 0,
+        }
+    }
+
+    /// Records that `run` passed or failed.
+    pub fn record_run(&mut self, run: &PlannedRun, result: Result<PassedRun, Reason>) {
+        if run.purpose == RunPurpose::Confirming {
+            self.confirming_seeds_done = run.seeds;
+            self.confirmation = Some(result);
+        } else {
+            self.runs.push(result);
+        }
+    }
+
+    /// Returns whether `run` is needed to determine this test's result.
+    ///
+    /// For a run that is still in the future, this assumes that all runs before it will pass.
+    pub fn needs_run(&self, run: &PlannedRun) -> bool {
+        if run.purpose == RunPurpose::Confirming {
+            self.has_enough_passes()
+        } else {
+            !self.is_decided() && run.attempt < self.required_passes + self.failed_runs()
+        }
+    }
+
+    /// Returns whether enough runs have passed, or too many have failed, to decide the test.
+    fn is_decided(&self) -> bool {
+        self.has_enough_passes() || self.failed_runs() > self.allowed_failures
+    }
+
+    fn has_passed(&self) -> bool {
+        self.has_enough_passes() && !matches!(self.confirmation, Some(Err(_)))
+    }
+
+    fn has_enough_passes(&self) -> bool {
+        self.passed_runs() >= self.required_passes
+    }
+
+    fn is_failed_gate(&self) -> bool {
+        self.is_gate && self.is_decided() && !self.has_passed()
+    }
+
+    fn passed_runs(&self) -> usize {
+        self.runs.iter().filter(|run| run.is_ok()).count()
+    }
+
+    fn failed_runs(&self) -> usize {
+        self.runs.len() - self.passed_runs()
+    }
+
+    fn last_pass(&self) -> Option<&PassedRun> {
+        self.runs.iter().rev().find_map(|run| run.as_ref().ok())
+    }
+
+    /// Returns why the test failed or, if it passed, the most important note about it.
+    fn reason(&self) -> Option<Reason> {
+        if !self.has_passed() {
+            let mut results = self.confirmation.iter().chain(&self.runs);
+            return results.find_map(|result| result.as_ref().err()).cloned();
+        }
+
+        let mut notes: Vec<&Reason> = Vec::new();
+        if let Some(pass) = self.last_pass() {
+            notes.extend(&pass.notes);
+        }
+        if let Some(Ok(pass)) = &self.confirmation {
+            notes.extend(&pass.notes);
+        }
+        if let Some(review_request) = notes.iter().copied().find(|note| note.look) {
+            return Some(review_request.clone());
+        }
+        if self.confirming_seeds_done < self.confirming_seeds_planned {
+            return Some(Reason::from(format!(
+                "time ran out after {} of {} simulated seeds",
+                self.confirming_seeds_done, self.confirming_seeds_planned
+            )));
+        }
+        notes.first().copied().cloned()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use lab::Part;
+
+    const FIRST_RUN: PlannedRun = PlannedRun {
+        test_index: 0,
+        attempt: 0,
+        seeds: 0,
+        first_seed: 0,
+        purpose: RunPurpose::Deciding,
+    };
+    const SECOND_RUN: PlannedRun = PlannedRun {
+        attempt: 1,
+        ..FIRST_RUN
+    };
+    const THIRD_RUN: PlannedRun = PlannedRun {
+        attempt: 2,
+        ..FIRST_RUN
+    };
+    const CONFIRMING_RUN: PlannedRun = PlannedRun {
+        seeds: 2,
+        purpose: RunPurpose::Confirming,
+        ..FIRST_RUN
+    };
+
+    fn new_progress(required_passes: usize, allowed_failures: usize) -> TestProgress {
+        TestProgress {
+            required_passes,
+            allowed_failures,
+            ..TestProgress::new(&Part::Lab3A.tests()[0], 5.0)
+        }
+    }
+
+    fn pass_with_note(note: impl Into<Reason>) -> Result<PassedRun, Reason> {
+        Ok(PassedRun {
+            stats: None,
+            notes: vec![note.into()],
+        })
+    }
+
+    fn failed_run() -> Result<PassedRun, Reason> {
+        Err("it hung\nmore".into())
+    }
+
+    fn reason_text(progress: &TestProgress) -> String {
+        progress.reason().unwrap().single_line_text()
+    }
+
+    #[test]
+    fn a_retry_can_make_up_for_an_allowed_failure() {
+        let mut progress = new_progress(1, 1);
+        assert!(progress.needs_run(&FIRST_RUN));
+        assert!(!progress.needs_run(&SECOND_RUN));
+
+        progress.record_run(&FIRST_RUN, failed_run());
+        assert!(!progress.has_passed());
+        assert!(progress.needs_run(&SECOND_RUN));
+        assert_eq!(reason_text(&progress), "it hung");
+
+        progress.record_run(&SECOND_RUN, pass_with_note("odd\nmore"));
+        assert!(progress.has_passed());
+        assert!(!progress.needs_run(&THIRD_RUN));
+        assert_eq!(reason_text(&progress), "odd");
+    }
+
+    #[test]
+    fn one_failure_decides_a_test_that_must_pass_every_run() {
+        let mut progress = new_progress(2, 0);
+        assert!(progress.needs_run(&SECOND_RUN));
+        progress.record_run(&FIRST_RUN, failed_run());
+        assert!(!progress.has_passed());
+        assert!(!progress.needs_run(&SECOND_RUN));
+    }
+
+    #[test]
+    fn confirming_seeds_run_only_after_a_pass_and_can_overturn_it() {
+        let mut progress = new_progress(1, 1);
+        progress.confirming_seeds_planned = 2;
+        progress.record_run(&FIRST_RUN, failed_run());
+        assert!(!progress.needs_run(&CONFIRMING_RUN));
+
+        progress.record_run(&SECOND_RUN, pass_with_note(""));
+        assert!(progress.needs_run(&CONFIRMING_RUN));
+        assert!(progress.has_passed());
+        assert_eq!(
+            reason_text(&progress),
+            "time ran out after 0 of 2 simulated seeds"
+        );
+
+        let mut confirmed = progress.clone();
+        confirmed.record_run(&CONFIRMING_RUN, pass_with_note("odd"));
+        assert!(confirmed.has_passed());
+
+        let failure = "simulated with seed 7: it panicked";
+        progress.record_run(&CONFIRMING_RUN, Err(failure.into()));
+        assert!(!progress.has_passed());
+        assert_eq!(reason_text(&progress), failure);
+    }
+
+    #[test]
+    fn a_review_request_outranks_other_notes() {
+        let mut progress = new_progress(1, 0);
+        progress.record_run(&FIRST_RUN, pass_with_note("odd"));
+        let request = Reason::needing_review("no RPCs");
+        progress.record_run(&CONFIRMING_RUN, pass_with_note(request.clone()));
+        assert_eq!(progress.reason(), Some(request));
+    }
+
+    #[test]
+    fn deductions_start_at_the_last_test_and_stop_at_zero() {
+        let deduct = |deduction| {
+            let mut scores = [5.0, 5.0, 0.0, 2.5, 2.5];
+            deduct_from_last_tests(&mut scores, deduction);
+            scores
+        };
+        assert_eq!(deduct(0.0), [5.0, 5.0, 0.0, 2.5, 2.5]);
+        assert_eq!(deduct(4.0), [5.0, 5.0, 0.0, 1.0, 0.0]);
+        assert_eq!(deduct(4.9), [5.0, 5.0, 0.0, 0.1, 0.0]);
+        assert_eq!(deduct(7.0), [5.0, 3.0, 0.0, 0.0, 0.0]);
+        assert_eq!(deduct(99.0), [0.0; 5]);
+    }
+}

@@ -1,0 +1,192 @@
+//! Divides the available time among the runs, so that a test that hangs cannot starve later tests.
+//!
+//! Each planned run has a *reserve*, which is the time set aside for it. A run may use all the time
+//! that is not reserved for the runs after it.
+
+use lab::GradedTest;
+use std::time::Duration;
+
+/// The time limit for grading if `--deadline` is not given. Autolab stops every job after 900 s.
+pub const DEFAULT_DEADLINE: Duration = Duration::from_secs(870);
+
+/// The maximum time that the hunt spends shrinking a failing trial.
+pub const MAX_SHRINK_TIME: Duration = Duration::from_secs(30);
+
+/// The time reserved for simulating one seed. It is twice the average, even on a busy machine.
+const RESERVE_PER_SEED: Duration = Duration::from_secs(2);
+
+/// The minimum time reserved for the seeds that decide a test, however few they are. In a test with
+/// many clients, one correct solution can be twenty times slower than another.
+const MIN_DECIDING_SEEDS_RESERVE: Duration = Duration::from_secs(20);
+
+/// The timeout for one seed of a test that is slow to simulate. After it, the test runs in real
+/// time instead, which takes less than half as long and can also report why the test hangs.
+const LONG_TEST_SEED_TIMEOUT: Duration = Duration::from_secs(60);
+
+/// How long the grader waits beyond a test's own time limit, so the test can report why it hangs.
+const HANG_REPORT_GRACE: Duration = Duration::from_secs(10);
+
+/// The time that [`max_seeds`] and [`max_hunt_seconds`] assume the build will take.
+const BUILD_RESERVE: Duration = Duration::from_secs(60);
+
+/// Returns the longest time that one run of `test` may take, however much time is left.
+pub fn max_run_time(test: &GradedTest) -> Duration {
+    test.limit + HANG_REPORT_GRACE
+}
+
+/// Returns how much of `time_left` the next run may use.
+///
+/// `own_reserve` is the reserve for this run, and `later_reserve` is the total for the required
+/// runs after it. `optional_reserve` is for work that can be skipped, and is set aside only if this
+/// run still gets its own reserve.
+pub fn time_for_next_run(
+    time_left: Duration,
+    own_reserve: Duration,
+    later_reserve: Duration,
+    optional_reserve: Duration,
+) -> Duration {
+    let unreserved = time_left.saturating_sub(later_reserve + optional_reserve);
+    // If there is not enough time for all required runs, they share it proportionally.
+    let own_fraction = own_reserve.as_secs_f64() / (own_reserve + later_reserve).as_secs_f64();
+    let guaranteed = time_left.mul_f64(own_fraction).min(own_reserve);
+    unreserved.max(guaranteed)
+}
+
+/// Returns the timeout for simulating one seed of `test`. It is never more than `time_left`.
+pub fn seed_timeout(test: &GradedTest, time_left: Duration) -> Duration {
+    let timeout = if test.is_long {
+        LONG_TEST_SEED_TIMEOUT
+    } else {
+        max_run_time(test)
+    };
+    timeout.min(time_left)
+}
+
+/// Returns the time to reserve for `seeds` seeds of a test that has already passed.
+pub fn confirming_seeds_reserve(seeds: u32) -> Duration {
+    RESERVE_PER_SEED * seeds
+}
+
+/// Returns the time to reserve for `seeds` seeds that decide whether a test passes.
+pub fn deciding_seeds_reserve(seeds: u32) -> Duration {
+    (RESERVE_PER_SEED * seeds).max(MIN_DECIDING_SEEDS_RESERVE)
+}
+
+/// Returns the time to reserve for one run in real time of a test that usually takes
+/// `typical_seconds`. It includes a margin for slow machines.
+pub fn real_run_reserve(typical_seconds: f64) -> Duration {
+    Duration::from_secs_f64(3.0 + 1.25 * typical_seconds)
+}
+
+/// Returns the time to reserve for the hunt, including shrinking, or zero if there is no hunt.
+pub fn hunt_reserve(hunt_duration: Option<Duration>) -> Duration {
+    hunt_duration.map_or(Duration::ZERO, |duration| duration + MAX_SHRINK_TIME)
+}
+
+/// Returns how many seeds per test fit in `deadline`, after the build and `real_runs` runs of each
+/// test in real time. `typical_seconds` holds the usual duration of each test.
+pub fn max_seeds(deadline: Duration, typical_seconds: &[f64], real_runs: usize) -> u32 {
+    let available = time_after_real_runs(deadline, typical_seconds, real_runs);
+    let one_seed_of_each_test = RESERVE_PER_SEED * typical_seconds.len() as u32;
+    (available.as_secs_f64() / one_seed_of_each_test.as_secs_f64()) as u32
+}
+
+/// Returns how many seconds of hunting fit in `deadline`, after the build, `real_runs` runs of each
+/// test in real time, and `seeds` seeds of each test.
+pub fn max_hunt_seconds(
+    deadline: Duration,
+    typical_seconds: &[f64],
+    real_runs: usize,
+    seeds: u32,
+) -> u64 {
+    let all_seeds = RESERVE_PER_SEED * seeds * typical_seconds.len() as u32;
+    time_after_real_runs(deadline, typical_seconds, real_runs)
+        .saturating_sub(all_seeds + MAX_SHRINK_TIME)
+        .as_secs()
+}
+
+/// Returns the part of `deadline` that remains after the build and the runs in real time.
+fn time_after_real_runs(deadline: Duration, typical_seconds: &[f64], real_runs: usize) -> Duration {
+    let one_run_of_each_test: Duration =
+        typical_seconds.iter().copied().map(real_run_reserve).sum();
+    deadline.saturating_sub(BUILD_RESERVE + one_run_of_each_test * real_runs as u32)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use lab::Part;
+
+    fn seconds(value: f64) -> Duration {
+        Duration::from_secs_f64(value)
+    }
+
+    /// Returns the timeout that each test of Lab 3A gets if the first `hanging_tests` tests use up
+    /// their whole timeout and the others take their typical time.
+    fn timeouts_for_lab_3a(total_seconds: f64, hanging_tests: usize) -> Vec<Duration> {
+        let tests = Part::Lab3A.tests();
+        let reserve = |test: &GradedTest| real_run_reserve(test.seconds);
+        let mut time_left = seconds(total_seconds);
+        let mut timeouts = Vec::new();
+        for (i, test) in tests.iter().enumerate() {
+            let later_reserve = tests[i + 1..].iter().map(reserve).sum();
+            let timeout =
+                time_for_next_run(time_left, reserve(test), later_reserve, Duration::ZERO)
+                    .min(max_run_time(test));
+            time_left -= if i < hanging_tests {
+                timeout
+            } else {
+                seconds(test.seconds)
+            };
+            timeouts.push(timeout);
+        }
+        timeouts
+    }
+
+    #[test]
+    fn every_test_gets_its_maximum_time_if_none_hangs() {
+        let maximums: Vec<Duration> = Part::Lab3A.tests().iter().map(max_run_time).collect();
+        assert_eq!(timeouts_for_lab_3a(600.0, 0), maximums);
+    }
+
+    #[test]
+    fn hanging_tests_leave_later_tests_their_reserve() {
+        // In the last case, 130 s is too short for all tests, so each gets a part of its reserve.
+        for (total_seconds, hanging_tests, min_fraction) in
+            [(800.0, 15, 1.0), (400.0, 3, 1.0), (130.0, 15, 0.2)]
+        {
+            let timeouts = timeouts_for_lab_3a(total_seconds, hanging_tests);
+            for (test, timeout) in Part::Lab3A.tests().iter().zip(timeouts) {
+                let minimum = real_run_reserve(test.seconds).mul_f64(min_fraction);
+                assert!(timeout >= minimum, "{}: {timeout:?}", test.problem);
+            }
+        }
+    }
+
+    #[test]
+    fn optional_work_gets_only_leftover_time() {
+        let time_for_run = |time_left| {
+            time_for_next_run(
+                seconds(time_left),
+                seconds(20.0),
+                seconds(40.0),
+                seconds(30.0),
+            )
+        };
+        assert_eq!(time_for_run(130.0), seconds(60.0));
+        assert_eq!(time_for_run(70.0), seconds(20.0));
+        assert_eq!(time_for_run(30.0), seconds(10.0));
+        assert_eq!(time_for_run(0.0), Duration::ZERO);
+        assert_eq!(time_for_run(1000.0), seconds(930.0));
+    }
+
+    #[test]
+    fn seed_timeout_exceeds_a_real_time_run_but_not_the_time_left() {
+        for test in [Part::Lab3, Part::Lab2].into_iter().flat_map(Part::tests) {
+            if test.is_long {
+                assert!(real_run_reserve(test.seconds) < seed_timeout(test, seconds(500.0)));
+            }
+            assert_eq!(seed_timeout(test, seconds(10.0)), seconds(10.0));
+        }
+    }
+}

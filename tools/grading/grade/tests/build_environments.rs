@@ -1,0 +1,296 @@
+//! Tests that the grader builds correctly under unusual kernels, file systems and user settings.
+//!
+//! For speed, these tests use a stub workspace whose crates have the lab's names but almost no
+//! code.
+
+#![cfg(target_os = "linux")]
+
+use landlock::{
+    ABI, Access, AccessFs, Ruleset, RulesetAttr, RulesetCreatedAttr, RulesetStatus,
+    path_beneath_rules,
+};
+use rustix::process::{Pid, Signal, kill_process};
+use std::fs;
+use std::os::unix::fs::PermissionsExt;
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+use std::time::{Duration, Instant};
+use tempfile::TempDir;
+
+/// The directories of the packages that the grader asks cargo to build.
+const STUB_PACKAGE_DIRS: [&str; 9] = [
+    "labgob",
+    "labrpc",
+    "linearizability",
+    "raft",
+    "kvraft",
+    "tools/harness",
+    "tools/history",
+    "tools/hunt",
+    "tools/cost",
+];
+
+/// How many of the stub packages `grade prepare` builds. It skips `raft` and `kvraft`.
+const LAB_CRATE_COUNT: usize = STUB_PACKAGE_DIRS.len() - 2;
+
+/// A temporary directory that has a stub workspace in its subdirectory `lab`.
+struct StubLab(TempDir);
+
+impl StubLab {
+    fn new() -> StubLab {
+        StubLab::with_dependency("")
+    }
+
+    /// Creates a stub workspace in which `labrpc` has `dependency`, a line for its manifest.
+    fn with_dependency(dependency: &str) -> StubLab {
+        let lab = StubLab(tempfile::tempdir().expect("cannot create a temporary directory"));
+        lab.write_file(
+            "lab/Cargo.toml",
+            &format!("[workspace]\nresolver = \"3\"\nmembers = {STUB_PACKAGE_DIRS:?}\n"),
+        );
+        lab.write_file("lab/Cargo.lock", "version = 4\n");
+        for dir in STUB_PACKAGE_DIRS {
+            let name = dir.trim_start_matches("tools/");
+            let (dependencies, code) = match name {
+                "harness" => ("labrpc.path = \"../../labrpc\"", "pub use labrpc::f;"),
+                "labrpc" => (dependency, "pub fn f() {}"),
+                _ => ("", ""),
+            };
+            let manifest = format!(
+                "[package]\nname = \"{name}\"\nversion = \"0.1.0\"\nedition = \"2024\"\n\
+                 [dependencies]\n{dependencies}\n"
+            );
+            lab.write_file(&format!("lab/{dir}/Cargo.toml"), &manifest);
+            lab.write_file(&format!("lab/{dir}/src/lib.rs"), code);
+        }
+        lab
+    }
+
+    fn path(&self, relative: &str) -> PathBuf {
+        self.0.path().join(relative)
+    }
+
+    fn write_file(&self, relative: &str, text: &str) {
+        handin::write_atomically(&self.path(relative), text).expect("cannot write a file");
+    }
+
+    /// Returns a command that runs `subcommand` in the stub workspace, with `--work parent/work`.
+    fn grade_command(&self, subcommand: &str) -> Command {
+        let mut command = Command::new(env!("CARGO_BIN_EXE_grade"));
+        command
+            .arg(subcommand)
+            .arg("--workspace")
+            .arg(self.path("lab"))
+            .arg("--work")
+            .arg(self.path("parent/work"))
+            .current_dir(self.path("lab"));
+        command
+    }
+}
+
+#[track_caller]
+fn assert_succeeds(command: &mut Command) {
+    let output = command.output().expect("cannot start the command");
+    let stderr = String::from_utf8_lossy(&output.stderr);
+    assert!(output.status.success(), "{stderr}");
+}
+
+/// Under the first version of Landlock (Linux 5.13 to 5.18), no file can be renamed into another
+/// directory.
+#[test]
+fn builds_under_landlock_version_1() {
+    let lab = StubLab::new();
+    let mut command = lab.grade_command("prepare");
+    // Landlock cannot be undone, so apply it to a throwaway thread, which then starts the grader.
+    let thread = std::thread::spawn(move || {
+        let full_access = AccessFs::from_all(ABI::V1);
+        let status = Ruleset::default()
+            .handle_access(full_access)
+            .and_then(|ruleset| ruleset.create())
+            .and_then(|ruleset| ruleset.add_rules(path_beneath_rules(["/"], full_access)))
+            .and_then(|ruleset| ruleset.restrict_self())
+            .expect("cannot apply Landlock");
+        assert_eq!(
+            status.ruleset,
+            RulesetStatus::FullyEnforced,
+            "this kernel lacks Landlock"
+        );
+        assert_succeeds(&mut command);
+    });
+    thread.join().expect("the build failed");
+}
+
+/// This test is skipped unless the user can mount a file system, as root or in a user namespace.
+#[test]
+fn reports_a_noexec_work_dir() {
+    const MOUNT_FAILED_EXIT_CODE: i32 = 77;
+    let mount_point = tempfile::tempdir().expect("cannot create a temporary directory");
+    let script = format!(
+        "mount -t tmpfs -o noexec none \"$0\" || exit {MOUNT_FAILED_EXIT_CODE}; \
+         TMPDIR=$0 exec \"$@\""
+    );
+    let output = Command::new("unshare")
+        .args(["--map-root-user", "--mount", "sh", "-c", &script])
+        .arg(mount_point.path())
+        .args([env!("CARGO_BIN_EXE_grade"), "prepare"])
+        .output()
+        .expect("cannot start unshare (install util-linux)");
+    let stderr = String::from_utf8_lossy(&output.stderr);
+    if output.status.code() == Some(MOUNT_FAILED_EXIT_CODE) || stderr.starts_with("unshare: ") {
+        eprintln!("skipped: {stderr}");
+        return;
+    }
+    assert!(stderr.contains("is mounted noexec"), "{stderr}");
+    assert_eq!(stderr.lines().count(), 1, "{stderr}");
+}
+
+#[test]
+fn work_and_cache_options_never_delete_the_users_files() {
+    let lab = StubLab::new();
+    lab.write_file("lab/target/precious", "");
+    for option in ["--work", "--cache"] {
+        let mut command = lab.grade_command("prepare");
+        let output = command.args([option, "."]).output();
+        let output = output.expect("cannot start the grader");
+        let stderr = String::from_utf8_lossy(&output.stderr);
+        assert!(!output.status.success(), "{option} . was accepted");
+        assert!(stderr.starts_with(&format!("{option} .: ")), "{stderr}");
+        assert!(lab.path("lab/target/precious").exists(), "{option}");
+    }
+}
+
+#[test]
+fn a_second_run_can_reuse_the_work_and_cache_dirs() {
+    let lab = StubLab::new();
+    for _ in 0..2 {
+        let mut command = lab.grade_command("prepare");
+        assert_succeeds(command.arg("--cache").arg(lab.path("cache")));
+        assert!(lab.path("cache/target/debug").exists());
+    }
+}
+
+#[test]
+fn an_interrupted_grader_exits_promptly_during_a_build() {
+    let lab = StubLab::new();
+    let hanging_build_script = "fn main() {
+        std::fs::write(\"started\", \"\").unwrap();
+        std::thread::sleep(std::time::Duration::from_secs(600));
+    }";
+    lab.write_file("lab/labgob/build.rs", hanging_build_script);
+    for file in ["raft.rs", "server.rs", "client.rs", "common.rs"] {
+        lab.write_file(&format!("submission/{file}"), "");
+    }
+    let grader = lab
+        .grade_command("handin")
+        .arg(lab.path("submission"))
+        .stdout(Stdio::null())
+        .stderr(Stdio::piped())
+        .spawn()
+        .expect("cannot start the grader");
+    let build_deadline = Instant::now() + Duration::from_secs(100);
+    while !lab.path("parent/work/workspace/labgob/started").exists() {
+        assert!(Instant::now() < build_deadline, "the build did not start");
+        std::thread::sleep(Duration::from_millis(10));
+    }
+
+    let interrupted = Instant::now();
+    kill_process(Pid::from_child(&grader), Signal::INT).expect("cannot signal the grader");
+    let output = grader
+        .wait_with_output()
+        .expect("cannot wait for the grader");
+    let stderr = String::from_utf8_lossy(&output.stderr);
+    assert!(stderr.contains("it was interrupted"), "{output:?}");
+    let exit_delay = interrupted.elapsed();
+    assert!(exit_delay < Duration::from_secs(8), "{exit_delay:?}");
+}
+
+#[test]
+fn uses_the_users_crate_sources_but_no_other_cargo_settings() {
+    // The build can succeed only if it finds this crate through the user's source settings.
+    let lab = StubLab::with_dependency("only-here = \"1\"");
+    lab.write_file(
+        "lab/crates/only-here/Cargo.toml",
+        "[package]\nname = \"only-here\"\nversion = \"1.0.0\"\n",
+    );
+    lab.write_file("lab/crates/only-here/src/lib.rs", "");
+    lab.write_file(
+        "lab/crates/only-here/.cargo-checksum.json",
+        r#"{"files":{},"package":null}"#,
+    );
+    let source_settings =
+        "[source.crates-io]\nreplace-with = \"here\"\n[source.here]\ndirectory = \"crates\"\n";
+
+    // Using these settings would break the build.
+    lab.write_file("wrapper", "#!/bin/sh\necho the wrapper ran >&2\nexit 1\n");
+    let wrapper = lab.path("wrapper");
+    fs::set_permissions(&wrapper, fs::Permissions::from_mode(0o755)).expect("cannot chmod");
+    let harmful_settings = format!(
+        "[build]\nrustc-wrapper = {wrapper:?}\ntarget = \"none\"\n\
+         target-dir = \"/none\"\nbuild-dir = \"/none\"\n\
+         [profile.dev.package.none]\nopt-level = 1\n\
+         [target.'cfg(all())']\nlinker = {wrapper:?}\nrustflags = [\"--none\"]\n"
+    );
+    lab.write_file(
+        "lab/.cargo/config.toml",
+        &format!("{harmful_settings}{source_settings}"),
+    );
+    lab.write_file("parent/.cargo/config.toml", &harmful_settings);
+    lab.write_file("home/config", &harmful_settings);
+    assert_succeeds(
+        lab.grade_command("prepare")
+            .env("CARGO_HOME", lab.path("home"))
+            .env("RUSTC_WRAPPER", &wrapper)
+            .env("CARGO_BUILD_TARGET", "none"),
+    );
+}
+
+/// Returns the files with the given extension that cargo has built in `target_dir`.
+fn find_artifacts(target_dir: &Path, extension: &str) -> Vec<PathBuf> {
+    fs::read_dir(target_dir.join("debug/deps"))
+        .expect("cannot list the build directory")
+        .map(|entry| entry.expect("cannot list the build directory").path())
+        .filter(|path| path.extension().is_some_and(|found| found == extension))
+        .collect()
+}
+
+#[test]
+fn reuses_the_workspaces_artifacts_only_if_their_settings_match() {
+    const REUSE_MARKER: &[u8] = b"built in the workspace";
+    let read_file = |path: &Path| fs::read(path).expect("cannot read an artifact");
+    let lab = StubLab::new();
+    let workspace_target = lab.path("lab/target");
+    let grader_target = lab.path("parent/work/target");
+    for (extra_setting, expected_reused) in [("", LAB_CRATE_COUNT), ("opt-level = 1", 0)] {
+        // The grader never builds incrementally, and neither does the real workspace's profile.
+        lab.write_file(
+            "lab/.cargo/config.toml",
+            &format!("[profile.dev]\nincremental = false\n{extra_setting}\n"),
+        );
+        assert_succeeds(
+            Command::new(env!("CARGO"))
+                .args(["build", "--workspace"])
+                .current_dir(lab.path("lab")),
+        );
+        for library in find_artifacts(&workspace_target, "rlib") {
+            let marked = [&read_file(&library), REUSE_MARKER].concat();
+            fs::write(&library, marked).expect("cannot write an artifact");
+        }
+
+        assert_succeeds(&mut lab.grade_command("prepare"));
+        let libraries = find_artifacts(&grader_target, "rlib");
+        assert_eq!(libraries.len(), LAB_CRATE_COUNT, "{extra_setting}");
+        let reused = libraries
+            .iter()
+            .filter(|library| read_file(library).ends_with(REUSE_MARKER));
+        assert_eq!(reused.count(), expected_reused, "{extra_setting}");
+
+        // If dep-info files pointed into the workspace's build, a change there would force a
+        // rebuild.
+        let workspace_path = workspace_target.display().to_string();
+        for dep_info in find_artifacts(&grader_target, "d") {
+            let text = fs::read_to_string(&dep_info).expect("cannot read a dep-info file");
+            assert!(!text.contains(&workspace_path), "{}", dep_info.display());
+        }
+        fs::remove_dir_all(&workspace_target).expect("cannot remove the build");
+    }
+}

@@ -1,0 +1,250 @@
+//! Tests the sandbox by running a shell, a compiler or this test binary inside it.
+
+#![cfg(target_os = "linux")]
+
+use libc::{EACCES, ENOSYS, EPERM, c_long};
+use rustix::process::getuid;
+use std::fs::{self, File};
+use std::io;
+use std::net::{TcpStream, UdpSocket};
+use std::os::unix::fs::{OpenOptionsExt, PermissionsExt, chown, symlink};
+use std::os::unix::net::{UnixDatagram, UnixListener, UnixStream};
+use std::os::unix::process::CommandExt;
+use std::path::{Path, PathBuf};
+use std::process::{Command, Output};
+use std::time::SystemTime;
+use tempfile::TempDir;
+
+/// The environment variable that tells [`probe_sandbox`] which directory to work in.
+const PROBE_DIR_ENV_VAR: &str = "SANDBOX_PROBE_DIR";
+
+/// The error number that [`probe_sandbox`] prints for an operation that succeeded.
+const NO_ERROR: i32 = 0;
+
+/// The name, number and first argument of system calls that must fail with `EPERM` in a test.
+///
+/// The arguments are invalid, so the calls do nothing even if they are allowed. In that case, they
+/// fail with a different error, at least for root.
+const FORBIDDEN_SYSCALLS: [(&str, c_long, usize); 6] = [
+    ("ptrace", libc::SYS_ptrace, usize::MAX),
+    ("keyctl", libc::SYS_keyctl, usize::MAX),
+    ("mount", libc::SYS_mount, 0),
+    ("io_uring_setup", libc::SYS_io_uring_setup, 0),
+    ("shmget", libc::SYS_shmget, usize::MAX),
+    (
+        "clone with a new namespace",
+        libc::SYS_clone,
+        (libc::CLONE_NEWUSER | libc::CLONE_SIGHAND) as usize,
+    ),
+];
+
+/// The name, number and first argument of system calls that must fail with `ENOSYS` in a test.
+const UNIMPLEMENTED_SYSCALLS: [(&str, c_long, usize); 3] = [
+    ("clone3", libc::SYS_clone3, 0),
+    ("openat2", libc::SYS_openat2, 0),
+    ("setxattrat", 463, usize::MAX),
+];
+
+fn temp_dir() -> TempDir {
+    tempfile::tempdir().expect("cannot create a temporary directory")
+}
+
+/// Returns a `grade confine` command, to which the caller adds the program to run.
+///
+/// `kind` is "test" or "compiler". A test may only read `dir`, and a compiler may also write to it.
+fn sandboxed_command(kind: &str, readable: &[&Path], dir: &Path) -> Command {
+    let mut command = Command::new(env!("CARGO_BIN_EXE_grade"));
+    command.args(["confine", kind, "4000000000", "1000000"]);
+    for path in readable {
+        command.arg("--read").arg(path);
+    }
+    let dir_option = if kind == "test" { "--read" } else { "--write" };
+    command.arg(dir_option).arg(dir).arg("--");
+    command
+}
+
+/// Runs `command`, asserts that it succeeds, and returns its stdout.
+#[track_caller]
+fn run_for_stdout(command: &mut Command) -> String {
+    let output = command.output().expect("cannot start the command");
+    assert!(output.status.success(), "{output:?}");
+    String::from_utf8_lossy(&output.stdout).into_owned()
+}
+
+/// Attempts many operations and prints `<operation>: <error number>` for each.
+#[test]
+#[ignore = "the other tests run this inside the sandbox"]
+fn probe_sandbox() {
+    let dir = std::env::var_os(PROBE_DIR_ENV_VAR).expect("the calling test sets this variable");
+    let dir = PathBuf::from(dir);
+    let file = dir.join("file");
+    let uid = getuid().as_raw();
+    // Finish the line that libtest has started.
+    println!();
+
+    print_errno("udp", UdpSocket::bind("127.0.0.1:0"));
+    print_errno("tcp", TcpStream::connect("127.0.0.1:9"));
+    print_errno("unix listen", UnixListener::bind(dir.join("socket")));
+    print_errno("unix connect", UnixStream::connect("/run/none"));
+    print_errno("unix datagram", UnixDatagram::unbound());
+    print_errno("socketpair", UnixStream::pair());
+
+    let permissions = fs::Permissions::from_mode(0o600);
+    print_errno("chmod", fs::set_permissions(&file, permissions));
+    print_errno("chown", chown(&file, Some(uid), None));
+    let opened = File::options().write(true).open(&file);
+    let set_mtime = |file: File| file.set_modified(SystemTime::UNIX_EPOCH);
+    print_errno("set mtime", opened.and_then(set_mtime));
+
+    print_errno("thread", std::thread::Builder::new().spawn(|| ()));
+    print_errno("spawn", Command::new("/bin/true").status());
+    // Setting a user makes the standard library use fork instead of posix_spawn.
+    print_errno("fork", Command::new("/bin/true").uid(uid).status());
+
+    print_errno("write", fs::write(&file, "text"));
+    let mut unnamed_file = File::options();
+    unnamed_file.write(true).custom_flags(libc::O_TMPFILE);
+    print_errno("tmpfile", unnamed_file.open(&dir));
+    let created = fs::write(dir.join("a"), "");
+    let renamed = created.and_then(|()| fs::rename(dir.join("a"), dir.join("b")));
+    print_errno("rename", renamed);
+    print_errno("unlink", fs::remove_file(&file));
+    print_errno("symlink", symlink("file", dir.join("link")));
+
+    for (name, number, argument) in FORBIDDEN_SYSCALLS.into_iter().chain(UNIMPLEMENTED_SYSCALLS) {
+        print_errno(name, raw_syscall(number, argument));
+    }
+}
+
+fn print_errno<T>(operation: &str, result: io::Result<T>) {
+    let errno = match result {
+        Ok(_) => NO_ERROR,
+        Err(error) => error.raw_os_error().unwrap_or(-1),
+    };
+    println!("{operation}: {errno}");
+}
+
+/// Makes a system call whose first argument is `argument` and whose other arguments are 0.
+fn raw_syscall(number: c_long, argument: usize) -> io::Result<()> {
+    // SAFETY: With the arguments in the tables above, none of the calls accesses this process's
+    // memory or changes its state.
+    let result = unsafe { libc::syscall(number, argument, 0, 0, 0, 0, 0) };
+    if result == -1 {
+        Err(io::Error::last_os_error())
+    } else {
+        Ok(())
+    }
+}
+
+/// Runs [`probe_sandbox`] as a sandboxed "test" or "compiler", and returns its output.
+fn run_probe(kind: &str) -> String {
+    let dir = temp_dir();
+    fs::write(dir.path().join("file"), "").expect("cannot write a file");
+    let this_binary = std::env::current_exe().expect("cannot find the test binary");
+    let mut command = sandboxed_command(kind, &[&this_binary], dir.path());
+    command
+        .arg(&this_binary)
+        .args(["--exact", "probe_sandbox", "--ignored"])
+        .args(["--nocapture", "--test-threads=1"])
+        .env(PROBE_DIR_ENV_VAR, dir.path());
+    run_for_stdout(&mut command)
+}
+
+/// Asserts that `probe_output` reports `errno` for each of the `operations`.
+#[track_caller]
+fn assert_errno(probe_output: &str, errno: i32, operations: &[&str]) {
+    for operation in operations {
+        let expected = format!("{operation}: {errno}");
+        assert!(
+            probe_output.lines().any(|line| line == expected),
+            "no {expected:?} in:\n{probe_output}"
+        );
+    }
+}
+
+#[test]
+fn a_test_cannot_open_sockets_change_files_or_make_forbidden_syscalls() {
+    let output = run_probe("test");
+    assert_errno(&output, EPERM, &["udp", "tcp", "socketpair"]);
+    assert_errno(&output, EPERM, &["unix listen", "unix connect"]);
+    assert_errno(&output, EPERM, &["unix datagram", "chmod", "chown"]);
+    assert_errno(&output, EPERM, &FORBIDDEN_SYSCALLS.map(|(name, ..)| name));
+    let unimplemented = UNIMPLEMENTED_SYSCALLS.map(|(name, ..)| name);
+    assert_errno(&output, ENOSYS, &unimplemented);
+    assert_errno(&output, EACCES, &["set mtime", "write", "tmpfile"]);
+    assert_errno(&output, EACCES, &["rename", "unlink", "symlink"]);
+    assert_errno(&output, NO_ERROR, &["thread", "spawn"]);
+}
+
+#[test]
+fn a_compiler_can_change_its_files_but_cannot_open_sockets() {
+    let output = run_probe("compiler");
+    assert_errno(&output, NO_ERROR, &["chmod", "chown", "set mtime"]);
+    assert_errno(&output, NO_ERROR, &["tmpfile", "rename", "unlink"]);
+    assert_errno(&output, NO_ERROR, &["thread", "spawn", "fork"]);
+    assert_errno(&output, NO_ERROR, &["socketpair"]);
+    assert_errno(&output, EPERM, &["udp", "tcp", "unix listen"]);
+    assert_errno(&output, EPERM, &["ptrace", "io_uring_setup"]);
+}
+
+/// These two protections work even on a kernel without Landlock.
+#[test]
+fn a_test_inherits_no_extra_fds_and_has_a_file_size_limit_of_zero() {
+    let leak_fds_and_start_grader = "exec 7</dev/null 9>/dev/null; \
+        exec \"$0\" confine test 1000000000 1000000 -- /bin/sh -c \"$1\"";
+    let inspect = "ls /proc/self/fd; grep '^Max file size' /proc/self/limits | tr -s ' '";
+    let grader = env!("CARGO_BIN_EXE_grade");
+    let mut command = Command::new("/bin/sh");
+    command.args(["-c", leak_fds_and_start_grader, grader, inspect]);
+    // Descriptor 3 is the directory that `ls` is listing.
+    assert_eq!(
+        run_for_stdout(&mut command),
+        "0\n1\n2\n3\nMax file size 0 0 bytes \n"
+    );
+}
+
+/// Compiles a crate that includes `included_file`, with a sandboxed rustc that may write to `dir`.
+fn compile_with_include(dir: &Path, included_file: &Path) -> Output {
+    let sysroot = run_for_stdout(Command::new("rustc").args(["--print", "sysroot"]));
+    let sysroot = Path::new(sysroot.trim());
+    let source_file = dir.join("source.rs");
+    let source = format!("pub const TEXT: &[u8] = include_bytes!({included_file:?});");
+    fs::write(&source_file, source).expect("cannot write a file");
+    sandboxed_command("compiler", &[sysroot], dir)
+        .arg(sysroot.join("bin/rustc"))
+        .args(["--crate-type", "lib", "--edition", "2024", "--out-dir"])
+        .args([dir, &source_file])
+        .output()
+        .expect("cannot start the grader")
+}
+
+/// The submission rules forbid `include_bytes!`. The sandbox must hold even without them.
+#[test]
+fn a_compiler_cannot_read_files_outside_the_sandbox() {
+    let own_dir = temp_dir();
+    let own_file = own_dir.path().join("own");
+    fs::write(&own_file, "text").expect("cannot write a file");
+    let output = compile_with_include(own_dir.path(), &own_file);
+    assert!(output.status.success(), "{output:?}");
+
+    let other_dir = temp_dir();
+    let secret_file = other_dir.path().join("secret");
+    fs::write(&secret_file, "text").expect("cannot write a file");
+    for file in [&secret_file, Path::new("/etc/shadow")] {
+        let output = compile_with_include(own_dir.path(), file);
+        let stderr = String::from_utf8_lossy(&output.stderr);
+        assert!(!output.status.success(), "{file:?} was read");
+        assert!(stderr.contains("Permission denied"), "{file:?}: {stderr}");
+    }
+}
+
+#[test]
+fn a_compiler_has_no_capabilities_even_as_root() {
+    let dir = temp_dir();
+    let mut command = sandboxed_command("compiler", &[], dir.path());
+    command.args(["/bin/sh", "-c", "grep ^Cap[PE] /proc/self/status"]);
+    assert_eq!(
+        run_for_stdout(&mut command),
+        "CapPrm:\t0000000000000000\nCapEff:\t0000000000000000\n"
+    );
+}
