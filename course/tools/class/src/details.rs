@@ -188,7 +188,7 @@ pub fn commit_time(clone: &Path) -> Option<Timestamp> {
         .args(["cat-file", "commit", commit])
         .env("GIT_OBJECT_DIRECTORY", git.join("objects"));
     let output = command
-        .current_dir(env!("CARGO_MANIFEST_DIR"))
+        .current_dir(grade::lab::workspace_root().ok()?)
         .output()
         .ok()?
         .stdout;

@@ -5,11 +5,10 @@ use crate::handins::Handin;
 use crate::people::Roster;
 use crate::report::{NOT_YET, NOTHING, Report, Row, UNCERTAIN};
 use crate::students::{self, Class, NOBODY, Student};
-use crate::{details, tables, walk};
+use crate::{details, stable_hash, tables, walk};
 use anyhow::{Context, Result, bail, ensure};
 use clap::Parser;
 use grade::lab::Lab;
-use grade::workspace::fingerprint;
 use grade::{CLASS_RUN_ENV_VAR, Options, replace_control_chars};
 use handin::Solution;
 use jiff::{Timestamp, ZonedDateTime};
@@ -17,7 +16,6 @@ use parking_lot::Mutex;
 use std::collections::HashMap;
 use std::ffi::OsString;
 use std::fs::{self, File};
-use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::io;
 use std::iter;
 use std::path::{Path, PathBuf};
@@ -35,6 +33,9 @@ const SOURCES: &str = "sources";
 
 /// The file with what the instructor has said with `--is`.
 const GIVEN: &str = "is";
+
+/// The file that stores the options and the seed of the last run.
+const OPTIONS_FILE: &str = "options";
 
 /// Grades the hand-ins of a class. If it was stopped, it goes on where it was.
 #[derive(Parser)]
@@ -173,8 +174,9 @@ pub fn grade(arguments: &Arguments, grader: &Path) -> Result<()> {
             "The grade book's maximum is {maximum}, and the points are out of {worth_there}: --out-of {maximum} scales them"
         );
     }
+    protect_users_files(out, folder, students)?;
     fs::create_dir_all(out).with_context(|| format!("cannot make {}", out.display()))?;
-    handin::write(&out.join(GIVEN), given.join("\n"))?;
+    handin::write_atomically(&out.join(GIVEN), given.join("\n"))?;
     let (first_seed, goes_on) = first_seed(out, words, &options, &solutions)?;
     let cache = match &options.cache {
         Some(cache) => cache.clone(),
@@ -248,7 +250,7 @@ pub fn grade(arguments: &Arguments, grader: &Path) -> Result<()> {
     for i in &ours {
         if let Some(log) = solutions[*i].as_ref().and_then(|one| earlier.get(one)) {
             results.keep(&students[*i].name, solutions[*i].as_ref())?;
-            handin::write(&log_of(out, &students[*i].name), log)?;
+            handin::write_atomically(&log_of(out, &students[*i].name), log)?;
             known.insert(firsts[*i], Row::parse(log));
         }
     }
@@ -431,37 +433,67 @@ fn first_seed(
     options: &Options,
     solutions: &[Option<Solution>],
 ) -> Result<(u64, bool)> {
-    let hasher = BuildHasherDefault::<DefaultHasher>::default();
-    let tests = ["raft/tests", "kvraft/tests"]
-        .map(|tests| fingerprint(&options.workspace.join(tests)).ok());
-    let lab = format!(
-        "lab {}\n",
-        hasher.hash_one((tests, format!("{:?}", options.selected_tests()?)))
-    );
-    let place = out.join("options");
+    let tests_hash = stable_hash::hash_graded_tests(&options.workspace, &options.selected_tests()?);
+    let lab = format!("lab {tests_hash}\n");
+    let place = out.join(OPTIONS_FILE);
     let is_named = words
         .iter()
         .any(|word| word.to_string_lossy().starts_with("--first-seed"));
     let words = format!("{words:?}\n");
     let old = fs::read_to_string(&place).unwrap_or_default();
-    // Earlier releases have not written the lab.
-    let known = old.strip_prefix(&words).and_then(|rest| {
-        rest.strip_prefix(&lab)
-            .unwrap_or(rest)
-            .trim_end()
-            .parse()
-            .ok()
-    });
+    // The file has three lines: the options, the hash of the tests, and the seed. Early releases
+    // did not write the hash.
+    let stored = old.strip_prefix(&words).unwrap_or_default();
+    let known: Option<u64> = stored.lines().last().and_then(|seed| seed.parse().ok());
+    // If the tests have changed, the class is graded again with the same seed.
+    let has_same_tests = stored.starts_with(&lab) || !stored.starts_with("lab ");
     let new = || {
         if is_named {
             options.first_seed
         } else {
-            1 + hasher.hash_one(solutions) % 1_000_000
+            stable_hash::derive_first_seed(solutions)
         }
     };
     let seed = known.unwrap_or_else(new);
-    handin::write(&place, format!("{words}{lab}{seed}\n"))?;
-    Ok((seed, known.is_some()))
+    handin::write_atomically(&place, format!("{words}{lab}{seed}\n"))?;
+    Ok((seed, known.is_some() && has_same_tests))
+}
+
+/// Fails if writing results to `out` would delete or replace files that the grader did not create.
+fn protect_users_files(out: &Path, submissions: &Path, students: &[Student]) -> Result<()> {
+    let sources = out.join(SOURCES);
+    if let Ok(real_sources) = sources.canonicalize() {
+        ensure!(
+            !submissions.canonicalize()?.starts_with(real_sources),
+            "--out {}: the grader replaces the contents of {}, which holds the submissions. Name \
+             another folder for the results.",
+            out.display(),
+            sources.display()
+        );
+    }
+
+    let starts_with = |name: &str, prefix: &str| {
+        fs::read(out.join(name)).is_ok_and(|bytes| bytes.starts_with(prefix.as_bytes()))
+    };
+    if starts_with(OPTIONS_FILE, "[") {
+        return Ok(());
+    }
+    let mut replaced = vec![sources, out.join(OPTIONS_FILE)];
+    // The first release wrote only scores.csv and the students' text files.
+    if !starts_with("scores.csv", "hand-in,") {
+        let tables = ["scores.csv", "autolab.csv", "grades.csv", WORKBOOK, REPORT];
+        replaced.extend(tables.map(|name| out.join(name)));
+        replaced.extend(students.iter().map(|student| log_of(out, &student.name)));
+    }
+    if let Some(path) = replaced.iter().find(|path| path.exists()) {
+        bail!(
+            "--out {}: this is not a results folder, and the grader would replace {}. Name a new \
+             or empty folder.",
+            out.display(),
+            path.display()
+        );
+    }
+    Ok(())
 }
 
 fn log_of(out: &Path, student: &str) -> PathBuf {
@@ -578,7 +610,8 @@ impl Results<'_> {
 
     /// Writes the scores, and the report on the class, which it returns.
     fn write(&self, rows: &[(String, Row)]) -> Result<Report> {
-        let write = |name: &str, content: &[u8]| handin::write(&self.out.join(name), content);
+        let write =
+            |name: &str, content: &[u8]| handin::write_atomically(&self.out.join(name), content);
         let title = format!(
             "Lab {}, {}",
             self.part,

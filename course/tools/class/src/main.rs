@@ -7,6 +7,7 @@ mod handins;
 mod people;
 mod report;
 mod sheet;
+mod stable_hash;
 mod students;
 mod systems;
 mod tables;

@@ -82,7 +82,7 @@ impl Person {
 /// Writes the hand-ins of a class into a folder, and its roster.
 fn make(system: &str, people: &mut [Person], folder: &Path, random: &mut SmallRng) -> String {
     let write = |path: PathBuf| -> PathBuf {
-        handin::write(&path, path.to_string_lossy().as_bytes()).unwrap();
+        handin::write_atomically(&path, path.to_string_lossy().as_bytes()).unwrap();
         path
     };
     let sections: usize = random.random_range(1..4);
@@ -121,7 +121,7 @@ fn make(system: &str, people: &mut [Person], folder: &Path, random: &mut SmallRn
                         person.login()
                     );
                     let path = section.join(&begin).with_extension("txt");
-                    handin::write(&path, receipt).unwrap();
+                    handin::write_atomically(&path, receipt).unwrap();
                     write(section.join(format!("{begin}_my_1_2_lab3.tar")));
                     path
                 }
@@ -188,7 +188,8 @@ fn make(system: &str, people: &mut [Person], folder: &Path, random: &mut SmallRn
                     // The first version counts, whatever came later.
                     let path = section.join(person.login());
                     let settings = "{\"active_version\": 1, \"history\": [{\"version\": 1, \"time\": \"2026-12-01 20:00:00-0500\"}]}";
-                    handin::write(&path.join("user_assignment_settings.json"), settings).unwrap();
+                    handin::write_atomically(&path.join("user_assignment_settings.json"), settings)
+                        .unwrap();
                     write(path.join(format!("{attempt}/lab3-handin.tar")));
                     path.join("1")
                 }
@@ -205,7 +206,7 @@ fn make(system: &str, people: &mut [Person], folder: &Path, random: &mut SmallRn
     }
     metadata
         .into_iter()
-        .for_each(|(path, text)| handin::write(&path, text).unwrap());
+        .for_each(|(path, text)| handin::write_atomically(&path, text).unwrap());
     let row = |person: &Person| {
         let Person {
             first,
@@ -450,7 +451,7 @@ fn class(files: &[&str], table: &str, given: &[&str], due: Option<&str>) -> anyh
     let folder = tempfile::tempdir()?;
     files
         .iter()
-        .try_for_each(|file| handin::write(&folder.path().join(file), ""))?;
+        .try_for_each(|file| handin::write_atomically(&folder.path().join(file), ""))?;
     let table = roster(table)?;
     let found = find(
         folder.path(),
@@ -616,8 +617,8 @@ fn a_member_of_a_group_may_leave_it() {
             "submission_{number}:\n  :submitters:\n{authors}  :created_at: 2026-12-0{number} 10:00:00 Z\n"
         );
         let export = folder.path().join(number.to_string());
-        handin::write(&export.join("submission_metadata.yml"), text).unwrap();
-        handin::write(&export.join(format!("submission_{number}/raft.rs")), "").unwrap();
+        handin::write_atomically(&export.join("submission_metadata.yml"), text).unwrap();
+        handin::write_atomically(&export.join(format!("submission_{number}/raft.rs")), "").unwrap();
     };
     export(1, &["a@x.edu", "b@x.edu", "gone@x.edu"]);
     export(2, &["a@x.edu"]);
@@ -708,7 +709,7 @@ fn a_name_has_the_form_of_a_system_only_if_its_numbers_do() {
         let folder = tempfile::tempdir().unwrap();
         files
             .iter()
-            .for_each(|file| handin::write(&folder.path().join(file), "").unwrap());
+            .for_each(|file| handin::write_atomically(&folder.path().join(file), "").unwrap());
         let class = Class::of(find(folder.path(), &[], None).unwrap().handins, None);
         class
             .students
@@ -801,12 +802,59 @@ fn grade(folder: &Path, arguments: &str) -> anyhow::Result<()> {
 }
 
 #[test]
+fn writing_results_never_replaces_the_users_files() {
+    for users_file in ["sources/anna/draft.rs", "anna.txt", "scores.csv", "options"] {
+        let folder = tempfile::tempdir().unwrap();
+        let users_file = folder.path().join("out").join(users_file);
+        handin::write_atomically(&users_file, "precious").unwrap();
+        handin::write_atomically(&folder.path().join("handins/anna/raft.rs"), "//").unwrap();
+        let error = grade(folder.path(), "--out @out").unwrap_err().to_string();
+        assert!(error.contains("is not a results folder"), "{error}");
+        assert_eq!(fs::read_to_string(users_file).unwrap(), "precious");
+    }
+}
+
+#[test]
+fn submissions_inside_the_results_sources_are_refused() {
+    let folder = tempfile::tempdir().unwrap();
+    let at = |name: &str| folder.path().join(name);
+    handin::write_atomically(&at("out/options"), "[]\n1\n").unwrap();
+    handin::write_atomically(&at("out/sources/anna/raft.rs"), "//").unwrap();
+    handin::write_atomically(&at("out/sources/anna/notes.md"), "precious").unwrap();
+    std::os::unix::fs::symlink("out/sources", at("handins")).unwrap();
+    assert!(grade(folder.path(), "--out @out").is_err());
+    assert!(at("out/sources/anna/notes.md").exists());
+}
+
+#[test]
+fn a_results_folder_of_the_first_release_can_be_reused() {
+    let folder = tempfile::tempdir().unwrap();
+    let at = |name: &str| folder.path().join(name);
+    handin::write_atomically(&at("handins/anna/raft.rs"), "//").unwrap();
+    handin::write_atomically(&at("out/scores.csv"), "hand-in,points\n").unwrap();
+    handin::write_atomically(&at("out/anna.txt"), "old feedback").unwrap();
+    grade(folder.path(), "--out @out").unwrap();
+}
+
+#[test]
+fn changed_tests_are_graded_again_with_the_stored_seed() {
+    let folder = tempfile::tempdir().unwrap();
+    let at = |name: &str| folder.path().join(name);
+    handin::write_atomically(&at("handins/anna/raft.rs"), "//").unwrap();
+    grade(folder.path(), "--out @out").unwrap();
+    handin::write_atomically(&at("out/options"), "[\"--part\", \"2A\"]\nlab 1\n4242\n").unwrap();
+    grade(folder.path(), "--out @out").unwrap();
+    let log = fs::read_to_string(at("out/anna.txt")).unwrap();
+    assert!(log.contains("--first-seed 4242 "), "{log}");
+}
+
+#[test]
 fn shares_of_a_class_are_together_what_one_run_is() {
     let folder = tempfile::tempdir().unwrap();
     let at = |name: &str| folder.path().join(name);
     // Some have handed in the same.
     for i in 0..12 {
-        handin::write(&at(&format!("handins/s{i}/raft.rs")), "/".repeat(i % 9)).unwrap();
+        handin::write_atomically(&at(&format!("handins/s{i}/raft.rs")), "/".repeat(i % 9)).unwrap();
     }
     grade(folder.path(), "--out @whole").unwrap();
     fs::create_dir(at("parts")).unwrap();
@@ -1004,7 +1052,7 @@ fn who_is_called_late_is_not_and_clones_are_called_as_their_students() {
         let folder = tempfile::tempdir().unwrap();
         files
             .iter()
-            .for_each(|file| handin::write(&folder.path().join(file), "").unwrap());
+            .for_each(|file| handin::write_atomically(&folder.path().join(file), "").unwrap());
         Class::of(find(folder.path(), &[], None).unwrap().handins, None).students
     };
     let students = found(&["Anna Late/solution.tar", "Ben Ek/solution.tar"]);
@@ -1057,7 +1105,7 @@ fn what_the_instructor_has_said_once_is_remembered_and_old_scores_belong_to_one_
         ("handins/y/raft.rs", "22"),
         ("roster.csv", "Name\nAnna Bell\n"),
     ] {
-        handin::write(&at(file), text).unwrap();
+        handin::write_atomically(&at(file), text).unwrap();
     }
     let run = |more: &str| {
         grade(
@@ -1078,7 +1126,7 @@ fn what_the_instructor_has_said_once_is_remembered_and_old_scores_belong_to_one_
             .unwrap_err()
             .contains("1 of the hand-ins")
     );
-    handin::write(&at("roster.csv"), "Name,Grade,Login\nAnna Bell,,anna\n").unwrap();
+    handin::write_atomically(&at("roster.csv"), "Name,Grade,Login\nAnna Bell,,anna\n").unwrap();
     run(" --is y=anna --column Grade --out-of 12.5").unwrap();
     assert!(read("grades.csv").ends_with("Anna Bell,2.5,anna\n"));
     let log = read("Anna Bell.txt");
@@ -1092,7 +1140,7 @@ fn what_the_instructor_has_said_once_is_remembered_and_old_scores_belong_to_one_
     let (log, options) = (read("Anna Bell.txt"), read("options"));
     // An earlier release has not written which lab it was.
     let lines: Vec<&str> = options.lines().collect();
-    handin::write(
+    handin::write_atomically(
         &at("results/options"),
         format!("{}\n{}\n", lines[0], lines[2]),
     )
@@ -1102,7 +1150,7 @@ fn what_the_instructor_has_said_once_is_remembered_and_old_scores_belong_to_one_
         (read("Anna Bell.txt"), read("options")),
         (log.clone(), options.clone())
     );
-    handin::write(&at("results/options"), options.replace(lines[1], "lab 7")).unwrap();
+    handin::write_atomically(&at("results/options"), options.replace(lines[1], "lab 7")).unwrap();
     run("").unwrap();
     assert_ne!(read("Anna Bell.txt"), log);
 }

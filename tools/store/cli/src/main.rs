@@ -109,6 +109,9 @@ fn run() -> Result<()> {
     addresses
         .get(own.clone())
         .context("ME must be the place of this machine in PEERS, from 0 on")?;
+    if storm.is_some() {
+        storm::protect_users_data(&data, servers.into())?;
+    }
     let _lock = disk::lock(&data)?;
     let peers = Peers {
         addresses: addresses.clone(),

@@ -44,6 +44,28 @@ const ELECTION: Duration = Duration::from_secs(1);
 const BEFORE: Duration = Duration::from_secs(3);
 const LINES: usize = 6;
 
+/// Fails if a storm in `folder` would delete server data or logs that no earlier storm created.
+///
+/// Call this before the secret is created. Every run leaves a file `secret`, and `make serve` also
+/// leaves a file `code`, so a folder with only the first has been used by storms alone.
+pub fn protect_users_data(folder: &std::path::Path, servers: usize) -> Result<()> {
+    if folder.join("secret").exists() && !folder.join("code").exists() {
+        return Ok(());
+    }
+    for i in 0..servers {
+        for name in [format!("server-{i}"), format!("server-{i}.log")] {
+            let path = folder.join(name);
+            anyhow::ensure!(
+                !path.exists(),
+                "--storm would delete {}, which no storm created. Name a new or empty folder with \
+                 --data.",
+                path.display()
+            );
+        }
+    }
+    Ok(())
+}
+
 /// Starts the servers, and disturbs them for so long.
 pub fn storm(processes: &Arc<Processes>, ends: Vec<ClientEnd>, time: Duration) -> Result<()> {
     let n = ends.len();
@@ -283,4 +305,26 @@ fn failure(processes: &Processes, n: usize, history: &History) -> String {
     let (trace, story) = (Trace::read(record::elapsed(), focus), Story::default());
     let outcome = Outcome::failed("storm", &text, &story);
     format!("{text}{}", report::draw(&Case::of(&trace), &outcome))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::protect_users_data;
+
+    #[test]
+    fn a_storm_replaces_only_the_data_of_earlier_storms() {
+        for (files, is_allowed) in [
+            (&[][..], true),
+            (&["secret", "server-0", "server-0.log"], true),
+            (&["secret", "code", "server-2"], false),
+            (&["server-1.log"], false),
+        ] {
+            let folder = tempfile::tempdir().unwrap();
+            for file in files {
+                std::fs::write(folder.path().join(file), "").unwrap();
+            }
+            let result = protect_users_data(folder.path(), 3);
+            assert_eq!(result.is_ok(), is_allowed, "{files:?}");
+        }
+    }
 }
