@@ -1,137 +1,285 @@
-# What course/check and course/judge share: copies of the workspace that hold a solution, and what commands say there.
+# shellcheck shell=bash
+# Functions shared by course/check and course/judge. They copy the workspace, apply a solution to
+# the copy, run commands, and make assertions about the output.
 #
-# A solution is a file FOLDER/NAME.patch. If there is a folder FOLDER/NAME, its files replace the reference solution's. The lines
-# before the patch's diff, if it has one, are these:
-#   What: a sentence
-#   Base: FOLDER/NAME       the diff is one of this solution
-#   Workspace: starter      the solution is not a change of this workspace, but of what students get
-#   Do: COMMAND             changes the solution after the diff
-#   Run: PACKAGE TEST       a test that should notice the mutant; the tests run in this order. PACKAGE/BINARY: it is in this test binary
-#   Hunt: PACKAGE           no test notices the mutant, or few seeds do: the hunt of this package should
-#   Seldom: a reason        few runs or hunts notice the mutant, for this reason; it is not an error if none does
-#   Skip: WORDS             a right solution need not pass the tests with these words in their names
-#   Grade: OPTIONS          options of `grade handin`
-#   Points: WHICH           what the hand-in must get, whatever the tests are worth: 0, all, all but N, or for TEXT (the tests with it in their names)
-#   Handin: LAB packed REGEX, Handin: LAB refused REGEX   make handin must do this, and say this
-#   Says: TEXT, Lacks: TEXT what the feedback, make cost or make handin must say, and what it must not say
+# A solution is named FOLDER/NAME and is defined by the file course/FOLDER/NAME.patch. If a folder
+# course/FOLDER/NAME exists too, its files replace those of the reference solution. The patch file
+# has these header lines, followed by an optional diff:
+#
+#   What: SENTENCE      Describes the solution.
+#   Base: FOLDER/NAME   The diff applies on top of that solution.
+#   Workspace: starter  The solution starts from the handout instead of this workspace.
+#   Do: COMMAND         A shell command that runs after the diff is applied.
+#   Run: PACKAGE TEST   A test that should catch the mutant. Tests run in the order listed. Write
+#                       PACKAGE/BINARY if the test is not in the binary test_test.
+#   Hunt: PACKAGE       This package's hunt should catch the mutant, which the tests usually miss.
+#   Seldom: REASON      The mutant is rarely caught, so missing it does not fail the check.
+#   Skip: WORDS         This correct solution may fail tests whose names contain one of the words.
+#   Grade: OPTIONS      Options for `grade handin`.
+#   Points: SCORE       The expected score: `0`, `all`, `all but N`, or `for TEXT` (points for
+#                       exactly those tests whose names contain TEXT).
+#   Handin: LAB packed REGEX
+#   Handin: LAB refused REGEX
+#                       `make handin` must pack or reject the solution, and print a matching line.
+#   Says: TEXT          The output of the grader, `make cost` or `make handin` must contain TEXT.
+#   Lacks: TEXT         The grader's output must not contain TEXT.
 set -euo pipefail
+
 course=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
-root=${course%/*} work=${course%/*}/target/scratch seeds=${SEEDS:-}
+root=${course%/*}
+work=$root/target/scratch
+# Holds the output of the most recent command. The assertions below read it.
+log_file=$work/log
+seeds=${SEEDS:-}
 
-# Ends everything: nothing can be tried.
-refuse() { echo "${0##*/}: $*" >&2; exit 2; }
+# --- Errors and assertions ---
 
-# Ends a check. The end of what the last command said comes first.
-fail() { tail -n 60 "$work/log" | cut -c 1-300 | sed 's/^/  /'; echo "  $*"; exit 1; }
-
-# run COMMAND...: the command must succeed. What it says goes into $work/log.
-run() { "$@" >"$work/log" 2>&1 </dev/null || fail "this has failed: $*"; }
-
-# says OPTION TEXT: what the last command said must contain this. The option is one of grep: -F, -E, -G or -x.
-says() { grep -q "$1" -- "$2" "$work/log" || fail "this must be said: $2"; }
-
-# compiles OPTION...: compiles tests.
-compiles() { run cargo test -q "$@" --no-run; }
-
-# points [FILE]: the sum of the points in the grader's last line, which is in $work/log if no file is named.
-points() { tail -n 1 "${1:-$work/log}" | sed -n 's/^{"scores"://p' | tr , '\n' | awk -F '":' '{ sum += $2 } END { print NR ? sum : "no" }'; }
-
-# field NAME SOLUTION: the lines of the solution's patch that have this name.
-field() { sed -n "s/^$1: //p; /^--- /q" "$course/$2.patch"; }
-
-# change SOLUTION: changes the workspace in the current folder.
-change() {
-  local base command
-  base=$(field Base "$1") command=$(field Do "$1")
-  [ -z "$base" ] || change "$base"
-  [ ! -d "$course/$1" ] || cp -r "$course/$1"/*raft .
-  # Git must not take the folder for a part of a repository around it.
-  ! grep -q '^--- ' "$course/$1.patch" || GIT_CEILING_DIRECTORIES=${PWD%/*} git apply "$course/$1.patch"
-  eval "$command"
+# die MESSAGE: reports a usage or setup error, and exits with code 2.
+die() {
+  echo "${0##*/}: $*" >&2
+  exit 2
 }
 
-# With the old times of these files, cargo would take what it has built of another copy for theirs.
-touch_solution() { find {raft,kvraft}/src -name "*.rs" -exec touch {} +; }
+# fail MESSAGE: fails the current check. Prints the end of the log, and then the message.
+fail() {
+  tail -n 60 "$log_file" | cut -c 1-300 | sed 's/^/  /'
+  echo "  $*"
+  exit 1
+}
 
-# Takes the one place for copies. They are built in the workspace's own folder `target`, where all crates that do not change are compiled
-# already. Cargo names what it has built by a package's path below the workspace, and would take a copy's for the reference solution's.
-begin() {
-  local tool
-  for tool in git cargo make tar timeout flock; do
-    command -v "$tool" >/dev/null || refuse "$tool is not installed; install it"
+# capture COMMAND...: runs a command with its output in the log, and returns its exit code.
+capture() {
+  "$@" >"$log_file" 2>&1 </dev/null
+}
+
+# run COMMAND...: runs a command with its output in the log, and fails the check if it fails.
+run() {
+  capture "$@" || fail "command failed: $*"
+}
+
+# assert_output_contains TEXT: fails the check unless the log contains the text.
+assert_output_contains() {
+  grep -qF -- "$1" "$log_file" || fail "expected the output to contain: $1"
+}
+
+# assert_output_lacks TEXT: fails the check if the log contains the text.
+assert_output_lacks() {
+  if grep -qF -- "$1" "$log_file"; then
+    fail "expected the output not to contain: $1"
+  fi
+}
+
+# assert_output_matches [GREP_OPTION...] REGEX: fails the check unless a line of the log matches.
+assert_output_matches() {
+  local regex=${*: -1}
+  grep -q "${@:1:$#-1}" -- "$regex" "$log_file" || fail "expected a line that matches: $regex"
+}
+
+# is_installed PROGRAM: succeeds if the program is on the PATH.
+is_installed() {
+  command -v "$1" >/dev/null
+}
+
+# require_positive_integer NAME VALUE: exits unless the value is between 1 and 999999.
+require_positive_integer() {
+  if [[ ! $2 =~ ^[1-9][0-9]{0,5}$ ]]; then
+    die "$1=$2 is invalid. Use an integer from 1 to 999999."
+  fi
+}
+
+# run_each FUNCTION ARGUMENT...: calls the function once for each argument, in a subshell that stops
+# at the first failing command. Collects the arguments that failed in the array `failures`.
+run_each() {
+  local callback=$1
+  local argument status
+  shift
+  failures=()
+  for argument in "$@"; do
+    # Bash ignores `set -e` inside the condition of an `if`, so the subshell must run on its own.
+    set +e
+    (
+      set -e
+      "$callback" "$argument"
+    )
+    status=$?
+    set -e
+    if [ "$status" -ne 0 ]; then
+      echo "  FAILED"
+      failures+=("$argument")
+    fi
   done
-  [[ $seeds =~ ^([1-9][0-9]{0,5})?$ ]] || refuse "SEEDS=$seeds: it must be a whole number from 1 on"
+}
+
+# --- Solutions ---
+
+# patch_header KEYWORD SOLUTION: prints the value of each header line with this keyword.
+patch_header() {
+  # The headers end where the diff begins.
+  sed -n "s/^$1: //p; /^--- /q" "$course/$2.patch"
+}
+
+# supports_snapshots SOLUTION: succeeds unless the solution skips the tests of Lab 3B.
+supports_snapshots() {
+  [[ " $(patch_header Skip "$1") " != *" 3b "* ]]
+}
+
+# apply_solution SOLUTION: applies the solution to the workspace in the current folder.
+apply_solution() {
+  local solution=$1
+  local base
+  base=$(patch_header Base "$solution")
+  if [ -n "$base" ]; then
+    apply_solution "$base"
+  fi
+  if [ -d "$course/$solution" ]; then
+    cp -r "$course/$solution"/*raft .
+  fi
+  if grep -q '^--- ' "$course/$solution.patch"; then
+    # The ceiling stops git from treating this folder as part of an enclosing repository.
+    GIT_CEILING_DIRECTORIES=${PWD%/*} git apply "$course/$solution.patch"
+  fi
+  eval "$(patch_header Do "$solution")"
+}
+
+# --- The scratch copy of the workspace ---
+#
+# The copy is built in the workspace's own `target` folder, where the unchanged crates are already
+# compiled. Cargo identifies a package by its path relative to the workspace, so it cannot tell the
+# copy's raft and kvraft from the originals. It only compares modification times.
+
+# Makes cargo rebuild raft and kvraft in the current folder, instead of reusing another solution's
+# build.
+touch_solution_sources() {
+  find {raft,kvraft}/src -name "*.rs" -exec touch {} +
+}
+
+# Checks the prerequisites, then locks and empties the scratch folder. Call it once, before
+# enter_solution_copy.
+acquire_scratch_folder() {
+  local program
+  for program in git cargo make tar timeout flock; do
+    is_installed "$program" || die "$program is missing. Install it and try again."
+  done
+  if [ -n "$seeds" ]; then
+    require_positive_integer SEEDS "$seeds"
+  fi
   mkdir -p "$work"
-  exec {lock}>"$work/lock"
-  flock -n "$lock" || refuse "another call of course/check or course/judge is running, and uses the same copy; wait until it has ended"
-  # Of a call that was killed.
-  (leave_copy)
+  exec {lock_fd}>"$work/lock"
+  if ! flock -n "$lock_fd"; then
+    die "another course/check or course/judge is using target/scratch. Wait for it to finish."
+  fi
+  # A run that was killed may have left its copy behind.
+  (leave_solution_copy)
   find "$work" -mindepth 1 ! -name lock -delete
-  trap leave_copy EXIT
+  trap leave_solution_copy EXIT
 }
 
-# Removes the copy, if there is one, and changes into the workspace itself, whose solution cargo must build again.
-leave_copy() {
+# Changes into the real workspace, and removes the copy if there is one.
+leave_solution_copy() {
   cd "$root"
-  [ ! -d "$work/copy" ] || { rm -rf "$work/copy"; touch_solution; }
+  if [ -d "$work/copy" ]; then
+    rm -rf "$work/copy"
+    touch_solution_sources
+  fi
 }
 
-# copy SOLUTION: makes a fresh copy of the workspace with this solution, and changes into it. The copies always have the same path, so that
-# cargo does not keep the crates of each.
-copy() {
+# copy_tracked_files FOLDER: copies the workspace's files that git tracks into the folder.
+copy_tracked_files() {
+  (cd "$root" && git ls-files -z | tar --null -T - -c) | tar -x -C "$1"
+}
+
+# Builds the handout as $work/lab3.tar, and unpacks it into the current folder.
+unpack_handout() {
   local file
+  "$course/starter/pack" "$work/lab3.tar"
+  tar -xmf "$work/lab3.tar" --strip-components=1
+  # Unchanged files keep the original's modification time, so that cargo does not rebuild them.
+  while IFS= read -r file; do
+    if cmp -s "$root/$file" "$file"; then
+      touch -r "$root/$file" "$file"
+    fi
+  done < <(find . -type f)
+}
+
+# enter_solution_copy SOLUTION: makes a fresh copy of the workspace, applies the solution, and
+# changes into the copy. Every copy has the same path, so that build artifacts do not pile up.
+enter_solution_copy() {
+  local solution=$1
   rm -rf "$work/copy"
   mkdir "$work/copy"
   cd "$work/copy"
-  export CARGO_TARGET_DIR=$root/target
-  if [ "$(field Workspace "$1")" = starter ]; then
-    # What is built here must not need the rest of this workspace.
-    CARGO_TARGET_DIR+=/starter
-    "$course/starter/pack" "$work/lab3.tar"
-    tar -xmf "$work/lab3.tar" --strip-components=1
-    # Cargo builds only those files again that have a new time.
-    while IFS= read -r file; do ! cmp -s "$root/$file" "$file" || touch -r "$root/$file" "$file"; done < <(find . -type f)
+  if [ "$(patch_header Workspace "$solution")" = starter ]; then
+    # A separate build folder proves that the handout needs nothing else from this workspace.
+    export CARGO_TARGET_DIR=$root/target/starter
+    unpack_handout
   else
-    (cd "$root" && git ls-files -z | tar --null -T - -c) | tar -x
+    export CARGO_TARGET_DIR=$root/target
+    copy_tracked_files .
   fi
-  # Some programs build in `target`, whatever the variable says.
+  # Some tools build in ./target and ignore CARGO_TARGET_DIR.
   mkdir -p "$CARGO_TARGET_DIR"
   ln -s "$CARGO_TARGET_DIR" target
-  change "$1"
-  # The tests must notice a bug, and not the reference solution's own assertions, which a student's solution lacks.
-  [[ $1 != mutants/* ]] || printf '[profile.dev.package.%s]\ndebug-assertions = false\n' raft kvraft >.cargo/config.toml
-  touch_solution
+  apply_solution "$solution"
+  if [[ $solution = mutants/* ]]; then
+    # The tests must catch the bug without the reference solution's own assertions, because a
+    # student's solution does not have them.
+    printf '[profile.dev.package.%s]\ndebug-assertions = false\n' raft kvraft >.cargo/config.toml
+  fi
+  touch_solution_sources
 }
 
-# each FUNCTION NAME...: calls the function with each name, in a shell of its own that ends with the first command that fails. `wrong` are
-# the names for which this happens.
-each() {
-  local name function=$1
-  shift
-  wrong=()
-  for name; do
-    set +e
-    (set -e; "$function" "$name")
-    [ $? -eq 0 ] || { echo "  WRONG"; wrong+=("$name"); }
-    set -e
-  done
+# --- Running the lab's tools ---
+
+# compile_tests CARGO_OPTION...: compiles tests, and fails the check if they do not compile.
+compile_tests() {
+  run cargo test -q "$@" --no-run
 }
 
-# A program of the workspace itself, not of the copy: tool PACKAGE OPTION...
-tool() { CARGO_TARGET_DIR=$root/target cargo run -q --manifest-path "$root/Cargo.toml" -p "$@"; }
+# workspace_tool PACKAGE CARGO_OPTION...: runs a binary of the real workspace, even inside the copy.
+workspace_tool() {
+  CARGO_TARGET_DIR=$root/target cargo run -q --manifest-path "$root/Cargo.toml" -p "$@"
+}
 
-# pack FILE PART: packs the solution in the copy as it is handed in.
-pack() {
-  local places place
-  mapfile -t places < <(grep "^$([[ $2 != 2* ]] || echo raft/)" tools/grading/handin/files)
+# submitted_files PART: prints the paths of the files that a student submits for this part.
+submitted_files() {
+  if [[ $1 = 2* ]]; then
+    grep '^raft/' tools/grading/handin/files
+  else
+    cat tools/grading/handin/files
+  fi
+}
+
+# pack_submission FILE PART: packs the solution in the copy into a submission for this part.
+pack_submission() {
+  local archive=$1
+  local part=$2
+  local paths path
+  mapfile -t paths < <(submitted_files "$part")
   mkdir flat
-  for place in "${places[@]}"; do tool handin -- --fold "$place" >"flat/${place##*/}"; done
-  course/ustar "$1" flat "${places[@]##*/}"
+  for path in "${paths[@]}"; do
+    workspace_tool handin -- --fold "$path" >"flat/${path##*/}"
+  done
+  course/ustar "$archive" flat "${paths[@]##*/}"
 }
 
-# hunt PACKAGE SECONDS OPTION...: hunts the solution in the copy. The exit code is 1 if the hunt finds a bug, and 2 if it cannot hunt.
-hunt() {
-  local program
-  program=$(tools/hunt/build "$1" 2>"$work/log") || return 2
-  "$program" --seconds "$2" "${@:3}" >"$work/log" 2>&1 </dev/null
+# total_points [FILE]: prints the sum of the scores in the grader's output, or "no" if it has no
+# scores. Reads the log by default.
+total_points() {
+  # The last line looks like {"scores":{"01 initial election":5,"02 basic agreement":5}}. Put each
+  # score on its own line, and add up the numbers.
+  tail -n 1 "${1:-$log_file}" |
+    sed -n 's/^{"scores"://p' |
+    tr , '\n' |
+    awk -F '":' '{ sum += $2 } END { print NR ? sum : "no" }'
+}
+
+# run_hunt PACKAGE SECONDS OPTION...: runs the hunt on the solution in the copy. Returns 1 if the
+# hunt finds a bug, and 2 if it cannot run.
+run_hunt() {
+  local package=$1
+  local seconds=$2
+  local binary
+  shift 2
+  binary=$(tools/hunt/build "$package" 2>"$log_file") || return 2
+  capture "$binary" --seconds "$seconds" "$@"
 }
