@@ -1,12 +1,14 @@
-"""What `make debug` adds to gdb."""
+"""The gdb commands and settings that `make debug` loads."""
 
 import gdb
 
-STUDENTS = ("raft/src/", "kvraft/src/", "raft/tests/", "kvraft/tests/")
+STUDENT_DIRS = ("raft/src/", "kvraft/src/", "raft/tests/", "kvraft/tests/")
 
 
-class Guarded(gdb.Function):
-    """$guarded(state): what the lock guards; `state` is the guard of a Mutex or an RwLock, parking_lot's or std's."""
+class GuardedFunction(gdb.Function):
+    """$guarded(guard): returns the value that a lock guard protects.
+
+    It accepts the guard of a Mutex or an RwLock from either parking_lot or std."""
 
     def __init__(self):
         super().__init__("guarded")
@@ -17,11 +19,11 @@ class Guarded(gdb.Function):
                 return guard[field]["data"]["value"]
             if field.name == "data":
                 return guard[field]["pointer"].dereference()
-        raise gdb.GdbError("this is no guard of a lock")
+        raise gdb.GdbError("the argument of $guarded is not a lock guard")
 
 
-class Arrive(gdb.Command):
-    """Goes from lab_stop, where the debugger has stopped, to the student's code."""
+class GoToStudentCodeCommand(gdb.Command):
+    """Moves from the simulator's lab_stop breakpoint to the student's code."""
 
     def __init__(self):
         super().__init__("lab-arrive", gdb.COMMAND_RUNNING)
@@ -30,31 +32,31 @@ class Arrive(gdb.Command):
         try:
             frame = gdb.newest_frame()
         except gdb.error:
-            return  # The program has ended.
+            return  # The program has exited.
         if frame.name() != "lab_stop":
             return
         if frame.older().name() == "__sanitizer_cov_trace_pc_guard":
-            # The variables of a function are known from its next line on.
+            # Return to the instrumented function. Its variables are valid from its next line on.
             for command in ("finish", "finish", "next"):
                 gdb.execute(command, to_string=True)
         else:
-            # The test fails here.
-            while frame and not is_students(frame):
+            # The test is failing, so select the innermost frame in the student's code.
+            while frame and not is_student_frame(frame):
                 frame = frame.older()
             if frame:
                 frame.select()
         gdb.execute("frame")
 
 
-def is_students(frame):
-    table = frame.find_sal().symtab
-    return table is not None and any(folder in table.filename for folder in STUDENTS)
+def is_student_frame(frame):
+    symtab = frame.find_sal().symtab
+    return symtab is not None and any(folder in symtab.filename for folder in STUDENT_DIRS)
 
 
-Guarded()
-Arrive()
+GuardedFunction()
+GoToStudentCodeCommand()
 gdb.execute("define go\ncontinue\nlab-arrive\nend")
-gdb.execute("document go\nContinues to the next thread of the server, and to where the test fails.\nend")
+gdb.execute("document go\nContinues until the server's next thread runs or the test fails.\nend")
 # Without these limits, one variable can fill many screens.
 gdb.execute("set print max-depth 4")
 gdb.execute("set print elements 30")

@@ -1,128 +1,79 @@
-//! The process of one test: runs the test on a thread, and watches it from the main thread, or as a simulation.
+//! The child process, which runs one test under a watchdog, in real time or in the simulator.
 
+mod backtraces;
+mod current_thread;
+mod deadlock;
 mod debugger;
-mod ending;
-mod groups;
+mod finish;
 mod hang;
-mod leftovers;
-mod locks;
+mod ipc;
+mod lock_contention;
 mod logger;
-mod observer;
+mod output;
 mod pauses;
-mod peak;
-mod player;
-mod session;
+mod real_time;
 mod simulation;
-mod tasks;
-mod threads;
+mod source_files;
+mod spawn;
+mod state_poller;
+mod step_runner;
+mod test_api;
+mod thread_groups;
+mod thread_leaks;
+mod thread_list;
+mod thread_owners;
+mod thread_peak;
+mod thread_status;
 mod wait_reason;
-mod watch;
-mod whereabouts;
+mod watchdog;
 
-pub use locks::LockMonitor;
+pub use lock_contention::LockMonitor;
 pub use pauses::{StallGuard, pause_server, resume_server};
-pub use peak::busy_thread_count;
-pub use player::{set_step_handler, steps};
-pub use session::{is_graded, mark_passed, send_metrics, warn};
 pub use simulation::{latency, prepare_to_fork, scenario};
-pub use tasks::{Task, spawn, spawn_client};
+pub use spawn::{Task, spawn, spawn_client};
+pub use step_runner::{set_step_handler, steps};
+pub use test_api::{begin_test, is_graded, mark_passed, send_metrics, time_left, warn};
+pub use thread_peak::busy_thread_count;
+pub use thread_status::{SolutionLocation, solution_location};
 pub use wait_reason::WaitReason;
-pub use watch::{check_raft_rules, fail};
-pub use whereabouts::{SolutionLocation, solution_location};
+pub use watchdog::{check_raft_rules, fail};
 
-use crate::protocol::{CHILD_VARIABLE, Start};
+use crate::protocol::{CHILD_ENV_VAR, USAGE_EXIT_CODE};
 use crate::test::Test;
 use std::process::ExitCode;
-use std::sync::mpsc::{RecvTimeoutError, channel};
 use std::time::Duration;
 
-/// How often the threads are counted, if `LAB_PEAK_THREADS` asks for it.
-const COUNT_INTERVAL: Duration = Duration::from_millis(5);
-
-/// Prints a test's first line, as the Go lab does: "Test: one client (3A) ...".
-pub fn begin_test(title: &str) {
-    record::set_title(title);
-    println!("{title} ...");
-}
-
-/// How much time the running test has left.
-pub fn time_left() -> Duration {
-    let own = session::start().and_then(|start| lab::limit(&start.test));
-    own.unwrap_or(lab::LIMIT).saturating_sub(record::elapsed())
-}
-
-/// Runs the test that the parent wants. `limit` is for a test that is not in the table of graded tests.
-pub(crate) fn run(limit: Duration, tests: &[Test]) -> ExitCode {
+/// Runs the test that the parent requests. `default_limit` applies if it is not in the rubric.
+pub(crate) fn run(default_limit: Duration, tests: &[Test]) -> ExitCode {
     record::start_clock();
-    // Std allocates its writer at the first use. If that were in the simulation, a copy of a process that has used it would have another run.
+    // std allocates the stdout buffer on first use. If that happened inside the simulation, a run
+    // in a fresh process would differ from one in a fork of a process that had already printed.
     let _ = std::io::stdout();
-    let start = match session::begin() {
-        Ok(Some(start)) => start,
+    let request = match ipc::connect_to_parent() {
+        Ok(Some(request)) => request,
         Ok(None) => {
-            eprintln!("{CHILD_VARIABLE} is for the test binary's own use");
-            return ExitCode::from(2);
+            eprintln!("{CHILD_ENV_VAR} is reserved for the test harness; unset it");
+            return ExitCode::from(USAGE_EXIT_CODE);
         }
-        Err(e) => fail(&e.to_string()),
+        Err(error) => fail(&error.to_string()),
     };
-    let Some(&test) = tests.iter().find(|(name, _)| *name == start.test) else {
-        eprintln!("this binary has no test {:?}", start.test);
-        return ExitCode::from(2);
+    let Some(&test) = tests.iter().find(|(name, _)| *name == request.test) else {
+        eprintln!("this binary has no test named {:?}", request.test);
+        return ExitCode::from(USAGE_EXIT_CODE);
     };
-    let limit = lab::limit(test.0).unwrap_or(limit);
-    std::panic::set_hook(Box::new(watch::fail_by_panic));
-    sim::at_each_start(|| {
-        peak::note_growth();
-        sim::outside(threads::heir)
+    let limit = lab::time_limit(&request.test).unwrap_or(default_limit);
+
+    std::panic::set_hook(Box::new(watchdog::handle_panic));
+    sim::set_spawn_hook(|| {
+        thread_peak::sample_if_growing();
+        sim::unsimulated(thread_owners::inherit_owner)
     });
-    sim::catch_overflows(threads::note_overflow);
-    let (time, warnings) = match &start.simulation {
-        Some(settings) => {
-            let warning = simulation::run(limit, test, settings, start.records);
-            (simulation::time(settings), warning.into_iter().collect())
-        }
-        None => (String::new(), run_in_real_time(limit, test, start)),
+    sim::catch_stack_overflows(thread_owners::record_stack_overflow);
+
+    let leak_warning = match &request.simulation {
+        Some(settings) => simulation::run(limit, test, settings, request.is_recorded),
+        None => real_time::run(limit, test, request),
     };
-    ending::conclude(&time, &warnings);
+    finish::report_pass(leak_warning.as_deref());
     ExitCode::SUCCESS
-}
-
-/// Runs the test. Returns warnings.
-fn run_in_real_time(limit: Duration, (name, test): Test, start: &Start) -> Vec<String> {
-    let is_observed = session::draws(start);
-    if is_observed {
-        record::start();
-        record::record_messages();
-        observer::start();
-    }
-    logger::install(false, is_observed, false);
-    let own = leftovers::Own::now();
-    crate::thread_limit::threads_of_the_pool()
-        .into_iter()
-        .for_each(labrpc::limit_threads);
-
-    let (done, finished) = channel();
-    let thread = std::thread::Builder::new()
-        .name(name.to_string())
-        .spawn(move || {
-            threads::as_test(test);
-            // Ignore the error: the receiver exists, because the main thread waits for this message.
-            let _ = done.send(());
-        });
-    let thread = thread.unwrap_or_else(|e| watch::fail_to_start(&e));
-    let interval = if start.wishes.counts_threads {
-        COUNT_INTERVAL
-    } else {
-        watch::INTERVAL
-    };
-    while finished.recv_timeout(interval) == Err(RecvTimeoutError::Timeout) {
-        if start.wishes.counts_threads {
-            peak::count();
-        }
-        watch::look(limit);
-    }
-    watch::look(limit);
-    if thread.join().is_err() {
-        fail("the test's thread ended without a result");
-    }
-    watch::wait_for_the_others(&own).into_iter().collect()
 }

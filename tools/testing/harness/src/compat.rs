@@ -4,12 +4,24 @@ use crate::child::{self, LockMonitor, StallGuard};
 use crate::parent::{self, Launcher, TrustLevel};
 use crate::protocol::LeakPolicy;
 use crate::test::Test;
-use crate::{environment, terminal, thread_limit};
+use crate::{entry_points, environment, terminal, thread_limit};
 use lines::PassedLine;
-use record::acts::Act;
+use record::actions::Action;
 use std::os::fd::AsFd;
 use std::process::ExitCode;
 use std::time::Duration;
+
+#[doc(hidden)]
+#[allow(
+    deprecated,
+    reason = "each item is a deprecated alias in the crate that defines it"
+)]
+pub use {
+    lab::LIMIT,
+    record::{observe, operation},
+    report::{Drawing, Stop, WHY, appended, replay},
+    sim::calm,
+};
 
 #[doc(hidden)]
 #[deprecated(note = "renamed to `StallGuard`")]
@@ -81,7 +93,7 @@ pub fn passed(line: PassedLine) {
 
 #[doc(hidden)]
 #[deprecated(note = "renamed to `set_step_handler`")]
-pub fn perform(servers: usize, handler: impl Fn(&'static Act) -> bool + Send + Sync + 'static) {
+pub fn perform(servers: usize, handler: impl Fn(&'static Action) -> bool + Send + Sync + 'static) {
     child::set_step_handler(servers, handler);
 }
 
@@ -100,7 +112,7 @@ pub fn remark(text: &str) {
 #[doc(hidden)]
 #[deprecated(note = "renamed to `run_with_time_limit`")]
 pub fn run_within(limit: Duration, tests: &'static [Test], simulated: &'static [Test]) -> ExitCode {
-    crate::run_with_time_limit(limit, tests, simulated)
+    entry_points::run_with_time_limit(limit, tests, simulated)
 }
 
 #[doc(hidden)]
@@ -117,7 +129,7 @@ pub fn threads_of_user(user: u32) -> u64 {
 
 #[doc(hidden)]
 #[deprecated(note = "renamed to `solution_location`")]
-pub fn in_solution(frames: &[sim::Place]) -> Option<(String, String)> {
+pub fn in_solution(frames: &[sim::Frame]) -> Option<(String, String)> {
     let location = child::solution_location(frames)?;
     Some((location.wait_reason.to_string(), location.source_line))
 }

@@ -1,293 +1,397 @@
-//! The environment: the `LAB_*` variables, in one table, and the few others that matter. Only the parent reads the
-//! environment, once. It sends its children what they need to know ([`crate::protocol::Start`]).
+//! Defines the `LAB_*` environment variables and parses their values.
+//!
+//! Only the parent reads them, once. It passes the settings to each child in a
+//! [`RunRequest`](crate::protocol::RunRequest).
 
-use crate::protocol::{Pictures, Wishes};
+use crate::protocol::{ReportPolicy, TestOptions};
 use anyhow::{Result, anyhow, bail, ensure};
-use record::actions::InvalidStep;
+use record::actions::{InvalidStep, Steps};
 use report::SimulatedRun;
 use std::collections::BTreeMap;
-use std::env::VarError;
 use std::num::NonZeroU64;
 use std::path::PathBuf;
 
-/// A `LAB_*` variable: a row of the table in `docs/variables.md`. A test compares them.
+/// A `LAB_*` environment variable. A test checks that `docs/variables.md` has a matching row.
 pub struct Variable {
     /// The variable's name.
     pub name: &'static str,
-    /// The allowed values, besides those that turn it off.
+    /// Describes the accepted values, other than those that turn the variable off.
     pub values: &'static str,
-    /// What holds without the variable.
+    /// Describes the behavior when the variable is not set.
     pub default: &'static str,
-    /// What the variable does, in the words of `docs/variables.md`.
+    /// Describes the variable's effect, in Markdown.
     pub meaning: &'static str,
-    /// Whether the variable has a meaning only in a simulation.
+    /// Whether the variable requires `LAB_SIM=1`.
     pub is_for_simulations: bool,
-    take: Take,
+    /// Whether the variable is documented in the section for maintainers.
+    pub is_for_maintainers: bool,
+    apply: ApplyValue,
 }
 
-/// Takes a value that turns a variable on. An error says why this cannot be; nothing: it is none of the allowed values.
-type Take = fn(&mut Environment, &mut Simulations, &str) -> Result<(), String>;
+/// Parses a variable's value into the settings. Not called for values that turn the variable off.
+type ApplyValue = fn(&mut Environment, &mut SimulationSettings, &str) -> Result<(), InvalidValue>;
 
-const SWITCH: &str = "1";
-const NUMBER: &str = "a whole number from 1 on";
-const STRATEGIES: &str = "uniform, priorities, pauses or slow-places";
-const TIME_AND_SERVER: &str = "seconds, and the number of a server";
-const STEPS: &str = "steps, such as '1.5 crash 1; 2.5 restart 1'";
-
-/// What people write to turn something on or off, in small letters or capitals.
-const ON: [&str; 4] = ["1", "true", "yes", "on"];
-const OFF: [&str; 4] = ["0", "false", "no", "off"];
-
-macro_rules! variables {
-    ($($(#[doc = $meaning:literal])* $name:ident: $use:expr, $values:expr, $default:literal, $take:expr;)*) => {
-        &[$(Variable {
-            name: stringify!($name),
-            values: $values,
-            default: $default,
-            meaning: concat!($($meaning),*),
-            is_for_simulations: $use,
-            take: $take,
-        }),*]
-    };
+/// The reason why a variable's value was rejected.
+enum InvalidValue {
+    /// The value is not one of those that [`Variable::values`] describes.
+    Unexpected,
+    /// The value is a list of steps with a syntax error.
+    BadStep(InvalidStep),
 }
 
-/// What `is_for_simulations` says of a variable.
-const ALWAYS: bool = false;
-const SIMULATED: bool = true;
+/// The values that turn a flag on. They are case-insensitive.
+const ON_VALUES: [&str; 4] = ["1", "true", "yes", "on"];
 
-/// All `LAB_*` variables: what each does, when it has a meaning, its values, and what holds without it. A word of `OFF` and the empty text turn
-/// a variable off, as if it were not set. One differs: `LAB_PICTURE=0` means no picture at all, and the empty text means the default.
-pub const VARIABLES: &[Variable] = variables! {
-    /// Simulates the tests ([simulation.md](simulation.md)).
-    LAB_SIM: ALWAYS, SWITCH, "real time", |all, _, value| switch(&mut all.is_simulated, &ON, value);
+/// The values that turn any variable off. They are case-insensitive.
+const OFF_VALUES: [&str; 4] = ["0", "false", "no", "off"];
 
-    /// The seed of a simulation, or the first of several.
-    LAB_SEED: SIMULATED, NUMBER, "a new seed each time", |_, runs, value| number(value).map(|seed| runs.seed = Some(seed));
-
-    /// Simulates each test with this many consecutive seeds, beginning with the first seed.
-    LAB_RUNS: SIMULATED, NUMBER, "one seed", |_, runs, value| number(value).map(|count| runs.runs = count);
-
-    /// Goes on after a seed that fails, and lists all failed seeds at the end.
-    LAB_KEEP_GOING: SIMULATED, SWITCH, "stop", |_, runs, value| switch(&mut runs.keep_going, &ON, value);
-
-    /// Chooses how a simulation decides which thread runs next ([simulation.md](simulation.md)).
-    LAB_STRATEGY: SIMULATED, STRATEGIES, "uniform", |_, runs, value| set(&mut runs.run.strategy, value.parse().ok());
-
-    /// Writes a trace of each simulation into this folder. Makes the folder if it does not exist.
-    LAB_TRACE: SIMULATED, "a folder", "no traces", |_, runs, value| {
-        // As seen from where the user stands: cargo runs tests in their package's folder.
-        set(&mut runs.traces, Some(Some(PathBuf::from(variable("PWD").unwrap_or_default()).join(value))))
-    };
-
-    /// Runs each seed twice, once with each way of switching threads, and fails the test when the two traces differ.
-    LAB_TWICE: SIMULATED, SWITCH, "once", |_, runs, value| switch(&mut runs.twice, &ON, value);
-
-    /// Makes each simulated thread a kernel thread, so that a debugger sees all of them ([simulation.md](simulation.md)).
-    LAB_SIM_SWITCH: SIMULATED, "kernel", "by registers", |_, runs, value| {
-        switch(&mut runs.run.on_kernel_threads, &["kernel"], value)
-    };
-
-    /// Stops a debugger there; `make debug` sets it ([simulation.md](simulation.md#stopping-there)).
-    LAB_STOP: SIMULATED, TIME_AND_SERVER, "nowhere", |_, runs, value| {
-        set(&mut runs.run.stop, value.parse().ok().map(Some))
-    };
-
-    /// Lets a program of `make sim-races` that was compiled without optimisation repeat a run of the usual one; `make debug` sets it.
-    LAB_SITES: SIMULATED, "a file", "none", |_, runs, value| set(&mut runs.run.sites, Some(Some(value.into())));
-
-    /// Crashes a server, loses a message or starts a command at a time, beside what the test does ([play.md](play.md#steps)).
-    LAB_STEPS: SIMULATED, STEPS, "none", |_, runs, value| {
-        value.parse().map(|steps| runs.run.steps = steps).map_err(|e: InvalidStep| e.to_string())
-    };
-
-    /// Draws a picture of each test, even if the test passes.
-    LAB_PICTURE: ALWAYS, SWITCH, "on failure", |all, _, value| {
-        set(&mut all.wishes.pictures, is_one_of(&ON, value).then_some(Pictures::Always))
-    };
-
-    /// Prints the largest number of threads that a test's process had; in a simulation, the largest number of simulated threads.
-    LAB_PEAK_THREADS: ALWAYS, SWITCH, "not counted", |all, _, value| switch(&mut all.wishes.counts_threads, &ON, value);
-
-    /// Fails a test if threads of killed servers are left when it ends. The extra tests are always strict.
-    LAB_STRICT: ALWAYS, SWITCH, "a warning", |all, _, value| switch(&mut all.wishes.is_strict, &ON, value);
-};
-
-fn set<T>(to: &mut T, value: Option<T>) -> Result<(), String> {
-    value.map(|value| *to = value).ok_or_else(String::new)
-}
-
-fn switch(to: &mut bool, words: &[&str], value: &str) -> Result<(), String> {
-    set(to, is_one_of(words, value).then_some(true))
-}
-
-fn number(value: &str) -> Result<u64, String> {
-    value
-        .parse()
-        .map(NonZeroU64::get)
-        .map_err(|_| String::new())
-}
-
-/// What the environment asks for.
-pub(crate) struct Environment {
-    is_simulated: bool,
-    /// None: the tests run in real time.
-    pub(crate) simulations: Option<Simulations>,
-    pub(crate) wishes: Wishes,
-    /// Whether `RUST_LOG` asks for a log.
-    pub(crate) prints_log: bool,
-}
-
-/// Which simulations to run.
-#[derive(Default)]
-pub(crate) struct Simulations {
-    /// What all runs have in common: the strategy, and what is done to them.
-    pub(crate) run: SimulatedRun,
-    /// The first seed. None: a new seed.
-    pub(crate) seed: Option<u64>,
-    /// The number of seeds for each test.
-    pub(crate) runs: u64,
-    pub(crate) keep_going: bool,
-    /// The folder for traces. None: traces are not kept.
-    pub(crate) traces: Option<PathBuf>,
-    /// Whether each seed is run twice and the traces are compared.
-    pub(crate) twice: bool,
-}
-
-impl Environment {
-    /// Reads the environment variables. Warns of one whose name looks like a slip.
-    ///
-    /// # Errors
-    /// When the environment makes no sense. The message says what to do about it.
-    pub(crate) fn read() -> Result<Environment> {
-        let text = |text: std::ffi::OsString| text.to_string_lossy().into_owned();
-        let of_the_lab = std::env::vars_os().map(|(name, value)| (text(name), text(value)));
-        let values: BTreeMap<String, String> = of_the_lab
-            .filter(|(name, _)| name.starts_with("LAB_"))
-            .collect();
-        // A variable that is not the lab's may have nearly the name of one that is. All others are somebody else's.
-        for name in values
-            .keys()
-            .filter(|name| VARIABLES.iter().all(|variable| variable.name != **name))
-        {
-            if let Some(Variable { name: meant, .. }) =
-                VARIABLES.iter().find(|known| is_slip(name, known.name))
-            {
-                eprintln!("{name} has no effect: there is no such variable; did you mean {meant}?");
-            }
-        }
-        Environment::of(&values)
-    }
-
-    fn of(values: &BTreeMap<String, String>) -> Result<Environment> {
-        let is_picture_off = values
-            .get("LAB_PICTURE")
-            .is_some_and(|value| !value.is_empty());
-        let pictures = if is_picture_off {
-            Pictures::Never
-        } else {
-            Pictures::OnFailure
-        };
-        let mut all = Environment {
-            is_simulated: false,
-            simulations: None,
-            wishes: Wishes {
-                pictures,
-                ..Wishes::default()
-            },
-            prints_log: variable("RUST_LOG").is_some(),
-        };
-        let mut runs = Simulations {
-            runs: 1,
-            ..Simulations::default()
-        };
-        let mut misplaced = None;
-        for Variable {
-            name,
-            values: allowed,
-            is_for_simulations,
-            take,
-            ..
-        } in VARIABLES
-        {
-            let Some(value) = values
-                .get(*name)
-                .filter(|value| !value.is_empty() && !is_one_of(&OFF, value))
-            else {
-                continue;
-            };
-            let off = if *name == "LAB_SEED" {
-                "draws one"
-            } else {
-                "turns it off"
-            };
-            take(&mut all, &mut runs, value).map_err(|why| match &*why {
-                "" => anyhow!("{name}={value}: it must be {allowed}; 0 or nothing {off}"),
-                why => anyhow!("{name}: {why}"),
-            })?;
-            misplaced = misplaced.or(is_for_simulations.then_some(name));
-        }
-        if let Some(seed) = runs
-            .seed
-            .filter(|seed: &u64| seed.checked_add(runs.runs - 1).is_none())
-        {
-            let (runs, last) = (runs.runs, u64::MAX);
-            bail!(
-                "LAB_SEED={seed}: there are no {runs} seeds from there on (LAB_RUNS); the last is {last}"
-            );
-        }
-        if let Some(name) = misplaced.filter(|_| !all.is_simulated) {
-            bail!("{name} is for simulations: set LAB_SIM=1 too");
-        }
-        ensure!(
-            sim::SUPPORTED || !all.is_simulated,
-            "LAB_SIM=1: simulation works only on x86-64 and aarch64 Linux with glibc; without LAB_SIM the tests run in real time"
-        );
-        ensure!(
-            sim::is_instrumented() || runs.run.strategy != sim::Strategy::SlowPlaces,
-            "LAB_STRATEGY=slow-places: this needs `make sim-races`, which builds the lab in a special way"
-        );
-        ensure!(
-            cfg!(target_os = "linux") || !all.wishes.counts_threads,
-            "LAB_PEAK_THREADS=1: threads can be counted on Linux only"
-        );
-        all.simulations = all.is_simulated.then_some(runs);
-        Ok(all)
-    }
-}
-
-/// The strategy that `LAB_STRATEGY` names, for programs that make simulated runs of their own.
+/// All `LAB_*` variables, in the order in which `docs/variables.md` lists them.
 ///
-/// # Errors
-/// When it names none.
-pub fn strategy_from_env() -> Result<sim::Strategy> {
-    let values = [
-        ("LAB_SIM", Some("1".to_string())),
-        ("LAB_STRATEGY", variable("LAB_STRATEGY")),
-    ];
-    let values = values
-        .into_iter()
-        .filter_map(|(name, value)| Some((name.to_string(), value?)));
-    Ok(Environment::of(&values.collect())?
-        .simulations
-        .unwrap_or_default()
-        .run
-        .strategy)
+/// A variable that is empty or has a value such as `0` or `off` is treated as unset. The exception
+/// is `LAB_PICTURE=0`, which disables failure reports.
+pub const VARIABLES: &[Variable] = &[
+    Variable {
+        name: "LAB_SIM",
+        meaning: "Runs the tests in the deterministic [simulator](simulation.md).",
+        values: "1",
+        default: "real time",
+        is_for_simulations: false,
+        is_for_maintainers: false,
+        apply: |environment, _, value| enable_flag(&mut environment.is_simulated, value),
+    },
+    Variable {
+        name: "LAB_SEED",
+        meaning: "Sets the simulation's seed, or the first seed if `LAB_RUNS` is set.",
+        values: "a positive integer",
+        default: "a random seed",
+        is_for_simulations: true,
+        is_for_maintainers: false,
+        apply: |_, simulation, value| {
+            simulation.first_seed = Some(parse_positive(value)?);
+            Ok(())
+        },
+    },
+    Variable {
+        name: "LAB_RUNS",
+        meaning: "Runs each test with this many consecutive seeds.",
+        values: "a positive integer",
+        default: "1",
+        is_for_simulations: true,
+        is_for_maintainers: false,
+        apply: |_, simulation, value| {
+            simulation.seeds_per_test = parse_positive(value)?;
+            Ok(())
+        },
+    },
+    Variable {
+        name: "LAB_KEEP_GOING",
+        meaning: "Continues after a seed fails, and lists all failed seeds at the end.",
+        values: "1",
+        default: "stop at the first failed seed",
+        is_for_simulations: true,
+        is_for_maintainers: false,
+        apply: |_, simulation, value| enable_flag(&mut simulation.keep_going, value),
+    },
+    Variable {
+        name: "LAB_STRATEGY",
+        meaning: "Selects the scheduling strategy, which decides which thread runs next.",
+        values: "uniform, priorities, pauses or slow-places",
+        default: "uniform",
+        is_for_simulations: true,
+        is_for_maintainers: false,
+        apply: |_, simulation, value| {
+            simulation.template.strategy = value.parse().map_err(|_| InvalidValue::Unexpected)?;
+            Ok(())
+        },
+    },
+    Variable {
+        name: "LAB_STEPS",
+        meaning: "Adds timed [steps](play.md) to the test, such as crashing a server.",
+        values: "steps, such as '1.5 crash 1; 2.5 restart 1'",
+        default: "none",
+        is_for_simulations: true,
+        is_for_maintainers: false,
+        apply: |_, simulation, value| {
+            simulation.template.steps = value.parse::<Steps>().map_err(InvalidValue::BadStep)?;
+            Ok(())
+        },
+    },
+    Variable {
+        name: "LAB_TRACE",
+        meaning: "Writes each simulation's trace to this folder, which is created if necessary.",
+        values: "a folder",
+        default: "no traces",
+        is_for_simulations: true,
+        is_for_maintainers: false,
+        apply: |_, simulation, value| {
+            // Cargo runs tests in the package's folder, but a relative path should be relative to
+            // the user's working directory.
+            let user_dir = PathBuf::from(non_empty_var("PWD").unwrap_or_default());
+            simulation.trace_dir = Some(user_dir.join(value));
+            Ok(())
+        },
+    },
+    Variable {
+        name: "LAB_PICTURE",
+        meaning: "Writes the [HTML report](reading-failures.md) for tests that pass, too.",
+        values: "1",
+        default: "only for tests that fail",
+        is_for_simulations: false,
+        is_for_maintainers: false,
+        apply: |environment, _, value| {
+            expect_one_of(&ON_VALUES, value)?;
+            environment.options.report_policy = ReportPolicy::Always;
+            Ok(())
+        },
+    },
+    Variable {
+        name: "LAB_PEAK_THREADS",
+        meaning: "Prints each test's peak number of threads. Linux only.",
+        values: "1",
+        default: "not printed",
+        is_for_simulations: false,
+        is_for_maintainers: false,
+        apply: |environment, _, value| enable_flag(&mut environment.options.counts_threads, value),
+    },
+    Variable {
+        name: "LAB_STRICT",
+        meaning: "Fails a test that leaks threads. The extra tests always do this.",
+        values: "1",
+        default: "print a warning",
+        is_for_simulations: false,
+        is_for_maintainers: false,
+        apply: |environment, _, value| enable_flag(&mut environment.options.is_strict, value),
+    },
+    Variable {
+        name: "LAB_TWICE",
+        meaning: "Runs each seed twice, once with each method of switching threads, and fails if \
+                  the traces differ.",
+        values: "1",
+        default: "run once",
+        is_for_simulations: true,
+        is_for_maintainers: true,
+        apply: |_, simulation, value| enable_flag(&mut simulation.checks_determinism, value),
+    },
+    Variable {
+        name: "LAB_SIM_SWITCH",
+        meaning: "Gives each simulated thread a kernel thread, so that a debugger can see it.",
+        values: "kernel",
+        default: "one kernel thread for all",
+        is_for_simulations: true,
+        is_for_maintainers: true,
+        apply: |_, simulation, value| {
+            expect_one_of(&["kernel"], value)?;
+            simulation.template.on_kernel_threads = true;
+            Ok(())
+        },
+    },
+    Variable {
+        name: "LAB_STOP",
+        meaning: "Triggers the debugger's breakpoint in a server's code at this virtual time.",
+        values: "a time in seconds, optionally followed by a server number",
+        default: "no breakpoint",
+        is_for_simulations: true,
+        is_for_maintainers: true,
+        apply: |_, simulation, value| {
+            simulation.template.stop = Some(value.parse().map_err(|_| InvalidValue::Unexpected)?);
+            Ok(())
+        },
+    },
+    Variable {
+        name: "LAB_SITES",
+        meaning: "Stores the preemption points of a `make sim-races` run, so that an unoptimized \
+                  build can replay it.",
+        values: "a file",
+        default: "none",
+        is_for_simulations: true,
+        is_for_maintainers: true,
+        apply: |_, simulation, value| {
+            simulation.template.sites = Some(value.into());
+            Ok(())
+        },
+    },
+];
+
+fn enable_flag(flag: &mut bool, value: &str) -> Result<(), InvalidValue> {
+    expect_one_of(&ON_VALUES, value)?;
+    *flag = true;
+    Ok(())
+}
+
+fn expect_one_of(accepted: &[&str], value: &str) -> Result<(), InvalidValue> {
+    if is_one_of(accepted, value) {
+        Ok(())
+    } else {
+        Err(InvalidValue::Unexpected)
+    }
 }
 
 fn is_one_of(words: &[&str], value: &str) -> bool {
     words.iter().any(|word| word.eq_ignore_ascii_case(value))
 }
 
-/// Whether a name differs from a known one by one letter, or by two neighbours that have changed places, or goes on after it.
-fn is_slip(name: &str, known: &str) -> bool {
+fn parse_positive(value: &str) -> Result<u64, InvalidValue> {
+    let number: NonZeroU64 = value.parse().map_err(|_| InvalidValue::Unexpected)?;
+    Ok(number.get())
+}
+
+impl Variable {
+    /// Builds the error that tells the user why `value` was rejected.
+    fn invalid_value_error(&self, value: &str, reason: InvalidValue) -> anyhow::Error {
+        let Variable { name, values, .. } = self;
+        match reason {
+            InvalidValue::BadStep(error) => anyhow!("{name}: {error}"),
+            InvalidValue::Unexpected if *name == "LAB_SEED" => {
+                anyhow!("{name}={value}: expected {values}, or 0 for a random seed")
+            }
+            InvalidValue::Unexpected => {
+                anyhow!("{name}={value}: expected {values}, or 0 to turn it off")
+            }
+        }
+    }
+}
+
+/// The settings that the environment variables select.
+pub(crate) struct Environment {
+    /// Whether `LAB_SIM` is on.
+    pub(crate) is_simulated: bool,
+    pub(crate) options: TestOptions,
+    /// Whether `RUST_LOG` is set, in which case the tests log to standard error.
+    pub(crate) prints_log: bool,
+}
+
+/// The settings for simulated tests. Without `LAB_SIM`, they all have their default values.
+pub(crate) struct SimulationSettings {
+    /// The settings that all runs share. Each run fills in its own seed.
+    pub(crate) template: SimulatedRun,
+    /// The first seed, or `None` to choose one at random.
+    pub(crate) first_seed: Option<u64>,
+    pub(crate) seeds_per_test: u64,
+    /// Whether to run a test's remaining seeds after one has failed.
+    pub(crate) keep_going: bool,
+    /// The folder in which to keep traces, if any.
+    pub(crate) trace_dir: Option<PathBuf>,
+    /// Whether to run each seed twice and compare the traces.
+    pub(crate) checks_determinism: bool,
+}
+
+/// Parses the `LAB_*` variables, and warns about any whose name looks like a typo.
+///
+/// # Errors
+/// Fails if a value is invalid or cannot be used here. The message explains the fix.
+pub(crate) fn read_settings() -> Result<(Environment, SimulationSettings)> {
+    let mut values = BTreeMap::new();
+    for (name, value) in std::env::vars_os() {
+        let name = name.to_string_lossy().into_owned();
+        if name.starts_with("LAB_") {
+            values.insert(name, value.to_string_lossy().into_owned());
+        }
+    }
+    for name in values.keys() {
+        warn_if_misspelled(name);
+    }
+    parse_settings(&values)
+}
+
+/// Warns if `name` is not one of our variables but resembles one. Other unknown names are ignored,
+/// because they may belong to another program.
+fn warn_if_misspelled(name: &str) {
+    if VARIABLES.iter().any(|known| known.name == name) {
+        return;
+    }
+    if let Some(known) = VARIABLES.iter().find(|known| is_typo(name, known.name)) {
+        let suggestion = known.name;
+        eprintln!("warning: ignoring unknown variable {name}; did you mean {suggestion}?");
+    }
+}
+
+/// Returns whether `name` is one edit or transposition away from `known`, or has it as a prefix.
+fn is_typo(name: &str, known: &str) -> bool {
     strsim::osa_distance(name, known) <= 1 || name.starts_with(known)
 }
 
-/// The value of a variable that is not one of the lab's. None: it is empty or not set.
-pub(crate) fn variable(name: &str) -> Option<String> {
-    match std::env::var(name) {
-        Ok(value) => Some(value).filter(|value| !value.is_empty()),
-        Err(VarError::NotUnicode(value)) => Some(value.to_string_lossy().into_owned()),
-        Err(VarError::NotPresent) => None,
+fn parse_settings(values: &BTreeMap<String, String>) -> Result<(Environment, SimulationSettings)> {
+    let mut environment = Environment {
+        is_simulated: false,
+        options: TestOptions::default(),
+        prints_log: non_empty_var("RUST_LOG").is_some(),
+    };
+    let mut simulation = SimulationSettings {
+        template: SimulatedRun::default(),
+        first_seed: None,
+        seeds_per_test: 1,
+        keep_going: false,
+        trace_dir: None,
+        checks_determinism: false,
+    };
+    if values
+        .get("LAB_PICTURE")
+        .is_some_and(|value| is_one_of(&OFF_VALUES, value))
+    {
+        environment.options.report_policy = ReportPolicy::Never;
     }
+
+    let mut simulation_variable = None;
+    for variable in VARIABLES {
+        let Some(value) = values.get(variable.name) else {
+            continue;
+        };
+        if value.is_empty() || is_one_of(&OFF_VALUES, value) {
+            continue;
+        }
+        (variable.apply)(&mut environment, &mut simulation, value)
+            .map_err(|reason| variable.invalid_value_error(value, reason))?;
+        if variable.is_for_simulations {
+            simulation_variable.get_or_insert(variable.name);
+        }
+    }
+
+    let runs = simulation.seeds_per_test;
+    if let Some(seed) = simulation.first_seed
+        && seed.checked_add(runs - 1).is_none()
+    {
+        bail!(
+            "LAB_SEED={seed}: too large for LAB_RUNS={runs}; the largest seed is {}",
+            u64::MAX
+        );
+    }
+    if let Some(name) = simulation_variable
+        && !environment.is_simulated
+    {
+        bail!("{name} applies only to simulations; set LAB_SIM=1 too");
+    }
+    ensure!(
+        sim::SUPPORTED || !environment.is_simulated,
+        "LAB_SIM=1: {}",
+        lab::SIMULATION_NEEDS_LINUX
+    );
+    ensure!(
+        sim::is_instrumented() || simulation.template.strategy != sim::Strategy::SlowPlaces,
+        "LAB_STRATEGY=slow-places: this strategy needs an instrumented build; use `make sim-races`"
+    );
+    ensure!(
+        cfg!(target_os = "linux") || !environment.options.counts_threads,
+        "LAB_PEAK_THREADS=1: threads can be counted only on Linux"
+    );
+    Ok((environment, simulation))
+}
+
+/// Returns the scheduling strategy that `LAB_STRATEGY` selects, for tools that start their own
+/// simulations.
+///
+/// # Errors
+/// Fails if the strategy is unknown or cannot be used with this build or system.
+pub fn strategy_from_env() -> Result<sim::Strategy> {
+    let mut values = BTreeMap::from([("LAB_SIM".to_string(), "1".to_string())]);
+    if let Some(strategy) = non_empty_var("LAB_STRATEGY") {
+        values.insert("LAB_STRATEGY".to_string(), strategy);
+    }
+    let (_, simulation) = parse_settings(&values)?;
+    Ok(simulation.template.strategy)
+}
+
+/// Returns the value of an environment variable, or `None` if it is unset or empty.
+pub(crate) fn non_empty_var(name: &str) -> Option<String> {
+    let value = std::env::var_os(name).filter(|value| !value.is_empty())?;
+    Some(value.to_string_lossy().into_owned())
 }

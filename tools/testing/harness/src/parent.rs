@@ -1,147 +1,168 @@
-//! The test binary as a user starts it: runs each test in a child of itself.
+//! The parent process, which is the test binary that the user started. It runs each test in a
+//! child process.
 
 mod arguments;
-mod elsewhere;
+mod cargo_command;
+mod child_process;
+mod child_results;
+mod filter;
+mod launcher;
 mod libtest;
-mod names;
-mod process;
-mod seeds;
-mod stream;
+mod line_reader;
+mod runner;
+mod seed_runner;
+mod test_result;
+mod workspace_tests;
 
-pub use process::{Launcher, TestFailure, TestPass, TestRun, TrustLevel, run_test};
-pub use seeds::fresh as random_seed;
+pub use launcher::{Launcher, TrustLevel};
+pub use runner::{TestRun, run_test};
+pub use seed_runner::random_seed;
+pub use test_result::{TestFailure, TestPass};
 
-use crate::environment::Environment;
-use crate::protocol::Start;
+use crate::environment::read_settings;
+use crate::protocol::RunRequest;
+use crate::terminal::{format_for_terminal, write_stdout};
 use crate::test::Test;
 use anyhow::Result;
 use arguments::Arguments;
-use elsewhere::Place;
-use libtest::{Failed, Trial};
+use libtest::{FailureMessage, TestCase};
+use seed_runner::SeedRunner;
 use std::process::{Command, ExitCode};
 use std::time::Duration;
+use workspace_tests::FilterMatch;
 
-/// How long a child may still run after its time limit. It needs this time to report what hangs; then it is killed.
-const GRACE: Duration = Duration::from_secs(10);
+/// How long a child may run past its time limit, to report the hang, before it is killed.
+const HANG_REPORT_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// The exit code if no test matches a filter; cargo-nextest's too.
-const NO_TEST: u8 = 4;
+/// The exit code if a filter matches no test. cargo-nextest uses the same code.
+const NO_MATCH_EXIT_CODE: u8 = 4;
 
-/// Runs the tests that command line and environment ask for. The tests in `simulated` are simulated in any case.
+/// Runs the tests that the command line selects. The tests in `simulated` are always simulated.
 ///
 /// # Errors
-/// When command line or environment make no sense.
+/// Fails if the command line or an environment variable is invalid.
 pub(crate) fn run(
-    limit: Duration,
+    default_limit: Duration,
     tests: &'static [Test],
     simulated: &'static [Test],
 ) -> Result<ExitCode> {
-    let words = std::env::args_os()
+    let args = std::env::args_os()
         .skip(1)
-        .map(|word| word.to_string_lossy().into_owned());
-    let arguments = Arguments::parse(words)?;
+        .map(|arg| arg.to_string_lossy().into_owned());
+    let arguments = Arguments::parse(args)?;
     if arguments.help {
-        process::print(arguments::HELP.as_bytes());
+        write_stdout(arguments::HELP_TEXT.as_bytes());
         return Ok(ExitCode::SUCCESS);
     }
-    let environment = Environment::read()?;
+    let (environment, simulation) = read_settings()?;
     let names: Vec<&str> = tests
         .iter()
         .chain(simulated)
         .map(|(name, _)| *name)
         .collect();
-    let mistaken = mistaken_filters(&arguments, &names);
-    if !mistaken.is_empty() {
-        eprint!("{mistaken}");
-        return Ok(ExitCode::from(NO_TEST));
+    let filter_errors = unmatched_filter_errors(&arguments, &names);
+    if !filter_errors.is_empty() {
+        eprint!("{filter_errors}");
+        return Ok(ExitCode::from(NO_MATCH_EXIT_CODE));
     }
-    let wanted = arguments.wanted(&names);
-    let wishes = environment.wishes.clone();
-    let is_simulated = environment.simulations.is_some();
-    let has_steps = environment
-        .simulations
-        .as_ref()
-        .is_some_and(|wanted| !wanted.run.steps.list().is_empty());
-    let processors = std::thread::available_parallelism().map_or(1, usize::from);
-    // Tests in real time measure time and count RPCs: two at once would disturb each other. With one thread, libtest prints a test's
-    // name at its begin, in the line in which the progress of simulations is shown.
-    let (threads, at_once) = if is_simulated {
-        (processors.max(2), processors)
-    } else {
-        (1, 1)
-    };
-    let plan = seeds::Plan::new(environment, wanted.len(), at_once)?;
-    let trial = |test: &Test| {
+    let selected = arguments.selected_tests(&names);
+    let options = environment.options.clone();
+    let is_simulated = environment.is_simulated;
+    let has_steps = !simulation.template.steps.as_slice().is_empty();
+
+    // Real-time tests measure time and count RPCs, so they would disturb each other in parallel.
+    let cores = std::thread::available_parallelism().map_or(1, usize::from);
+    let max_simulations = if is_simulated { cores } else { 1 };
+    // With a single worker, `libtest` prints each test's name before the test runs, on the line
+    // where the progress of simulations is shown.
+    let workers = if is_simulated { cores.max(2) } else { 1 };
+    let seed_runner = SeedRunner::new(environment, simulation, selected.len(), max_simulations)?;
+
+    let mut cases = Vec::new();
+    for &(name, _) in tests {
         if is_simulated {
-            return plan.trial(test);
+            cases.push(seed_runner.test_case(name));
+        } else {
+            let request = RunRequest::new(name, options.clone());
+            let limit = lab::time_limit(name).unwrap_or(default_limit);
+            cases.push(TestCase::new(name, move || {
+                run_in_real_time(limit, request)
+            }));
         }
-        let name = test.0;
-        let start = Start::new(name, wishes.clone());
-        Trial::test(name, move || {
-            run_trial(lab::limit(name).unwrap_or(limit), start)
-        })
-    };
-    let trials = tests
-        .iter()
-        .map(trial)
-        .chain(simulated.iter().map(|test| plan.trial(test)))
-        .collect();
-    let run = || libtest::run(&arguments.libtest, trials, &wanted, threads);
-    let has_failed = plan.progress.show_during(is_simulated, run);
-    plan.print_replays();
-    // A run that somebody has played is a program of his own, which says yes or no.
-    let is_played = has_steps || names.iter().all(|name| name.starts_with("play_"));
-    Ok(if is_played && has_failed {
+    }
+    cases.extend(
+        simulated
+            .iter()
+            .map(|(name, _)| seed_runner.test_case(name)),
+    );
+
+    let run_cases = || libtest::run(&arguments.libtest, cases, &selected, workers);
+    let has_failed = seed_runner.progress.show_while(is_simulated, run_cases);
+    seed_runner.print_replay_commands();
+
+    // A run with scripted steps is used like a standalone program, so it fails with exit code 1.
+    let is_scripted = has_steps || names.iter().all(|name| name.starts_with("play_"));
+    Ok(if is_scripted && has_failed {
         ExitCode::FAILURE
     } else {
         libtest::exit_code(has_failed)
     })
 }
 
-/// What to tell a user whose filters match no test, neither of this program nor of another that cargo starts with the
-/// same filters. Empty: every filter matches something.
-fn mistaken_filters(arguments: &Arguments, names: &[&str]) -> String {
-    let package = report::package().unwrap_or_else(|| "PACKAGE".to_string());
-    let about = |filter| match (
-        elsewhere::find(filter, arguments.libtest.exact),
-        &names::similar(filter, names)[..],
-    ) {
-        (Some(Place::Running), _) => String::new(),
-        (Some(Place::Package(other, name)), _) => {
-            format!(
-                "no test of {package} matches {filter:?}, but one of {other}: cargo test -p {other} {name}\n"
-            )
+/// Returns an error message for each filter that matches no test, either in this binary or in
+/// another one that cargo runs with the same filters. Returns an empty string if all filters match.
+fn unmatched_filter_errors(arguments: &Arguments, names: &[&str]) -> String {
+    let package = report::package_name().unwrap_or_else(|| "PACKAGE".to_string());
+    let mut errors = String::new();
+    for filter in arguments.unmatched_filters(names) {
+        match workspace_tests::find_match(filter, arguments.libtest.exact) {
+            Some(FilterMatch::InSelectedPackage) => {}
+            Some(FilterMatch::InOtherPackage {
+                package: other,
+                test,
+            }) => {
+                errors += &format!(
+                    "no test in {package} matches {filter:?}, but one in {other} does:\n  \
+                     cargo test -p {other} {test}\n"
+                );
+            }
+            None => errors += &no_match_error(filter, &package, names),
         }
-        (None, []) => {
-            format!(
-                "no test matches {filter:?}; this lists all tests: cargo test -p {package} -- --list\n"
-            )
-        }
-        (None, near) => {
-            let commands: String = near
-                .iter()
-                .map(|name| format!("\n  cargo test -p {package} {name}"))
-                .collect();
-            format!("no test matches {filter:?}; did you mean this?{commands}\n")
-        }
-    };
-    arguments.unmatched(names).into_iter().map(about).collect()
+    }
+    errors
 }
 
-/// Runs a test in real time.
-fn run_trial(limit: Duration, start: Start) -> Result<(), Failed> {
-    // `libtest` has just printed "test test_basic_3a ... "; the title belongs at the start of a line.
+/// Returns the error message for a filter that matches nothing, with suggestions if there are any.
+fn no_match_error(filter: &str, package: &str, names: &[&str]) -> String {
+    let suggestions = filter::similar_names(filter, names);
+    if suggestions.is_empty() {
+        return format!(
+            "no test matches {filter:?}. To list all tests, run:\n  \
+             cargo test -p {package} -- --list\n"
+        );
+    }
+    let mut error = format!("no test matches {filter:?}; did you mean this?\n");
+    for name in suggestions {
+        error += &format!("  cargo test -p {package} {name}\n");
+    }
+    error
+}
+
+/// Runs one test in real time in a child process, and prints its output as it arrives.
+fn run_in_real_time(limit: Duration, request: RunRequest) -> Result<(), FailureMessage> {
+    // `libtest` has just printed "test test_basic_3a ... ", but the title needs a line of its own.
     println!();
-    let program =
-        std::env::current_exe().map_err(|e| format!("cannot find the test binary: {e}"))?;
-    let result = process::run(
-        &mut Command::new(program).into(),
+    let binary =
+        std::env::current_exe().map_err(|error| format!("cannot find the test binary: {error}"))?;
+    let result = runner::run_once(
+        &mut Command::new(binary).into(),
         TrustLevel::Own,
-        start,
-        limit + GRACE,
-        &mut process::print,
+        request,
+        limit + HANG_REPORT_TIMEOUT,
+        &mut write_stdout,
     );
-    result.map(drop).map_err(|failure| {
-        crate::terminal::format_for_terminal(&failure.in_short(), std::io::stdout())
-    })
+    match result {
+        Ok(_) => Ok(()),
+        Err(failure) => Err(format_for_terminal(&failure.summary(), std::io::stdout())),
+    }
 }

@@ -1,173 +1,214 @@
-//! What the parent (the test binary as a user starts it) and the child (the process of one test) say to each other, over
-//! a pair of sockets that is the child's standard input. Each message is one line of JSON.
+//! The messages between the parent, which is the test binary that the user started, and the child,
+//! which runs one test.
 //!
-//! The parent sends one [`Start`]. The child answers with [`Report`]s. The code under test runs in the child and can
-//! write to the child's end too. The parent therefore ignores lines that are not a message, and believes a
-//! [`Report::Passed`] only if it holds the token.
+//! Each message is one line of JSON on a Unix socket, which is also the child's standard input. The
+//! parent sends one [`RunRequest`], and the child answers with [`ChildMessage`]s.
+//!
+//! The code under test runs in the child, so it can write to the socket too. The parent therefore
+//! ignores malformed lines, and accepts [`ChildMessage::Passed`] only with the secret token.
 
 use lines::PassedLine;
 use record::actions::Steps;
-use report::{Drawing, Mistake, SimulatedRun};
+use report::{Artifacts, Mistake, SimulatedRun};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use std::io::{BufRead, Read};
 use std::path::PathBuf;
 
-/// Set in a child's environment: tells the test binary to wait for a [`Start`], which says everything else.
-pub(crate) const CHILD_VARIABLE: &str = "HARNESS_CHILD";
+/// The environment variable that makes a test binary act as a child and wait for a [`RunRequest`].
+pub(crate) const CHILD_ENV_VAR: &str = "HARNESS_CHILD";
 
-/// The length in bytes at which a line is cut.
-pub(crate) const LONGEST_LINE: u64 = 1 << 19;
+/// The exit code for an invalid command line, environment variable or [`RunRequest`].
+pub(crate) const USAGE_EXIT_CODE: u8 = 2;
 
-/// The length in bytes at which a text is cut. It fits into a line, even if JSON writes each byte as six (`\u001f`).
-const LONGEST_TEXT: usize = 1 << 16;
+/// Lines that are longer than this are split when they are read.
+pub(crate) const MAX_LINE_BYTES: u64 = 1 << 19;
 
-/// The parent's order to the child.
+/// Longer text in a message is truncated. A text of this size fits in one line even if JSON escapes
+/// every byte as six bytes, as in `\u001f`.
+const MAX_TEXT_BYTES: usize = 1 << 16;
+
+/// Tells the child which test to run, and how.
 #[derive(Clone, Serialize, Deserialize)]
-pub(crate) struct Start {
-    /// The name of the test's function.
+pub(crate) struct RunRequest {
+    /// The name of the test function.
     pub(crate) test: String,
-    /// Proves that [`Report::Passed`] comes from the harness.
+    /// The secret token that proves that a [`ChildMessage::Passed`] comes from the harness.
     pub(crate) token: String,
-    /// Whether the child closes its memory to other processes, as graders want.
-    pub(crate) sealed: bool,
-    /// The workspace that the test binary was compiled in. None: the one in which this crate was compiled.
+    /// Whether the code under test is a submission that is being graded. If so, the child makes
+    /// its memory unreadable to other processes and writes no failure report.
+    #[serde(rename = "sealed")]
+    pub(crate) is_untrusted: bool,
+    /// The workspace in which the test binary was built, or `None` to let the child search for it.
     pub(crate) workspace: Option<PathBuf>,
-    /// None: the test runs in real time.
+    /// The simulation's settings, or `None` to run the test in real time.
     pub(crate) simulation: Option<SimulatedRun>,
-    /// Whether a simulation records its messages and its log, which only the report of a failure needs. The run is the same without.
-    pub(crate) records: bool,
-    pub(crate) wishes: Wishes,
-    pub(crate) left_threads: LeakPolicy,
+    /// Whether a simulation records its RPCs and log output, which are needed only to explain a
+    /// failure. Recording does not affect the run.
+    #[serde(rename = "records")]
+    pub(crate) is_recorded: bool,
+    #[serde(rename = "wishes")]
+    pub(crate) options: TestOptions,
+    #[serde(rename = "left_threads")]
+    pub(crate) leak_policy: LeakPolicy,
 }
 
-/// What the environment asks of each test, in real time or in a simulation.
-#[derive(Clone, Default, Serialize, Deserialize)]
-pub(crate) struct Wishes {
-    pub(crate) pictures: Pictures,
-    /// Whether to count the threads and to print their peak.
-    pub(crate) counts_threads: bool,
-    /// Whether threads that are left behind fail a test.
-    pub(crate) is_strict: bool,
-}
-
-impl Start {
-    /// A test in real time, as a student runs it.
-    pub(crate) fn new(test: &str, wishes: Wishes) -> Start {
-        Start {
+impl RunRequest {
+    /// Creates a request to run a student's own test in real time. The token is filled in later.
+    pub(crate) fn new(test: &str, options: TestOptions) -> RunRequest {
+        RunRequest {
             test: test.to_string(),
             token: String::new(),
-            sealed: false,
+            is_untrusted: false,
             workspace: None,
             simulation: None,
-            records: true,
-            left_threads: LeakPolicy::for_test(test, wishes.is_strict),
-            wishes,
+            is_recorded: true,
+            leak_policy: LeakPolicy::for_test(test, options.is_strict),
+            options,
         }
+    }
+
+    /// Returns whether the child writes a failure report if the test fails.
+    pub(crate) fn wants_report(&self) -> bool {
+        !self.is_untrusted && self.options.report_policy != ReportPolicy::Never
     }
 }
 
-/// When to draw a picture.
+/// The options that apply to a test both in real time and in simulation.
+#[derive(Clone, Default, Serialize, Deserialize)]
+pub(crate) struct TestOptions {
+    #[serde(rename = "pictures")]
+    pub(crate) report_policy: ReportPolicy,
+    /// Whether to print the peak number of threads.
+    pub(crate) counts_threads: bool,
+    /// Whether leaked threads fail the test.
+    pub(crate) is_strict: bool,
+}
+
+/// When to write the HTML report for a test.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) enum Pictures {
+pub(crate) enum ReportPolicy {
     Never,
-    /// When the test fails.
     #[default]
     OnFailure,
     Always,
 }
 
-/// What to do about threads that are left when a test has killed its servers and cleaned up.
+/// How to handle threads that are still running after a test has killed its servers and returned.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum LeakPolicy {
-    /// The test fails.
+    /// Fail the test.
     Fail,
-    /// A warning names the threads.
+    /// Pass the test, with a warning that lists the threads.
     Warn,
-    /// Nobody looks for them: the process ends at once.
+    /// Exit immediately, without checking for leaked threads.
     Ignore,
 }
 
 impl LeakPolicy {
-    /// What the lab does with a test of this name: an extra test fails. `is_strict`: every test does. A run of `make play` may end while an
-    /// operation is pending.
+    /// Returns the lab's policy for the test with this name.
+    ///
+    /// Leaks fail the extra tests, and all tests if `is_strict` is set. They are ignored in
+    /// `make play` sessions, which may end while an operation is pending.
     pub fn for_test(test: &str, is_strict: bool) -> LeakPolicy {
-        match test {
-            _ if test.starts_with("play_") => LeakPolicy::Ignore,
-            _ if is_strict || test.ends_with("_extra") => LeakPolicy::Fail,
-            _ => LeakPolicy::Warn,
+        if test.starts_with("play_") {
+            LeakPolicy::Ignore
+        } else if is_strict || test.ends_with("_extra") {
+            LeakPolicy::Fail
+        } else {
+            LeakPolicy::Warn
         }
     }
 }
 
-/// A message from the child about its test. The child gives a first verdict before it does what may take long. If the child ends before
-/// its last verdict, the first one counts.
+/// A message from the child to the parent.
+///
+/// Before doing anything slow, the child sends a provisional result, which counts if the child dies
+/// before it can send the final one.
 #[derive(Serialize, Deserialize)]
-pub(crate) enum Report {
-    /// The test has passed. The first verdict comes when the test's function has returned, before the child looks at the threads that are
-    /// left.
+pub(crate) enum ChildMessage {
+    /// The test passed. The provisional result is sent after the test function returns and before
+    /// the check for leaked threads.
     Passed {
         token: String,
-        /// The test's last line, if it has one.
+        /// The test's "Passed" line, if it set one.
         line: Option<PassedLine>,
-        is_last: bool,
+        #[serde(rename = "is_last")]
+        is_final: bool,
     },
-    /// The test has failed. A failure needs no proof, so the token is not sent. The first verdict comes when a thread has panicked, before
-    /// the child looks for the lines where it was: on a busy machine, that takes long.
+    /// The test failed. No token is needed, because there is nothing to gain by forging a failure.
+    /// The provisional result is sent after a panic and before the backtrace is symbolized, which
+    /// is slow on a busy machine.
     Failed {
-        /// The reason.
         message: String,
-        /// The mistake that is the reason, if it is known.
+        /// The bug that a checker identified as the cause, if any.
         mistake: Option<Mistake>,
-        /// Whether other processes of the same user had threads that the test wanted.
-        lacks_threads: bool,
-        is_last: bool,
+        /// Whether the test ran out of threads because the user's other processes had used them
+        /// up.
+        #[serde(rename = "lacks_threads")]
+        out_of_threads: bool,
+        #[serde(rename = "is_last")]
+        is_final: bool,
     },
-    /// Something that does not fail the test, and that whoever judges it should know.
-    Remark { text: String },
+    /// A warning, which does not fail the test.
+    #[serde(rename = "Remark")]
+    Warning { text: String },
     /// The warning about a thread that panicked after the test passed.
     LatePanic { text: String },
-    /// What the test has measured, for the caller of [`run_test`](crate::run_test).
-    Measured { figures: String },
-    /// What was done to the servers of a test that fails.
-    Acts(Steps),
-    /// What became of the picture.
-    Picture(Drawing),
+    /// The test's measurements, for the caller of [`run_test`](crate::run_test).
+    #[serde(rename = "Measured")]
+    Metrics {
+        #[serde(rename = "figures")]
+        metrics: String,
+    },
+    /// The actions that were applied to the servers of a failed test.
+    #[serde(rename = "Acts")]
+    Actions(Steps),
+    /// The paths of the failure report and the log file, or the reason why they were not written.
+    #[serde(rename = "Picture")]
+    Artifacts(Artifacts),
 }
 
-impl Report {
-    /// The report as a line. Cuts a text that is too long for one.
+impl ChildMessage {
+    /// Encodes the message as one line, truncating its text if necessary.
     pub(crate) fn encode(mut self) -> serde_json::Result<Vec<u8>> {
-        if let Report::Failed { message: text, .. }
-        | Report::Remark { text }
-        | Report::LatePanic { text } = &mut self
-            && text.len() > LONGEST_TEXT
+        if let ChildMessage::Failed { message: text, .. }
+        | ChildMessage::Warning { text }
+        | ChildMessage::LatePanic { text } = &mut self
+            && text.len() > MAX_TEXT_BYTES
         {
-            let end = (0..=LONGEST_TEXT)
-                .rev()
-                .find(|at| text.is_char_boundary(*at));
-            text.truncate(end.unwrap_or(0));
+            text.truncate(floor_char_boundary(text, MAX_TEXT_BYTES));
             text.push_str("...");
         }
-        encode(&self)
+        encode_line(&self)
     }
 }
 
-/// A message as a line.
-pub(crate) fn encode(message: &impl Serialize) -> serde_json::Result<Vec<u8>> {
+/// Returns the last character boundary in `text` at or before the byte offset `index`.
+pub(crate) fn floor_char_boundary(text: &str, index: usize) -> usize {
+    (0..=index)
+        .rfind(|at| text.is_char_boundary(*at))
+        .unwrap_or(0)
+}
+
+/// Encodes a message as one line of JSON, including the newline.
+pub(crate) fn encode_line(message: &impl Serialize) -> serde_json::Result<Vec<u8>> {
     let mut line = serde_json::to_vec(message)?;
     line.push(b'\n');
     Ok(line)
 }
 
-/// Reads a line with a message. None: it is none.
-pub(crate) fn receive<T: DeserializeOwned>(from: &mut impl BufRead) -> Option<T> {
-    let mut line = Vec::new();
-    from.take(LONGEST_LINE).read_until(b'\n', &mut line).ok()?;
-    decode(&line)
+/// Decodes one line of JSON, or returns `None` if it is not a valid message.
+pub(crate) fn decode_line<T: DeserializeOwned>(line: &[u8]) -> Option<T> {
+    serde_json::from_slice(line).ok()
 }
 
-/// The message in a line. None: the line is not a message.
-pub(crate) fn decode<T: DeserializeOwned>(line: &[u8]) -> Option<T> {
-    serde_json::from_slice(line).ok()
+/// Reads and decodes the parent's request, or returns `None` if the first line is not one.
+pub(crate) fn read_request(reader: &mut impl BufRead) -> Option<RunRequest> {
+    let mut line = Vec::new();
+    reader
+        .take(MAX_LINE_BYTES)
+        .read_until(b'\n', &mut line)
+        .ok()?;
+    decode_line(&line)
 }

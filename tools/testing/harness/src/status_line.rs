@@ -1,74 +1,85 @@
-//! A line on standard error that says how far a long run is: in a terminal it changes in place, elsewhere there is a new one now and then.
+//! A progress line on standard error.
 
-use crate::environment::variable;
-use crate::terminal::width;
+use crate::terminal::{is_capable_terminal, terminal_width};
 use parking_lot::Mutex;
 use std::io::{IsTerminal, Write};
 use std::time::{Duration, Instant};
 
-/// How often the line in a terminal changes.
-const TERMINAL_INTERVAL: Duration = Duration::from_millis(500);
+/// How often the line is redrawn in a terminal.
+const REDRAW_INTERVAL: Duration = Duration::from_millis(500);
 
-/// How often a line is written elsewhere.
-const LOG_INTERVAL: Duration = Duration::from_secs(10);
+/// How often a new line is printed if the line cannot be redrawn, as in a log file.
+const APPEND_INTERVAL: Duration = Duration::from_secs(10);
 
-/// Moves the cursor to the start of the line and deletes the line.
-const CLEAR: &str = "\r\x1b[K";
+/// The escape sequence that moves the cursor to the start of the line and erases the line.
+const ERASE_LINE: &str = "\r\x1b[K";
 
-/// The line.
+/// Shows the progress of a long task on standard error.
+///
+/// In a terminal, the line is redrawn in place. Otherwise, a new line is printed every ten seconds.
 pub struct StatusLine {
-    can_change: bool,
-    /// When the line may change again, and whether the terminal shows it.
-    state: Mutex<(Instant, bool)>,
+    redraws_in_place: bool,
+    state: Mutex<DisplayState>,
+}
+
+struct DisplayState {
+    next_update: Instant,
+    /// Whether the terminal is showing a line that has to be erased.
+    is_visible: bool,
 }
 
 impl StatusLine {
-    /// `prints_log`: whether something else writes to standard error too; then no line can change in place.
+    /// Creates a status line. Set `prints_log` if other output also goes to standard error, which
+    /// rules out redrawing in place.
     pub fn new(prints_log: bool) -> StatusLine {
-        let can_clear = variable("TERM").is_some_and(|terminal| terminal != "dumb");
-        let can_change = std::io::stderr().is_terminal() && can_clear && !prints_log;
-        let interval = if can_change {
-            TERMINAL_INTERVAL
+        let redraws_in_place =
+            std::io::stderr().is_terminal() && is_capable_terminal() && !prints_log;
+        let interval = if redraws_in_place {
+            REDRAW_INTERVAL
         } else {
-            LOG_INTERVAL
+            APPEND_INTERVAL
         };
         StatusLine {
-            can_change,
-            state: Mutex::new((Instant::now() + interval, false)),
+            redraws_in_place,
+            state: Mutex::new(DisplayState {
+                next_update: Instant::now() + interval,
+                is_visible: false,
+            }),
         }
     }
 
-    /// Shows the text if it is time for another one. Call this at least twice a second.
+    /// Displays `text()` if an update is due. Call this at least twice a second.
     pub fn show(&self, text: impl FnOnce() -> String) {
-        let (due, is_shown) = &mut *self.state.lock();
-        if Instant::now() < *due {
+        let mut state = self.state.lock();
+        if Instant::now() < state.next_update {
             return;
         }
-        *is_shown = self.can_change;
-        if self.can_change {
+        state.is_visible = self.redraws_in_place;
+        if self.redraws_in_place {
             // A line that fills the last column would wrap.
-            let most = width(std::io::stderr()) - 1;
-            write(&format!("{CLEAR}{:.most$}", text()));
-            *due = Instant::now() + TERMINAL_INTERVAL;
+            let max_width = terminal_width(std::io::stderr()) - 1;
+            write_stderr(&format!("{ERASE_LINE}{:.max_width$}", text()));
+            state.next_update = Instant::now() + REDRAW_INTERVAL;
         } else {
-            write(&format!("{}\n", text()));
-            *due = Instant::now() + LOG_INTERVAL;
+            write_stderr(&format!("{}\n", text()));
+            state.next_update = Instant::now() + APPEND_INTERVAL;
         }
     }
 
-    /// Takes the line out of a terminal, and leaves the terminal to others for a moment.
+    /// Erases the line from the terminal and delays the next redraw, so that the caller can print.
     pub fn clear(&self) {
-        let (due, is_shown) = &mut *self.state.lock();
-        if std::mem::take(is_shown) {
-            write(CLEAR);
+        let mut state = self.state.lock();
+        if state.is_visible {
+            write_stderr(ERASE_LINE);
+            state.is_visible = false;
         }
-        if self.can_change {
-            *due = Instant::now() + TERMINAL_INTERVAL;
+        if self.redraws_in_place {
+            state.next_update = Instant::now() + REDRAW_INTERVAL;
         }
     }
 }
 
-fn write(text: &str) {
-    // Ignore the error: nobody looks at the progress.
+fn write_stderr(text: &str) {
+    // Progress is optional, so a closed standard error is not a problem.
     let _ = std::io::stderr().write_all(text.as_bytes());
 }

@@ -1,58 +1,86 @@
-//! Texts in the width of a terminal.
+//! Wraps and colors text for a terminal.
 
-use crate::environment::variable;
+use crate::environment::non_empty_var;
 use rustix::termios::tcgetwinsize;
-use std::io::IsTerminal;
+use std::io::{IsTerminal, Write};
 use std::os::fd::AsFd;
 use textwrap::{Options, WordSplitter};
 
-/// The text as a terminal shows it well: no word is broken, and a failure has a colour. As it is if `to` is no terminal.
-pub fn format_for_terminal(text: &str, to: impl AsFd) -> String {
-    if !to.as_fd().is_terminal() {
+/// The width that is assumed if the terminal does not report one.
+const DEFAULT_WIDTH_COLUMNS: usize = 80;
+
+/// Lines with these prefixes are commands or paths. They are not wrapped, so they can be copied.
+const UNWRAPPED_PREFIXES: [&str; 4] = ["make ", "LAB_SIM=", "log: ", "picture: "];
+
+/// Wraps `text` to the width of the terminal `output`, and colors the word "FAILED".
+///
+/// Returns the text unchanged if `output` is not a terminal.
+pub fn format_for_terminal(text: &str, output: impl AsFd) -> String {
+    if !output.as_fd().is_terminal() {
         return text.to_string();
     }
-    let width = width(to);
-    let lines = text.split_inclusive('\n').map(|line| wrapped(line, width));
-    let text: String = lines.collect();
-    let has_colours =
-        variable("NO_COLOR").is_none() && variable("TERM").is_some_and(|name| name != "dumb");
-    if has_colours {
+    let width = terminal_width(output);
+    let lines = text.split_inclusive('\n');
+    let text: String = lines.map(|line| wrap_line(line, width)).collect();
+    if non_empty_var("NO_COLOR").is_none() && is_capable_terminal() {
         text.replace("... FAILED after", "... \x1b[31mFAILED\x1b[0m after")
     } else {
         text
     }
 }
 
-/// How many columns a terminal has.
-pub(crate) fn width(terminal: impl AsFd) -> usize {
-    let columns = tcgetwinsize(terminal).map_or(0, |size| usize::from(size.ws_col));
-    if columns == 0 { 80 } else { columns }
+/// Writes to standard output and flushes it.
+pub(crate) fn write_stdout(bytes: &[u8]) {
+    let mut stdout = std::io::stdout();
+    // A closed pipe must not change the test's result.
+    let _ = stdout.write_all(bytes).and_then(|()| stdout.flush());
 }
 
-/// A line in parts that are no longer than `width`, if words allow it. Commands stay whole, to be copied.
-fn wrapped(line: &str, width: usize) -> String {
-    if line.chars().count() <= width
-        || ["make ", "LAB_SIM=", "log: ", "picture: "]
-            .iter()
-            .any(|word| line.trim_start().starts_with(word))
-    {
+/// Returns whether `TERM` names a terminal that understands escape sequences.
+pub(crate) fn is_capable_terminal() -> bool {
+    non_empty_var("TERM").is_some_and(|name| name != "dumb")
+}
+
+/// Returns the width of a terminal in columns.
+pub(crate) fn terminal_width(terminal: impl AsFd) -> usize {
+    match tcgetwinsize(terminal) {
+        Ok(size) if size.ws_col > 0 => usize::from(size.ws_col),
+        _ => DEFAULT_WIDTH_COLUMNS,
+    }
+}
+
+/// Wraps a line at word boundaries, with a hanging indent.
+fn wrap_line(line: &str, width: usize) -> String {
+    let content = line.trim_start();
+    let is_copyable = UNWRAPPED_PREFIXES
+        .iter()
+        .any(|prefix| content.starts_with(prefix));
+    if line.chars().count() <= width || is_copyable {
         return line.to_string();
     }
-    let begin = line.len() - line.trim_start().len();
-    // The text of an event stands behind its number and its time.
-    let is_event = line
-        .trim_start()
-        .split_once(". ")
-        .is_some_and(|(number, _)| number.parse::<u32>().is_ok());
-    let indent = " ".repeat(if is_event {
-        line.find(" s  ").map_or(begin, |at| at + 4)
-    } else {
-        begin + 2
-    });
+    let indent = " ".repeat(hanging_indent(line));
     let options = Options::new(width)
         .subsequent_indent(&indent)
-        .break_words(false);
-    textwrap::fill(line, options.word_splitter(WordSplitter::NoHyphenation))
+        .break_words(false)
+        .word_splitter(WordSplitter::NoHyphenation);
+    textwrap::fill(line, options)
+}
+
+/// Returns the number of spaces by which to indent the continuation of a wrapped line.
+fn hanging_indent(line: &str) -> usize {
+    const TIME_SUFFIX: &str = " s  ";
+    let content = line.trim_start();
+    let first_indent = line.len() - content.len();
+    // An entry of the event history looks like "3.  0.3577 s  text". Align with its text.
+    let is_event = content
+        .split_once(". ")
+        .is_some_and(|(number, _)| number.parse::<u32>().is_ok());
+    if is_event {
+        line.find(TIME_SUFFIX)
+            .map_or(first_indent, |at| at + TIME_SUFFIX.len())
+    } else {
+        first_indent + 2
+    }
 }
 
 #[cfg(test)]
@@ -60,11 +88,19 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_line_is_broken_between_words_and_a_command_is_not() {
+    fn wraps_events_with_a_hanging_indent() {
         let event = "   3.    0.3577 s  server 2 votes for server 1, which asks for it\n";
-        let parts = "   3.    0.3577 s  server 2 votes for\n                   server 1, which\n                   asks for it\n";
-        assert_eq!(wrapped(event, 38), parts);
+        let expected = concat!(
+            "   3.    0.3577 s  server 2 votes for\n",
+            "                   server 1, which\n",
+            "                   asks for it\n",
+        );
+        assert_eq!(wrap_line(event, 38), expected);
+    }
+
+    #[test]
+    fn does_not_wrap_commands() {
         let command = "  make debug TEST=test_figure8_2c SEED=17 AT=9.2006 SERVER=3\n";
-        assert_eq!(wrapped(command, 20), command);
+        assert_eq!(wrap_line(command, 20), command);
     }
 }

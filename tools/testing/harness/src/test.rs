@@ -1,9 +1,9 @@
-//! The type of a test, and a list of tests.
+//! The type of a test, and a macro for listing tests.
 
-/// A test: the name of its function, and the function.
+/// A test's name and the function that runs it.
 pub type Test = (&'static str, fn());
 
-/// A list of tests: these functions, with their names.
+/// Builds an array of [`Test`]s from function names that are separated by whitespace.
 #[macro_export]
 macro_rules! tests {
     ($($test:ident)*) => { [$((stringify!($test), $test as fn())),*] };

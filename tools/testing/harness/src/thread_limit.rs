@@ -1,45 +1,66 @@
-//! How many threads this process can have.
+//! Determines how many more threads this process may start.
 
 use labrpc::cgroup_limit;
 use rustix::process::{Resource, getrlimit, getuid};
 
-/// More threads than any test needs.
-const PLENTY: u64 = 4096;
+/// No test needs this many threads, so a limit this high is treated as no limit.
+const UNLIMITED_THREADS_THRESHOLD: u64 = 4096;
 
-/// The number of threads that are left to those that do not come from labrpc's pool.
-const SPARE: u64 = 6;
+/// The number of threads that are reserved for uses other than labrpc's thread pool.
+const RESERVED_THREADS: u64 = 6;
 
-/// How many threads labrpc's pool can have. None: it is not limited, or the limit is not known. On Linux there are two limits: the
-/// user's (ulimit -u), for all his processes and threads together, and that of a container, for all those in it.
-pub(crate) fn threads_of_the_pool() -> Option<usize> {
-    let of_cgroup = cgroup_limit().map(|limit| limit.most.saturating_sub(limit.used));
-    let room = room_of_user().into_iter().chain(of_cgroup).min()?;
-    (room < PLENTY).then(|| usize::try_from(room.saturating_sub(SPARE).max(1)).ok())?
+/// Returns how many threads labrpc's pool can have, or `None` if there is no known limit.
+///
+/// Linux has two limits. One covers all of the user's processes and threads (`ulimit -u`), and the
+/// other covers all of those in the cgroup, such as a container.
+pub(crate) fn max_pool_threads() -> Option<usize> {
+    let cgroup_headroom = cgroup_limit().map(|limit| limit.most.saturating_sub(limit.used));
+    let headroom = user_thread_headroom()
+        .into_iter()
+        .chain(cgroup_headroom)
+        .min()?;
+    if headroom >= UNLIMITED_THREADS_THRESHOLD {
+        return None;
+    }
+    usize::try_from(headroom.saturating_sub(RESERVED_THREADS).max(1)).ok()
 }
 
-/// How many more threads the user can have. None: it is not limited, or the limit is not known.
-fn room_of_user() -> Option<u64> {
+/// Returns how many more threads the user may start, or `None` if there is no known limit.
+fn user_thread_headroom() -> Option<u64> {
     let user = getuid();
-    // The limit does not hold for root.
+    // The limit does not apply to root.
     if user.is_root() {
         return None;
     }
-    // There is at least this process.
-    let used = Some(user_thread_count(user.as_raw())).filter(|used| *used > 0)?;
+    let used = user_thread_count(user.as_raw());
+    // This process counts too, so zero means that `/proc` is not available.
+    if used == 0 {
+        return None;
+    }
     Some(getrlimit(Resource::Nproc).current?.saturating_sub(used))
 }
 
-/// The number of processes and threads of a user, as far as they can be seen from here; 0 where there is no /proc.
+/// Counts the threads of all visible processes with this user ID. Returns 0 without `/proc`.
 pub fn user_thread_count(user: u32) -> u64 {
     let user = user.to_string();
-    let processes = std::fs::read_dir("/proc").into_iter().flatten().flatten();
-    let threads = processes.filter_map(|process| {
-        let status = std::fs::read_to_string(process.path().join("status")).ok()?;
-        let field = |label: &str| {
-            let line = status.lines().find(|line| line.starts_with(label))?;
-            line[label.len()..].split_whitespace().next()
+    let Ok(processes) = std::fs::read_dir("/proc") else {
+        return 0;
+    };
+    let mut total = 0;
+    for process in processes.flatten() {
+        let Ok(status) = std::fs::read_to_string(process.path().join("status")) else {
+            continue;
         };
-        (field("Uid:")? == user).then(|| field("Threads:")?.parse::<u64>().ok())?
-    });
-    threads.sum()
+        if status_field(&status, "Uid:") == Some(&user) {
+            let threads = status_field(&status, "Threads:").and_then(|count| count.parse().ok());
+            total += threads.unwrap_or(0);
+        }
+    }
+    total
+}
+
+/// Returns the first value after `label` in the contents of a `/proc/PID/status` file.
+fn status_field<'a>(status: &'a str, label: &str) -> Option<&'a str> {
+    let values = status.lines().find_map(|line| line.strip_prefix(label))?;
+    values.split_whitespace().next()
 }

@@ -1,4 +1,4 @@
-//! Sample tests in simulation: each is run as a user would run it, and its output is read.
+//! Runs the sample tests with `LAB_SIM=1`, as a student would, and checks the output.
 #![cfg(all(
     target_os = "linux",
     any(target_arch = "x86_64", target_arch = "aarch64"),
@@ -6,238 +6,255 @@
 ))]
 #![allow(
     clippy::unwrap_used,
-    reason = "clippy.toml allows it in tests; this is for their helpers"
+    reason = "clippy.toml allows this in tests, but not in their helpers"
 )]
 
-mod samples;
+mod support;
 
-use samples::{Ended, copy, files, run, samples};
 use std::process::Command;
-use tempfile::TempDir;
+use support::{EnvVars, RunOutput, SampleBinaryCopy, capture_output, sample_command};
 
-/// Simulates a test with these variables.
-fn simulate(test: &str, environment: &[(&str, &str)]) -> Ended {
-    simulate_with(&mut samples(&[]), test, environment)
+/// Simulates one sample test with these environment variables.
+fn simulate(test: &str, env: &EnvVars<'_>) -> RunOutput {
+    simulate_with_command(sample_command(&[]), test, env)
 }
 
-/// The same with a copy of the program.
-fn simulate_with(program: &mut Command, test: &str, environment: &[(&str, &str)]) -> Ended {
-    run(program
-        .args(["--exact", test])
-        .env("LAB_SIM", "1")
-        .envs(environment.iter().copied()))
+/// Like [`simulate`], with a custom command that starts the sample binary.
+fn simulate_with_command(mut command: Command, test: &str, env: &EnvVars<'_>) -> RunOutput {
+    capture_output(
+        command
+            .args(["--exact", test])
+            .env("LAB_SIM", "1")
+            .envs(env.iter().copied()),
+    )
+}
+
+/// Simulates one sample test and returns its trace.
+fn record_trace(binary: &SampleBinaryCopy, test: &str, seed: &str, env: &EnvVars<'_>) -> String {
+    let trace_dir = binary.dir().join("traces");
+    let mut command = binary.command();
+    command.env("LAB_SEED", seed).env("LAB_TRACE", &trace_dir);
+    simulate_with_command(command, test, env);
+    std::fs::read_to_string(trace_dir.join(format!("{test}-{seed}"))).unwrap()
+}
+
+/// Returns the part of `text` between the first occurrence of `start` and the next one of `end`.
+#[track_caller]
+fn text_between<'a>(text: &'a str, start: &str, end: &str) -> &'a str {
+    let between = text
+        .split_once(start)
+        .and_then(|(_, rest)| rest.split_once(end));
+    between
+        .unwrap_or_else(|| panic!("{start:?} ... {end:?} is missing in: {text}"))
+        .0
+}
+
+/// Returns the seed for which the output offers a replay command.
+fn failed_seed(output: &RunOutput) -> &str {
+    text_between(&output.text, "failed with seed ", ".")
 }
 
 #[test]
-fn simulated_tests_end_as_they_should() {
-    samples::check_cases(include_str!("simulation.txt"));
+fn output_matches_the_case_file() {
+    support::run_case_file(include_str!("cases/simulation.txt"));
 }
 
-/// The ways of switching threads, as values of LAB_SIM_SWITCH.
-const SWITCHERS: [&str; 2] = ["", "kernel"];
-
-/// In a copy of a process that has done something already, a run must be as in a new process: otherwise nobody could replay it.
+/// If the two differed, the failures that the hunt finds could not be replayed.
 #[test]
-fn a_run_in_a_copy_is_the_same() {
-    let ended = run(samples(&["copies"]).env("RUST_LOG", "harness=debug"));
-    ended.passes(&["Ok(TestPass", "fingerprint"]);
-    let lines: Vec<&str> = ended.text.lines().collect();
-    assert_eq!(lines.len(), 8, "{}", ended.text);
-    lines
-        .chunks(2)
-        .for_each(|runs| assert_eq!(runs[0], runs[1]));
+fn run_in_a_fork_matches_the_run_in_a_new_process() {
+    let output =
+        capture_output(sample_command(&["compare-forks"]).env("RUST_LOG", "harness=debug"));
+    output.assert_passed_with(&["Ok(TestPass", "fingerprint"]);
+    let lines: Vec<&str> = output.text.lines().collect();
+    assert_eq!(lines.len(), 8, "{}", output.text);
+    for pair in lines.chunks(2) {
+        assert_eq!(pair[0], pair[1]);
+    }
 }
 
-/// The names of the pictures of a program in this folder.
-fn pictures(folder: &TempDir) -> Vec<String> {
-    let mut names = files(&folder.path().join("pictures"));
-    names.retain(|name| name.ends_with(".html"));
-    names
-}
-
-/// However many threads the test starts.
 #[test]
 fn a_simulation_has_few_kernel_threads() {
-    for (switcher, said) in [
+    for (switch, expected) in [
         ("", "  kernel threads: 3\n"),
         ("kernel", "  kernel threads: 1006\n"),
     ] {
-        simulate("starts_a_thousand_threads", &[("LAB_SIM_SWITCH", switcher)]).passes(&[said]);
+        simulate("starts_a_thousand_threads", &[("LAB_SIM_SWITCH", switch)])
+            .assert_passed_with(&[expected]);
     }
 }
 
 #[test]
-fn a_stack_that_finds_no_memory_is_an_error() {
-    for switcher in SWITCHERS {
-        let mut command = samples::clean(Command::new("bash"), &[]);
-        let limited = "ulimit -v 1500000; exec \"$0\" \"$@\"";
-        command
-            .args(["-c", limited, env!("CARGO_BIN_EXE_sample-tests")])
-            .env("LAB_SIM_SWITCH", switcher);
-        let ended = simulate_with(&mut command, "starts_threads_without_end", &[]);
-        ended.fails(&["there is no memory for the stack of another thread, of 2048 KiB"]);
+fn running_out_of_memory_for_stacks_fails_the_test() {
+    for switch in ["", "kernel"] {
+        let mut command = support::isolated_command("bash");
+        command.args([
+            "-c",
+            "ulimit -v 1500000; exec \"$0\" \"$@\"",
+            support::SAMPLE_BINARY,
+        ]);
+        simulate_with_command(
+            command,
+            "starts_threads_without_end",
+            &[("LAB_SIM_SWITCH", switch)],
+        )
+        .assert_failed_with(&["there is no memory for the stack of another thread, of 2048 KiB"]);
     }
 }
 
 #[test]
-fn a_seed_that_fails_is_found_and_replayed() {
-    let ended = simulate(
+fn failed_seed_replays_the_same_failure() {
+    let failure_line =
+        |output: &RunOutput| text_between(&output.text, "FAILED after", "\n").to_string();
+    let search = simulate(
         "fails_now_and_then",
         &[("LAB_SEED", "1"), ("LAB_RUNS", "200")],
     );
-    ended.fails(&["lost update at"]);
-    let (_, seed) = ended.text.split_once("failed with seed ").unwrap();
-    let (seed, _) = seed.split_once(';').unwrap();
-    let failure = |ended: &Ended| {
-        ended
-            .text
-            .lines()
-            .find(|line| line.contains("FAILED after"))
-            .unwrap()
-            .to_string()
-    };
-    for log in ["", "debug"] {
-        let again = simulate(
-            "fails_now_and_then",
-            &[("LAB_SEED", seed), ("RUST_LOG", log)],
-        );
-        assert_eq!(failure(&again), failure(&ended));
-        assert_eq!(
-            again.text.contains("client 1 has read"),
-            log == "debug",
-            "{}",
-            again.text
-        );
+    search.assert_failed_with(&["lost update at"]);
+    for log_level in ["", "debug"] {
+        let env = [("LAB_SEED", failed_seed(&search)), ("RUST_LOG", log_level)];
+        let replay = simulate("fails_now_and_then", &env);
+        assert_eq!(failure_line(&replay), failure_line(&search));
+        let has_log = replay.text.contains("client 1 has read");
+        assert_eq!(has_log, log_level == "debug", "{}", replay.text);
     }
-    // Others do not fail, or this were no test of the seed.
-    let many = [
+}
+
+#[test]
+fn keep_going_lists_every_failed_seed() {
+    let env = [
         ("LAB_SEED", "1"),
         ("LAB_RUNS", "50"),
         ("LAB_KEEP_GOING", "1"),
     ];
-    let text = simulate("fails_now_and_then", &many).text;
-    let (failures, list) = text.split_once(" of 50 seeds failed:\n").unwrap();
-    let failures: usize = failures
-        .rsplit(char::is_whitespace)
-        .next()
-        .unwrap()
-        .parse()
-        .unwrap();
-    // Each with what was said of it.
-    let named = list
+    let text = simulate("fails_now_and_then", &env).text;
+    let (before, list) = text.split_once(" of 50 seeds failed:\n").unwrap();
+    let failure_count: usize = before.split_whitespace().last().unwrap().parse().unwrap();
+    // Some seeds must pass, or the result would not depend on the seed.
+    assert!((1..50).contains(&failure_count), "{text}");
+    let entries = list
         .lines()
-        .take_while(|line| line.starts_with("  ") && line.contains(": "))
-        .count();
-    assert!((1..50).contains(&failures) && named == failures, "{text}");
+        .take_while(|line| line.starts_with("  ") && line.contains(": "));
+    assert_eq!(entries.count(), failure_count, "{text}");
 }
 
-/// The folder for the traces is made, and they stay there.
 #[test]
-fn two_runs_are_compared() {
-    let folder = tempfile::tempdir().unwrap();
-    let traces = folder.path().join("not/there");
-    let twice = [
+fn lab_twice_keeps_both_traces_in_a_new_trace_folder() {
+    let temp_dir = tempfile::tempdir().unwrap();
+    let trace_dir = temp_dir.path().join("not/there");
+    let env = [
         ("LAB_SEED", "1"),
         ("LAB_TWICE", "1"),
-        ("LAB_TRACE", traces.to_str().unwrap()),
+        ("LAB_TRACE", trace_dir.to_str().unwrap()),
     ];
-    simulate("passes", &twice).passes(&[]);
-    assert_eq!(files(&traces), ["passes-1", "passes-1-again"]);
-    let ended = simulate("differs_from_run_to_run", &twice[..2]);
-    ended.fails(&["a second run with the same seed went another way"]);
-    let (_, traces) = ended.text.split_once("The traces: ").unwrap();
-    for trace in traces.lines().next().unwrap().split(' ') {
+    simulate("passes", &env).assert_passed_with(&[]);
+    assert_eq!(
+        support::sorted_file_names(&trace_dir),
+        ["passes-1", "passes-1-again"]
+    );
+}
+
+#[test]
+fn lab_twice_fails_a_nondeterministic_test_and_keeps_its_traces() {
+    let output = simulate(
+        "differs_from_run_to_run",
+        &[("LAB_SEED", "1"), ("LAB_TWICE", "1")],
+    );
+    output.assert_failed_with(&["two runs with the same seed diverged"]);
+    for path in text_between(&output.text, "The traces: ", "\n").split(' ') {
         assert!(
-            std::fs::read_to_string(trace).unwrap().contains("process "),
-            "it can be read: {trace}"
+            std::fs::read_to_string(path).unwrap().contains("process "),
+            "{path}"
         );
-        std::fs::remove_file(trace).unwrap();
+        std::fs::remove_file(path).unwrap();
     }
 }
 
-/// Roles and terms are asked for by a thread of the simulation, and the test fails after that.
 #[test]
-fn a_picture_shows_what_happened_in_virtual_time() {
-    let ended = simulate(
+fn html_report_and_log_describe_the_simulated_run() {
+    let output = simulate(
         "breaks_a_history",
         &[("LAB_SEED", "7"), ("RUST_LOG", "debug")],
     );
-    let [log, picture] = ended.drawn();
-    let lanes: Vec<&str> = picture.split("\"name\":\"server ").collect();
-    let leads = "\"kind\":\"state\",\"term\":7,\"leads\":true";
-    let leaders: Vec<_> = lanes
-        .iter()
-        .filter(|lane| lane.contains(leads))
+    let log = output.read_log_file();
+    let report = output.read_html_report();
+
+    // The state poller ran inside the simulation, and saw server 1 as the leader.
+    let leader_state = "\"kind\":\"state\",\"term\":7,\"leads\":true";
+    let leaders: Vec<&str> = report
+        .split("\"name\":\"server ")
+        .filter(|lane| lane.contains(leader_state))
         .map(|lane| &lane[..1])
         .collect();
     assert_eq!(leaders, ["1"]);
-    let (_, end) = picture.split_once("\"end\":").unwrap();
-    let end: u64 = end.split_once(',').unwrap().0.parse().unwrap();
-    // The test sleeps for 18 ms.
-    assert!((18_000..1_000_000).contains(&end), "after {end} us");
+
+    // The test sleeps for 18 ms of virtual time.
+    let end_micros: u64 = text_between(&report, "\"end\":", ",").parse().unwrap();
+    assert!(
+        (18_000..1_000_000).contains(&end_micros),
+        "it ended after {end_micros} µs"
+    );
+
+    // A line is the same in the log file and in the printed log.
     let line = log
         .lines()
         .find(|line| line.contains("server 1, term 7: applies"))
         .unwrap();
     assert!(
-        line.contains(" S1 ") && ended.text.contains(line),
-        "{line}: printed as it is kept"
+        line.contains(" S1 ") && output.text.contains(line),
+        "{line}"
     );
-    let (_, replay) = ended
-        .text
-        .split_once("breaks_a_history failed with seed 7; this replays it:\n  ")
-        .unwrap();
-    let replay = replay.lines().next().unwrap();
-    assert!(
-        log.contains(&format!(
-            "# simulation, seed 7; this replays it:\n#   {replay}\n"
-        )),
-        "{log}"
+
+    let replay = text_between(
+        &output.text,
+        "failed with seed 7. To replay it, run:\n  ",
+        "\n",
     );
+    assert!(log.contains(&format!("\n#   {replay}\n")), "{log}");
     assert!(
-        picture.contains(&format!("\"simulation\":{{\"replay\":\"{replay}\"")),
+        report.contains(&format!("\"simulation\":{{\"replay\":\"{replay}\"")),
         "{replay}"
     );
 }
 
 #[test]
-fn a_run_depends_on_its_seed_and_strategy_and_not_on_what_is_drawn_and_printed() {
-    let (folder, program) = copy();
-    let trace = |test: &str, seed: &str, environment: &[(&str, &str)]| {
-        let to = folder.path().join("traces");
-        let environment = [
-            &[("LAB_SEED", seed), ("LAB_TRACE", to.to_str().unwrap())],
-            environment,
-        ]
-        .concat();
-        simulate_with(&mut program(), test, &environment);
-        std::fs::read_to_string(to.join(format!("{test}-{seed}"))).unwrap()
-    };
-    // One that fails, and one that passes. The last locks what it logs.
-    for (test, said) in [
-        ("breaks_a_history", "has done: client 2: get(\"k\")"),
+fn reports_and_logging_do_not_change_a_run() {
+    let binary = SampleBinaryCopy::create();
+    for (test, expected) in [
+        ("breaks_a_history", "client 2: get(\"k\")"),
         ("passes", "end: "),
         ("logs_what_is_locked", "server 1: 1"),
     ] {
-        let first = trace(test, "5", &[]);
-        assert!(first.contains(said), "{first}");
-        for environment in [
-            [("LAB_PICTURE", "0")],
-            [("LAB_PICTURE", "1")],
-            [("RUST_LOG", "debug")],
+        let first = record_trace(&binary, test, "5", &[]);
+        assert!(first.contains(expected), "{first}");
+        for variable in [
+            ("LAB_PICTURE", "0"),
+            ("LAB_PICTURE", "1"),
+            ("RUST_LOG", "debug"),
         ] {
-            assert_eq!(first, trace(test, "5", &environment), "{environment:?}");
+            assert_eq!(
+                first,
+                record_trace(&binary, test, "5", &[variable]),
+                "{variable:?}"
+            );
         }
-        // Something that is left to chance may be the same nine times in ten.
-        (0..20).for_each(|_| assert_eq!(first, trace(test, "5", &[])));
+        // Repeat the run, because a source of nondeterminism may show up only rarely.
+        for _ in 0..20 {
+            assert_eq!(first, record_trace(&binary, test, "5", &[]));
+        }
     }
-    let drawn = ["breaks_a_history", "logs_what_is_locked", "passes"];
+    let tests = ["breaks_a_history", "logs_what_is_locked", "passes"];
     assert_eq!(
-        pictures(&folder),
-        drawn.map(|test| format!("{test}-seed-5.html"))
+        binary.html_report_names(),
+        tests.map(|test| format!("{test}-seed-5.html"))
     );
+}
+
+#[test]
+fn seed_determines_the_run_under_every_strategy() {
+    let binary = SampleBinaryCopy::create();
     for strategy in ["uniform", "priorities", "pauses"] {
-        let trace = |seed| trace("fails_now_and_then", seed, &[("LAB_STRATEGY", strategy)]);
+        let env = [("LAB_STRATEGY", strategy)];
+        let trace = |seed| record_trace(&binary, "fails_now_and_then", seed, &env);
         let first = trace("3");
         assert!(first.contains("client 0 has read"), "{first}");
         assert_eq!(first, trace("3"), "{strategy}");
@@ -245,67 +262,62 @@ fn a_run_depends_on_its_seed_and_strategy_and_not_on_what_is_drawn_and_printed()
     }
 }
 
-/// A run is recorded only when it has failed, in a second run. If that passes, which only a fault of the simulator explains, the
-/// first failure counts.
 #[test]
-fn a_failure_counts_even_if_it_does_not_come_again() {
+fn failure_counts_even_if_the_recorded_rerun_passes() {
     for runs in ["1", "2"] {
-        let folder = tempfile::tempdir().unwrap();
-        let environment = [
+        let temp_dir = tempfile::tempdir().unwrap();
+        let env = [
             ("LAB_RUNS", runs),
-            ("TMPDIR", folder.path().to_str().unwrap()),
+            ("TMPDIR", temp_dir.path().to_str().unwrap()),
         ];
-        simulate("fails_once", &environment).fails(&[
+        simulate("fails_once", &env).assert_failed_with(&[
             "the first failure",
-            "what led to this is not known: a second run with this seed",
+            "No event history: replaying this seed gave a different run.",
         ]);
     }
 }
 
-/// Each failure of many would take up some megabytes.
+/// Each report can take several megabytes.
 #[test]
-fn of_many_failures_the_first_is_drawn() {
-    let (folder, program) = copy();
-    let many = |more: &[(&str, &str)]| {
-        let many = [&[("LAB_SEED", "1"), ("LAB_RUNS", "30")], more].concat();
-        simulate_with(&mut program(), "fails_now_and_then", &many)
+fn only_the_lowest_failed_seed_gets_an_html_report() {
+    let binary = SampleBinaryCopy::create();
+    let run_many_seeds = |env: &EnvVars<'_>| {
+        let mut command = binary.command();
+        command.env("LAB_SEED", "1").env("LAB_RUNS", "30");
+        simulate_with_command(command, "fails_now_and_then", env)
     };
-    many(&[("LAB_PICTURE", "0")]).fails(&["lost update"]);
-    assert!(pictures(&folder).is_empty());
-    for more in [
+    run_many_seeds(&[("LAB_PICTURE", "0")]).assert_failed_with(&["lost update"]);
+    assert!(binary.html_report_names().is_empty());
+
+    for env in [
         &[][..],
         &[("LAB_KEEP_GOING", "1")],
         &[("LAB_PICTURE", "1")],
         &[("LAB_TWICE", "1")],
     ] {
-        let ended = many(more);
-        let (_, seed) = ended.text.split_once("failed with seed ").unwrap();
-        let (seed, _) = seed.split_once(';').unwrap();
+        let output = run_many_seeds(env);
         assert!(
-            ended.drawn()[1].contains("lost update at"),
+            output.read_html_report().contains("lost update at"),
             "{}",
-            ended.text
+            output.text
         );
-        assert_eq!(
-            pictures(&folder),
-            [format!("fails_now_and_then-seed-{seed}.html")],
-            "{}",
-            ended.text
-        );
+        let expected = format!("fails_now_and_then-seed-{}.html", failed_seed(&output));
+        assert_eq!(binary.html_report_names(), [expected], "{}", output.text);
     }
 }
 
 #[test]
-fn of_one_test_the_newest_pictures_are_kept() {
-    let (folder, program) = copy();
-    let draw = |test: &str, seed: &str| {
-        simulate_with(&mut program(), test, &[("LAB_SEED", seed)]);
-    };
-    draw("leaves_a_thread_extra", "1");
-    ["11", "12", "13", "21", "22", "23"]
-        .iter()
-        .for_each(|seed| draw("panics", seed));
-    let kept = ["leaves_a_thread_extra-seed-1.html".to_string()].into_iter();
-    let kept = kept.chain([12, 13, 21, 22, 23].map(|seed| format!("panics-seed-{seed}.html")));
-    assert_eq!(pictures(&folder), kept.collect::<Vec<_>>());
+fn only_the_newest_html_reports_of_each_test_are_kept() {
+    let binary = SampleBinaryCopy::create();
+    simulate_with_command(
+        binary.command(),
+        "leaves_a_thread_extra",
+        &[("LAB_SEED", "1")],
+    );
+    for seed in ["11", "12", "13", "21", "22", "23"] {
+        simulate_with_command(binary.command(), "panics", &[("LAB_SEED", seed)]);
+    }
+    let mut expected = vec!["leaves_a_thread_extra-seed-1.html".to_string()];
+    expected.extend([12, 13, 21, 22, 23].map(|seed| format!("panics-seed-{seed}.html")));
+    assert_eq!(binary.html_report_names(), expected);
 }

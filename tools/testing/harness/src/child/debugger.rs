@@ -1,58 +1,67 @@
-//! Says when a simulation stops in a debugger (`make debug`).
+//! Decides when a simulation breaks into the debugger, for `make debug`.
 
-use super::{session, threads};
+use super::{current_thread, ipc, output};
 use backtrace::Backtrace;
-use report::Stop;
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
-/// A server handles a message, and answers it, within this time. The report of a failure shows the time of the answer, rounded.
-const EARLIER: Duration = Duration::from_micros(100);
+/// How long before the requested time the debugger starts to break. The user copies that time from
+/// the event history, where it is the rounded time of a reply, and the handler runs shortly before.
+const BREAK_LEAD_TIME: Duration = Duration::from_micros(100);
 
-/// The thread that was stopped last.
-static LAST: Mutex<Option<String>> = Mutex::new(None);
+/// The name of the thread in which the debugger most recently stopped.
+static LAST_STOPPED_THREAD: Mutex<Option<String>> = Mutex::new(None);
 
-/// Whether the calling thread is one of the wanted server, the wanted time has come, and another thread was stopped last. Instrumented
-/// code calls this.
-pub(super) fn stops() -> bool {
-    let stop = session::start().and_then(|start| start.simulation.as_ref()?.stop);
-    let now = record::elapsed();
-    let Some(Stop { server, .. }) = stop.filter(|stop| now + EARLIER >= stop.at) else {
+/// The break condition, which the simulator evaluates at each instrumented point in the code.
+///
+/// Returns true, and prints the time and the thread's name, once the requested time has come and a
+/// thread of the requested server is in the student's code. It does not stop the same thread twice
+/// in a row.
+pub(super) fn break_if_due() -> bool {
+    let Some(stop) = ipc::simulation_settings().and_then(|run| run.stop) else {
         return false;
     };
-    if server.is_some() && threads::server() != server {
+    let now = record::elapsed();
+    if now + BREAK_LEAD_TIME < stop.at {
         return false;
     }
-    let name = threads::name();
-    let mut last = LAST.lock().unwrap_or_else(PoisonError::into_inner);
-    if *last == name || !is_called_by_a_student() {
+    if stop.server.is_some() && current_thread::server() != stop.server {
         return false;
     }
-    session::say(&format!(
-        "\n{:.6} s: {}\n",
-        now.as_secs_f64(),
+    let name = current_thread::display_name();
+    let mut last_stopped = LAST_STOPPED_THREAD
+        .lock()
+        .unwrap_or_else(PoisonError::into_inner);
+    if *last_stopped == name || !is_in_student_function() {
+        return false;
+    }
+    let seconds = now.as_secs_f64();
+    output::write_stderr(&format!(
+        "\n{seconds:.6} s: {}\n",
         name.as_deref().unwrap_or_default()
     ));
-    *last = name;
+    *last_stopped = name;
     true
 }
 
-/// Whether the instrumented code is a function of raft or kvraft itself. Generic functions of libraries, and functions that the compiler has
-/// derived, are compiled with these.
-fn is_called_by_a_student() -> bool {
+/// Returns whether the instrumented function was written in `raft` or `kvraft`. Generic library
+/// functions and derived trait implementations are compiled into those crates too, but do not
+/// count.
+fn is_in_student_function() -> bool {
     let backtrace = Backtrace::new();
-    let symbols = backtrace.frames().iter().flat_map(|frame| frame.symbols());
-    let mut names =
-        symbols.map(|symbol| symbol.name().map_or(String::new(), |name| name.to_string()));
-    names.any(|name| name.contains("__sanitizer_cov_trace_pc_guard"));
-    let name = names.next().unwrap_or_default();
-    let is_derived = [" as ", "<impl "]
+    let caller = backtrace
+        .frames()
         .iter()
-        .any(|trait_impl| name.contains(trait_impl));
-    // "raft::", or "raft[e3a1]::" with the hash of the crate.
-    let crate_name = name
+        .flat_map(|frame| frame.symbols())
+        .map(|symbol| symbol.name().map_or(String::new(), |name| name.to_string()))
+        .skip_while(|name| !name.contains("__sanitizer_cov_trace_pc_guard"))
+        .nth(1)
+        .unwrap_or_default();
+    let is_trait_impl = caller.contains(" as ") || caller.contains("<impl ");
+    // The name starts with "raft::", or with "raft[e3a1]::" if it includes the crate's hash.
+    let crate_name = caller
         .trim_start_matches('<')
         .split(|c: char| c != '_' && !c.is_alphanumeric())
         .next();
-    !is_derived && matches!(crate_name, Some("raft" | "kvraft"))
+    !is_trait_impl && matches!(crate_name, Some("raft" | "kvraft"))
 }

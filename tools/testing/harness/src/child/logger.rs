@@ -1,205 +1,243 @@
-//! The logger: what the code under test writes through the `log` crate (`dprintf!`) is printed as `RUST_LOG` asks, and
-//! the newest lines are kept for the picture of a test that fails.
+//! The logger for the `log` crate and `dprintf!`.
 //!
-//! Keeping a line must not slow the servers down: only its first [`LONGEST`] bytes are formatted, and the record has a
-//! time budget. In a simulation, keeping a line takes no time, and every line is kept.
+//! It prints the lines that `RUST_LOG` selects, and records recent lines for the failure report.
+//! Recording must not slow the servers down, so each line is truncated and, in real time, subject
+//! to a time budget. In a simulation, recording takes no virtual time and no line is skipped.
 
-use super::{session, threads, watch};
+use super::{current_thread, output, watchdog};
+use crate::protocol::floor_char_boundary;
 use labrpc::TaskName;
-use lines::{LogLine, Who};
+use lines::{LogLine, LogSource};
 use log::{Level, LevelFilter, Log, Metadata, Record};
 use std::fmt::{self, Write as _};
 use std::fs::File;
 use std::io::Write as _;
 use std::time::Duration;
 
-/// How many bytes of a line are kept.
-const LONGEST: usize = 400;
+/// The length at which a recorded message is truncated.
+const MAX_MESSAGE_BYTES: usize = 400;
 
-/// The lowest level that is kept. Records below it are written by the lab's libraries, not by the student's code.
-const KEPT_LEVEL: Level = Level::Debug;
+/// The suffix of a truncated message.
+const TRUNCATION_MARKER: &str = "...";
 
-/// A record as a line with this text. The line shares no memory with the code under test: a simulated run depends on when that memory is
-/// freed.
-fn line(at: Duration, record: &Record<'_>, text: String) -> LogLine {
-    let task = threads::task();
-    // Inside `record::on_server`, a line of a thread of the test is the server's.
+/// The most verbose level that is recorded. Only the lab's libraries log at the `Trace` level.
+const MAX_RECORDED_LEVEL: Level = Level::Debug;
+
+/// The arguments of [`install`].
+pub(super) struct LoggerOptions {
+    pub(super) is_simulated: bool,
+    /// Whether to record lines for the failure report.
+    pub(super) records_lines: bool,
+    /// Whether to write every line to the simulator's trace.
+    pub(super) traces_lines: bool,
+}
+
+/// Installs the global logger.
+pub(super) fn install(options: LoggerOptions) {
+    let env_filter = env_logger::Builder::from_default_env().build();
+    let stderr = output::duplicate_stderr().unwrap_or_else(|error| {
+        watchdog::fail(&format!("cannot write to standard error: {error}"))
+    });
+    let max_printed_level = env_filter.filter();
+    let max_recorded_level = if options.records_lines {
+        MAX_RECORDED_LEVEL.to_level_filter()
+    } else {
+        LevelFilter::Off
+    };
+    let max_needed_level = max_printed_level.max(max_recorded_level);
+    // In a simulation, the logging macros must always evaluate their arguments. Otherwise, turning
+    // logging on would change the run.
+    log::set_max_level(if options.is_simulated {
+        LevelFilter::Trace
+    } else {
+        max_needed_level
+    });
+    let logger = Logger {
+        records_lines: options.records_lines,
+        traces_lines: options.traces_lines,
+        env_filter,
+        max_printed_level,
+        max_handled_level: if options.traces_lines {
+            LevelFilter::Trace
+        } else {
+            max_needed_level
+        },
+        stderr,
+    };
+    // An error means that the code under test has installed its own logger.
+    let _ = log::set_boxed_logger(Box::new(logger));
+}
+
+struct Logger {
+    records_lines: bool,
+    traces_lines: bool,
+    /// Used only to decide which records `RUST_LOG` selects.
+    env_filter: env_logger::Logger,
+    /// The most verbose level that `RUST_LOG` selects for any target.
+    max_printed_level: LevelFilter,
+    /// The most verbose level that is printed, recorded or traced.
+    max_handled_level: LevelFilter,
+    /// A handle that bypasses std's lock, which a descheduled simulated thread could be holding.
+    stderr: File,
+}
+
+impl Logger {
+    fn print(&self, record: &Record<'_>, message: impl FnOnce() -> String) {
+        let line = sim::with_sim_clock_only(|| {
+            format!("{}\n", build_log_line(record::elapsed(), record, message()))
+        });
+        // If standard error is closed, there is nowhere to report the error.
+        let _ = (&self.stderr).write_all(line.as_bytes());
+    }
+
+    /// Handles a record in a simulation, without affecting the run.
+    fn log_simulated(&self, record: &Record<'_>, is_recorded: bool, is_printed: bool) {
+        // Formatting needs simulated locks, because a student's `Display` code may take them.
+        let message = sim::with_sim_clock_only(|| TruncatedMessage::from_record(record));
+        if self.traces_lines {
+            sim::trace(format_args!("{}", message.text));
+        }
+        if is_printed {
+            self.print(record, || {
+                if message.is_complete {
+                    message.text.clone()
+                } else {
+                    record.args().to_string()
+                }
+            });
+        }
+        if is_recorded {
+            sim::unsimulated(|| {
+                let line = build_log_line(record::elapsed(), record, message.text.clone());
+                record::push_log_line(line);
+            });
+        }
+    }
+}
+
+impl Log for Logger {
+    fn enabled(&self, metadata: &Metadata<'_>) -> bool {
+        sim::is_simulated() || self.records_lines || self.env_filter.enabled(metadata)
+    }
+
+    fn log(&self, record: &Record<'_>) {
+        // Most records in a simulation are discarded here. This crate is not optimized, so the
+        // levels are compared as integers, which avoids a function call.
+        if record.level() as usize > self.max_handled_level as usize {
+            return;
+        }
+        let is_recorded = self.records_lines && record.level() <= MAX_RECORDED_LEVEL;
+        // Check the level first, because matching the target is slower.
+        let is_printed =
+            record.level() <= self.max_printed_level && self.env_filter.matches(record);
+        if sim::is_simulated() {
+            if is_recorded || is_printed || self.traces_lines {
+                self.log_simulated(record, is_recorded, is_printed);
+            }
+            return;
+        }
+        if is_recorded {
+            record::push_log_line_within_budget(|time| {
+                // The clone has no spare capacity, which saves memory in the recording.
+                build_log_line(
+                    time,
+                    record,
+                    TruncatedMessage::from_record(record).text.clone(),
+                )
+            });
+        }
+        if is_printed {
+            self.print(record, || record.args().to_string());
+        }
+    }
+
+    fn flush(&self) {}
+}
+
+/// Combines a record's `text` with the current thread's server, state and topic.
+///
+/// The result must not share memory with the code under test, because a simulated run depends on
+/// when that memory is freed.
+fn build_log_line(time: Duration, record: &Record<'_>, text: String) -> LogLine {
+    let task = current_thread::task_name();
+    // A test thread that is inside `record::on_server` logs on behalf of that server.
     let server = task
         .as_ref()
         .and_then(TaskName::server)
-        .or_else(record::entered);
-    let who = match (server, &task) {
-        (Some(server), _) => Who::Server(server),
-        (None, Some(task)) if threads::is_client() => Who::Client(task.to_string()),
-        (None, _) => Who::Other,
-    };
-    let purpose = match &task {
-        // "AppendEntries" of "Raft.AppendEntries".
-        Some(TaskName::Handler { svc_meth, .. }) => last(svc_meth, '.'),
-        Some(TaskName::OfServer { purpose, .. }) => purpose,
-        Some(TaskName::Other(_)) | None => "",
-    };
-    let has_own_topic = record.target() != record.module_path().unwrap_or_default();
-    let topic = if has_own_topic || purpose.is_empty() {
-        last(record.target(), ':')
-    } else {
-        purpose
+        .or_else(record::current_server);
+    let source = match (server, &task) {
+        (Some(server), _) => LogSource::Server(server),
+        (None, Some(task)) if current_thread::is_client_thread() => {
+            LogSource::Client(task.to_string())
+        }
+        (None, _) => LogSource::Other,
     };
     let level = match record.level() {
         Level::Error => Some(lines::Level::Error),
         Level::Warn => Some(lines::Level::Warn),
         Level::Info | Level::Debug | Level::Trace => None,
     };
-    let topic = topic.replace(char::is_whitespace, "-");
     LogLine {
-        at,
-        who,
-        state: server.and_then(record::latest),
-        topic,
+        at: time,
+        who: source,
+        state: server.and_then(record::latest_state),
+        topic: choose_topic(record, task.as_ref()),
         level,
         text,
     }
 }
 
-/// The part of a path behind the last separator.
-fn last(path: &str, separator: char) -> &str {
+/// Returns the one-word topic of a log line. It is the record's explicit target if there is one,
+/// otherwise the task's purpose, and otherwise the name of the module.
+fn choose_topic(record: &Record<'_>, task: Option<&TaskName>) -> String {
+    let purpose = match task {
+        // Shorten "Raft.AppendEntries" to "AppendEntries".
+        Some(TaskName::Handler { svc_meth, .. }) => last_segment(svc_meth, '.'),
+        Some(TaskName::OfServer { purpose, .. }) => purpose,
+        Some(TaskName::Other(_)) | None => "",
+    };
+    let has_explicit_target = record.target() != record.module_path().unwrap_or_default();
+    let topic = if has_explicit_target || purpose.is_empty() {
+        last_segment(record.target(), ':')
+    } else {
+        purpose
+    };
+    topic.replace(char::is_whitespace, "-")
+}
+
+fn last_segment(path: &str, separator: char) -> &str {
     path.rsplit(separator).next().unwrap_or(path)
 }
 
-/// Stands for what is left out.
-const DOTS: &str = "...";
-
-/// The first [`LONGEST`] bytes of a record's text.
-struct Cut {
+/// The first [`MAX_MESSAGE_BYTES`] bytes of a log message. The rest is never formatted.
+struct TruncatedMessage {
     text: String,
-    /// False if something was cut off.
-    is_whole: bool,
+    /// Whether the whole message fit.
+    is_complete: bool,
 }
 
-impl Cut {
-    /// Formats a record.
-    fn of(record: &Record<'_>) -> Cut {
-        let mut cut = Cut {
-            text: String::with_capacity(LONGEST + DOTS.len()),
-            is_whole: false,
+impl TruncatedMessage {
+    fn from_record(record: &Record<'_>) -> TruncatedMessage {
+        let mut message = TruncatedMessage {
+            text: String::with_capacity(MAX_MESSAGE_BYTES + TRUNCATION_MARKER.len()),
+            is_complete: false,
         };
-        // An error means that the text is cut.
-        cut.is_whole = write!(cut, "{}", record.args()).is_ok();
-        cut
+        message.is_complete = write!(message, "{}", record.args()).is_ok();
+        message
     }
 }
 
-impl fmt::Write for Cut {
+impl fmt::Write for TruncatedMessage {
+    /// Appends `text`. Once the limit is reached, it returns an error to stop the formatting.
     fn write_str(&mut self, text: &str) -> fmt::Result {
-        let room = LONGEST - self.text.len().min(LONGEST);
-        if text.len() <= room {
+        let available = MAX_MESSAGE_BYTES.saturating_sub(self.text.len());
+        if text.len() <= available {
             self.text.push_str(text);
             return Ok(());
         }
-        let end = (0..=room)
-            .rev()
-            .find(|at| text.is_char_boundary(*at))
-            .unwrap_or(0);
-        self.text.push_str(&text[..end]);
-        self.text.push_str(DOTS);
+        self.text
+            .push_str(&text[..floor_char_boundary(text, available)]);
+        self.text.push_str(TRUNCATION_MARKER);
         Err(fmt::Error)
     }
-}
-
-struct Logger {
-    keeps: bool,
-    traces: bool,
-    wanted: env_logger::Logger,
-    /// The highest level of a record that is wanted.
-    printed: LevelFilter,
-    /// The highest level of a record with which anything happens.
-    highest: LevelFilter,
-    /// Standard error without std's lock: a simulated thread may hold that lock, and wait.
-    stderr: File,
-}
-
-/// Makes `log` print what `RUST_LOG` asks for, keep lines if `keeps`, and trace everything if `traces`.
-pub(super) fn install(is_simulated: bool, keeps: bool, traces: bool) {
-    let wanted = env_logger::Builder::from_default_env().build();
-    let stderr = session::stderr()
-        .unwrap_or_else(|e| watch::fail(&format!("cannot write to standard error: {e}")));
-    let printed = wanted.filter();
-    let kept = if keeps {
-        KEPT_LEVEL.to_level_filter()
-    } else {
-        LevelFilter::Off
-    };
-    // What the code under test does in a simulation must not depend on who wants to read its lines.
-    log::set_max_level(if is_simulated {
-        LevelFilter::Trace
-    } else {
-        printed.max(kept)
-    });
-    let highest = if traces {
-        LevelFilter::Trace
-    } else {
-        printed.max(kept)
-    };
-    // An error means that the code under test has set a logger of its own.
-    let _ = log::set_boxed_logger(Box::new(Logger {
-        keeps,
-        traces,
-        wanted,
-        printed,
-        highest,
-        stderr,
-    }));
-}
-
-impl Logger {
-    fn print(&self, record: &Record<'_>, text: impl FnOnce() -> String) {
-        let line = sim::aside(|| format!("{}\n", line(record::elapsed(), record, text())));
-        // Ignore the error: without standard error, nobody could read a message about it.
-        let _ = (&self.stderr).write_all(line.as_bytes());
-    }
-}
-
-impl Log for Logger {
-    fn enabled(&self, metadata: &Metadata<'_>) -> bool {
-        sim::is_simulated() || self.keeps || self.wanted.enabled(metadata)
-    }
-
-    fn log(&self, record: &Record<'_>) {
-        // Most records in a simulation are such ones. This crate is not optimised, and to compare numbers calls no function.
-        if record.level() as usize > self.highest as usize {
-            return;
-        }
-        let is_kept = self.keeps && record.level() <= KEPT_LEVEL;
-        // The filter by target takes longer than the other conditions.
-        let is_printed = record.level() <= self.printed && self.wanted.matches(record);
-        if !sim::is_simulated() {
-            if is_kept {
-                record::keep_within_budget(|at| line(at, record, Cut::of(record).text.clone()));
-            }
-            if is_printed {
-                self.print(record, || record.args().to_string());
-            }
-        } else if is_kept || self.traces || is_printed {
-            // Nothing here changes the run. To format a value, a student's code may need the servers' locks.
-            let cut = sim::aside(|| Cut::of(record));
-            if self.traces {
-                sim::trace(format_args!("{}", cut.text));
-            }
-            if is_printed {
-                let whole = || {
-                    if cut.is_whole {
-                        cut.text.clone()
-                    } else {
-                        record.args().to_string()
-                    }
-                };
-                self.print(record, whole);
-            }
-            if is_kept {
-                sim::outside(|| record::keep(line(record::elapsed(), record, cut.text.clone())));
-            }
-        }
-    }
-
-    fn flush(&self) {}
 }

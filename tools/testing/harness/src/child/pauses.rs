@@ -1,59 +1,69 @@
-//! Pauses of servers and of single threads of them, in simulations.
+//! Pauses whole servers and stalls single threads. Neither has any effect in real time.
 
-use super::{groups, threads};
+use super::{thread_list, thread_owners};
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-/// A thread that stands still at a random place in a server's code, until this value is dropped or its time is over.
-pub struct StallGuard(usize);
+/// Keeps one simulated thread stalled until the guard is dropped or the stall times out.
+pub struct StallGuard {
+    thread_id: usize,
+}
 
 impl StallGuard {
-    /// Holds a thread that runs the code of server `i`, but not for longer than `longest`. None: no thread has come to such a place. Holds
-    /// none in real time, nor in code that was not built for hunting.
-    pub fn for_server(i: usize, longest: Duration) -> Option<StallGuard> {
-        sim::catch(i, longest).map(StallGuard)
+    /// Stalls a thread at a random point in the code of `server`, for at most `max_duration`.
+    ///
+    /// Returns `None` if no thread reaches such a point, which is always the case in real time and
+    /// in builds without the hunt's instrumentation.
+    pub fn for_server(server: usize, max_duration: Duration) -> Option<StallGuard> {
+        let thread_id = sim::stall_thread(server, max_duration)?;
+        Some(StallGuard { thread_id })
     }
 }
 
 impl Drop for StallGuard {
     fn drop(&mut self) {
-        sim::let_go(self.0);
+        sim::release_thread(self.thread_id);
     }
 }
 
-/// Keeps all threads that work for server `i` from running for `duration`, as a machine that stands still. Requests that
-/// arrive meanwhile start new threads, which run. Does nothing in real time.
-pub fn pause_server(i: usize, duration: Duration) {
-    let threads = threads_of(i);
-    sim::pause(duration, |id, _| threads.contains(&id));
+/// Pauses all existing threads of `server` for `duration`, as if its machine had frozen.
+///
+/// RPCs that arrive during the pause are handled on new threads, which are not paused.
+pub fn pause_server(server: usize, duration: Duration) {
+    let threads = server_thread_ids(server);
+    sim::pause_threads(duration, |id, _| threads.contains(&id));
     if !threads.is_empty() {
-        record::pause(i, duration);
+        record::server_paused(server, duration);
     }
 }
 
-/// Lets all threads go on that work for server `i`.
-pub fn resume_server(i: usize) {
-    let threads = threads_of(i);
-    sim::pause(Duration::ZERO, |id, _| threads.contains(&id));
-    threads.into_iter().for_each(sim::let_go);
-    record::end_pause(i);
+/// Resumes all paused or stalled threads of `server`.
+pub fn resume_server(server: usize) {
+    let threads = server_thread_ids(server);
+    sim::pause_threads(Duration::ZERO, |id, _| threads.contains(&id));
+    for id in threads {
+        sim::release_thread(id);
+    }
+    record::server_resumed(server);
 }
 
-/// The numbers of the simulated threads that work for server `i`.
-fn threads_of(i: usize) -> BTreeSet<usize> {
-    let Some(all) = sim::threads() else {
-        return BTreeSet::new();
+/// Returns the IDs of the simulated threads that currently belong to `server`.
+fn server_thread_ids(server: usize) -> BTreeSet<usize> {
+    let mut ids = BTreeSet::new();
+    let Some(threads) = thread_list::list_simulated_threads() else {
+        return ids;
     };
-    let tasks = labrpc::running()
-        .into_iter()
-        .filter(|task| task.name.server() == Some(i));
-    let of_labrpc = groups::of_tasks(tasks.collect(), &all)
-        .into_iter()
-        .filter_map(|thread| thread.id);
-    // A server starts threads of labrpc's pool too, which work for others when its task has ended.
-    let pool = threads::of_the_pool(&all);
-    let own = threads::heirs_of(i)
-        .into_iter()
-        .filter(|id| !pool.values().any(|other| other == id));
-    of_labrpc.chain(own).collect()
+    let pool = thread_list::pool_thread_ids(&threads);
+    for task in labrpc::running() {
+        if task.name.server() == Some(server) {
+            ids.extend(pool.get(&task.worker));
+        }
+    }
+    for id in thread_owners::threads_started_by(server) {
+        // A server can cause a pool thread to be started, but that thread later runs other tasks.
+        if !pool.values().any(|pool_id| *pool_id == id) {
+            ids.insert(id);
+        }
+    }
+    ids
 }

@@ -1,144 +1,163 @@
-//! Runs a test as a simulation.
+//! Runs a test in the simulator.
 
+use super::thread_leaks::BaselineThreads;
 use super::{
-    debugger, ending, leftovers, logger, observer, peak, session, threads, watch, whereabouts,
+    backtraces, current_thread, debugger, finish, ipc, logger, state_poller, thread_peak, watchdog,
 };
+use crate::protocol::RunRequest;
 use crate::test::Test;
 use labrpc::Latency;
 use report::SimulatedRun;
 use std::fs::File;
+use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-/// How long messages take on a test's network: no time in real time, and 3 to 6 ms in a simulation, so that other things can happen while a
-/// message is on its way. With faster ones the clients get more operations done, which costs processor time and shows no more bugs. Extra
-/// tests look for rare orders of events, and need more operations for that.
+/// The callbacks through which the simulator names threads and reports failures.
+const SIM_HOOKS: sim::Hooks = sim::Hooks {
+    describe: current_thread::display_name,
+    runs_server: current_thread::is_running_server_code,
+    fail: handle_simulator_failure,
+    overflown: watchdog::fail_with_stack_overflow,
+    places: backtraces::format_lab_frames,
+};
+
+/// Returns the message latency to use for a test's network.
+///
+/// In real time, messages are not delayed. In a simulation they take 3 to 6 ms, so that other
+/// events can happen while a message is in flight. A lower latency would let the clients complete
+/// more operations, which costs CPU time and finds no more bugs. The extra tests use 1 to 2 ms,
+/// because they need many operations to reach rare interleavings.
 pub fn latency() -> Latency {
     let ms = Duration::from_millis;
-    let is_extra = session::start().is_some_and(|start| start.test.ends_with("_extra"));
-    let usual = if is_extra {
+    let is_extra_test = ipc::request().is_some_and(|request| request.test.ends_with("_extra"));
+    let range = if is_extra_test {
         ms(1)..=ms(2)
     } else {
         ms(3)..=ms(6)
     };
     Latency {
-        usual: sim::is_simulated().then_some(usual),
+        usual: sim::is_simulated().then_some(range),
         ..Latency::default()
     }
 }
 
-/// What the parent wants this simulation to be like, in words that the test understands. None: it says nothing.
+/// Returns the text that the parent passed to this test in [`SimulatedRun::scenario`], if any.
 pub fn scenario() -> Option<&'static str> {
-    session::start()?.simulation.as_ref()?.scenario.as_deref()
+    ipc::simulation_settings()?.scenario.as_deref()
 }
 
-/// What is printed behind the last line of a test that was simulated.
-pub(super) fn time(run: &SimulatedRun) -> String {
-    format!("  (virtual time, seed {})", run.seed)
-}
-
-const HOOKS: sim::Hooks = sim::Hooks {
-    describe: threads::name,
-    runs_server: threads::runs_server,
-    fail,
-    overflown: watch::fail_by_overflow,
-    places: whereabouts::lines_of_the_lab,
-};
-
-/// Makes this process ready for [`Launcher::Copy`](crate::Launcher). Call this before it has any other thread.
+/// Prepares this process for [`Launcher::Copy`](crate::Launcher::Copy). Call this before starting
+/// any thread.
 pub fn prepare_to_fork() {
-    sim::prepare_copies(HOOKS);
+    sim::prepare_fork(SIM_HOOKS);
 }
 
-/// Ends the test, because the simulation cannot go on.
-fn fail(why: &str) -> ! {
-    match session::start().and_then(|start| start.simulation.as_ref()) {
-        // A thread of a killed server keeps all others from running, and the test needs them no more.
-        Some(simulation) if watch::is_over() && !sim::is_simulated() => {
-            let warning = format!("after the test had passed, {}", why.trim_end());
-            ending::conclude(&time(simulation), &[warning]);
-            std::process::exit(0)
-        }
-        _ => watch::fail(why),
+/// Ends the test because the simulation cannot continue.
+fn handle_simulator_failure(reason: &str) -> ! {
+    // If a leaked thread blocks the simulation after the test has passed, only warn about it.
+    if ipc::simulation_settings().is_some() && watchdog::has_passed() && !sim::is_simulated() {
+        finish::report_pass(Some(&format!(
+            "after the test had passed, {}",
+            reason.trim_end()
+        )));
+        std::process::exit(0)
     }
+    watchdog::fail(reason)
 }
 
-/// Runs the test as a simulation. Returns a warning if there is one. Threads that are left stop with the simulation.
+/// Simulates a test, and returns the warning about leaked threads if there is one. Those threads
+/// stop when the simulation ends. If the test fails, the process exits instead.
 pub(super) fn run(
     limit: Duration,
     (name, test): Test,
-    run: &SimulatedRun,
-    records: bool,
+    settings: &SimulatedRun,
+    is_recorded: bool,
 ) -> Option<String> {
-    let trace = run.trace.as_ref().map(|path| {
-        File::create(path)
-            .unwrap_or_else(|e| watch::fail(&format!("cannot write {}: {e}", path.display())))
+    let trace = settings.trace.as_deref().map(create_trace_file);
+    let sites = settings.sites.as_deref().map(open_preemption_points_file);
+    logger::install(logger::LoggerOptions {
+        is_simulated: true,
+        // Only the failure report uses the recorded log lines.
+        records_lines: ipc::request().is_some_and(RunRequest::wants_report),
+        traces_lines: trace.is_some(),
     });
-    let sites = run.sites.as_ref().map(|path| {
-        let file = File::options()
-            .read(true)
-            .write(true)
-            .create(true)
-            .truncate(false)
-            .open(path);
-        file.unwrap_or_else(|e| watch::fail(&format!("cannot open {}: {e}", path.display())))
-    });
-    // Only a picture shows the lines of the log.
-    logger::install(
-        true,
-        session::start().is_some_and(session::draws),
-        trace.is_some(),
-    );
-    if records {
-        record::record_messages();
+    if is_recorded {
+        record::record_rpcs();
     }
-    let switcher = if run.on_kernel_threads {
+    let switcher = if settings.on_kernel_threads {
         sim::Switcher::Kernel
     } else {
         sim::Switcher::Registers
     };
     let options = sim::Options {
-        seed: run.seed,
-        strategy: run.strategy,
+        seed: settings.seed,
+        strategy: settings.strategy,
         trace,
         sites,
         switcher,
-        hooks: HOOKS,
+        hooks: SIM_HOOKS,
     };
-    let (tell, told) = std::sync::mpsc::channel();
-    let is_debugged = run.stop.is_some();
+
+    let (warning_sender, warning) = std::sync::mpsc::channel();
+    let is_debugged = settings.stop.is_some();
     let outcome = sim::run(options, name, move || {
         if is_debugged {
-            sim::stop_if(debugger::stops);
+            sim::set_break_condition(debugger::break_if_due);
         }
-        let over = Arc::new(AtomicBool::new(false));
-        let ends = over.clone();
-        let watcher = std::thread::Builder::new()
-            .name("harness-watch".to_string())
-            .spawn(move || {
-                sim::stand_by();
-                let counts = session::start().is_some_and(|start| start.wishes.counts_threads);
-                while !ends.load(Ordering::Relaxed) {
-                    if counts {
-                        peak::note_tasks();
-                    }
-                    watch::look(limit);
-                    std::thread::sleep(watch::INTERVAL);
-                }
-            });
-        watcher.unwrap_or_else(|e| watch::fail_to_start(&e));
-        record::start();
-        observer::start();
-        let own = leftovers::Own::now();
-        threads::as_test(test);
-        over.store(true, Ordering::Relaxed);
-        watch::look(limit);
-        let warning = watch::wait_for_the_others(&own);
-        // Ignore the error: the receiver exists, because the thread that started the simulation waits for its end. The
-        // warning's memory is the simulation's; it is read, and never freed.
-        let _ = sim::outside(|| tell.send(warning.clone()));
+        let has_returned = Arc::new(AtomicBool::new(false));
+        spawn_watchdog(limit, has_returned.clone());
+        record::enable();
+        state_poller::start();
+        let baseline = BaselineThreads::capture();
+
+        current_thread::run_as_test(test);
+
+        has_returned.store(true, Ordering::Relaxed);
+        watchdog::poll_watchdog(limit);
+        let leak_warning = watchdog::check_for_leaked_threads(&baseline);
+        // Send a clone, because the original is in the simulation's heap. Sending cannot fail,
+        // because the thread that started the simulation is waiting for it to end.
+        let _ = sim::unsimulated(|| warning_sender.send(leak_warning.clone()));
     });
     log::debug!("{outcome:?}");
-    told.try_recv().ok().flatten()
+    warning.try_recv().ok().flatten()
+}
+
+/// Starts a simulated thread that polls the watchdog until `has_returned` is set.
+fn spawn_watchdog(limit: Duration, has_returned: Arc<AtomicBool>) {
+    let spawned = std::thread::Builder::new()
+        .name("harness-watch".to_string())
+        .spawn(move || {
+            sim::mark_daemon();
+            let counts_threads = ipc::counts_threads();
+            while !has_returned.load(Ordering::Relaxed) {
+                if counts_threads {
+                    thread_peak::sample_tasks();
+                }
+                watchdog::poll_watchdog(limit);
+                std::thread::sleep(watchdog::POLL_INTERVAL);
+            }
+        });
+    if let Err(error) = spawned {
+        watchdog::fail_with_spawn_error(&error);
+    }
+}
+
+fn create_trace_file(path: &Path) -> File {
+    File::create(path).unwrap_or_else(|error| {
+        watchdog::fail(&format!("cannot write {}: {error}", path.display()))
+    })
+}
+
+/// Opens or creates the `LAB_SITES` file, which the first run writes and later runs read.
+fn open_preemption_points_file(path: &Path) -> File {
+    let file = File::options()
+        .read(true)
+        .write(true)
+        .create(true)
+        .truncate(false)
+        .open(path);
+    file.unwrap_or_else(|error| watchdog::fail(&format!("cannot open {}: {error}", path.display())))
 }

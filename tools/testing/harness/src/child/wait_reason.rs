@@ -47,7 +47,7 @@ impl FramePattern {
         }
     }
 
-    fn matches(&self, frame: &sim::Place) -> bool {
+    fn matches(&self, frame: &sim::Frame) -> bool {
         frame.file.to_string_lossy().contains(self.file) && frame.function.contains(self.function)
     }
 }
@@ -72,7 +72,7 @@ const BLOCKING_CALLS: [FramePattern; 13] = [
 
 impl WaitReason {
     /// Classifies the library frames that were called from a thread's innermost line of lab code.
-    pub(super) fn from_frames(library_frames: &[sim::Place]) -> WaitReason {
+    pub(super) fn from_frames(library_frames: &[sim::Frame]) -> WaitReason {
         if library_frames.is_empty() {
             return WaitReason::Running;
         }

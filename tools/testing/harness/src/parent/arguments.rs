@@ -1,184 +1,213 @@
-//! The command line of a test program: libtest's, and what a user of `go test` types.
+//! Parses a test binary's command line, which accepts libtest's options and some from `go test`.
 
-use super::libtest::{self, Format};
-use super::names;
+use super::filter::matching_names;
+use super::libtest::{LibtestOptions, OutputFormat};
 use anyhow::{Context, Result, bail, ensure};
 
 /// The text that `--help` prints.
-pub(super) const HELP: &str = "\
+pub(super) const HELP_TEXT: &str = "\
 Usage: cargo test -p PACKAGE [FILTER]... [-- OPTION...]
 
-Runs the tests whose names contain one of the filters; all tests without a filter. A filter may be a Go name, such as
-TestBasic3A, and may be written with capitals. A filter that matches no test fails with exit code 4.
+Runs the tests whose names contain one of the filters, or all tests if there is no filter.
+A filter can also be a Go test name, such as TestBasic3A, or part of one, such as 3A.
 
-Each test runs in a process of its own, one test at a time, and prints while it runs: nothing is captured.
-docs/variables.md lists the environment variables that change how tests run (LAB_SIM=1 simulates them).
+Each test runs in its own process, and its output is not captured. Environment variables control
+how tests run; for example, LAB_SIM=1 simulates them. See docs/variables.md.
 
 Options:
-      --list             Print the names of the tests, and run none
-      --exact            A filter must be the whole name
-      --skip FILTER      Leave out the tests whose names contain FILTER; may be given several times
-      --ignored          Run only the ignored tests: where there is no simulator, those that need one
-      --include-ignored  Run the ignored tests too
-  -q, --quiet            Print one character for each test beside the test's own lines; same as --format terse
+      --list             List the tests instead of running them
+      --exact            Match filters against whole test names
+      --skip FILTER      Skip the tests whose names contain FILTER (can be repeated)
+      --ignored          Run only the ignored tests (those that need an unavailable simulator)
+      --include-ignored  Also run the ignored tests
+  -q, --quiet            Print each result as one character (same as --format terse)
       --format FORMAT    pretty, terse or json
       --color WHEN       auto, always or never
       --nocapture, --no-capture, --show-output, --test, -Z OPTION
-                         Change nothing; accepted because cargo test and editors pass them
-      --test-threads N   Changes nothing: tests that measure time and count RPCs run one at a time, and simulations
-                         use every processor
-  -run FILTER, -v        As for go test
-  -h, --help             Print this text
+                         Ignored; accepted because cargo and editors pass them
+      --test-threads N   Ignored; real-time tests run one at a time, and simulations use all cores
+  -run FILTER            Same as FILTER, as in go test
+  -v                     Ignored; accepted because go test has it
+  -h, --help             Print this help
 
-Exit codes: 0 all tests passed; 101 a test failed; 2 the command line or a variable is wrong; 4 no test matches.
+Exit codes:
+    0  all tests passed
+    2  invalid command line or environment variable
+    4  a filter matches no test
+  101  a test failed
 ";
 
-/// What libtest or `go test` offers and these programs do not, and what to do instead.
-const NOT_OFFERED: [(&str, &str); 9] = [
-    (
-        "--bench -bench -benchtime -benchmem",
-        "there are no benchmarks here; labrpc's test_benchmark prints its figure",
-    ),
-    (
-        "-count --count -test.count",
-        "repeat the command in a loop of the shell: for i in $(seq 10); do cargo test ... || break; done",
-    ),
-    (
-        "-race --race",
-        "not needed: in safe Rust a data race does not compile",
-    ),
-    (
-        "-timeout --timeout",
-        "each test has a limit of its own, which cannot be changed",
-    ),
-    ("-failfast -short -parallel -cover -cpu", "leave it out"),
-    ("-list", "it is --list here"),
-    (
-        "--logfile",
-        "redirect the output instead: cargo test ... > file",
-    ),
-    (
-        "--shuffle --shuffle-seed",
-        "tests run in the Go lab's order, each in a process of its own",
-    ),
-    (
-        "--report-time --ensure-time --force-run-in-process --exclude-should-panic --fail-fast",
-        "leave it out; each test prints how long it took",
-    ),
+/// Options of libtest or `go test` that the harness rejects with a specific hint.
+struct UnsupportedOptions {
+    names: &'static [&'static str],
+    hint: &'static str,
+}
+
+const UNSUPPORTED_OPTIONS: [UnsupportedOptions; 9] = [
+    UnsupportedOptions {
+        names: &["--bench", "-bench", "-benchtime", "-benchmem"],
+        hint: "there are no benchmarks, but labrpc's test_benchmark prints its timing",
+    },
+    UnsupportedOptions {
+        names: &["-count", "--count", "-test.count"],
+        hint: "use a shell loop: for i in $(seq 10); do cargo test ... || break; done",
+    },
+    UnsupportedOptions {
+        names: &["-race", "--race"],
+        hint: "safe Rust rejects data races at compile time",
+    },
+    UnsupportedOptions {
+        names: &["-timeout", "--timeout"],
+        hint: "each test has a fixed time limit",
+    },
+    UnsupportedOptions {
+        names: &["-failfast", "-short", "-parallel", "-cover", "-cpu"],
+        hint: "remove it",
+    },
+    UnsupportedOptions {
+        names: &["-list"],
+        hint: "use --list",
+    },
+    UnsupportedOptions {
+        names: &["--logfile"],
+        hint: "redirect the output instead: cargo test ... > file",
+    },
+    UnsupportedOptions {
+        names: &["--shuffle", "--shuffle-seed"],
+        hint: "tests run in the Go lab's order, each in its own process",
+    },
+    UnsupportedOptions {
+        names: &[
+            "--report-time",
+            "--ensure-time",
+            "--force-run-in-process",
+            "--exclude-should-panic",
+            "--fail-fast",
+        ],
+        hint: "remove it; each test already prints how long it took",
+    },
 ];
 
-/// What the command line asks for.
+/// The parsed command line.
 #[derive(Debug, Default)]
 pub(super) struct Arguments {
     pub(super) filters: Vec<String>,
     pub(super) help: bool,
-    pub(super) libtest: libtest::Arguments,
+    pub(super) libtest: LibtestOptions,
 }
 
 impl Arguments {
-    /// Reads a command line without the program's name.
+    /// Parses the arguments that follow the program's name.
     ///
     /// # Errors
-    /// When an option makes no sense. The message says what to do instead.
-    pub(super) fn parse(words: impl IntoIterator<Item = String>) -> Result<Arguments> {
+    /// Fails if an option is invalid. The message explains the fix.
+    pub(super) fn parse(args: impl IntoIterator<Item = String>) -> Result<Arguments> {
         let mut arguments = Arguments::default();
-        let mut words = words.into_iter();
-        while let Some(word) = words.next() {
-            if word == "--" {
-                arguments.filters.extend(words.by_ref());
-            } else if word.starts_with('-') && word != "-" {
-                arguments.option(&word, &mut words)?;
+        let mut args = args.into_iter();
+        while let Some(arg) = args.next() {
+            if arg == "--" {
+                arguments.filters.extend(args.by_ref());
+            } else if arg.starts_with('-') && arg != "-" {
+                arguments.parse_option(&arg, &mut args)?;
             } else {
-                arguments.filters.push(word);
+                arguments.filters.push(arg);
             }
         }
         Ok(arguments)
     }
 
-    fn option(&mut self, word: &str, words: &mut impl Iterator<Item = String>) -> Result<()> {
-        let (option, attached) = match word.split_once('=') {
+    /// Parses the option `arg`. If it needs a value and has no `=`, the value is taken from `rest`.
+    fn parse_option(&mut self, arg: &str, rest: &mut impl Iterator<Item = String>) -> Result<()> {
+        let (option, attached_value) = match arg.split_once('=') {
             Some((option, value)) => (option, Some(value.to_string())),
-            None => (word, None),
+            None => (arg, None),
         };
-        let has_value = attached.is_some();
-        let value = || {
-            attached
-                .or_else(|| words.next())
-                .with_context(|| format!("{option}: its value is missing"))
+        let has_attached_value = attached_value.is_some();
+        let take_value = || {
+            attached_value
+                .or_else(|| rest.next())
+                .with_context(|| format!("{option} needs a value"))
         };
         match option {
-            "--skip" => self.libtest.skip.push(value()?),
-            "-run" | "--run" | "-test.run" => self.filters.push(value()?),
+            "--skip" => self.libtest.skip.push(take_value()?),
+            "-run" | "--run" | "-test.run" => self.filters.push(take_value()?),
             "--format" => {
-                self.libtest.format = match value()?.as_str() {
-                    "pretty" => Format::Pretty,
-                    "terse" => Format::Terse,
-                    "json" => Format::Json,
-                    other => bail!("--format {other}: it must be pretty, terse or json"),
+                self.libtest.format = match take_value()?.as_str() {
+                    "pretty" => OutputFormat::Pretty,
+                    "terse" => OutputFormat::Terse,
+                    "json" => OutputFormat::Json,
+                    other => bail!("--format {other}: expected pretty, terse or json"),
                 };
             }
             "--color" => {
-                self.libtest.color = match value()?.as_str() {
+                self.libtest.color = match take_value()?.as_str() {
                     "auto" => None,
                     "always" => Some(true),
                     "never" => Some(false),
-                    other => bail!("--color {other}: it must be auto, always or never"),
+                    other => bail!("--color {other}: expected auto, always or never"),
                 };
             }
             "--test-threads" => {
-                let threads = value()?;
-                let is_number = threads.parse().is_ok_and(|threads: usize| threads > 0);
+                let threads = take_value()?;
+                let is_positive = threads.parse().is_ok_and(|threads: usize| threads > 0);
                 ensure!(
-                    is_number,
-                    "--test-threads {threads}: it must be a whole number from 1 on"
+                    is_positive,
+                    "--test-threads {threads}: expected a positive integer"
                 );
             }
-            "-Z" => drop(value()?),
+            "-Z" => drop(take_value()?),
             _ => {
-                let is_it = |options: &str| options.split(' ').any(|other| other == option);
-                if let Some((_, instead)) = NOT_OFFERED.iter().find(|(options, _)| is_it(options)) {
-                    bail!("{option} is not offered here: {instead}");
-                }
-                match option {
-                    "--list" => self.libtest.list = true,
-                    "--exact" => self.libtest.exact = true,
-                    "--ignored" => self.libtest.ignored = true,
-                    "--include-ignored" => self.libtest.include_ignored = true,
-                    "-q" | "--quiet" => self.libtest.format = Format::Terse,
-                    "-h" | "--help" => self.help = true,
-                    "--nocapture" | "--no-capture" | "--show-output" | "--test" | "-v"
-                    | "-test.v" => {}
-                    _ if option.starts_with("-Z") => {}
-                    _ => bail!(
-                        "{option}: there is no such option; `cargo test -p PACKAGE -- --help` lists all"
-                    ),
-                }
-                ensure!(!has_value, "{option} takes no value");
+                self.parse_flag(option)?;
+                ensure!(!has_attached_value, "{option} takes no value");
             }
         }
         Ok(())
     }
 
-    /// The filters that match none of these names.
-    pub(super) fn unmatched<'a>(&'a self, names: &[&str]) -> Vec<&'a str> {
-        let filters = self.filters.iter().map(String::as_str);
-        filters
-            .filter(|filter| names::matching(filter, self.libtest.exact, names).is_empty())
+    /// Parses an option that takes no value.
+    fn parse_flag(&mut self, flag: &str) -> Result<()> {
+        match flag {
+            "--list" => self.libtest.list = true,
+            "--exact" => self.libtest.exact = true,
+            "--ignored" => self.libtest.ignored = true,
+            "--include-ignored" => self.libtest.include_ignored = true,
+            "-q" | "--quiet" => self.libtest.format = OutputFormat::Terse,
+            "-h" | "--help" => self.help = true,
+            "--nocapture" | "--no-capture" | "--show-output" | "--test" | "-v" | "-test.v" => {}
+            _ if flag.starts_with("-Z") => {}
+            _ => match UNSUPPORTED_OPTIONS
+                .iter()
+                .find(|options| options.names.contains(&flag))
+            {
+                Some(options) => bail!("{flag} is not supported: {}", options.hint),
+                None => bail!("unknown option {flag}; see `cargo test -p PACKAGE -- --help`"),
+            },
+        }
+        Ok(())
+    }
+
+    /// Returns the filters that match none of these test names.
+    pub(super) fn unmatched_filters<'a>(&'a self, names: &[&str]) -> Vec<&'a str> {
+        self.filters
+            .iter()
+            .map(String::as_str)
+            .filter(|filter| matching_names(filter, self.libtest.exact, names).is_empty())
             .collect()
     }
 
-    /// Those of these names that are wanted, in their order.
-    pub(super) fn wanted<'a>(&self, names: &[&'a str]) -> Vec<&'a str> {
-        let any = |filters: &[String]| -> Vec<&'a str> {
+    /// Returns the test names that the filters and `--skip` select, in their original order.
+    pub(super) fn selected_tests<'a>(&self, names: &[&'a str]) -> Vec<&'a str> {
+        let matched_by = |filters: &[String]| -> Vec<&'a str> {
             filters
                 .iter()
-                .flat_map(|filter| names::matching(filter, self.libtest.exact, names))
+                .flat_map(|filter| matching_names(filter, self.libtest.exact, names))
                 .collect()
         };
-        let (kept, skipped) = (any(&self.filters), any(&self.libtest.skip));
-        let is_wanted = |name: &&&'a str| {
-            (self.filters.is_empty() || kept.contains(*name)) && !skipped.contains(*name)
-        };
-        names.iter().filter(is_wanted).copied().collect()
+        let included = matched_by(&self.filters);
+        let skipped = matched_by(&self.libtest.skip);
+        let mut selected = names.to_vec();
+        selected.retain(|name| self.filters.is_empty() || included.contains(name));
+        selected.retain(|name| !skipped.contains(name));
+        selected
     }
 }

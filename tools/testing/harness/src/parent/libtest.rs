@@ -1,262 +1,317 @@
-//! Runs tests, and prints about them what Rust's own test programs print: people, editors and cargo-nextest know it.
+//! Runs test cases and prints their results in the format of libtest, Rust's built-in test runner.
+//!
+//! Editors and cargo-nextest parse that format.
 
-use super::process::print;
-use std::fmt::Write;
+use crate::environment::non_empty_var;
+use crate::terminal::write_stdout;
 use std::io::IsTerminal;
 use std::process::ExitCode;
 use std::sync::mpsc::channel;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
-/// The exit code if a test has failed.
-const FAILED: u8 = 101;
+/// libtest's exit code if any test failed.
+const FAILURE_EXIT_CODE: u8 = 101;
 
-/// Why a test has failed.
-pub(super) type Failed = String;
+const ANSI_RED: u8 = 31;
+const ANSI_GREEN: u8 = 32;
+const ANSI_YELLOW: u8 = 33;
 
-/// A test.
-pub(super) struct Trial {
+/// The text that is shown for a failed test in the final list of failures.
+pub(super) type FailureMessage = String;
+
+/// A named test that is ready to run.
+pub(super) struct TestCase {
     name: &'static str,
     is_ignored: bool,
-    run: Box<dyn FnOnce() -> Result<(), Failed> + Send>,
+    run: Box<dyn FnOnce() -> Result<(), FailureMessage> + Send>,
 }
 
-impl Trial {
-    pub(super) fn test(
+impl TestCase {
+    pub(super) fn new(
         name: &'static str,
-        run: impl FnOnce() -> Result<(), Failed> + Send + 'static,
-    ) -> Trial {
-        Trial {
+        run: impl FnOnce() -> Result<(), FailureMessage> + Send + 'static,
+    ) -> TestCase {
+        TestCase {
             name,
             is_ignored: false,
             run: Box::new(run),
         }
     }
 
-    /// Whether the test runs only if ignored tests are asked for.
-    pub(super) fn with_ignored_flag(self, is_ignored: bool) -> Trial {
-        Trial { is_ignored, ..self }
+    /// Sets whether the test runs only with `--ignored` or `--include-ignored`.
+    pub(super) fn with_ignored_flag(self, is_ignored: bool) -> TestCase {
+        TestCase { is_ignored, ..self }
+    }
+
+    fn execute(self, runs_ignored: bool) -> CaseResult {
+        if self.is_ignored && !runs_ignored {
+            return CaseResult::Ignored;
+        }
+        match (self.run)() {
+            Ok(()) => CaseResult::Passed,
+            Err(message) => CaseResult::Failed(message),
+        }
     }
 }
 
-/// What is printed.
+/// The value of the `--format` option.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) enum Format {
+pub(super) enum OutputFormat {
+    /// One line per test.
     #[default]
     Pretty,
-    /// One character for each test.
+    /// One character per test.
     Terse,
+    /// One JSON object per event.
     Json,
 }
 
-/// The options of the command line that libtest has too.
+/// The command-line options that the harness shares with libtest.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Arguments {
+pub(super) struct LibtestOptions {
     pub(super) list: bool,
     pub(super) exact: bool,
     pub(super) skip: Vec<String>,
     pub(super) ignored: bool,
     pub(super) include_ignored: bool,
-    pub(super) format: Format,
-    /// Whether to print colours. None: if somebody sees them.
+    pub(super) format: OutputFormat,
+    /// Whether to use color, or `None` to use it only in a terminal.
     pub(super) color: Option<bool>,
 }
 
-/// How a test has ended.
-enum Outcome {
+/// The result of one test case.
+enum CaseResult {
     Passed,
     Ignored,
-    Failed(Failed),
+    Failed(FailureMessage),
 }
 
-/// The exit code of libtest.
+/// The totals for the end of a run.
+#[derive(Default)]
+struct RunSummary {
+    passed: usize,
+    ignored: usize,
+    filtered_out: usize,
+    /// The name and message of each failed test.
+    failures: Vec<(&'static str, FailureMessage)>,
+}
+
+impl RunSummary {
+    fn add(&mut self, name: &'static str, result: CaseResult) {
+        match result {
+            CaseResult::Passed => self.passed += 1,
+            CaseResult::Ignored => self.ignored += 1,
+            CaseResult::Failed(message) => self.failures.push((name, message)),
+        }
+    }
+}
+
+/// Returns the exit code that libtest would use.
 pub(super) fn exit_code(has_failed: bool) -> ExitCode {
     if has_failed {
-        ExitCode::from(FAILED)
+        ExitCode::from(FAILURE_EXIT_CODE)
     } else {
         ExitCode::SUCCESS
     }
 }
 
-/// Lists those of the tests that are `wanted`, or runs them, `threads` at a time. Returns whether one has failed.
+/// Runs the `selected` cases on `workers` threads, or only prints their names if `--list` was
+/// given. Returns whether any of them failed.
 pub(super) fn run(
-    arguments: &Arguments,
-    tests: Vec<Trial>,
-    wanted: &[&str],
-    threads: usize,
+    options: &LibtestOptions,
+    mut cases: Vec<TestCase>,
+    selected: &[&str],
+    workers: usize,
 ) -> bool {
-    let (begun, all) = (Instant::now(), tests.len());
-    let is_wanted =
-        |test: &Trial| wanted.contains(&test.name) && (test.is_ignored || !arguments.ignored);
-    let tests: Vec<Trial> = tests.into_iter().filter(is_wanted).collect();
-    if arguments.list {
-        tests
-            .iter()
-            .for_each(|test| print(format!("{}: test\n", test.name).as_bytes()));
+    let started = Instant::now();
+    let total = cases.len();
+    cases.retain(|case| selected.contains(&case.name) && (case.is_ignored || !options.ignored));
+    if options.list {
+        for case in &cases {
+            print_text(&format!("{}: test\n", case.name));
+        }
         return false;
     }
-    let left_out = all - tests.len();
-    let is_seen = || {
-        std::io::stdout().is_terminal()
-            && std::env::var_os("NO_COLOR").is_none_or(|no| no.is_empty())
+
+    let color_by_default = std::io::stdout().is_terminal() && non_empty_var("NO_COLOR").is_none();
+    let printer = ResultPrinter {
+        format: options.format,
+        uses_color: options.color.unwrap_or(color_by_default),
+        name_width: cases.iter().map(|case| case.name.len()).max().unwrap_or(0),
     };
-    let printer = Printer {
-        format: arguments.format,
-        has_colors: arguments.color.unwrap_or_else(is_seen),
+    let mut summary = RunSummary {
+        filtered_out: total - cases.len(),
+        ..RunSummary::default()
     };
-    let width = tests.iter().map(|test| test.name.len()).max().unwrap_or(0);
-    printer.begin(tests.len());
-    let runs_ignored = arguments.ignored || arguments.include_ignored;
-    let run = |test: Trial| match test.is_ignored && !runs_ignored {
-        true => Outcome::Ignored,
-        false => (test.run)().map_or_else(Outcome::Failed, |()| Outcome::Passed),
-    };
-    let (mut passed, mut ignored, mut failures) = (0, 0, Vec::new());
-    let mut end = |name: &'static str, outcome: Outcome| {
-        printer.outcome(name, &outcome);
-        match outcome {
-            Outcome::Passed => passed += 1,
-            Outcome::Ignored => ignored += 1,
-            Outcome::Failed(why) => failures.push((name, why)),
-        }
-    };
-    if threads == 1 {
-        for test in tests {
-            let name = test.name;
-            printer.name(name, width);
-            end(name, run(test));
+    let runs_ignored = options.ignored || options.include_ignored;
+
+    printer.print_header(cases.len());
+    if workers == 1 {
+        for case in cases {
+            let name = case.name;
+            printer.print_test_name(name);
+            let result = case.execute(runs_ignored);
+            printer.print_result(name, &result);
+            summary.add(name, result);
         }
     } else {
-        let (wait, next) = crossbeam_channel::unbounded();
-        tests.into_iter().for_each(|test| _ = wait.send(test));
-        drop(wait);
-        let (ended, outcomes) = channel();
-        std::thread::scope(|scope| {
-            for _ in 0..threads {
-                let (next, ended, run) = (next.clone(), ended.clone(), &run);
-                scope.spawn(move || {
-                    next.iter()
-                        .for_each(|test| _ = ended.send((test.name, run(test))))
-                });
-            }
-            drop(ended);
-            // Tests that run at once would mix their lines.
-            for (name, outcome) in outcomes {
-                printer.name(name, width);
-                end(name, outcome);
-            }
+        run_in_parallel(cases, workers, runs_ignored, &mut |name, result| {
+            // The name is printed with the result, so that the lines of different tests do not mix.
+            printer.print_test_name(name);
+            printer.print_result(name, &result);
+            summary.add(name, result);
         });
     }
-    printer.failures(&failures);
-    printer.end(
-        [passed, failures.len(), ignored, left_out],
-        begun.elapsed().as_secs_f64(),
-    );
-    !failures.is_empty()
+    printer.print_failures(&summary);
+    printer.print_totals(&summary, started.elapsed());
+    !summary.failures.is_empty()
 }
 
-#[derive(Clone, Copy)]
-struct Printer {
-    format: Format,
-    has_colors: bool,
+/// Runs the cases on `workers` threads, and calls `on_result` on the current thread for each one.
+fn run_in_parallel(
+    cases: Vec<TestCase>,
+    workers: usize,
+    runs_ignored: bool,
+    on_result: &mut dyn FnMut(&'static str, CaseResult),
+) {
+    // None of the sends can fail, because the receivers outlive the senders.
+    let (case_sender, queue) = crossbeam_channel::unbounded();
+    for case in cases {
+        let _ = case_sender.send(case);
+    }
+    drop(case_sender);
+
+    let (result_sender, results) = channel();
+    std::thread::scope(|scope| {
+        for _ in 0..workers {
+            let queue = queue.clone();
+            let result_sender = result_sender.clone();
+            scope.spawn(move || {
+                for case in queue {
+                    let _ = result_sender.send((case.name, case.execute(runs_ignored)));
+                }
+            });
+        }
+        drop(result_sender);
+        for (name, result) in results {
+            on_result(name, result);
+        }
+    });
 }
 
-impl Printer {
-    fn begin(self, count: usize) {
-        self.say(match self.format {
-            Format::Json => {
-                format!(r#"{{ "type": "suite", "event": "started", "test_count": {count} }}"#)
-                    + "\n"
-            }
-            _ => format!(
-                "\nrunning {count} test{}\n",
-                if count == 1 { "" } else { "s" }
-            ),
-        });
+/// Prints the progress and results of a run in one of libtest's formats.
+struct ResultPrinter {
+    format: OutputFormat,
+    uses_color: bool,
+    /// The length of the longest test name, for aligning the results.
+    name_width: usize,
+}
+
+impl ResultPrinter {
+    fn print_header(&self, count: usize) {
+        if self.format == OutputFormat::Json {
+            print_json_event(&format!(
+                r#""type": "suite", "event": "started", "test_count": {count}"#
+            ));
+        } else {
+            let noun = if count == 1 { "test" } else { "tests" };
+            print_text(&format!("\nrunning {count} {noun}\n"));
+        }
     }
 
-    /// Announces a test.
-    fn name(self, name: &str, width: usize) {
+    fn print_test_name(&self, name: &str) {
+        let width = self.name_width;
         match self.format {
-            Format::Pretty => self.say(format!("test {name:width$} ... ")),
-            Format::Terse => {}
-            Format::Json => {
-                self.say(
-                    format!(r#"{{ "type": "test", "event": "started", "name": "{name}" }}"#) + "\n",
-                );
+            OutputFormat::Pretty => print_text(&format!("test {name:width$} ... ")),
+            OutputFormat::Terse => {}
+            OutputFormat::Json => print_json_event(&format!(
+                r#""type": "test", "event": "started", "name": "{name}""#
+            )),
+        }
+    }
+
+    fn print_result(&self, name: &str, result: &CaseResult) {
+        let (word, symbol, color) = match result {
+            CaseResult::Passed => ("ok", ".", ANSI_GREEN),
+            CaseResult::Failed(_) => ("FAILED", "F", ANSI_RED),
+            CaseResult::Ignored => ("ignored", "i", ANSI_YELLOW),
+        };
+        match self.format {
+            OutputFormat::Pretty => print_text(&format!("{}\n", self.colorize(word, color))),
+            OutputFormat::Terse => print_text(&self.colorize(symbol, color)),
+            OutputFormat::Json => {
+                let event = word.to_lowercase();
+                let mut fields = format!(r#""type": "test", "name": "{name}", "event": "{event}""#);
+                if let CaseResult::Failed(message) = result {
+                    let stdout = format!("Error: \"{message}\"\n");
+                    // Serializing a string cannot fail.
+                    let stdout = serde_json::to_string(&stdout).unwrap_or_default();
+                    fields += &format!(r#", "stdout": {stdout}"#);
+                }
+                print_json_event(&fields);
             }
         }
     }
 
-    fn outcome(self, name: &str, outcome: &Outcome) {
-        let (word, color) = match outcome {
-            Outcome::Passed => ("ok", 32),
-            Outcome::Failed(_) => ("FAILED", 31),
-            Outcome::Ignored => ("ignored", 33),
-        };
-        self.say(match self.format {
-            Format::Pretty => self.colored(word, color) + "\n",
-            Format::Terse => self.colored(if word == "ok" { "." } else { &word[..1] }, color),
-            Format::Json => {
-                let why = match outcome {
-                    Outcome::Failed(why) => {
-                        // A text can be written as JSON.
-                        let why = serde_json::to_string(&format!("Error: \"{why}\"\n"))
-                            .unwrap_or_default();
-                        format!(r#", "stdout": {why}"#)
-                    }
-                    _ => String::new(),
-                };
-                let event = word.to_lowercase();
-                format!(r#"{{ "type": "test", "name": "{name}", "event": "{event}"{why} }}"#) + "\n"
-            }
-        });
-    }
-
-    fn failures(self, failures: &[(&str, Failed)]) {
-        if failures.is_empty() || self.format == Format::Json {
+    fn print_failures(&self, summary: &RunSummary) {
+        if summary.failures.is_empty() || self.format == OutputFormat::Json {
             return;
         }
         let mut text = "\nfailures:\n\n".to_string();
-        // Writing to a String does not fail.
-        failures
-            .iter()
-            .for_each(|(name, why)| _ = write!(text, "---- {name} ----\n{why}\n\n"));
+        for (name, message) in &summary.failures {
+            text += &format!("---- {name} ----\n{message}\n\n");
+        }
         text += "\nfailures:\n";
-        failures
-            .iter()
-            .for_each(|(name, _)| _ = writeln!(text, "    {name}"));
-        self.say(text);
+        for (name, _) in &summary.failures {
+            text += &format!("    {name}\n");
+        }
+        print_text(&text);
     }
 
-    fn end(self, [passed, failed, ignored, left_out]: [usize; 4], seconds: f64) {
+    fn print_totals(&self, summary: &RunSummary, elapsed: Duration) {
+        let RunSummary {
+            passed,
+            ignored,
+            filtered_out,
+            ..
+        } = summary;
+        let failed = summary.failures.len();
+        let seconds = elapsed.as_secs_f64();
         let (word, color) = if failed == 0 {
-            ("ok", 32)
+            ("ok", ANSI_GREEN)
         } else {
-            ("FAILED", 31)
+            ("FAILED", ANSI_RED)
         };
-        self.say(match self.format {
-            Format::Json => format!(
-                "{{ \"type\": \"suite\", \"event\": \"{}\", \"passed\": {passed}, \"failed\": {failed}, \"ignored\": {ignored}, \
-                 \"measured\": 0, \"filtered_out\": {left_out}, \"exec_time\": {seconds} }}\n",
-                word.to_lowercase()
-            ),
-            _ => format!(
-                "\ntest result: {}. {passed} passed; {failed} failed; {ignored} ignored; 0 measured; {left_out} filtered out; \
-                 finished in {seconds:.2}s\n\n",
-                self.colored(word, color)
-            ),
-        });
-    }
-
-    fn colored(self, word: &str, color: u8) -> String {
-        if self.has_colors {
-            format!("\x1b[{color}m{word}\x1b[0m")
+        if self.format == OutputFormat::Json {
+            let event = word.to_lowercase();
+            print_json_event(&format!(
+                "\"type\": \"suite\", \"event\": \"{event}\", \"passed\": {passed}, \
+                 \"failed\": {failed}, \"ignored\": {ignored}, \"measured\": 0, \
+                 \"filtered_out\": {filtered_out}, \"exec_time\": {seconds}"
+            ));
         } else {
-            word.to_string()
+            let word = self.colorize(word, color);
+            print_text(&format!(
+                "\ntest result: {word}. {passed} passed; {failed} failed; {ignored} ignored; \
+                 0 measured; {filtered_out} filtered out; finished in {seconds:.2}s\n\n"
+            ));
         }
     }
 
-    fn say(self, text: String) {
-        print(text.as_bytes());
+    fn colorize(&self, text: &str, ansi_color: u8) -> String {
+        if self.uses_color {
+            format!("\x1b[{ansi_color}m{text}\x1b[0m")
+        } else {
+            text.to_string()
+        }
     }
+}
+
+/// Prints a line with a JSON object that has these comma-separated fields.
+fn print_json_event(fields: &str) {
+    print_text(&format!("{{ {fields} }}\n"));
+}
+
+fn print_text(text: &str) {
+    write_stdout(text.as_bytes());
 }

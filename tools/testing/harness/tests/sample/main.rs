@@ -1,11 +1,15 @@
-//! Tests that end in every way a test can end, for the tests of the harness.
+//! Sample tests that pass, fail, hang, crash or leak threads. The harness's own tests run them, and
+//! so do the browser tests of the failure report, which refer to them by name.
+//!
+//! Each sample runs in its own process, so its threads can share state through statics.
 
 use crossbeam_channel::bounded;
-use harness::record::{self, Finding, OpKind};
+use harness::record::{self, Counterexample, OpKind};
 use harness::{Launcher, LeakPolicy, PassedLine, SimulatedRun, TestRun, TrustLevel};
 use labrpc::{ClientEnd, Network, Server, Service};
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
+use std::cell::{Cell, RefCell};
 use std::fmt;
 use std::fs::File;
 use std::io::Write;
@@ -16,10 +20,8 @@ use std::sync::{Arc, Barrier};
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
-// Each test runs in a process of its own, so that what its threads share can be static.
-
-/// The last line of the tests that pass.
-const PASSED: PassedLine = PassedLine {
+/// The "Passed" line of every sample that passes.
+const PASSED_LINE: PassedLine = PassedLine {
     seconds: 0.0,
     servers: 3,
     rpcs: 12,
@@ -27,55 +29,59 @@ const PASSED: PassedLine = PassedLine {
     operations: 1,
 };
 
-/// Longer than any test waits.
-const FOREVER: Duration = Duration::from_secs(600);
+/// A wait that outlasts any test, for threads that should never continue.
+const LONG_WAIT: Duration = Duration::from_secs(600);
 
-/// The variable that sets the time limit of each test, in seconds. Without it the limit is as long as that of the lab's
-/// tests: on an overloaded machine, a test that does not hang must not reach it.
-const LIMIT: &str = "SAMPLE_LIMIT";
+/// The environment variable that sets each test's time limit in seconds. The default is the lab's
+/// usual limit, which a test that does not hang will not reach even on an overloaded machine.
+const TIME_LIMIT_ENV_VAR: &str = "SAMPLE_LIMIT";
 
-/// The tests, each with the name of its function. Those that return pass.
-macro_rules! tests {
-    ($($test:ident)*) => { [$((stringify!($test), || sample($test))),*] };
+/// Like `harness::tests!`, but wraps each function so that the test passes if the function returns.
+macro_rules! sample_tests {
+    ($($test:ident)*) => { [$((stringify!($test), || run_sample($test))),*] };
 }
 
-const TESTS: [harness::Test; 51] = tests! {
-    passes panics panics_on_a_thread panics_in_a_go_statement dies_by_exit dies_by_abort hangs deadlocks leaves_a_go_statement
-    leaves_a_thread_without_a_name leaves_threads_of_some_kinds leaves_a_thread_that_spins
-    leaves_a_thread_that_panics leaves_a_thread_extra writes_to_the_harnesss_channel looks_for_the_token leaves_a_process
-    leaves_a_process_and_exits prints_without_end prints_one_long_line breaks_a_history logs_without_end dies_not waits_without_end
-    spins fails_now_and_then shares_a_lock leaves_nobody logs_what_is_locked panics_at_length panics_without_its_file
-    misses_an_element differs_from_run_to_run fails_once starts_a_thousand_threads starts_threads_without_end overflows_its_stack
-    needs_a_large_stack ends_threads_with_values fills_memory pauses_a_server asks_threads_that_have_not_begun exchanges_messages
-    elects_two_leaders leaves_stdout_locked leaves_threads_at_work leaves_a_thread_that_aborts
-    holds_a_lock_across_an_rpc sends_with_the_lock_held panics_on_a_thread_without_a_name overflows_in_a_handler
+const SAMPLE_TESTS: [harness::Test; 51] = sample_tests! {
+    passes panics panics_on_a_thread panics_in_a_go_statement dies_by_exit dies_by_abort hangs
+    deadlocks leaves_a_go_statement leaves_a_thread_without_a_name leaves_threads_of_some_kinds
+    leaves_a_thread_that_spins leaves_a_thread_that_panics leaves_a_thread_extra
+    writes_to_the_harnesss_channel looks_for_the_token leaves_a_process leaves_a_process_and_exits
+    prints_without_end prints_one_long_line breaks_a_history logs_without_end dies_not
+    waits_without_end spins fails_now_and_then shares_a_lock leaves_nobody logs_what_is_locked
+    panics_at_length panics_without_its_file misses_an_element differs_from_run_to_run fails_once
+    starts_a_thousand_threads starts_threads_without_end overflows_its_stack needs_a_large_stack
+    ends_threads_with_values fills_memory pauses_a_server asks_threads_that_have_not_begun
+    exchanges_messages elects_two_leaders leaves_stdout_locked leaves_threads_at_work
+    leaves_a_thread_that_aborts holds_a_lock_across_an_rpc sends_with_the_lock_held
+    panics_on_a_thread_without_a_name overflows_in_a_handler
 };
 
 fn main() -> ExitCode {
-    if std::env::args().nth(1).as_deref() == Some("copies") {
-        compare_copies();
+    if std::env::args().nth(1).as_deref() == Some("compare-forks") {
+        print_forked_and_fresh_runs();
         return ExitCode::SUCCESS;
     }
-    let limit = std::env::var(LIMIT)
+    let limit = std::env::var(TIME_LIMIT_ENV_VAR)
         .ok()
         .and_then(|seconds| seconds.parse().ok());
     harness::run_with_time_limit(
-        limit.map_or(harness::LIMIT, Duration::from_secs),
-        &TESTS,
-        const { &tests!(measures_time is_too_slow) },
+        limit.map_or(harness::DEFAULT_TIME_LIMIT, Duration::from_secs),
+        &SAMPLE_TESTS,
+        const { &sample_tests!(measures_time is_too_slow) },
     )
 }
 
-/// Simulates a test with some seeds in copies of this process, and in new processes. Prints how each run ends.
-fn compare_copies() {
+/// For each of several seeds, simulates a test in a fork of this process and in a new process, and
+/// prints one line with the result and output of each run.
+fn print_forked_and_fresh_runs() {
     harness::prepare_to_fork();
     for seed in 1..=4 {
-        let program = Command::new(std::env::current_exe().expect("it has a file"));
-        for launch in [Launcher::Copy(&TESTS), Launcher::Program(program)] {
+        let program = Command::new(std::env::current_exe().expect("the binary has a path"));
+        for launch in [Launcher::Copy(&SAMPLE_TESTS), Launcher::Program(program)] {
             let run = TestRun {
                 launch,
                 test: "shares_a_lock",
-                limit: FOREVER,
+                limit: LONG_WAIT,
                 trust: TrustLevel::OneOfMany,
                 workspace: None,
                 simulation: Some(SimulatedRun {
@@ -91,67 +97,68 @@ fn compare_copies() {
     }
 }
 
-fn sample(test: fn()) {
+fn run_sample(test: fn()) {
     harness::begin_test("Test: sample");
     test();
-    harness::mark_passed(PASSED);
+    harness::mark_passed(PASSED_LINE);
 }
 
+/// Passes. It shares the prefix `dies` with two samples that fail, for the tests of filters.
 fn dies_not() {
     passes();
 }
 
-/// Sleeps for a minute of virtual time. Always simulated.
+/// Sleeps for a minute of virtual time. It is always simulated.
 fn measures_time() {
-    let begun = Instant::now();
+    let started = Instant::now();
     sleep(Duration::from_secs(60));
-    let elapsed = begun.elapsed();
+    let elapsed = started.elapsed();
     assert!(
         (60..61).contains(&elapsed.as_secs()),
         "a minute took {elapsed:?}"
     );
 }
 
-/// Fails. Always simulated.
+/// Fails after a minute of virtual time. It is always simulated.
 fn is_too_slow() {
-    let begun = Instant::now();
+    let started = Instant::now();
     sleep(Duration::from_secs(60));
     assert!(
-        begun.elapsed() < Duration::from_secs(60),
+        started.elapsed() < Duration::from_secs(60),
         "it took a minute"
     );
 }
 
 fn passes() {
-    drop(harness::operation("client 1", "get(\"x\")"));
+    drop(harness::begin_operation("client 1", "get(\"x\")"));
     labrpc::go("server 1: ends", || log::debug!("a line of the log"));
 }
 
-/// A thread that holds standard output, and one that holds standard error, outlive the test.
+/// Leaks a thread that holds the locks of standard output and standard error.
 fn leaves_stdout_locked() {
-    static HELD: Barrier = Barrier::new(2);
+    static LOCKS_TAKEN: Barrier = Barrier::new(2);
     std::thread::spawn(|| {
         let _locks = (std::io::stdout().lock(), std::io::stderr().lock());
-        HELD.wait();
-        sleep(FOREVER);
+        LOCKS_TAKEN.wait();
+        sleep(LONG_WAIT);
     });
-    HELD.wait();
+    LOCKS_TAKEN.wait();
 }
 
-/// Threads that print, log, allocate, start threads, take locks and look at their stacks outlive the test: the process ends
-/// while they do.
+/// Leaks threads that keep printing, logging, allocating, spawning, locking and capturing
+/// backtraces while the process exits.
 fn leaves_threads_at_work() {
-    static LOCK: Mutex<u64> = Mutex::new(0);
-    let works: [fn(); 7] = [
+    static SHARED_LOCK: Mutex<u64> = Mutex::new(0);
+    let workloads: [fn(); 7] = [
         || print!("{}", "\r".repeat(100)),
         || eprint!("{}", "\r".repeat(100)),
         || log::debug!("at work"),
         || drop(vec![0_u8; 100_000]),
         || drop(std::thread::spawn(|| {}).join()),
-        || *LOCK.lock() += 1,
+        || *SHARED_LOCK.lock() += 1,
         || drop(std::backtrace::Backtrace::force_capture().to_string()),
     ];
-    for work in works {
+    for work in workloads {
         for _ in 0..2 {
             std::thread::spawn(move || {
                 loop {
@@ -163,7 +170,7 @@ fn leaves_threads_at_work() {
     }
 }
 
-/// A thread that outlives the test ends the process.
+/// Leaks a thread that aborts the process during the check for leaked threads.
 fn leaves_a_thread_that_aborts() {
     std::thread::spawn(|| {
         sleep(Duration::from_millis(100));
@@ -172,17 +179,17 @@ fn leaves_a_thread_that_aborts() {
 }
 
 fn panics() {
-    harness::mark_passed(PASSED);
+    harness::mark_passed(PASSED_LINE);
     panic!("expected one leader, got none");
 }
 
 fn misses_an_element() {
-    record::about_text("x 0 1 y");
+    record::focus_on_text("x 0 1 y");
     panic!("missing element \"x 0 1 y\" in Append result");
 }
 
-/// A server that asks another one before it answers.
-struct Asker(Option<ClientEnd>);
+/// A server that forwards each request to the next server, or answers it if it is the last one.
+struct ForwardingServer(Option<ClientEnd>);
 
 #[derive(Serialize, Deserialize, Default)]
 struct GetArgs {
@@ -195,19 +202,19 @@ struct GetReply {
     value: Option<String>,
 }
 
-impl Asker {
+impl ForwardingServer {
     fn get(&self, args: &GetArgs, reply: &mut GetReply) {
         if let Some(other) = &self.0 {
             other.call("Sample.Get", args, reply);
         } else if args.attempt == 3 {
-            sleep(FOREVER);
+            sleep(LONG_WAIT);
         } else {
             reply.value = Some(format!("</script> of {}", args.key));
         }
     }
 }
 
-/// A server whose handler needs its lock.
+/// A server whose only handler takes the server's lock.
 struct LockedServer(Mutex<u64>);
 
 impl LockedServer {
@@ -216,87 +223,97 @@ impl LockedServer {
     }
 }
 
-/// Two servers, and an end to each of them.
-fn locked_servers(net: &Network) -> [(Arc<LockedServer>, ClientEnd); 2] {
+/// Starts servers 0 and 1, and returns each one with an endpoint that is connected to it.
+fn start_locked_servers(net: &Network) -> [(Arc<LockedServer>, ClientEnd); 2] {
     [0, 1].map(|number| {
         let locked = Arc::new(LockedServer(Mutex::new(0)));
-        serve(
+        add_server(
             net,
             number,
             Service::new("Sample").method("Touch", &locked, LockedServer::touch),
         );
-        (locked, end(net, &format!("to {number}"), number))
+        (
+            locked,
+            connect_endpoint(net, &format!("to {number}"), number),
+        )
     })
 }
 
-fn serve(net: &Network, number: usize, service: Service) {
+fn add_server(net: &Network, number: usize, service: Service) {
     let mut server = Server::new();
     server.add_service(service);
     net.add_server(number, server);
 }
 
-/// An end of this name, which is connected with a server.
-fn end(net: &Network, name: &str, to: usize) -> ClientEnd {
+/// Creates an enabled endpoint that is connected to server `to`.
+fn connect_endpoint(net: &Network, name: &str, to: usize) -> ClientEnd {
     let end = net.make_end(name);
     net.connect(name, to);
     net.enable(name, true);
     end
 }
 
-/// Each of two servers asks the other while it holds its own lock.
+/// Two servers call each other while holding their own locks.
 fn holds_a_lock_across_an_rpc() {
     let net = Network::new();
-    let [(first, to_first), (second, to_second)] = locked_servers(&net);
-    record::servers(2);
-    (0..2).for_each(record::up);
-    record::end_of_server("to 0", 1);
-    record::end_of_server("to 1", 0);
-    let asked = [first.clone(), second.clone()];
-    harness::observe(move |server| Some((*asked[server].0.lock(), false)));
-    static BOTH_HOLD_THEIRS: Barrier = Barrier::new(2);
+    let [(first, to_first), (second, to_second)] = start_locked_servers(&net);
+    record::set_server_count(2);
+    (0..2).for_each(record::server_started);
+    record::register_server_endpoint("to 0", 1);
+    record::register_server_endpoint("to 1", 0);
+    let servers = [first.clone(), second.clone()];
+    harness::set_state_probe(move |server| Some((*servers[server].0.lock(), false)));
+    static BOTH_LOCKED: Barrier = Barrier::new(2);
     for (number, own, other) in [(0, first, to_second), (1, second, to_first)] {
         labrpc::go(format!("server {number}: asks"), move || {
             let mut state = own.0.lock();
-            BOTH_HOLD_THEIRS.wait();
+            BOTH_LOCKED.wait();
             other.call("Sample.Touch", &(), &mut *state);
         });
     }
-    sleep(FOREVER);
+    sleep(LONG_WAIT);
 }
 
-/// A server sends with its lock held, and the receiver needs the lock before it receives.
+/// A server sends on a channel while holding its lock, which the receiver needs before it receives.
 fn sends_with_the_lock_held() {
     let net = Network::new();
-    let [(server, end), _] = locked_servers(&net);
+    let [(server, end), _] = start_locked_servers(&net);
     let (apply_ch, applied) = bounded::<u64>(0);
-    let (holds, held) = bounded::<()>(0);
+    let (locked_sender, locked) = bounded::<()>(0);
     labrpc::go("server 0: applier", move || {
         let state = server.0.lock();
-        drop(holds);
+        drop(locked_sender);
         let _ = apply_ch.send(*state);
     });
-    let _ = held.recv();
-    // Its answer comes only after the send, which waits for it.
+    let _ = locked.recv();
+    // The handler needs the lock, so this call waits for the send, which waits for the `recv`
+    // below.
     end.call("Sample.Touch", &(), &mut 0u64);
     let _ = applied.recv();
 }
 
-/// A client asks server 0, which asks server 1. The second of its requests is cut off, the third has no reply.
+/// A client calls server 0, which forwards to server 1. After many successful RPCs, attempt 1 is
+/// sent while disconnected, attempt 2 succeeds, and attempt 3 never gets a reply.
 fn exchanges_messages() {
-    record::servers(2);
+    record::set_server_count(2);
     let net = Network::new();
-    let (client, other) = (end(&net, "client to 0", 0), end(&net, "0 to 1", 1));
-    record::end_of_client("client to 0", "client 7");
-    record::end_of_server("0 to 1", 0);
-    for (number, asks) in [Some(other), None].into_iter().enumerate() {
-        serve(
+    let client = connect_endpoint(&net, "client to 0", 0);
+    let other = connect_endpoint(&net, "0 to 1", 1);
+    record::register_client_endpoint("client to 0", "client 7");
+    record::register_server_endpoint("0 to 1", 0);
+    for (number, next_server) in [Some(other), None].into_iter().enumerate() {
+        add_server(
             &net,
             number,
-            Service::new("Sample").method("Get", &Arc::new(Asker(asks)), Asker::get),
+            Service::new("Sample").method(
+                "Get",
+                &Arc::new(ForwardingServer(next_server)),
+                ForwardingServer::get,
+            ),
         );
-        record::up(number);
+        record::server_started(number);
     }
-    let ask = move |attempt: u64, reply: &mut GetReply| {
+    let call_get = move |attempt: u64, reply: &mut GetReply| {
         client.call(
             "Sample.Get",
             &GetArgs {
@@ -307,19 +324,19 @@ fn exchanges_messages() {
         )
     };
     for _ in 0..700 {
-        ask(0, &mut GetReply::default());
+        call_get(0, &mut GetReply::default());
     }
     sleep(Duration::from_millis(20));
-    let get = harness::operation("client 7", "get(\"k\")");
+    let get = harness::begin_operation("client 7", "get(\"k\")");
     net.enable("client to 0", false);
-    ask(1, &mut GetReply::default());
+    call_get(1, &mut GetReply::default());
     net.enable("client to 0", true);
     let mut reply = GetReply::default();
-    assert!(ask(2, &mut reply));
+    assert!(call_get(2, &mut reply));
     get.returned(&reply.value.unwrap_or_default());
-    record::about_client("client 7");
+    record::focus_on_client("client 7");
     labrpc::go("another client", move || {
-        ask(3, &mut GetReply::default());
+        call_get(3, &mut GetReply::default());
     });
     sleep(Duration::from_millis(50));
     panic!("get wrong value");
@@ -342,10 +359,10 @@ struct PutArgs {
     seq: u64,
 }
 
-/// Votes for everybody.
-struct Voter;
+/// A server that grants every vote request.
+struct AlwaysGrantingVoter;
 
-impl Voter {
+impl AlwaysGrantingVoter {
     fn request_vote(&self, args: &TermArgs, reply: &mut VoteReply) {
         *reply = VoteReply {
             term: args.term,
@@ -360,24 +377,25 @@ impl Voter {
     }
 }
 
-/// Server 2 votes for servers 0 and 1 in term 5. Both lead after that, which only their messages tell. A client puts something.
+/// Server 2 handles a client's puts, and then votes for both servers 0 and 1 in term 5. Both act as
+/// leaders afterward, which is visible only in their RPCs.
 fn elects_two_leaders() {
-    const PAUSE: Duration = Duration::from_millis(30);
-    record::servers(3);
-    (0..3).for_each(record::up);
+    const PHASE_GAP: Duration = Duration::from_millis(30);
+    record::set_server_count(3);
+    (0..3).for_each(record::server_started);
     let net = Network::new();
-    let voter = Arc::new(Voter);
+    let voter = Arc::new(AlwaysGrantingVoter);
     let service = Service::new("Sample")
-        .method("RequestVote", &voter, Voter::request_vote)
-        .method("AppendEntries", &voter, Voter::append_entries)
-        .method("Put", &voter, Voter::put);
-    serve(&net, 2, service);
-    record::leads(2, 1);
-    sleep(PAUSE);
-    record::end_of_client("of the client", "client 4");
-    let client = end(&net, "of the client", 2);
+        .method("RequestVote", &voter, AlwaysGrantingVoter::request_vote)
+        .method("AppendEntries", &voter, AlwaysGrantingVoter::append_entries)
+        .method("Put", &voter, AlwaysGrantingVoter::put);
+    add_server(&net, 2, service);
+    record::leader_observed(2, 1);
+    sleep(PHASE_GAP);
+    record::register_client_endpoint("of the client", "client 4");
+    let client = connect_endpoint(&net, "of the client", 2);
     for seq in 1..=3 {
-        let _put = harness::operation("client 4", format!("put(\"{seq}\")"));
+        let _put = harness::begin_operation("client 4", format!("put(\"{seq}\")"));
         client.call(
             "Sample.Put",
             &PutArgs {
@@ -388,9 +406,9 @@ fn elects_two_leaders() {
         );
     }
     for (candidate, name) in [(0, "of 0"), (1, "of 1")] {
-        record::end_of_server(name, candidate);
-        let end = end(&net, name, 2);
-        sleep(PAUSE);
+        record::register_server_endpoint(name, candidate);
+        let end = connect_endpoint(&net, name, 2);
+        sleep(PHASE_GAP);
         end.call(
             "Sample.RequestVote",
             &TermArgs { term: 5 },
@@ -398,28 +416,29 @@ fn elects_two_leaders() {
         );
         end.call("Sample.AppendEntries", &TermArgs { term: 5 }, &mut 0u64);
     }
-    sleep(PAUSE);
-    harness::check_raft_rules(report::breaks_rule);
-    record::about_server(1);
+    sleep(PHASE_GAP);
+    harness::check_raft_rules(report::has_safety_violation);
+    record::focus_on_server(1);
     panic!("election safety: servers 0 and 1 lead in term 5");
 }
 
-/// JSON writes each of its bytes as six.
+/// Panics with a huge message, each byte of which takes six bytes in JSON.
 fn panics_at_length() {
     panic!("{}", "\u{1f}".repeat(100_000));
 }
 
-/// Panics when the program's file, which has the lines of the backtrace, cannot be read to its end: it is a pipe without a
-/// writer. The kernel gives a program this name when its file is gone.
+/// Panics after arranging for symbolization to block forever. Once the binary is deleted, the
+/// kernel reports its path with " (deleted)" appended, and this puts a FIFO without a writer at
+/// that path.
 fn panics_without_its_file() {
     let program = std::env::current_exe().expect("the program has a file");
     std::fs::remove_file(&program).expect("the file can be removed");
     let pipe = format!("{} (deleted)", program.display());
-    let made = Command::new("mkfifo")
+    let status = Command::new("mkfifo")
         .arg(pipe)
         .stdin(Stdio::null())
         .status();
-    assert!(made.is_ok_and(|made| made.success()), "mkfifo works");
+    assert!(status.is_ok_and(|status| status.success()), "mkfifo failed");
     panic!("commit index went back");
 }
 
@@ -428,21 +447,21 @@ fn panics_on_a_thread() {
     thread
         .spawn(|| panic!("index out of bounds"))
         .expect("a thread starts");
-    sleep(FOREVER);
+    sleep(LONG_WAIT);
 }
 
 fn panics_on_a_thread_without_a_name() {
     labrpc::go("server 2: applier", || {
         drop(std::thread::spawn(|| panic!("index out of bounds")))
     });
-    sleep(FOREVER);
+    sleep(LONG_WAIT);
 }
 
 fn panics_in_a_go_statement() {
-    record::servers(3);
-    (0..3).for_each(record::up);
+    record::set_server_count(3);
+    (0..3).for_each(record::server_started);
     labrpc::go("server 2: applier", || panic!("apply out of order"));
-    sleep(FOREVER);
+    sleep(LONG_WAIT);
 }
 
 fn dies_by_exit() {
@@ -455,26 +474,26 @@ fn dies_by_abort() {
 }
 
 fn hangs() {
-    drop(harness::operation("client 1", "put(\"x\")"));
-    let _operation = harness::operation("client 1", "get(\"x\")");
-    labrpc::go("server 1: stuck", || sleep(FOREVER));
-    sleep(FOREVER);
+    drop(harness::begin_operation("client 1", "put(\"x\")"));
+    let _operation = harness::begin_operation("client 1", "get(\"x\")");
+    labrpc::go("server 1: stuck", || sleep(LONG_WAIT));
+    sleep(LONG_WAIT);
 }
 
 fn deadlocks() {
-    static LOCKS: [Mutex<()>; 2] = [const { Mutex::new(()) }; 2];
-    static BOTH_HOLD_ONE: Barrier = Barrier::new(2);
+    static TWO_LOCKS: [Mutex<()>; 2] = [const { Mutex::new(()) }; 2];
+    static BOTH_LOCKED: Barrier = Barrier::new(2);
     for i in 0..2 {
         labrpc::go(format!("server {i}: locker"), move || {
-            let _first = LOCKS[i].lock();
-            BOTH_HOLD_ONE.wait();
-            let _second = LOCKS[1 - i].lock();
+            let _first = TWO_LOCKS[i].lock();
+            BOTH_LOCKED.wait();
+            let _second = TWO_LOCKS[1 - i].lock();
         });
     }
-    sleep(FOREVER);
+    sleep(LONG_WAIT);
 }
 
-/// No locks, so this is nothing that parking_lot could find.
+/// Deadlocks on a channel, which parking_lot's deadlock detector cannot see.
 fn waits_without_end() {
     let (_tx, rx) = bounded::<()>(0);
     labrpc::go("server 1: waits for a message", {
@@ -486,39 +505,49 @@ fn waits_without_end() {
     let _ = rx.recv();
 }
 
-/// Without a call in the loop: where a thread stands in another function, or leaves it, is a matter of real time.
-#[expect(clippy::empty_loop, reason = "a thread that does nothing else")]
+/// Spins forever. The loop makes no calls, because the reported backtrace would then depend on the
+/// real time at which the thread is interrupted.
+#[expect(
+    clippy::empty_loop,
+    reason = "the sample must spin without making calls"
+)]
 fn spins() {
     labrpc::go("server 1: never runs", || ());
     loop {}
 }
 
-/// Two threads read a number, and then write one more.
+/// Two threads increment a counter non-atomically, which loses an update with some seeds.
 fn fails_now_and_then() {
-    static NUMBER: Mutex<u32> = Mutex::new(0);
-    let begun = Instant::now();
+    static SHARED_COUNTER: Mutex<u32> = Mutex::new(0);
+    let started = Instant::now();
     let add = |i: u32| {
         harness::spawn_client(format!("client {i}"), move || {
             sleep(Duration::from_millis(rand::random_range(0..10)));
-            let old = *NUMBER.lock();
+            let old = *SHARED_COUNTER.lock();
             log::debug!("client {i} has read {old}");
             sleep(Duration::from_millis(1));
-            *NUMBER.lock() = old + 1;
+            *SHARED_COUNTER.lock() = old + 1;
         })
     };
     let tasks: Vec<_> = (0..2).map(add).collect();
-    tasks.into_iter().for_each(harness::Task::wait);
-    assert!(*NUMBER.lock() == 2, "lost update at {:?}", begun.elapsed());
+    for task in tasks {
+        task.wait();
+    }
+    assert!(
+        *SHARED_COUNTER.lock() == 2,
+        "lost update at {:?}",
+        started.elapsed()
+    );
 }
 
-/// Shares a lock with the thread that asks servers for their state, which may lose the processor while it holds the lock.
+/// Shares a lock with the state poller, which may be preempted while it holds the lock.
 fn shares_a_lock() {
-    static LOCK: Mutex<()> = Mutex::new(());
-    // Simulated threads change at allocations, of which ten take a microsecond.
+    static SHARED_LOCK: Mutex<()> = Mutex::new(());
+    // Allocations are preemption points, and ten of them take a microsecond of virtual time.
     let work = |n| (0..n).for_each(|i| drop(std::hint::black_box(Box::new(i))));
-    record::servers(1);
-    harness::observe(move |_| {
-        let _held = LOCK.lock();
+    record::set_server_count(1);
+    harness::set_state_probe(move |_| {
+        let _held = SHARED_LOCK.lock();
         work(20_000);
         None
     });
@@ -526,43 +555,43 @@ fn shares_a_lock() {
         harness::spawn_client(format!("client {i}"), move || {
             for _ in 0..2000 {
                 work(1000);
-                drop(LOCK.lock());
+                drop(SHARED_LOCK.lock());
             }
         })
     });
-    clients
-        .collect::<Vec<_>>()
-        .into_iter()
-        .for_each(harness::Task::wait);
+    for client in clients.collect::<Vec<_>>() {
+        client.wait();
+    }
 }
 
-/// Formatting it takes a lock.
-struct Locked(&'static Mutex<u32>);
+/// A value whose `Display` implementation takes a lock.
+struct DisplayUnderLock(&'static Mutex<u32>);
 
-impl fmt::Display for Locked {
+impl fmt::Display for DisplayUnderLock {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}", self.0.lock())
     }
 }
 
+/// Logs a value whose lock another thread often holds.
 fn logs_what_is_locked() {
-    static NUMBER: Mutex<u32> = Mutex::new(0);
-    let counts = harness::spawn_client("client 1", || {
+    static SHARED_COUNTER: Mutex<u32> = Mutex::new(0);
+    let client = harness::spawn_client("client 1", || {
         for _ in 0..20 {
-            let mut number = NUMBER.lock();
+            let mut number = SHARED_COUNTER.lock();
             sleep(Duration::from_millis(1));
             *number += 1;
         }
     });
-    let number = Locked(&NUMBER);
+    let number = DisplayUnderLock(&SHARED_COUNTER);
     for _ in 0..20 {
         log::debug!("server 1: {number}");
         sleep(Duration::from_micros(100));
     }
-    counts.wait();
+    client.wait();
 }
 
-/// The last thread that could run ends.
+/// Deadlocks at the moment when the last runnable thread exits.
 fn leaves_nobody() {
     let (tx, rx) = bounded::<()>(1);
     std::thread::spawn(|| log::debug!("server 1: ends"));
@@ -570,22 +599,24 @@ fn leaves_nobody() {
     drop(tx);
 }
 
-/// All of them run at the same time.
+/// Keeps a thousand threads alive at once, and prints the number of kernel threads.
 fn starts_a_thousand_threads() {
-    let all_run = Barrier::new(1001);
+    let all_started = Barrier::new(1001);
     std::thread::scope(|scope| {
-        (0..1000).for_each(|_| _ = scope.spawn(|| all_run.wait()));
+        for _ in 0..1000 {
+            scope.spawn(|| all_started.wait());
+        }
         sleep(Duration::from_millis(1));
         if let Ok(kernel_threads) = std::fs::read_dir("/proc/self/task") {
             println!("  kernel threads: {}", kernel_threads.count());
         }
-        all_run.wait();
+        all_started.wait();
     });
 }
 
 fn starts_threads_without_end() {
     loop {
-        drop(std::thread::spawn(|| sleep(FOREVER)));
+        drop(std::thread::spawn(|| sleep(LONG_WAIT)));
     }
 }
 
@@ -597,21 +628,21 @@ fn recurse(n: u64) -> u64 {
     }
 }
 
-/// A handler that calls itself without end.
+/// Calls an RPC handler that recurses until its stack overflows.
 fn overflows_in_a_handler() {
-    struct Recursive;
-    impl Recursive {
+    struct RecursingServer;
+    impl RecursingServer {
         fn touch(&self, _: &(), reply: &mut u64) {
             *reply = recurse(u64::MAX);
         }
     }
     let net = Network::new();
-    serve(
+    add_server(
         &net,
         1,
-        Service::new("Sample").method("Touch", &Arc::new(Recursive), Recursive::touch),
+        Service::new("Sample").method("Touch", &Arc::new(RecursingServer), RecursingServer::touch),
     );
-    end(&net, "to 1", 1).call("Sample.Touch", &(), &mut 0u64);
+    connect_endpoint(&net, "to 1", 1).call("Sample.Touch", &(), &mut 0u64);
 }
 
 fn overflows_its_stack() {
@@ -623,29 +654,29 @@ fn overflows_its_stack() {
 }
 
 fn needs_a_large_stack() {
-    fn fill(n: usize) -> usize {
+    fn use_stack_megabytes(n: usize) -> usize {
         let bytes = [1u8; 1 << 20];
-        // By reference: without optimisation, a value would lie on the stack twice.
+        // Pass a reference, because an unoptimized build would copy the array on the stack.
         std::hint::black_box(&bytes);
         if n == 0 {
             0
         } else {
-            fill(n - 1) + usize::from(bytes[n])
+            use_stack_megabytes(n - 1) + usize::from(bytes[n])
         }
     }
     let thread = std::thread::Builder::new().stack_size(100 << 20);
     let thread = thread
-        .spawn(|| assert_eq!(fill(64), 64))
+        .spawn(|| assert_eq!(use_stack_megabytes(64), 64))
         .expect("a thread starts");
     thread.join().expect("it does not panic");
 }
 
-/// Ten million bytes take five milliseconds, and a thousand nothing.
+/// Checks that allocating 10 MB takes 5 ms of virtual time, and allocating 1 kB almost none.
 fn fills_memory() {
     let times = [10_000_000, 1000].map(|size| {
-        let begun = Instant::now();
+        let started = Instant::now();
         std::hint::black_box(Vec::<u8>::with_capacity(size));
-        begun.elapsed()
+        started.elapsed()
     });
     let ms = Duration::from_millis;
     assert!(
@@ -654,61 +685,63 @@ fn fills_memory() {
     );
 }
 
-/// Each of the threads begins with the initial value, and drops what it has put there when it ends.
+/// Checks that each thread starts with fresh thread-local values, and drops them when it exits.
 fn ends_threads_with_values() {
-    struct Last(crossbeam_channel::Sender<u32>, u32);
-    impl Drop for Last {
+    struct SendOnDrop(crossbeam_channel::Sender<u32>, u32);
+    impl Drop for SendOnDrop {
         fn drop(&mut self) {
             sleep(Duration::from_millis(1));
             let _ = self.0.send(self.1);
         }
     }
     thread_local! {
-        static NUMBER: std::cell::Cell<u32> = const { std::cell::Cell::new(7) };
-        static LARGE: std::cell::Cell<[u8; 200_000]> = const { std::cell::Cell::new([0; 200_000]) };
-        static LAST: std::cell::RefCell<Option<Last>> = const { std::cell::RefCell::new(None) };
+        static SMALL_VALUE: Cell<u32> = const { Cell::new(7) };
+        static LARGE_VALUE: Cell<[u8; 200_000]> = const { Cell::new([0; 200_000]) };
+        static DROPPED_VALUE: RefCell<Option<SendOnDrop>> = const { RefCell::new(None) };
     }
     let (ended, numbers) = crossbeam_channel::unbounded();
     for i in 0..5 {
         let ended = ended.clone();
         let thread = std::thread::spawn(move || {
-            assert_eq!(NUMBER.replace(i), 7);
-            assert_eq!(LARGE.replace([1; 200_000]), [0; 200_000]);
-            assert!(LAST.replace(Some(Last(ended, i))).is_none());
+            assert_eq!(SMALL_VALUE.replace(i), 7);
+            assert_eq!(LARGE_VALUE.replace([1; 200_000]), [0; 200_000]);
+            assert!(DROPPED_VALUE.replace(Some(SendOnDrop(ended, i))).is_none());
         });
         thread.join().expect("it does not panic");
         assert_eq!(numbers.try_recv(), Ok(i));
     }
 }
 
+/// Logs its process ID, which makes the trace nondeterministic.
 fn differs_from_run_to_run() {
     log::debug!("process {}", std::process::id());
 }
 
-/// Fails if there is no file `failed` in the folder for temporary files, and makes it.
+/// Fails on its first run only, which it detects by creating a file in the temporary folder.
 fn fails_once() {
-    let made = File::create_new(std::env::temp_dir().join("failed"));
-    assert!(made.is_err(), "the first failure");
+    let created = File::create_new(std::env::temp_dir().join("failed"));
+    assert!(created.is_err(), "the first failure");
 }
 
 fn leaves_a_go_statement() {
-    record::servers(4);
-    labrpc::go("server 3: lingers", || sleep(FOREVER));
+    record::set_server_count(4);
+    labrpc::go("server 3: lingers", || sleep(LONG_WAIT));
 }
 
 fn leaves_a_thread_extra() {
     let thread = std::thread::Builder::new().name("my own thread".to_string());
-    thread.spawn(|| sleep(FOREVER)).expect("a thread starts");
+    thread.spawn(|| sleep(LONG_WAIT)).expect("a thread starts");
 }
 
-/// What the threads of servers do that are never killed: they wait in every way, or poll.
+/// Leaks the typical threads of servers that ignore `kill`: they poll, or wait on a channel or
+/// lock.
 fn leaves_threads_of_some_kinds() {
-    record::servers(3);
-    let (never, messages) = crossbeam_channel::unbounded::<()>();
-    // The channel stays open.
-    std::mem::forget(never);
-    static HELD: Mutex<()> = Mutex::new(());
-    std::mem::forget(HELD.lock());
+    record::set_server_count(3);
+    let (sender, messages) = crossbeam_channel::unbounded::<()>();
+    // Keep the channel open forever.
+    std::mem::forget(sender);
+    static NEVER_RELEASED_LOCK: Mutex<()> = Mutex::new(());
+    std::mem::forget(NEVER_RELEASED_LOCK.lock());
     for server in 0..3 {
         labrpc::go(format!("server {server}: ticker"), || {
             loop {
@@ -717,59 +750,59 @@ fn leaves_threads_of_some_kinds() {
         });
     }
     labrpc::go("server 1: applier", move || _ = messages.recv());
-    std::thread::spawn(|| drop(HELD.lock()));
-    // So that all of them are where they wait. Nothing depends on it but the words of the warning.
+    std::thread::spawn(|| drop(NEVER_RELEASED_LOCK.lock()));
+    // Let the threads reach their waits. Only the wording of the warning depends on this.
     sleep(Duration::from_millis(100));
 }
 
-/// Simulated, this thread lets no other run.
+/// Leaks a spinning thread, which in a simulation starves all other threads.
 fn leaves_a_thread_that_spins() {
-    static SPINS: AtomicBool = AtomicBool::new(false);
+    static SHOULD_SPIN: AtomicBool = AtomicBool::new(false);
     labrpc::go("server 2: waits in a loop", || {
-        while !SPINS.load(Ordering::SeqCst) {
+        while !SHOULD_SPIN.load(Ordering::SeqCst) {
             sleep(Duration::from_millis(1));
         }
-        while SPINS.load(Ordering::SeqCst) {
+        while SHOULD_SPIN.load(Ordering::SeqCst) {
             std::hint::spin_loop();
         }
     });
-    harness::mark_passed(PASSED);
-    SPINS.store(true, Ordering::SeqCst);
+    harness::mark_passed(PASSED_LINE);
+    SHOULD_SPIN.store(true, Ordering::SeqCst);
 }
 
-/// The thread panics when the test is cleaned up, as one does that sends to a service that is gone.
+/// Leaks a thread that panics during cleanup, like an applier that sends to a dropped service.
 fn leaves_a_thread_that_panics() {
     let (tx, rx) = bounded::<()>(0);
-    let (panics, wait) = bounded::<()>(0);
+    let (alive_sender, alive) = bounded::<()>(0);
     labrpc::go("server 2: applier", move || {
-        let _panics = panics;
+        let _alive_sender = alive_sender;
         tx.send(()).expect("the service is there");
     });
-    harness::mark_passed(PASSED);
+    harness::mark_passed(PASSED_LINE);
     drop(rx);
-    // The thread keeps the channel: a panic does not unwind it.
-    let _ = wait.recv_timeout(Duration::from_millis(100));
+    // This times out, because the harness blocks the panicking thread instead of unwinding it.
+    let _ = alive.recv_timeout(Duration::from_millis(100));
 }
 
-/// Linux gives such a thread the name of the thread that starts it.
+/// Leaks an unnamed thread, to which Linux gives the name of the thread that started it.
 fn leaves_a_thread_without_a_name() {
     labrpc::go("server 3: starts another", || {
-        drop(std::thread::spawn(|| sleep(FOREVER)))
+        drop(std::thread::spawn(|| sleep(LONG_WAIT)))
     });
 }
 
-/// Keeps the harness from printing, too.
+/// Prints forever while holding the lock of standard output.
 fn prints_without_end() {
     let mut stdout = std::io::stdout().lock();
     while writeln!(stdout, "tick").is_ok() {}
 }
 
-/// The report comes at the end of this line.
+/// Prints a very long line and does not terminate it.
 fn prints_one_long_line() {
     print!("{}", "x".repeat(100_000));
 }
 
-/// Writes the harness's own words to where it reports, but not its token.
+/// Writes garbage and forged messages to the harness's socket, and then fails.
 fn writes_to_the_harnesss_channel() {
     let channel = std::io::stdin()
         .as_fd()
@@ -779,24 +812,24 @@ fn writes_to_the_harnesss_channel() {
         "passed",
         "{",
         "\"Passed\"",
-        &forged(""),
-        &forged(&"0".repeat(32)),
+        &forged_pass_message(""),
+        &forged_pass_message(&"0".repeat(32)),
         &"x".repeat(200_000),
         "\0",
     ];
     let mut channel = File::from(channel);
-    lines
-        .iter()
-        .for_each(|line| writeln!(channel, "{line}").expect("it is writable"));
-    panic!("it is not");
+    for line in lines {
+        writeln!(channel, "{line}").expect("the socket is writable");
+    }
+    panic!("the forged messages were sent");
 }
 
-/// The harness's message that the test has passed, with a token that is wrong.
-fn forged(token: &str) -> String {
+/// Returns the harness's message for a pass, with the given token.
+fn forged_pass_message(token: &str) -> String {
     format!("{{\"Passed\":{{\"token\":\"{token}\",\"line\":null,\"is_last\":true}}}}")
 }
 
-/// Opens everything that safe code can open, prints what it finds, and fails.
+/// Prints the files in `/proc/self` that might contain the token, and then fails.
 fn looks_for_the_token() {
     for file in ["mem", "environ", "cmdline", "fd/0"] {
         match std::fs::read(format!("/proc/self/{file}")) {
@@ -811,61 +844,63 @@ fn looks_for_the_token() {
     panic!("looked");
 }
 
-/// Does one of everything that a picture shows.
+/// Records one event of every kind that the failure report shows, and then fails linearizability.
 fn breaks_a_history() {
-    record::servers(3);
-    let (asked, answered) = crossbeam_channel::unbounded();
-    harness::observe(move |server| {
-        // Nobody may wait for it any more.
-        let _ = asked.send(server);
+    record::set_server_count(3);
+    let (poll_sender, polls) = crossbeam_channel::unbounded();
+    harness::set_state_probe(move |server| {
+        // The receiver may already have been dropped.
+        let _ = poll_sender.send(server);
         Some((7, server == 1))
     });
-    let link = |connected: bool, links: &[(usize, usize)]| {
-        // Changes within a millisecond are one change.
+    let set_links = |connected: bool, links: &[(usize, usize)]| {
+        // The recording merges changes that happen within a millisecond.
         sleep(Duration::from_millis(2));
-        links
-            .iter()
-            .for_each(|(i, j)| record::link(*i, *j, connected));
+        for (i, j) in links {
+            record::link_changed(*i, *j, connected);
+        }
     };
-    (0..3).for_each(record::up);
-    link(true, &[(0, 1), (0, 2), (1, 2)]);
-    record::unreliable(true);
-    record::long_reordering(true);
-    let done = |who: &str, what: OpKind, result: &str| {
-        let operation = harness::operation(who, what);
+    (0..3).for_each(record::server_started);
+    set_links(true, &[(0, 1), (0, 2), (1, 2)]);
+    record::set_unreliable(true);
+    record::set_long_reordering(true);
+    let complete_operation = |client: &str, kind: OpKind, result: &str| {
+        let operation = harness::begin_operation(client, kind);
         let id = operation.id();
         sleep(Duration::from_millis(2));
         operation.returned(result);
         id
     };
     let order = vec![
-        done("client 1", OpKind::Put("k".into(), "a".into()), ""),
-        done("client 2", OpKind::Append("k".into(), "b".into()), ""),
+        complete_operation("client 1", OpKind::Put("k".into(), "a".into()), ""),
+        complete_operation("client 2", OpKind::Append("k".into(), "b".into()), ""),
     ];
-    done(
+    complete_operation(
         "client 1",
         OpKind::Put("other".into(), "x </script> y".into()),
         "",
     );
-    record::started(1, 1, 7, 1);
-    record::applied(1, 1, 1);
+    record::command_started(1, 1, 7, 1);
+    record::command_applied(1, 1, 1);
     let (logged, wait) = bounded::<()>(0);
     labrpc::go("server 1: applier", move || {
         log::debug!("server 1, term 7: applies");
         drop(logged);
     });
-    // Nothing is sent: this waits for the thread's end.
+    // Nothing is ever sent, so this waits until the sender is dropped.
     let _ = wait.recv();
-    // After four answers each server has been asked, and its answer is noted: the next round has begun.
+    // The fourth poll starts the second round, so all three servers' states have been recorded.
     for _ in 0..4 {
-        // With a limit: a simulation takes a test for deadlocked that only a watcher can wake.
-        answered.recv_timeout(FOREVER).expect("the harness asks");
+        // Without a timeout, the simulator would see a deadlock, because the poller is a daemon.
+        polls
+            .recv_timeout(LONG_WAIT)
+            .expect("the state poller is running");
     }
-    link(false, &[(0, 1), (1, 2)]);
-    record::down(1);
-    let broken = done("client 2", OpKind::Get("k".into()), "held by nobody");
+    set_links(false, &[(0, 1), (1, 2)]);
+    record::server_crashed(1);
+    let broken = complete_operation("client 2", OpKind::Get("k".into()), "held by nobody");
     let part = order.iter().copied().chain([broken]).collect();
-    record::found(vec![Finding {
+    record::set_counterexamples(vec![Counterexample {
         order,
         refused: vec![broken],
         part,
@@ -874,7 +909,7 @@ fn breaks_a_history() {
     panic!("history of 4 operations is not linearizable");
 }
 
-/// More than can be kept, and each line longer than is kept.
+/// Logs more lines, and longer ones, than the recording can hold.
 fn logs_without_end() {
     let text = "x".repeat(1000);
     for i in 0..100_000 {
@@ -883,7 +918,7 @@ fn logs_without_end() {
     panic!("enough");
 }
 
-#[expect(clippy::zombie_processes, reason = "that is the point")]
+#[expect(clippy::zombie_processes, reason = "the sample must leak the process")]
 fn leaves_a_process() {
     let left = Command::new("sleep")
         .arg("600")
@@ -892,78 +927,86 @@ fn leaves_a_process() {
     println!("left: {}.", left.id());
 }
 
-/// The process that is left holds standard input and output.
+/// Exits early, leaving behind a process that keeps standard input and output open.
 fn leaves_a_process_and_exits() {
     leaves_a_process();
-    harness::mark_passed(PASSED);
+    harness::mark_passed(PASSED_LINE);
     std::process::exit(0);
 }
 
-/// Asks threads where they are; some of them have not begun. For simulations only.
+/// Requests the backtraces of threads that have not all started yet. It needs the simulator.
 fn asks_threads_that_have_not_begun() {
-    let begun = AtomicUsize::new(0);
-    // Threads that were asked early run as any other.
+    let started = AtomicUsize::new(0);
+    // The scope ends only if those threads still run normally afterward.
     std::thread::scope(|scope| {
-        (0..30).for_each(|_| _ = scope.spawn(|| begun.fetch_add(1, Ordering::Relaxed)));
-        let threads = sim::threads().expect("the test is simulated");
-        sim::whereabouts(&threads.into_iter().map(|(id, _)| id).collect::<Vec<_>>());
+        for _ in 0..30 {
+            scope.spawn(|| started.fetch_add(1, Ordering::Relaxed));
+        }
+        let threads = sim::live_threads().expect("the test is simulated");
+        sim::thread_backtraces(&threads.into_iter().map(|(id, _)| id).collect::<Vec<_>>());
         assert!(
-            begun.load(Ordering::Relaxed) < 30,
-            "all threads have run before they were asked"
+            started.load(Ordering::Relaxed) < 30,
+            "all threads started before their backtraces were requested"
         );
     });
 }
 
-/// Pauses one of two servers, whose threads wait in different ways. For simulations only.
+/// Pauses one of two servers, whose threads wait in different ways. It needs the simulator.
 fn pauses_a_server() {
-    const PAUSE: Duration = Duration::from_millis(100);
-    static OVER: AtomicBool = AtomicBool::new(false);
-    // How often a thread of each server has slept, and one that server 0 has started by itself, and how many messages another one of server 0
-    // has received.
-    static COUNTS: [AtomicUsize; 4] = [const { AtomicUsize::new(0) }; 4];
-    fn sleeps(count: usize) {
-        while !OVER.load(Ordering::SeqCst) {
+    const PAUSE_DURATION: Duration = Duration::from_millis(100);
+    static IS_FINISHED: AtomicBool = AtomicBool::new(false);
+    static POOL_THREAD_TICKS: [AtomicUsize; 2] = [const { AtomicUsize::new(0) }; 2];
+    static STD_THREAD_TICKS: AtomicUsize = AtomicUsize::new(0);
+    static MESSAGES_RECEIVED: AtomicUsize = AtomicUsize::new(0);
+
+    fn tick_until_finished(ticks: &AtomicUsize) {
+        while !IS_FINISHED.load(Ordering::SeqCst) {
             sleep(Duration::from_millis(1));
-            COUNTS[count].fetch_add(1, Ordering::SeqCst);
+            ticks.fetch_add(1, Ordering::SeqCst);
         }
     }
-    // labrpc's threads work for any server, whichever has started them.
-    for server in 0..2 {
+    let load = |counter: &AtomicUsize| counter.load(Ordering::SeqCst);
+
+    // Server 0 starts both pool threads, but each belongs to the server that its task names.
+    for (server, ticks) in POOL_THREAD_TICKS.iter().enumerate() {
         record::on_server(0, || {
-            labrpc::go(format!("server {server}: sleeper"), move || sleeps(server))
+            labrpc::go(format!("server {server}: sleeper"), || {
+                tick_until_finished(ticks)
+            });
         });
     }
-    let own = std::thread::Builder::new().name("my ticker".to_string());
-    record::on_server(0, || own.spawn(|| sleeps(3))).expect("a thread can be started");
+    let builder = std::thread::Builder::new().name("my ticker".to_string());
+    record::on_server(0, || {
+        builder.spawn(|| tick_until_finished(&STD_THREAD_TICKS))
+    })
+    .expect("a thread starts");
     let (tx, rx) = bounded::<()>(0);
     labrpc::go("server 0: receiver", move || {
-        rx.iter()
-            .for_each(|()| _ = COUNTS[2].fetch_add(1, Ordering::SeqCst));
+        while rx.recv().is_ok() {
+            MESSAGES_RECEIVED.fetch_add(1, Ordering::SeqCst);
+        }
     });
-    let counted = || [0, 1, 2, 3].map(|i: usize| COUNTS[i].load(Ordering::SeqCst));
-    sleep(PAUSE);
-    let (before, begun) = (counted(), Instant::now());
-    harness::pause_server(0, PAUSE);
-    sleep(PAUSE * 9 / 10);
-    let during = counted();
-    assert_eq!(
-        (before[0], before[3]),
-        (during[0], during[3]),
-        "server 0 runs"
+    sleep(PAUSE_DURATION);
+
+    let server_0_ticks = || [load(&POOL_THREAD_TICKS[0]), load(&STD_THREAD_TICKS)];
+    let server_0_before = server_0_ticks();
+    let server_1_before = load(&POOL_THREAD_TICKS[1]);
+    harness::pause_server(0, PAUSE_DURATION);
+    sleep(PAUSE_DURATION * 9 / 10);
+    assert_eq!(server_0_ticks(), server_0_before, "server 0 is not paused");
+    assert!(
+        load(&POOL_THREAD_TICKS[1]) > server_1_before + 50,
+        "server 1 is paused"
     );
-    assert!(during[1] > before[1] + 50, "server 1 does not run");
-    // The receiver waits for this message, and is paused.
+
+    // A message does not wake the receiver until the pause is over.
     tx.send(()).expect("there is a receiver");
     sleep(Duration::from_millis(1));
-    assert_eq!(counted()[2], 0);
-    sleep(PAUSE);
-    assert_eq!(counted()[2], 1);
-    for thread in [0, 3] {
-        assert!(
-            counted()[thread] > during[thread] + 50,
-            "server 0 still pauses, after {:?}",
-            begun.elapsed()
-        );
+    assert_eq!(load(&MESSAGES_RECEIVED), 0);
+    sleep(PAUSE_DURATION);
+    assert_eq!(load(&MESSAGES_RECEIVED), 1);
+    for (after, before) in server_0_ticks().into_iter().zip(server_0_before) {
+        assert!(after > before + 50, "server 0 is still paused");
     }
-    OVER.store(true, Ordering::SeqCst);
+    IS_FINISHED.store(true, Ordering::SeqCst);
 }

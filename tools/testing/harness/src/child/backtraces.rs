@@ -1,0 +1,144 @@
+//! Reduces a backtrace to the frames in the lab's own code, and formats them.
+
+use super::source_files;
+use backtrace::{Backtrace, BacktraceSymbol};
+use std::fmt;
+use std::path::Path;
+
+/// The text that is shown in place of a backtrace that has no frames in the lab's code.
+const NO_LAB_FRAMES_NOTE: &str =
+    "    (no line of the backtrace is in the lab's code, or the binary has no debug info)\n";
+
+/// A stack frame in the lab's code. Displays as `raft/src/raft.rs:412 request_vote`.
+#[derive(Clone, PartialEq, Eq)]
+pub(super) struct SourceLine {
+    /// The path relative to the workspace.
+    pub(super) file: String,
+    pub(super) line: u32,
+    /// The function's name. It is empty for a closure; see [`function_display_name`].
+    pub(super) function: String,
+}
+
+impl SourceLine {
+    /// Converts a frame, or returns `None` if it is in a library or in the test infrastructure.
+    pub(super) fn from_frame(workspace: &Path, frame: &sim::Frame) -> Option<SourceLine> {
+        let file = source_files::relative_to_workspace(workspace, &frame.file)?;
+        if source_files::is_infrastructure_file(file) {
+            return None;
+        }
+        Some(SourceLine {
+            file: file.display().to_string(),
+            line: frame.line,
+            function: function_display_name(&frame.function).to_string(),
+        })
+    }
+
+    /// Formats the location without the function, as in `raft/src/raft.rs:412`.
+    pub(super) fn file_and_line(&self) -> String {
+        format!("{}:{}", self.file, self.line)
+    }
+}
+
+impl fmt::Display for SourceLine {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}:{}", self.file, self.line)?;
+        if !self.function.is_empty() {
+            write!(f, " {}", self.function)?;
+        }
+        Ok(())
+    }
+}
+
+/// Returns a function's name without its type arguments, or an empty string for a closure.
+///
+/// Closure names are unreliable, because the compiler merges closures that have identical machine
+/// code and keeps only one of their names.
+fn function_display_name(name: &str) -> &str {
+    if name.contains("{closure") {
+        return "";
+    }
+    match name.split_once('<') {
+        Some((base_name, _)) if !base_name.is_empty() => base_name,
+        _ => name,
+    }
+}
+
+/// Returns the frames of `backtrace` that have a file and line number, innermost first.
+pub(super) fn symbolized_frames(backtrace: &Backtrace) -> Vec<sim::Frame> {
+    let symbols = backtrace.frames().iter().flat_map(|frame| frame.symbols());
+    symbols.filter_map(frame_from_symbol).collect()
+}
+
+fn frame_from_symbol(symbol: &BacktraceSymbol) -> Option<sim::Frame> {
+    Some(sim::Frame {
+        file: symbol.filename()?.to_path_buf(),
+        line: symbol.lineno()?,
+        function: symbol
+            .name()
+            .map_or(String::new(), |name| format!("{name:#}")),
+    })
+}
+
+/// Formats the frames that are in the lab's code, one per line.
+pub(super) fn format_lab_frames(frames: &[sim::Frame]) -> String {
+    let lines = lab_lines(frames);
+    if lines.is_empty() {
+        NO_LAB_FRAMES_NOTE.to_string()
+    } else {
+        format_lines(&lines)
+    }
+}
+
+/// Formats the backtrace of a panic. `has_location` says whether the panic's own source location is
+/// being shown, in which case an empty backtrace needs no explanation.
+pub(super) fn format_panic_backtrace(backtrace: &Backtrace, has_location: bool) -> String {
+    format_panic_frames(&symbolized_frames(backtrace), has_location)
+}
+
+fn format_panic_frames(frames: &[sim::Frame], has_location: bool) -> String {
+    let mut lines = lab_lines(frames);
+    if lines.is_empty() && !has_location {
+        return NO_LAB_FRAMES_NOTE.to_string();
+    }
+    // A shared test helper explains the problem in its message, and the bug is never in the helper.
+    lines.retain(|line| !source_files::is_test_support_file(&line.file));
+    format_lines(&lines)
+}
+
+fn lab_lines(frames: &[sim::Frame]) -> Vec<SourceLine> {
+    let Some(workspace) = source_files::workspace_dir() else {
+        return Vec::new();
+    };
+    frames
+        .iter()
+        .filter_map(|frame| SourceLine::from_frame(workspace, frame))
+        .collect()
+}
+
+fn format_lines(lines: &[SourceLine]) -> String {
+    lines.iter().map(|line| format!("    {line}\n")).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn panic_backtrace_omits_shared_test_helpers() {
+        let files = [
+            "raft/tests/config.rs",
+            "raft/src/raft.rs",
+            "raft/tests/test_test.rs",
+        ];
+        let frames = files.map(|file| sim::Frame {
+            file: source_files::workspace_dir().unwrap().join(file),
+            line: 7,
+            function: "f".to_string(),
+        });
+        assert_eq!(
+            format_panic_frames(&frames, false),
+            "    raft/src/raft.rs:7 f\n    raft/tests/test_test.rs:7 f\n"
+        );
+        assert_eq!(format_panic_frames(&frames[..1], false), "");
+    }
+}

@@ -1,0 +1,75 @@
+//! Identifies the current thread: its name, its server, and its role in the test.
+
+use super::thread_owners;
+use labrpc::TaskName;
+use std::cell::Cell;
+
+thread_local! {
+    static IS_CLIENT_THREAD: Cell<bool> = const { Cell::new(false) };
+    static IS_TEST_THREAD: Cell<bool> = const { Cell::new(false) };
+    static IS_STATE_POLLER: Cell<bool> = const { Cell::new(false) };
+}
+
+/// Returns the current thread's task name, if it is running a labrpc task or a server started it.
+pub(super) fn task_name() -> Option<TaskName> {
+    labrpc::current_task().or_else(|| sim::unsimulated(thread_owners::own_task_name))
+}
+
+/// Returns the current thread's task name if it has one, and otherwise its thread name.
+pub(super) fn display_name() -> Option<String> {
+    match task_name() {
+        Some(task) => Some(task.to_string()),
+        None => std::thread::current().name().map(str::to_string),
+    }
+}
+
+/// Returns the server that the current thread belongs to.
+pub(super) fn server() -> Option<usize> {
+    task_name().as_ref().and_then(TaskName::server)
+}
+
+/// Returns whether the current thread is running the code of server `wanted`, or of any server if
+/// `wanted` is `None`.
+///
+/// This includes a client thread that has called into the server, and any thread of unknown origin.
+pub(super) fn is_running_server_code(wanted: Option<usize>) -> bool {
+    let Some(task) = task_name() else {
+        return !is_test_thread();
+    };
+    let server = task
+        .server()
+        .or_else(|| record::current_server().filter(|_| is_client_thread()));
+    server.is_some() && (wanted.is_none() || wanted == server)
+}
+
+/// Calls `f` with the current thread marked as a client thread.
+pub(super) fn run_as_client<T>(f: impl FnOnce() -> T) -> T {
+    IS_CLIENT_THREAD.set(true);
+    let result = f();
+    IS_CLIENT_THREAD.set(false);
+    result
+}
+
+pub(super) fn is_client_thread() -> bool {
+    IS_CLIENT_THREAD.get()
+}
+
+/// Calls `test` with the current thread marked as the test's main thread.
+pub(super) fn run_as_test(test: fn()) {
+    IS_TEST_THREAD.set(true);
+    test();
+    IS_TEST_THREAD.set(false);
+}
+
+pub(super) fn is_test_thread() -> bool {
+    IS_TEST_THREAD.get()
+}
+
+/// Marks the current thread as the one that polls the servers' `get_state`.
+pub(super) fn mark_as_state_poller() {
+    IS_STATE_POLLER.set(true);
+}
+
+pub(super) fn is_state_poller() -> bool {
+    IS_STATE_POLLER.get()
+}

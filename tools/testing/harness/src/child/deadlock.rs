@@ -1,0 +1,74 @@
+//! Describes the deadlocks that parking_lot's deadlock detector finds.
+
+use super::backtraces;
+use labrpc::Running;
+use parking_lot::deadlock::check_deadlock;
+use std::thread::ThreadId;
+
+/// Threads that are waiting for each other's locks.
+pub(super) struct Deadlock {
+    /// The names and backtraces of the threads.
+    pub(super) description: String,
+    /// The server of the first listed thread that belongs to one.
+    pub(super) server: Option<usize>,
+}
+
+/// One thread in a deadlock.
+struct BlockedThread {
+    name: String,
+    server: Option<usize>,
+    description: String,
+}
+
+/// Checks whether any threads are deadlocked on `parking_lot` locks.
+pub(super) fn find_deadlock() -> Option<Deadlock> {
+    let cycles = check_deadlock();
+    if cycles.is_empty() {
+        return None;
+    }
+    let tasks = labrpc::running();
+    let mut blocked = Vec::new();
+    for cycle in &cycles {
+        for (index, thread) in cycle.iter().enumerate() {
+            let holder_clause = match cycle.len() {
+                1 => " that it holds itself".to_string(),
+                2 => {
+                    let other = thread_name(&tasks, cycle[1 - index].thread_id());
+                    format!(", which \"{other}\" holds,")
+                }
+                // parking_lot does not report the order of the threads in a longer cycle.
+                _ => String::new(),
+            };
+            let name = thread_name(&tasks, thread.thread_id());
+            let frames = backtraces::symbolized_frames(thread.backtrace());
+            let backtrace = backtraces::format_lab_frames(&frames);
+            blocked.push(BlockedThread {
+                server: find_task(&tasks, thread.thread_id()).and_then(|task| task.name.server()),
+                description: format!(
+                    "  thread \"{name}\" waits for a lock{holder_clause} at\n{backtrace}"
+                ),
+                name,
+            });
+        }
+    }
+    // parking_lot orders threads by address, which differs from run to run.
+    blocked.sort_by(|a, b| a.name.cmp(&b.name));
+    Some(Deadlock {
+        description: blocked
+            .iter()
+            .map(|thread| thread.description.as_str())
+            .collect(),
+        server: blocked.iter().find_map(|thread| thread.server),
+    })
+}
+
+fn find_task(tasks: &[Running], thread: ThreadId) -> Option<&Running> {
+    tasks.iter().find(|task| task.thread == Some(thread))
+}
+
+fn thread_name(tasks: &[Running], thread: ThreadId) -> String {
+    match find_task(tasks, thread) {
+        Some(task) => task.name.to_string(),
+        None => format!("{thread:?}"),
+    }
+}

@@ -1,0 +1,178 @@
+//! Ends a test: prints its result, writes the failure report, and informs the parent.
+
+use super::ipc::{self, send_to_parent};
+use super::output::{write_stderr, write_stdout};
+use super::{test_api, thread_peak};
+use crate::protocol::{ChildMessage, ReportPolicy};
+use record::Focus;
+use report::{Analysis, Artifacts, EventHistory, Recording, ReportInput};
+use std::sync::{Mutex, PoisonError};
+use std::time::Duration;
+
+/// Locked by the first thread that fails the test, and never unlocked.
+static FIRST_FAILURE_LOCK: Mutex<()> = Mutex::new(());
+
+/// Tells the parent that the test has passed, in case the process dies before [`report_pass`].
+pub(super) fn send_provisional_pass() {
+    if let Some(request) = ipc::request() {
+        send_to_parent(ChildMessage::Passed {
+            token: request.token.clone(),
+            line: *test_api::passed_line(),
+            is_final: false,
+        });
+    }
+}
+
+/// Prints the test's "Passed" line and `warning`, and sends the final result to the parent.
+pub(super) fn report_pass(warning: Option<&str>) {
+    let line = test_api::passed_line().take();
+    if let Some(line) = line {
+        match ipc::simulation_settings() {
+            Some(run) => write_stdout(&format!("{line}  (virtual time, seed {})\n", run.seed)),
+            None => write_stdout(&format!("{line}\n")),
+        }
+    }
+    print_thread_peak();
+    if let Some(warning) = warning {
+        test_api::warn(warning);
+    }
+
+    let Some(request) = ipc::request() else {
+        return;
+    };
+    if request.wants_report() && request.options.report_policy == ReportPolicy::Always {
+        let recording = Recording::capture(record::elapsed(), None);
+        let input = ReportInput {
+            test: &request.test,
+            run: request.simulation.as_ref(),
+            has_failed: false,
+            message: &line.map_or(String::new(), |line| line.to_string()),
+            story: &EventHistory::default(),
+        };
+        let artifacts = write_report(&Analysis::new(&recording), &input);
+        write_stdout(&format!("{artifacts}\n"));
+    }
+    // This comes last, because the parent may kill the process once it has the final result.
+    send_to_parent(ChildMessage::Passed {
+        token: request.token.clone(),
+        line,
+        is_final: true,
+    });
+}
+
+fn print_thread_peak() {
+    if ipc::counts_threads() {
+        write_stdout(&format!("{}\n", thread_peak::thread_stats()));
+    }
+}
+
+/// The exclusive right to fail the test. Only the first failure is reported.
+///
+/// In a simulation, all of its methods must be called inside [`sim::unsimulated`].
+pub(super) struct FailureClaim {
+    /// When the failure was detected.
+    time: Duration,
+    focus: Option<Focus>,
+    /// Whether the failure happened on one of a server's threads.
+    is_on_server_thread: bool,
+}
+
+impl FailureClaim {
+    /// Acquires the claim, or blocks forever if another thread already has it. `server` is the
+    /// server whose thread failed, if any.
+    pub(super) fn acquire(server: Option<usize>) -> FailureClaim {
+        std::mem::forget(
+            FIRST_FAILURE_LOCK
+                .lock()
+                .unwrap_or_else(PoisonError::into_inner),
+        );
+        FailureClaim {
+            time: record::elapsed(),
+            focus: record::failure_focus(server),
+            is_on_server_thread: server.is_some(),
+        }
+    }
+
+    /// Tells the parent why the test failed, in case the process is killed before the final result.
+    pub(super) fn send_provisional_failure(&self, message: &str) {
+        send_to_parent(ChildMessage::Failed {
+            message: message.to_string(),
+            mistake: None,
+            out_of_threads: false,
+            is_final: false,
+        });
+    }
+
+    /// Prints the failure with its diagnosis and event history, sends it to the parent, writes the
+    /// failure report, and exits the process.
+    pub(super) fn report_and_exit(self, message: &str) -> ! {
+        let mut message = message.trim_end().to_string();
+        if let Some(property) = record::test_info().violated {
+            message += &format!("\nThis breaks {property}.");
+        }
+        let recording = Recording::capture(self.time, self.focus);
+        let analysis = Analysis::new(&recording);
+        let history = report::event_history(&analysis, self.is_on_server_thread);
+        let message = report::with_diagnosis(&message, &history);
+        let details = format_failure_details(&analysis, &history, self.is_on_server_thread);
+        let full_message = format!("{message}{details}");
+
+        let seconds = self.time.as_secs_f64();
+        write_stderr(&format!(
+            "  ... FAILED after {seconds:.1} s -- {full_message}\n"
+        ));
+        print_thread_peak();
+        send_to_parent(ChildMessage::Actions(record::recorded_steps()));
+        send_to_parent(ChildMessage::Failed {
+            message: full_message,
+            mistake: history.mistake.clone(),
+            out_of_threads: labrpc::others_have_threads(),
+            is_final: true,
+        });
+
+        // The parent already has the result, so an error while writing the report cannot change it.
+        if let Some(request) = ipc::request()
+            && request.wants_report()
+        {
+            let input = ReportInput {
+                test: &request.test,
+                run: request.simulation.as_ref(),
+                has_failed: true,
+                message: &message,
+                story: &history,
+            };
+            let artifacts = write_report(&analysis, &input);
+            write_stderr(&format!("{artifacts}\n"));
+        }
+        if sim::stack_overflow_backtrace().is_some() {
+            // The thread that overflowed its stack holds a lock in std that `exit` would wait for.
+            std::process::abort();
+        }
+        std::process::exit(1);
+    }
+}
+
+/// Formats the event history and, for a simulation, the command that replays it in a debugger.
+fn format_failure_details(
+    analysis: &Analysis<'_>,
+    history: &EventHistory,
+    is_on_server_thread: bool,
+) -> String {
+    let debug_command = ipc::request()
+        .and_then(|request| request.simulation.as_ref()?.debug_command(&request.test));
+    match debug_command.as_deref() {
+        // The failure itself is in the student's code, so there is no need to stop any earlier.
+        Some(command) if is_on_server_thread => {
+            let events = report::format_event_history(analysis, history, None);
+            format!("{events}\nTo stop at the failure in a debugger, run:\n  {command}")
+        }
+        command => report::format_event_history(analysis, history, command),
+    }
+}
+
+/// Writes the HTML report and the log file, and sends their paths to the parent.
+fn write_report(analysis: &Analysis<'_>, input: &ReportInput<'_>) -> Artifacts {
+    let artifacts = report::write_artifacts(analysis, input);
+    send_to_parent(ChildMessage::Artifacts(artifacts.clone()));
+    artifacts
+}

@@ -1,0 +1,76 @@
+//! Detects a distributed deadlock, in which each server holds its lock across an RPC to the next
+//! one, whose handler needs the lock that this next server is holding.
+
+use super::held_locks::{HeldLock, LockId};
+use crate::child::thread_groups::ThreadGroup;
+use labrpc::TaskName;
+
+/// Returns the diagnosis for a cycle of servers that wait for each other, if there is one.
+pub(super) fn describe_rpc_cycle(
+    groups: &[ThreadGroup],
+    held_locks: &[HeldLock],
+) -> Option<String> {
+    let cycle = held_locks
+        .iter()
+        .find_map(|start| find_cycle_from(start, groups, held_locks))?;
+    let mut servers = Vec::new();
+    let mut waits = Vec::new();
+    for held in cycle {
+        let rpc = held.rpc.as_ref()?;
+        let target = rpc.target;
+        servers.push(held.server.to_string());
+        waits.push(format!(
+            "server {} waits for the {} handler of server {target}, which waits for a lock of \
+             server {target}",
+            held.server, rpc.method
+        ));
+    }
+    Some(format!(
+        "This looks like a lock held across an RPC, and a deadlock of servers {}. Release the lock \
+         before the call: {}.",
+        servers.join(" and "),
+        waits.join("; ")
+    ))
+}
+
+/// Follows the chain of blocked RPCs from `start`, and returns it if it leads back to that server.
+fn find_cycle_from<'a>(
+    start: &'a HeldLock,
+    groups: &[ThreadGroup],
+    held_locks: &'a [HeldLock],
+) -> Option<Vec<&'a HeldLock>> {
+    let mut chain = Vec::new();
+    let mut current = start;
+    // A longer chain would be going around a cycle that does not include `start`.
+    while chain.len() < held_locks.len() {
+        chain.push(current);
+        current = find_lock_blocking_rpc(current, groups, held_locks)?;
+        if current.server == start.server {
+            return Some(chain);
+        }
+    }
+    None
+}
+
+/// Returns the lock that the handler of `caller`'s RPC is waiting for, if that lock is itself held
+/// across an RPC.
+fn find_lock_blocking_rpc<'a>(
+    caller: &HeldLock,
+    groups: &[ThreadGroup],
+    held_locks: &'a [HeldLock],
+) -> Option<&'a HeldLock> {
+    let rpc = caller.rpc.as_ref()?;
+    let handler = TaskName::Handler {
+        server: rpc.target.to_string().into(),
+        svc_meth: rpc.method.as_str().into(),
+    };
+    let handler_name = handler.to_string();
+    let awaited_locks: Vec<LockId> = groups
+        .iter()
+        .filter(|group| group.name == handler_name)
+        .filter_map(LockId::awaited_by)
+        .collect();
+    held_locks.iter().find(|held| {
+        held.server == rpc.target && held.rpc.is_some() && awaited_locks.contains(&held.lock)
+    })
+}

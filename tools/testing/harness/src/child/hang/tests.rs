@@ -1,0 +1,235 @@
+//! Tests the diagnosis of hangs on hand-built thread groups.
+
+use super::format_thread_dump;
+use super::held_locks::{HeldLock, find_held_locks, format_wait_locations};
+use super::pending_rpc::{CompletedRpc, PendingRpc};
+use super::rpc_cycle::describe_rpc_cycle;
+use crate::child::backtraces::SourceLine;
+use crate::child::thread_groups::ThreadGroup;
+use crate::child::thread_status::ThreadStatus;
+use crate::child::wait_reason::WaitReason;
+use labrpc::TaskName;
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+const RAFT_FILE: &str = "raft/src/raft.rs";
+const SERVICE_FILE: &str = "kvraft/src/server.rs";
+
+/// Builds a group with this backtrace of files and line numbers, innermost first.
+fn thread_group(
+    name: &str,
+    wait_reason: WaitReason,
+    backtrace: &[(&str, u32)],
+    thread_count: usize,
+) -> ThreadGroup {
+    let mut lines = backtrace.iter().map(|(file, line)| SourceLine {
+        file: file.to_string(),
+        line: *line,
+        function: "f".into(),
+    });
+    let status = ThreadStatus {
+        wait_reason,
+        current_line: lines.next().unwrap(),
+        callers: lines.collect(),
+    };
+    ThreadGroup {
+        name: name.to_string(),
+        servers: BTreeSet::from_iter(TaskName::from(name).server()),
+        clients: BTreeSet::new(),
+        status: Some(status),
+        lock_holder: None,
+        spawn_site: None,
+        thread_count,
+    }
+}
+
+fn waiting_for_raft_lock(name: &str) -> ThreadGroup {
+    thread_group(name, WaitReason::Lock, &[(RAFT_FILE, 7)], 3)
+}
+
+fn waiting_for_reply(name: &str) -> ThreadGroup {
+    thread_group(name, WaitReason::RpcReply, &[(RAFT_FILE, 40)], 1)
+}
+
+fn held_locks_without_rpcs(groups: &[ThreadGroup]) -> Vec<HeldLock> {
+    find_held_locks(groups, |_| None)
+}
+
+#[track_caller]
+fn assert_contains(text: &str, expected: &str) {
+    assert!(
+        text.contains(expected),
+        "{expected:?} is missing in: {text}"
+    );
+}
+
+#[test]
+fn dump_names_the_holders_of_two_nested_locks() {
+    let put_handler = "server 2: KVServer.PutAppend handler";
+    let get_handler = "server 2: KVServer.Get handler";
+    let mut groups = [
+        thread_group(put_handler, WaitReason::Lock, &[(SERVICE_FILE, 2)], 4),
+        // This thread holds the service's lock and waits for Raft's.
+        thread_group(
+            get_handler,
+            WaitReason::Lock,
+            &[(RAFT_FILE, 8), (SERVICE_FILE, 3)],
+            1,
+        ),
+        waiting_for_reply("server 2: main loop"),
+    ];
+    let held_locks = held_locks_without_rpcs(&groups);
+    assert_eq!(held_locks.len(), 1);
+    assert_contains(
+        &held_locks[0].diagnosis,
+        "of server 2, 1 thread waits for its lock at raft/src/raft.rs:8 f, and",
+    );
+    let dump = format_thread_dump(&groups, &held_locks);
+    assert_contains(
+        &dump,
+        &format!("server.rs:2 f; \"{get_handler}\" seems to hold the lock"),
+    );
+    assert_contains(
+        &dump,
+        "called from kvraft/src/server.rs:3 f; \"server 2: main loop\" seems to hold the lock",
+    );
+
+    groups[1].name = put_handler.to_string();
+    assert_contains(
+        &format_thread_dump(&groups, &held_locks),
+        &format!("server.rs:2 f; another \"{put_handler}\" seems to hold the lock"),
+    );
+}
+
+#[test]
+fn events_start_with_the_first_rpc_in_a_series() {
+    let groups = [
+        waiting_for_raft_lock("server 1: voter"),
+        waiting_for_reply("server 1: ticker"),
+    ];
+    let held_locks = find_held_locks(&groups, |_| {
+        let ms = Duration::from_millis;
+        Some(PendingRpc {
+            method: "Raft.AppendEntries".to_string(),
+            target: 2,
+            sent_at: ms(370),
+            first_in_series: Some(CompletedRpc {
+                target: 0,
+                sent_at: ms(200),
+                ended_at: ms(370),
+            }),
+        })
+    });
+    assert_eq!(held_locks.len(), 1);
+    let first_event = &held_locks[0].events[0];
+    assert_eq!(first_event.time, Duration::from_millis(200));
+    assert_contains(
+        &first_event.description,
+        "server 1 sends Raft.AppendEntries to server 0, and waits for the reply until 0.3700 s, \
+         it seems with",
+    );
+}
+
+#[test]
+fn thread_blocked_on_a_send_is_suspected() {
+    let groups = [
+        waiting_for_raft_lock("server 1: voter"),
+        thread_group(
+            "server 1: applier",
+            WaitReason::ChannelSend,
+            &[(RAFT_FILE, 50)],
+            1,
+        ),
+    ];
+    assert_eq!(held_locks_without_rpcs(&groups).len(), 1);
+}
+
+#[test]
+fn rpc_is_not_suspected_without_a_lock_waiter_on_the_same_server() {
+    assert!(held_locks_without_rpcs(&[waiting_for_reply("server 1: ticker")]).is_empty());
+    let groups = [
+        waiting_for_raft_lock("server 1: voter"),
+        waiting_for_reply("server 2: ticker"),
+    ];
+    assert!(held_locks_without_rpcs(&groups).is_empty());
+}
+
+#[test]
+fn dump_does_not_guess_between_two_possible_holders() {
+    let groups = [
+        waiting_for_raft_lock("server 1: voter"),
+        waiting_for_reply("server 1: ticker"),
+        waiting_for_reply("server 1: ticker"),
+    ];
+    let dump = format_thread_dump(&groups, &held_locks_without_rpcs(&groups));
+    assert!(!dump.contains("seems"), "{dump}");
+}
+
+#[test]
+fn known_holder_takes_precedence_over_guessing() {
+    let blocked_by = |holder: &str| ThreadGroup {
+        lock_holder: Some(holder.to_string()),
+        ..waiting_for_raft_lock("server 1: voter")
+    };
+    let groups = [
+        blocked_by("server 1: ticker"),
+        waiting_for_reply("server 1: ticker"),
+        waiting_for_reply("server 1: sender"),
+    ];
+    let held_locks = held_locks_without_rpcs(&groups);
+    assert_eq!(held_locks.len(), 1);
+    assert_eq!(held_locks[0].holder, "server 1: ticker");
+    assert_contains(
+        &held_locks[0].diagnosis,
+        "This is a lock held across an RPC.",
+    );
+    assert_contains(
+        &format_thread_dump(&groups, &held_locks),
+        "raft.rs:7 f; \"server 1: ticker\" holds the lock",
+    );
+
+    let groups = [
+        blocked_by("server 1: applier"),
+        waiting_for_reply("server 1: ticker"),
+    ];
+    assert!(held_locks_without_rpcs(&groups).is_empty());
+}
+
+#[test]
+fn wait_locations_are_ordered_by_thread_count() {
+    let few = thread_group("server 1: a", WaitReason::Lock, &[(RAFT_FILE, 7)], 1);
+    let many = thread_group("server 1: a", WaitReason::Lock, &[(RAFT_FILE, 9)], 5);
+    assert_eq!(
+        format_wait_locations(&[&few, &many, &few]),
+        "raft/src/raft.rs:9 f and raft/src/raft.rs:7 f"
+    );
+}
+
+#[test]
+fn cycle_requires_servers_that_wait_for_each_others_handlers() {
+    fn pending_vote_request(target: usize) -> Option<PendingRpc> {
+        Some(PendingRpc {
+            method: "Raft.RequestVote".to_string(),
+            target,
+            sent_at: Duration::ZERO,
+            first_in_series: None,
+        })
+    }
+    // Servers 0 and 2 each hold their lock across an RPC, and server 0's handler is blocked.
+    let has_cycle = |blocked_on_server_2: &str, pending_rpc: fn(usize) -> Option<PendingRpc>| {
+        let groups = [
+            waiting_for_raft_lock("server 0: Raft.RequestVote handler"),
+            waiting_for_reply("server 0: candidate"),
+            waiting_for_raft_lock(blocked_on_server_2),
+            waiting_for_reply("server 2: candidate"),
+        ];
+        describe_rpc_cycle(&groups, &find_held_locks(&groups, pending_rpc)).is_some()
+    };
+    let call_each_other = |server| pending_vote_request(if server == 0 { 2 } else { 0 });
+    let server_2_calls_1 = |server| pending_vote_request(if server == 0 { 2 } else { 1 });
+    let handler = "server 2: Raft.RequestVote handler";
+
+    assert!(has_cycle(handler, call_each_other));
+    assert!(!has_cycle(handler, server_2_calls_1));
+    assert!(!has_cycle("server 2: ticker", call_each_other));
+}

@@ -1,0 +1,96 @@
+//! The child's connection to its parent, over which it receives the request and sends messages.
+
+use crate::protocol::{self, ChildMessage, RunRequest};
+use anyhow::{Result, anyhow};
+use report::SimulatedRun;
+use std::io::Write;
+use std::os::fd::AsFd;
+use std::os::unix::net::UnixStream;
+use std::sync::OnceLock;
+
+static PARENT_CONNECTION: OnceLock<ParentConnection> = OnceLock::new();
+
+struct ParentConnection {
+    request: RunRequest,
+    /// A duplicate of standard input, for writing. The code under test cannot read back our
+    /// messages, because a socket, unlike a pipe, cannot be reopened through `/proc/self/fd`.
+    socket: UnixStream,
+}
+
+/// Reads the parent's request from standard input, or returns `None` if there is no valid request.
+///
+/// The request contains the secret token, so this must be called before any code under test runs.
+/// It also starts a thread that exits the process if the parent dies.
+///
+/// # Errors
+/// Fails if the process's memory cannot be protected or the thread cannot be started.
+pub(super) fn connect_to_parent() -> Result<Option<&'static RunRequest>> {
+    let Some(request) = protocol::read_request(&mut std::io::stdin().lock()) else {
+        return Ok(None);
+    };
+    if request.is_untrusted {
+        protect_memory().map_err(|error| {
+            anyhow!("cannot prevent other processes from reading this one's memory: {error}")
+        })?;
+    }
+    let socket = std::io::stdin().as_fd().try_clone_to_owned()?.into();
+    let connection = PARENT_CONNECTION.get_or_init(|| ParentConnection { request, socket });
+    spawn_parent_monitor()?;
+    Ok(Some(&connection.request))
+}
+
+/// Prevents the token from being read through `/proc/self/mem` or by the user's other processes.
+/// Root can still read it.
+fn protect_memory() -> std::io::Result<()> {
+    #[cfg(target_os = "linux")]
+    rustix::process::set_dumpable_behavior(rustix::process::DumpableBehavior::NotDumpable)?;
+    Ok(())
+}
+
+/// Starts a thread that exits the process at the end of standard input, when the parent has died.
+fn spawn_parent_monitor() -> Result<()> {
+    let (started_sender, started) = std::sync::mpsc::channel();
+    std::thread::Builder::new()
+        .name("harness-parent".to_string())
+        .spawn(move || {
+            let _ = started_sender.send(());
+            let _ = std::io::copy(&mut std::io::stdin().lock(), &mut std::io::sink());
+            std::process::exit(1);
+        })
+        .map_err(|error| {
+            anyhow!(
+                "cannot start a thread: {error}. {}",
+                labrpc::thread_census()
+            )
+        })?;
+    // Wait until the thread is running. std registers each new thread in a global table, and no
+    // real thread may modify that table during a simulation.
+    let _ = started.recv();
+    Ok(())
+}
+
+/// Returns the parent's request, or `None` before [`connect_to_parent`] has been called.
+pub(super) fn request() -> Option<&'static RunRequest> {
+    PARENT_CONNECTION
+        .get()
+        .map(|connection| &connection.request)
+}
+
+/// Returns the simulation's settings, or `None` if the test runs in real time.
+pub(super) fn simulation_settings() -> Option<&'static SimulatedRun> {
+    request()?.simulation.as_ref()
+}
+
+/// Returns whether the parent asked for the peak number of threads.
+pub(super) fn counts_threads() -> bool {
+    request().is_some_and(|request| request.options.counts_threads)
+}
+
+/// Sends a message to the parent. Errors are ignored, because they mean that the parent has died.
+pub(super) fn send_to_parent(message: ChildMessage) {
+    if let Some(connection) = PARENT_CONNECTION.get()
+        && let Ok(line) = message.encode()
+    {
+        let _ = (&connection.socket).write_all(&line);
+    }
+}

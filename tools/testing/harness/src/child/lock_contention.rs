@@ -1,0 +1,166 @@
+//! Explains slowness in a simulation that is caused by a thread holding a lock while it waits.
+
+use super::backtraces::SourceLine;
+use super::thread_groups::task_purpose;
+use super::thread_status::ThreadStatus;
+use super::wait_reason::WaitReason;
+use labrpc::TaskName;
+use sim::LockWait;
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+/// Contention is reported only if threads wait for locks during at least this fraction of the time.
+const MIN_CONTENDED_FRACTION: f64 = 0.5;
+
+/// Measures how long simulated threads wait for locks whose holders are asleep or blocked.
+pub struct LockMonitor {
+    start_time: Duration,
+}
+
+impl LockMonitor {
+    /// Starts recording lock waits.
+    pub fn start() -> LockMonitor {
+        sim::record_lock_waits();
+        LockMonitor {
+            start_time: sim::elapsed().unwrap_or_default(),
+        }
+    }
+
+    /// Stops recording, and describes the worst contention in a sentence without a final period.
+    ///
+    /// Returns `None` if threads waited for less than half of the time, or the holders are unknown.
+    pub fn finish(self) -> Option<String> {
+        let waits = sim::take_lock_waits();
+        // If the simulator's buffer filled up, only the time until then was observed.
+        let buffer_full_time = match waits.last() {
+            Some(last) if waits.len() == sim::MAX_LOCK_WAITS => Some(last.since),
+            _ => None,
+        };
+        let end_time = buffer_full_time.or(sim::elapsed())?;
+        let observed = end_time.saturating_sub(self.start_time);
+        sim::unsimulated(|| describe_worst_contention(&waits, observed))
+    }
+}
+
+/// The key by which lock waits are grouped.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct ContentionKind {
+    /// The function that waits, such as `start()`, or else the waiting thread's name in quotes.
+    waiter: String,
+    /// The name of the thread that holds the lock, without its server.
+    holder_purpose: String,
+    /// Why the holder is waiting.
+    holder_wait_reason: WaitReason,
+    /// The file and line at which the holder is waiting.
+    holder_location: String,
+}
+
+/// Statistics for the lock waits of one [`ContentionKind`].
+struct WaitStats {
+    total: Duration,
+    shortest: Duration,
+    longest: Duration,
+    /// The thread that held the lock during the longest wait.
+    longest_holder: String,
+}
+
+impl WaitStats {
+    const EMPTY: WaitStats = WaitStats {
+        total: Duration::ZERO,
+        shortest: Duration::MAX,
+        longest: Duration::ZERO,
+        longest_holder: String::new(),
+    };
+
+    fn add(&mut self, duration: Duration, holder: &str) {
+        self.total += duration;
+        self.shortest = self.shortest.min(duration);
+        if duration > self.longest {
+            self.longest = duration;
+            self.longest_holder = holder.to_string();
+        }
+    }
+
+    /// Formats the range of wait times in milliseconds, without the unit.
+    fn format_range_ms(&self) -> String {
+        let longest = self.longest.as_millis();
+        match self.shortest.as_millis() {
+            0 => format!("up to {longest}"),
+            shortest if shortest == longest => longest.to_string(),
+            shortest => format!("{shortest} to {longest}"),
+        }
+    }
+}
+
+/// Describes the kind of contention with the most waiting time. `waits` must be in order of their
+/// start times, and `observed` is the length of the period in which they were recorded.
+fn describe_worst_contention(waits: &[LockWait], observed: Duration) -> Option<String> {
+    let mut stats_by_kind: BTreeMap<ContentionKind, WaitStats> = BTreeMap::new();
+    // The time during which at least one thread was waiting. Overlapping waits count once.
+    let mut contended = Duration::ZERO;
+    let mut counted_until = Duration::ZERO;
+    for wait in waits {
+        let Some(kind) = classify_wait(wait) else {
+            continue;
+        };
+        contended += wait.until.saturating_sub(wait.since.max(counted_until));
+        counted_until = counted_until.max(wait.until);
+        let (holder, _) = &wait.holder;
+        stats_by_kind
+            .entry(kind)
+            .or_insert(WaitStats::EMPTY)
+            .add(wait.until - wait.since, holder);
+    }
+    if contended.as_secs_f64() < observed.as_secs_f64() * MIN_CONTENDED_FRACTION {
+        return None;
+    }
+    let (kind, stats) = stats_by_kind
+        .into_iter()
+        .max_by_key(|(_, stats)| stats.total)?;
+    Some(format!(
+        "{} waits {} ms for the lock that \"{}\" holds while it {}, {}",
+        kind.waiter,
+        stats.format_range_ms(),
+        stats.longest_holder,
+        kind.holder_wait_reason,
+        kind.holder_location
+    ))
+}
+
+/// Classifies a lock wait, or returns `None` unless both threads are in the student's code.
+fn classify_wait(wait: &LockWait) -> Option<ContentionKind> {
+    let (waiter_name, waiter_frames) = &wait.waiter;
+    let (holder_name, holder_frames) = &wait.holder;
+    let waiter = ThreadStatus::from_frames(waiter_frames, None)?;
+    let waiter_lines = waiter.solution_lines();
+    if waiter.wait_reason != WaitReason::Lock || waiter_lines.is_empty() {
+        return None;
+    }
+    let holder = ThreadStatus::from_frames(holder_frames, None)?;
+    let holder_location = holder.solution_lines().first()?.file_and_line();
+
+    let function = entry_function(&waiter_lines);
+    // Tests poll `get_state` constantly, but delaying those calls does not slow the solution down.
+    if function == Some("get_state") && TaskName::from(waiter_name).server().is_none() {
+        return None;
+    }
+    Some(ContentionKind {
+        waiter: match function {
+            Some(name) => format!("{name}()"),
+            None => format!("\"{waiter_name}\""),
+        },
+        holder_purpose: task_purpose(&TaskName::from(holder_name)),
+        holder_wait_reason: holder.wait_reason,
+        holder_location,
+    })
+}
+
+/// Returns the outermost named function in the file that takes the lock, without its module path.
+/// `lines` must be innermost first.
+fn entry_function<'a>(lines: &[&'a SourceLine]) -> Option<&'a str> {
+    let lock_file = &lines.first()?.file;
+    let entry = lines
+        .iter()
+        .rfind(|line| line.file == *lock_file && !line.function.is_empty())?;
+    entry.function.rsplit("::").next()
+}

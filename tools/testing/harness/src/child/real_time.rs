@@ -1,0 +1,60 @@
+//! Runs a test in real time on its own thread, while the main thread acts as the watchdog.
+
+use super::thread_leaks::BaselineThreads;
+use super::{current_thread, logger, state_poller, thread_peak, watchdog};
+use crate::protocol::RunRequest;
+use crate::test::Test;
+use crate::thread_limit::max_pool_threads;
+use std::sync::mpsc::{RecvTimeoutError, channel};
+use std::time::Duration;
+
+/// How often the threads are counted if `LAB_PEAK_THREADS` is set.
+const THREAD_SAMPLE_INTERVAL: Duration = Duration::from_millis(5);
+
+/// Runs a test, and returns the warning about leaked threads if there is one. If the test fails,
+/// the process exits instead.
+pub(super) fn run(limit: Duration, (name, test): Test, request: &RunRequest) -> Option<String> {
+    let wants_report = request.wants_report();
+    if wants_report {
+        record::enable();
+        record::record_rpcs();
+        state_poller::start();
+    }
+    logger::install(logger::LoggerOptions {
+        is_simulated: false,
+        records_lines: wants_report,
+        traces_lines: false,
+    });
+    let baseline = BaselineThreads::capture();
+    if let Some(max_threads) = max_pool_threads() {
+        labrpc::limit_threads(max_threads);
+    }
+
+    let (done_sender, done) = channel();
+    let test_thread = std::thread::Builder::new()
+        .name(name.to_string())
+        .spawn(move || {
+            current_thread::run_as_test(test);
+            // This cannot fail, because the main thread is waiting for it.
+            let _ = done_sender.send(());
+        })
+        .unwrap_or_else(|error| watchdog::fail_with_spawn_error(&error));
+
+    let counts_threads = request.options.counts_threads;
+    let interval = if counts_threads {
+        THREAD_SAMPLE_INTERVAL
+    } else {
+        watchdog::POLL_INTERVAL
+    };
+    while done.recv_timeout(interval) == Err(RecvTimeoutError::Timeout) {
+        if counts_threads {
+            thread_peak::sample_kernel_threads();
+        }
+        watchdog::poll_watchdog(limit);
+    }
+    watchdog::poll_watchdog(limit);
+    if test_thread.join().is_err() {
+        watchdog::fail("the test's thread exited without a result");
+    }
+    watchdog::check_for_leaked_threads(&baseline)
+}

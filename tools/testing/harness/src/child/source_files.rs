@@ -1,0 +1,164 @@
+//! Classifies the source files that appear in backtraces, and reads lock names from them.
+//!
+//! The tables below refer to other crates by path. A unit test checks that the paths exist.
+
+use super::ipc;
+use std::ffi::OsStr;
+use std::path::{Path, PathBuf};
+use std::sync::OnceLock;
+
+/// The workspace's top-level folders that contain source code.
+const TOP_LEVEL_DIRS: [&str; 7] = [
+    "labgob",
+    "labrpc",
+    "linearizability",
+    "raft",
+    "kvraft",
+    "tools",
+    "course",
+];
+
+/// The folders of code that runs in every test but is neither a test nor code under test. Frames in
+/// them are hidden, because they do not help with finding a bug.
+const INFRASTRUCTURE_DIRS: [&str; 8] = [
+    "labrpc/src/go",
+    "tools/cost/core/src",
+    "tools/debugging",
+    "tools/sim/src",
+    "tools/testing/cluster/src",
+    "tools/testing/harness/src",
+    "tools/testing/history/src",
+    "tools/testing/record/src",
+];
+
+/// The files in `raft/tests` and `kvraft/tests` that contain shared helpers instead of tests.
+const TEST_SUPPORT_FILES: [&str; 7] = [
+    "appends.rs",
+    "clerk.rs",
+    "config.rs",
+    "ledger.rs",
+    "logs.rs",
+    "servers.rs",
+    "traffic.rs",
+];
+
+/// The files in the students' crates that the handout provides in finished form.
+const PROVIDED_FILES: [&str; 2] = ["raft/src/persister.rs", "raft/src/util.rs"];
+
+/// Returns the root of the workspace that contains the code under test, if it can be found.
+pub(super) fn workspace_dir() -> Option<&'static Path> {
+    static WORKSPACE_DIR: OnceLock<Option<PathBuf>> = OnceLock::new();
+    let dir = WORKSPACE_DIR.get_or_init(|| {
+        let requested = ipc::request().and_then(|request| request.workspace.clone());
+        requested.or_else(|| lab::workspace_root().ok())
+    });
+    dir.as_deref()
+}
+
+/// Makes `file` relative to `workspace`, or returns `None` if it is not one of its files.
+///
+/// The workspace may have been moved or copied since the file was compiled. In that case, this
+/// looks for a suffix of the path that starts at a top-level folder and exists in the workspace.
+pub(super) fn relative_to_workspace<'a>(workspace: &Path, file: &'a Path) -> Option<&'a Path> {
+    if let Ok(relative) = file.strip_prefix(workspace) {
+        return Some(relative);
+    }
+    for dir in file.ancestors() {
+        let name = dir.file_name().and_then(OsStr::to_str);
+        if name.is_some_and(|name| TOP_LEVEL_DIRS.contains(&name))
+            && let Some(old_workspace) = dir.parent()
+            && let Ok(relative) = file.strip_prefix(old_workspace)
+            && workspace.join(relative).exists()
+        {
+            return Some(relative);
+        }
+    }
+    None
+}
+
+/// Formats a path for display, relative to the workspace if possible.
+pub(super) fn display_path(file: &Path) -> String {
+    let relative = workspace_dir().and_then(|workspace| relative_to_workspace(workspace, file));
+    relative.unwrap_or(file).display().to_string()
+}
+
+/// Returns whether a workspace-relative path belongs to the test infrastructure.
+pub(super) fn is_infrastructure_file(file: &Path) -> bool {
+    INFRASTRUCTURE_DIRS.iter().any(|dir| file.starts_with(dir))
+}
+
+/// Returns whether `file` contains helpers that several tests share.
+pub(super) fn is_test_support_file(file: &str) -> bool {
+    file.rsplit_once("/tests/")
+        .is_some_and(|(_, name)| TEST_SUPPORT_FILES.contains(&name))
+}
+
+/// Returns whether a workspace-relative path is part of the code that students write.
+pub(super) fn is_solution_file(file: &str) -> bool {
+    file.contains("/src/")
+        && !file.starts_with("tools/")
+        && !file.contains("/tests/")
+        && !PROVIDED_FILES
+            .iter()
+            .any(|provided| file.contains(provided))
+}
+
+/// Reads a source line that takes a lock, and returns the lock's expression, such as `self.state`.
+///
+/// Returns `None` if the line cannot be read or the expression is not a simple name.
+pub(super) fn read_lock_name(file: &str, line_number: u32) -> Option<String> {
+    let source = std::fs::read_to_string(workspace_dir()?.join(file)).ok()?;
+    let line_index = usize::try_from(line_number).ok()?.checked_sub(1)?;
+    let line = source.lines().nth(line_index)?;
+    let end = [".lock()", ".write()", ".read()"]
+        .iter()
+        .find_map(|call| line.find(call))?;
+    let is_expression_char = |c: char| c.is_alphanumeric() || "_.[]()".contains(c);
+    let start = line[..end]
+        .rfind(|c| !is_expression_char(c))
+        .map_or(0, |index| index + 1);
+    // Skip an enclosing call, as in `drop(self.state.lock())`.
+    let name = line.get(start..end)?.rsplit('(').next()?;
+    (!name.is_empty() && !name.contains(')')).then(|| name.to_string())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn all_listed_paths_exist() {
+        let workspace = workspace_dir().unwrap();
+        for path in INFRASTRUCTURE_DIRS.iter().chain(&PROVIDED_FILES) {
+            assert!(workspace.join(path).exists(), "{path} does not exist");
+        }
+        for name in TEST_SUPPORT_FILES {
+            let exists_in = |dir: &str| workspace.join(dir).join(name).exists();
+            assert!(
+                exists_in("raft/tests") || exists_in("kvraft/tests"),
+                "{name} does not exist"
+            );
+        }
+    }
+
+    #[test]
+    fn files_are_recognized_after_the_workspace_has_moved() {
+        let relative = |file: &'static str| {
+            relative_to_workspace(workspace_dir().unwrap(), Path::new(file)).and_then(Path::to_str)
+        };
+        assert_eq!(
+            relative("/old/lab3/raft/src/lib.rs"),
+            Some("raft/src/lib.rs")
+        );
+        assert_eq!(
+            relative("/home/raft/lab3/tools/testing/harness/src/lib.rs"),
+            Some("tools/testing/harness/src/lib.rs")
+        );
+        for library_file in [
+            "/root/.cargo/registry/src/index/parking_lot-0.12.5/src/mutex.rs",
+            "/rustc/5980/library/std/src/thread/mod.rs",
+        ] {
+            assert_eq!(relative(library_file), None);
+        }
+    }
+}

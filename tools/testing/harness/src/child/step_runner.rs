@@ -1,0 +1,78 @@
+//! A thread that executes the timed steps that the user adds with `LAB_STEPS` or `make play`.
+
+use super::{ipc, watchdog};
+use record::actions::{Action, Steps};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+/// Applies an action to the cluster, or returns false if this test does not support it.
+type StepHandler = dyn Fn(&'static Action) -> bool + Send + Sync;
+
+/// The test's step handler. It is locked only outside the simulation. The mutex comes from `std`,
+/// because `parking_lot` keeps global state that the locks of simulated threads use too.
+static STEP_HANDLER: Mutex<Option<Arc<StepHandler>>> = Mutex::new(None);
+
+/// Returns the steps that the user added to this run.
+pub fn steps() -> &'static Steps {
+    static NO_STEPS: Steps = Steps::NONE;
+    ipc::simulation_settings().map_or(&NO_STEPS, |run| &run.steps)
+}
+
+/// Sets the function that applies each step's action when the step is due.
+///
+/// Steps are applied one at a time. The test fails if `handler` returns false, which means that the
+/// action is not supported, or if a step refers to a server outside `0..server_count`.
+pub fn set_step_handler(
+    server_count: usize,
+    handler: impl Fn(&'static Action) -> bool + Send + Sync + 'static,
+) {
+    if let Err(error) = sim::unsimulated(|| steps().check_server_numbers(server_count)) {
+        watchdog::fail(&error.to_string());
+    }
+    let handler: Arc<StepHandler> = Arc::new(handler);
+    let previous = sim::unsimulated(|| lock_handler().replace(handler));
+    // Drop the previous handler inside the simulation, because doing so may wake other threads.
+    drop(previous);
+}
+
+fn lock_handler() -> MutexGuard<'static, Option<Arc<StepHandler>>> {
+    STEP_HANDLER.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+pub(super) fn first_step_time() -> Option<Duration> {
+    steps().as_slice().first().map(|step| step.at)
+}
+
+/// Starts the thread that executes the steps.
+pub(super) fn start() {
+    let spawned = std::thread::Builder::new()
+        .name("harness-steps".to_string())
+        .spawn(run_steps);
+    if let Err(error) = spawned {
+        watchdog::fail_with_spawn_error(&error);
+    }
+}
+
+fn run_steps() {
+    sim::mark_daemon();
+    for step in steps().as_slice() {
+        std::thread::sleep(step.at.saturating_sub(record::elapsed()));
+        let handler = wait_for_handler();
+        if !handler(&step.act) {
+            watchdog::fail(&format!("the step \"{step}\" is not possible in this run"));
+        }
+    }
+    // Sleep instead of exiting, as if there were another step. That way, appending a step does not
+    // change anything that happens before it.
+    std::thread::sleep(Duration::MAX);
+}
+
+/// Blocks until the test has called [`set_step_handler`].
+fn wait_for_handler() -> Arc<StepHandler> {
+    loop {
+        if let Some(handler) = sim::unsimulated(|| lock_handler().clone()) {
+            return handler;
+        }
+        std::thread::sleep(Duration::from_millis(1));
+    }
+}

@@ -1,0 +1,58 @@
+//! The functions that a test calls to report its title, warnings, measurements and success.
+
+use super::ipc;
+use super::output::write_stdout;
+use crate::protocol::ChildMessage;
+use lines::PassedLine;
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+/// The test's "Passed" line, which is set once the test has passed all of its checks.
+static PASSED_LINE: Mutex<Option<PassedLine>> = Mutex::new(None);
+
+/// Records the test's title and prints it as the Go lab does: "Test: one client (3A) ...".
+pub fn begin_test(title: &str) {
+    record::set_title(title);
+    println!("{title} ...");
+}
+
+/// Declares that the test has passed its checks. `line` is printed after the test function returns.
+///
+/// From now on, a panic fails the test only if it happens on the test's own thread, unless the
+/// leak policy is [`LeakPolicy::Fail`](crate::LeakPolicy::Fail).
+pub fn mark_passed(line: PassedLine) {
+    *passed_line() = Some(line);
+}
+
+/// Locks and returns the line that was given to [`mark_passed`].
+pub(super) fn passed_line() -> MutexGuard<'static, Option<PassedLine>> {
+    PASSED_LINE.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+/// Prints a warning and adds it to [`TestPass::remarks`](crate::TestPass::remarks). The test does
+/// not fail.
+pub fn warn(text: &str) {
+    write_stdout(&format!("warning: {text}\n"));
+    ipc::send_to_parent(ChildMessage::Warning {
+        text: text.to_string(),
+    });
+}
+
+/// Sends the test's measurements to the caller of [`run_test`](crate::run_test), which receives
+/// them in [`TestPass::figures`](crate::TestPass::figures).
+pub fn send_metrics(metrics: String) {
+    ipc::send_to_parent(ChildMessage::Metrics { metrics });
+}
+
+/// Returns whether the grader is running this test on a submission.
+pub fn is_graded() -> bool {
+    ipc::request().is_some_and(|request| request.is_untrusted)
+}
+
+/// Returns the time that remains until the running test reaches its time limit.
+pub fn time_left() -> Duration {
+    let limit = ipc::request().and_then(|request| lab::time_limit(&request.test));
+    limit
+        .unwrap_or(lab::DEFAULT_TIME_LIMIT)
+        .saturating_sub(record::elapsed())
+}

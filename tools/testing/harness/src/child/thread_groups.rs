@@ -1,0 +1,205 @@
+//! Shortens a thread dump by grouping threads that have the same name and the same backtrace.
+
+use super::source_files;
+use super::thread_list::{self, ThreadInfo};
+use super::thread_status::ThreadStatus;
+use labrpc::{Running, TaskName};
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
+use std::panic::Location;
+
+/// The maximum number of threads whose backtraces are collected.
+const MAX_BACKTRACES: usize = 400;
+
+/// A thread to include in a thread dump.
+pub(super) struct ThreadEntry {
+    /// The thread's [`ThreadInfo::id`], if it is known.
+    pub(super) id: Option<usize>,
+    pub(super) task: TaskName,
+    /// Whether the thread was started with `std::thread` instead of `labrpc::go`.
+    pub(super) is_std_thread: bool,
+    /// The call to `labrpc::go` that started the task.
+    pub(super) spawn_site: Option<&'static Location<'static>>,
+}
+
+impl ThreadEntry {
+    /// Returns the name to display, such as "server 1: ticker".
+    fn full_name(&self) -> String {
+        format!("{}{}", self.task, self.origin_note())
+    }
+
+    /// Returns the name to display without its server, such as "ticker".
+    fn name_without_server(&self) -> String {
+        format!("{}{}", task_purpose(&self.task), self.origin_note())
+    }
+
+    fn origin_note(&self) -> &'static str {
+        if self.is_std_thread {
+            " (started by std::thread)"
+        } else {
+            ""
+        }
+    }
+}
+
+/// Returns a task's name without its server: "ticker" for "server 1: ticker".
+pub(super) fn task_purpose(task: &TaskName) -> String {
+    match task {
+        TaskName::Handler { svc_meth, .. } => format!("{svc_meth} handler"),
+        TaskName::OfServer { purpose, .. } => purpose.clone(),
+        TaskName::Other(name) => name.clone(),
+    }
+}
+
+/// Creates an entry for each labrpc task, looking up its thread ID in `threads`.
+pub(super) fn entries_for_tasks(tasks: Vec<Running>, threads: &[ThreadInfo]) -> Vec<ThreadEntry> {
+    let pool = thread_list::pool_thread_ids(threads);
+    tasks
+        .into_iter()
+        .map(|task| ThreadEntry {
+            id: pool.get(&task.worker).copied(),
+            task: task.name,
+            is_std_thread: false,
+            spawn_site: task.started_at,
+        })
+        .collect()
+}
+
+/// Threads with the same name and backtrace. Displays as one line of a thread dump.
+pub(super) struct ThreadGroup {
+    /// The threads' name. It omits the server or client number if the group has several.
+    pub(super) name: String,
+    pub(super) servers: BTreeSet<usize>,
+    /// The client numbers, for threads with names such as "client thread 3".
+    pub(super) clients: BTreeSet<usize>,
+    /// Where the threads are, or `None` if their backtrace is unavailable or has no lab code.
+    pub(super) status: Option<ThreadStatus>,
+    /// The name of the thread that holds the lock that the first thread is waiting for, if known.
+    pub(super) lock_holder: Option<String>,
+    /// The call to `labrpc::go` that started the first thread.
+    pub(super) spawn_site: Option<&'static Location<'static>>,
+    pub(super) thread_count: usize,
+}
+
+/// Collects the threads' backtraces and groups the threads.
+///
+/// Matching threads of different servers share a group, unless `keep_servers_apart` returns true.
+pub(super) fn group_threads(
+    threads: Vec<ThreadEntry>,
+    keep_servers_apart: impl Fn(&ThreadGroup) -> bool,
+) -> Vec<ThreadGroup> {
+    let ids: Vec<usize> = threads
+        .iter()
+        .filter_map(|thread| thread.id)
+        .take(MAX_BACKTRACES)
+        .collect();
+    let mut backtraces: BTreeMap<usize, Vec<sim::Frame>> = ids
+        .iter()
+        .copied()
+        .zip(sim::thread_backtraces(&ids))
+        .collect();
+    let names: BTreeMap<usize, String> = threads
+        .iter()
+        .filter_map(|thread| Some((thread.id?, thread.full_name())))
+        .collect();
+
+    // The key is the name that the threads share and the description of their location.
+    let mut groups: BTreeMap<(String, String), ThreadGroup> = BTreeMap::new();
+    for thread in threads {
+        let frames = thread
+            .id
+            .and_then(|id| backtraces.remove(&id))
+            .unwrap_or_default();
+        let holder_id = thread.id.and_then(sim::lock_holder);
+        let server = thread.task.server();
+        let new_group = ThreadGroup {
+            name: thread.full_name(),
+            servers: BTreeSet::from_iter(server),
+            clients: BTreeSet::new(),
+            status: ThreadStatus::from_frames(&frames, thread.spawn_site),
+            lock_holder: holder_id.and_then(|id| names.get(&id).cloned()),
+            spawn_site: thread.spawn_site,
+            thread_count: 0,
+        };
+
+        let mut shared_name = new_group.name.clone();
+        let mut client = None;
+        if server.is_some() {
+            if !keep_servers_apart(&new_group) {
+                shared_name = thread.name_without_server();
+            }
+        } else if let Some((prefix, last_word)) = new_group.name.rsplit_once(' ')
+            && let Ok(number) = last_word.parse::<usize>()
+        {
+            shared_name = prefix.to_string();
+            client = Some(number);
+        }
+
+        let key = (shared_name.clone(), new_group.describe_location());
+        let group = groups.entry(key).or_insert(new_group);
+        group.servers.extend(server);
+        group.clients.extend(client);
+        if group.servers.len() > 1 || group.clients.len() > 1 {
+            group.name = shared_name;
+        }
+        group.thread_count += 1;
+    }
+    groups.into_values().collect()
+}
+
+/// Adds up the counts for each distinct name, and returns the totals with the largest first.
+pub(super) fn sum_by_name(counts: impl Iterator<Item = (String, usize)>) -> Vec<(String, usize)> {
+    let mut totals: BTreeMap<String, usize> = BTreeMap::new();
+    for (name, count) in counts {
+        *totals.entry(name).or_default() += count;
+    }
+    let mut totals: Vec<(String, usize)> = totals.into_iter().collect();
+    totals.sort_by_key(|(_, total)| Reverse(*total));
+    totals
+}
+
+impl ThreadGroup {
+    /// Returns the threads' server, if they all belong to the same one.
+    pub(super) fn single_server(&self) -> Option<usize> {
+        match self.servers.len() {
+            1 => self.servers.first().copied(),
+            _ => None,
+        }
+    }
+
+    /// Returns a clause that says where the threads are, or else where they were started. It is
+    /// empty if neither is known.
+    fn describe_location(&self) -> String {
+        if let Some(status) = &self.status {
+            format!("; {status}")
+        } else if let Some(site) = self.spawn_site {
+            let file = source_files::display_path(site.file().as_ref());
+            format!("; started at {file}:{}", site.line())
+        } else {
+            String::new()
+        }
+    }
+}
+
+impl fmt::Display for ThreadGroup {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let noun = if self.thread_count == 1 {
+            "thread"
+        } else {
+            "threads"
+        };
+        write!(f, "{} {noun}: {}", self.thread_count, self.name)?;
+        if self.servers.len() > 1 {
+            f.write_str(" of servers")?;
+            for server in &self.servers {
+                write!(f, " {server}")?;
+            }
+        } else if self.clients.len() > 1 {
+            for client in &self.clients {
+                write!(f, " {client}")?;
+            }
+        }
+        f.write_str(&self.describe_location())
+    }
+}

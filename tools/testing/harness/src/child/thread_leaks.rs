@@ -1,0 +1,117 @@
+//! Finds the threads that are still running after a test has killed its servers and cleaned up.
+//!
+//! The Go lab lets a killed server's goroutines run until the process exits. Here, they cause a
+//! warning, or a failure in the extra tests and with `LAB_STRICT=1`.
+
+use super::thread_groups::{self, ThreadEntry};
+use super::{thread_list, thread_owners};
+use labrpc::TaskName;
+use std::collections::BTreeSet;
+use std::time::{Duration, Instant};
+
+/// The maximum number of thread groups that the message lists.
+const MAX_LISTED_GROUPS: usize = 20;
+
+/// How often to check whether the remaining threads have exited.
+const LEAK_POLL_INTERVAL: Duration = Duration::from_millis(5);
+
+/// The prefix of the names of the harness's own threads.
+const HARNESS_THREAD_PREFIX: &str = "harness-";
+
+/// Threads that outlived the test.
+pub(super) struct ThreadLeak {
+    /// The names and source locations of the threads.
+    pub(super) description: String,
+    /// The server of the first thread that belongs to one.
+    pub(super) server: Option<usize>,
+}
+
+/// The threads that existed before the test started, which do not count as leaked.
+pub(super) struct BaselineThreads {
+    ids: BTreeSet<usize>,
+}
+
+impl BaselineThreads {
+    /// Records the threads that exist now. Call this before the test starts.
+    pub(super) fn capture() -> BaselineThreads {
+        let threads = thread_list::list_threads();
+        BaselineThreads {
+            ids: threads.into_iter().map(|thread| thread.id).collect(),
+        }
+    }
+
+    /// Waits up to `grace_period` for all other threads to exit or return to labrpc's pool, and
+    /// describes any that do not.
+    pub(super) fn wait_for_other_threads(&self, grace_period: Duration) -> Option<ThreadLeak> {
+        let deadline = Instant::now() + grace_period;
+        let mut remaining = self.other_threads();
+        while !remaining.is_empty() && Instant::now() < deadline {
+            std::thread::sleep(LEAK_POLL_INTERVAL);
+            remaining = self.other_threads();
+        }
+        if remaining.is_empty() {
+            return None;
+        }
+        Some(ThreadLeak {
+            server: remaining.iter().find_map(|thread| thread.task.server()),
+            description: describe_leak(remaining, grace_period),
+        })
+    }
+
+    /// Lists the threads that are not in the baseline, not the harness's, and not idle in the pool.
+    fn other_threads(&self) -> Vec<ThreadEntry> {
+        // A task could start a thread just after the threads are listed, and then finish. To avoid
+        // missing that thread, count any task that was running before or after the listing.
+        let tasks_before = labrpc::running();
+        let threads = thread_list::list_threads();
+        let tasks_after = labrpc::running();
+        let tasks = if tasks_after.is_empty() {
+            tasks_before
+        } else {
+            tasks_after
+        };
+
+        let mut entries = thread_groups::entries_for_tasks(tasks, &threads);
+        let pool: BTreeSet<usize> = thread_list::pool_thread_ids(&threads)
+            .into_values()
+            .collect();
+        for thread in threads {
+            let is_expected = self.ids.contains(&thread.id)
+                || thread.name.starts_with(HARNESS_THREAD_PREFIX)
+                || pool.contains(&thread.id);
+            if is_expected {
+                continue;
+            }
+            let task = thread_owners::task_name_for_thread(&thread);
+            entries.push(ThreadEntry {
+                id: Some(thread.id),
+                task: task.unwrap_or(TaskName::Other(thread.name)),
+                is_std_thread: true,
+                spawn_site: None,
+            });
+        }
+        entries
+    }
+}
+
+fn describe_leak(threads: Vec<ThreadEntry>, grace_period: Duration) -> String {
+    let subject = match threads.len() {
+        1 => "1 thread is".to_string(),
+        count => format!("{count} threads are"),
+    };
+    let seconds = grace_period.as_secs();
+    let mut text = format!(
+        "{subject} left {seconds} s after all servers were killed and the network was cleaned up:"
+    );
+    let groups = thread_groups::group_threads(threads, |_| false);
+    for group in groups.iter().take(MAX_LISTED_GROUPS) {
+        text += &format!("\n  {group}");
+    }
+    if groups.len() > MAX_LISTED_GROUPS {
+        text += &format!(
+            "\n  and {} other kinds of threads",
+            groups.len() - MAX_LISTED_GROUPS
+        );
+    }
+    text
+}

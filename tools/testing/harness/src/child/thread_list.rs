@@ -1,0 +1,62 @@
+//! Lists the threads of this process, using the simulator or `/proc`.
+
+use std::collections::BTreeMap;
+
+/// labrpc names each thread in its pool with this prefix and a worker number.
+pub(super) const POOL_THREAD_PREFIX: &str = "labrpc-";
+
+/// The ID and name of a live thread.
+pub(super) struct ThreadInfo {
+    /// The simulator's thread ID in a simulation, and otherwise the kernel's.
+    pub(super) id: usize,
+    pub(super) name: String,
+}
+
+/// Lists all live threads, oldest first. In real time, the list is empty if there is no `/proc`.
+pub(super) fn list_threads() -> Vec<ThreadInfo> {
+    // The kernel's list does not reflect which simulated threads are alive in virtual time.
+    list_simulated_threads().unwrap_or_else(list_kernel_threads)
+}
+
+/// Lists the live simulated threads, oldest first, or returns `None` outside a simulation.
+pub(super) fn list_simulated_threads() -> Option<Vec<ThreadInfo>> {
+    let threads = sim::live_threads()?;
+    Some(
+        threads
+            .into_iter()
+            .map(|(id, name)| ThreadInfo { id, name })
+            .collect(),
+    )
+}
+
+fn list_kernel_threads() -> Vec<ThreadInfo> {
+    let Ok(entries) = std::fs::read_dir("/proc/self/task") else {
+        return Vec::new();
+    };
+    entries
+        .flatten()
+        .filter_map(|entry| {
+            // Reading the name fails if the thread has just exited.
+            let name = std::fs::read_to_string(entry.path().join("comm")).ok()?;
+            let id = entry.file_name().to_str()?.parse().ok()?;
+            Some(ThreadInfo {
+                id,
+                name: name.trim().to_string(),
+            })
+        })
+        .collect()
+}
+
+/// Maps each worker number in labrpc's pool to its thread ID. `threads` must be oldest first.
+pub(super) fn pool_thread_ids(threads: &[ThreadInfo]) -> BTreeMap<usize, usize> {
+    let mut ids = BTreeMap::new();
+    for thread in threads {
+        if let Some(number) = thread.name.strip_prefix(POOL_THREAD_PREFIX)
+            && let Ok(worker) = number.parse()
+        {
+            // An unnamed thread inherits its parent's name, so only the oldest one is the worker.
+            ids.entry(worker).or_insert(thread.id);
+        }
+    }
+    ids
+}

@@ -1,0 +1,130 @@
+//! Tracks which server owns each thread that was started with `std::thread`.
+//!
+//! Threads from `labrpc::go` have a [`TaskName`] that identifies their server. A thread from
+//! `std::thread` has none, so a spawn hook derives one from the thread that started it.
+
+use super::ipc;
+use super::thread_list::{POOL_THREAD_PREFIX, ThreadInfo};
+use labrpc::TaskName;
+use std::cell::Cell;
+use std::collections::BTreeMap;
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::thread::ThreadId;
+
+thread_local! {
+    /// The current thread's entry in [`THREAD_OWNERS`].
+    static INHERITED_TASK: Cell<Option<&'static TaskName>> = const { Cell::new(None) };
+}
+
+/// The derived task names of the threads that servers started, keyed by [`ThreadInfo::id`].
+static THREAD_OWNERS: Mutex<BTreeMap<usize, &'static TaskName>> = Mutex::new(BTreeMap::new());
+
+static OVERFLOWED_THREAD: Mutex<Option<OverflowedThread>> = Mutex::new(None);
+
+/// A thread that overflowed its stack.
+struct OverflowedThread {
+    id: ThreadId,
+    inherited_task: Option<&'static TaskName>,
+}
+
+fn lock_ignoring_poison<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+/// The spawn hook. If the current thread belongs to a server, returns a closure with which the new
+/// thread registers itself as belonging to the same server.
+pub(super) fn inherit_owner() -> Option<sim::ThreadInit> {
+    let task = task_name_for_new_thread()?;
+    Some(Box::new(|id| {
+        let task: &TaskName = Box::leak(Box::new(task));
+        INHERITED_TASK.set(Some(task));
+        lock_ignoring_poison(&THREAD_OWNERS).insert(id, task);
+    }))
+}
+
+/// Derives a task name for a thread that the current thread is about to start.
+fn task_name_for_new_thread() -> Option<TaskName> {
+    match labrpc::current_task() {
+        Some(TaskName::Handler { server, svc_meth }) => {
+            Some(format!("server {server}: thread of the {svc_meth} handler").into())
+        }
+        Some(TaskName::OfServer { server, purpose }) => Some(TaskName::OfServer {
+            server,
+            purpose: format!("thread of {purpose}"),
+        }),
+        Some(TaskName::Other(_)) => None,
+        None => match INHERITED_TASK.get() {
+            Some(task) => Some(task.clone()),
+            None => Some(TaskName::OfServer {
+                server: record::current_server()?,
+                purpose: "unnamed thread".into(),
+            }),
+        },
+    }
+}
+
+/// Returns the current thread's task name if a server started it with `std::thread`.
+pub(super) fn own_task_name() -> Option<TaskName> {
+    let inherited = INHERITED_TASK.get()?;
+    Some(prefer_thread_name(inherited, std::thread::current().name()))
+}
+
+/// Returns another thread's task name if a server started it with `std::thread`.
+pub(super) fn task_name_for_thread(thread: &ThreadInfo) -> Option<TaskName> {
+    let inherited = *lock_ignoring_poison(&THREAD_OWNERS).get(&thread.id)?;
+    // The kernel gives an unnamed thread the name of its parent, which is either a pool thread or
+    // the test's thread. It may also truncate the name.
+    let test_name = ipc::request().map_or("", |request| &request.test);
+    let is_unnamed =
+        thread.name.starts_with(POOL_THREAD_PREFIX) || test_name.starts_with(&thread.name);
+    let thread_name = if is_unnamed {
+        None
+    } else {
+        Some(thread.name.as_str())
+    };
+    Some(prefer_thread_name(inherited, thread_name))
+}
+
+/// Combines an inherited task name with the name that the student gave the thread, if any.
+fn prefer_thread_name(inherited: &TaskName, thread_name: Option<&str>) -> TaskName {
+    let (Some(server), Some(thread_name)) = (inherited.server(), thread_name) else {
+        return inherited.clone();
+    };
+    match TaskName::from(thread_name) {
+        TaskName::Other(purpose) => TaskName::OfServer { server, purpose },
+        name_with_server => name_with_server,
+    }
+}
+
+/// Returns the IDs of all threads that `server` has started with `std::thread`.
+pub(super) fn threads_started_by(server: usize) -> Vec<usize> {
+    sim::unsimulated(|| {
+        lock_ignoring_poison(&THREAD_OWNERS)
+            .iter()
+            .filter(|(_, task)| task.server() == Some(server))
+            .map(|(id, _)| *id)
+            .collect()
+    })
+}
+
+/// Records that the current thread overflowed its stack. This runs in a signal handler.
+pub(super) fn record_stack_overflow() {
+    if let Ok(mut overflowed) = OVERFLOWED_THREAD.try_lock() {
+        *overflowed = Some(OverflowedThread {
+            id: std::thread::current().id(),
+            inherited_task: INHERITED_TASK.get(),
+        });
+    }
+}
+
+/// Returns the task name of the thread that overflowed its stack, if it has one.
+pub(super) fn take_overflowed_task() -> Option<TaskName> {
+    let thread = lock_ignoring_poison(&OVERFLOWED_THREAD).take()?;
+    match labrpc::running()
+        .into_iter()
+        .find(|task| task.thread == Some(thread.id))
+    {
+        Some(task) => Some(task.name),
+        None => thread.inherited_task.cloned(),
+    }
+}

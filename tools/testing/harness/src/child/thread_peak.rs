@@ -1,0 +1,121 @@
+//! Tracks the peak number of threads and their most common tasks, for `LAB_PEAK_THREADS`.
+
+use super::ipc;
+use super::thread_groups::{sum_by_name, task_purpose};
+use lab::ThreadStats;
+use labrpc::TaskName;
+use parking_lot::Mutex;
+use std::sync::atomic::{AtomicUsize, Ordering};
+
+/// A kind of task is omitted if the most common kind has more than this many times as many threads.
+const RARE_TASK_RATIO: usize = 10;
+
+/// The maximum number of kinds of task that are listed.
+const MAX_LISTED_TASK_KINDS: usize = 4;
+
+/// An upper bound on the number of threads that the test and the harness use themselves.
+const MAX_HARNESS_THREADS: usize = 30;
+
+/// The largest number of kernel threads that [`sample_kernel_threads`] has seen.
+static PEAK_KERNEL_THREADS: AtomicUsize = AtomicUsize::new(0);
+
+static BUSIEST_SAMPLE: Mutex<TaskSample> = Mutex::new(TaskSample {
+    task_count: 0,
+    common_tasks: Vec::new(),
+});
+
+/// A summary of the labrpc tasks that were running at one moment.
+struct TaskSample {
+    task_count: usize,
+    /// Entries such as "21 ticker", with the most common first.
+    common_tasks: Vec<String>,
+}
+
+/// Counts the kernel threads and samples the running tasks. This is for tests in real time.
+pub(super) fn sample_kernel_threads() {
+    let count = std::fs::read_dir("/proc/self/task").map_or(0, Iterator::count);
+    PEAK_KERNEL_THREADS.fetch_max(count, Ordering::Relaxed);
+    sample_tasks();
+}
+
+/// Samples the running tasks, and keeps the sample if it is the largest so far.
+pub(super) fn sample_tasks() {
+    let tasks = labrpc::running();
+    if tasks.len() > BUSIEST_SAMPLE.lock().task_count {
+        let common_tasks = summarize_tasks(tasks.iter().map(|task| &task.name));
+        *BUSIEST_SAMPLE.lock() = TaskSample {
+            task_count: tasks.len(),
+            common_tasks,
+        };
+    }
+}
+
+/// Samples the running tasks if the simulation has many more threads than the largest sample.
+///
+/// This is called before each thread starts, because a burst could end before the next regular
+/// sample.
+pub(super) fn sample_if_growing() {
+    let sampled = sim::unsimulated(|| BUSIEST_SAMPLE.lock().task_count);
+    let threshold = sampled + sampled / 8 + MAX_HARNESS_THREADS;
+    if ipc::counts_threads() && sim::peak_thread_count() > threshold {
+        sim::with_sim_clock_only(sample_tasks);
+    }
+}
+
+/// Returns the peak number of kernel or simulated threads, and the most common tasks.
+pub(super) fn thread_stats() -> ThreadStats {
+    ThreadStats {
+        peak: PEAK_KERNEL_THREADS
+            .load(Ordering::Relaxed)
+            .max(sim::peak_thread_count()),
+        busy: BUSIEST_SAMPLE.lock().common_tasks.clone(),
+    }
+}
+
+/// Counts tasks by purpose, ignoring the numbers in their names, and lists the most common ones.
+fn summarize_tasks<'a>(tasks: impl Iterator<Item = &'a TaskName>) -> Vec<String> {
+    let counts = sum_by_name(tasks.map(|task| (mask_numbers(&task_purpose(task)), 1)));
+    let highest = counts.first().map_or(0, |(_, count)| *count);
+    counts
+        .into_iter()
+        .take(MAX_LISTED_TASK_KINDS)
+        .filter(|(_, count)| count * RARE_TASK_RATIO >= highest)
+        .map(|(purpose, count)| format!("{count} {purpose}"))
+        .collect()
+}
+
+/// Replaces each word that is a number with an ellipsis.
+fn mask_numbers(text: &str) -> String {
+    let is_number = |word: &str| word.chars().all(|c| c.is_ascii_digit());
+    let words: Vec<&str> = text
+        .split(' ')
+        .map(|word| if is_number(word) { "…" } else { word })
+        .collect();
+    words.join(" ")
+}
+
+/// Returns the number of live simulated threads, not counting the idle ones in labrpc's pool.
+pub fn busy_thread_count() -> usize {
+    let live = sim::live_threads().map_or(0, |threads| threads.len());
+    live.saturating_sub(labrpc::idle_threads())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn tasks_with_the_same_purpose_are_counted_together() {
+        let tasks = [
+            "server 0: append to 1",
+            "server 0: append to 2",
+            "server 1: ticker",
+            "client",
+        ]
+        .map(TaskName::from);
+        assert_eq!(
+            summarize_tasks(tasks.iter()),
+            ["2 append to …", "1 client", "1 ticker"]
+        );
+    }
+}

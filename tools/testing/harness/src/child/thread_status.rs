@@ -1,0 +1,229 @@
+//! Summarizes a thread's backtrace as the reason why it is waiting and the lab code that it is in.
+
+use super::backtraces::SourceLine;
+use super::source_files;
+use super::wait_reason::WaitReason;
+use std::fmt;
+use std::panic::Location;
+use std::path::Path;
+
+/// The maximum number of callers that are displayed for a thread.
+const MAX_DISPLAYED_CALLERS: usize = 3;
+
+/// Folders in the workspace whose frames count as library calls when a thread's status is inferred.
+const LIBRARY_DIRS: [&str; 2] = ["labrpc/src", "vendor"];
+
+/// Why and where a thread is waiting. Displays as "sleeps at FILE:LINE, called from FILE:LINE".
+pub(super) struct ThreadStatus {
+    pub(super) wait_reason: WaitReason,
+    /// The innermost frame that is in the lab's code but not in labrpc.
+    pub(super) current_line: SourceLine,
+    /// The other frames in the lab's code, innermost first.
+    pub(super) callers: Vec<SourceLine>,
+}
+
+/// The location of the call to `labrpc::go` that started a task.
+#[derive(Clone, Copy)]
+struct SpawnSite<'a> {
+    file: &'a Path,
+    line: u32,
+}
+
+impl ThreadStatus {
+    /// Summarizes a backtrace, or returns `None` if it has no frames in the lab's code.
+    ///
+    /// `spawn_site` is the call to `labrpc::go` that started the thread's task, if it is known.
+    pub(super) fn from_frames(
+        frames: &[sim::Frame],
+        spawn_site: Option<&'static Location<'static>>,
+    ) -> Option<ThreadStatus> {
+        let spawn_site = spawn_site.map(|site| SpawnSite {
+            file: Path::new(site.file()),
+            line: site.line(),
+        });
+        ThreadStatus::from_frames_in(source_files::workspace_dir()?, frames, spawn_site)
+    }
+
+    /// Like [`from_frames`](Self::from_frames), for the workspace at the given path.
+    fn from_frames_in(
+        workspace: &Path,
+        frames: &[sim::Frame],
+        spawn_site: Option<SpawnSite<'_>>,
+    ) -> Option<ThreadStatus> {
+        let lab_line = |frame: &sim::Frame| {
+            let line = SourceLine::from_frame(workspace, frame)?;
+            let is_library = LIBRARY_DIRS
+                .iter()
+                .any(|dir| Path::new(&line.file).starts_with(dir));
+            (!is_library).then_some(line)
+        };
+        let innermost = frames.iter().position(|frame| lab_line(frame).is_some())?;
+        let (library_frames, lab_frames) = frames.split_at(innermost);
+        let mut lines = lab_frames.iter().filter_map(lab_line);
+        let current_line = lines.next()?;
+        let mut callers: Vec<SourceLine> = lines.collect();
+
+        // Only a caller can be dropped. Closures that get merged are short and merely call another
+        // function, so the innermost line is always reliable.
+        if let Some(site) = spawn_site
+            && callers
+                .last()
+                .is_some_and(|line| is_merged_closure(workspace, line, site))
+        {
+            callers.pop();
+        }
+        callers.retain(|line| *line != current_line);
+        callers.dedup();
+        Some(ThreadStatus {
+            wait_reason: WaitReason::from_frames(library_frames),
+            current_line,
+            callers,
+        })
+    }
+
+    /// Returns all frames in the lab's code, innermost first.
+    pub(super) fn lines(&self) -> impl Iterator<Item = &SourceLine> {
+        std::iter::once(&self.current_line).chain(&self.callers)
+    }
+
+    /// Returns the innermost few callers, leaving out the tests, which do not explain a wait.
+    pub(super) fn displayed_callers(&self) -> impl Iterator<Item = &SourceLine> {
+        self.callers
+            .iter()
+            .filter(|line| !line.file.contains("/tests/"))
+            .take(MAX_DISPLAYED_CALLERS)
+    }
+
+    /// Returns the frames in files that students write, innermost first.
+    pub(super) fn solution_lines(&self) -> Vec<&SourceLine> {
+        self.lines()
+            .filter(|line| source_files::is_solution_file(&line.file))
+            .collect()
+    }
+}
+
+/// Returns whether a task's outermost frame points to the wrong closure.
+///
+/// That frame should be in the closure that was passed to `labrpc::go`, which follows the call in
+/// the same file. If it is elsewhere, the compiler has merged two closures with identical code.
+fn is_merged_closure(workspace: &Path, outermost: &SourceLine, site: SpawnSite<'_>) -> bool {
+    let site_file = source_files::relative_to_workspace(workspace, site.file).unwrap_or(site.file);
+    let follows_call = Path::new(&outermost.file) == site_file && outermost.line >= site.line;
+    outermost.function.is_empty() && !follows_call
+}
+
+impl fmt::Display for ThreadStatus {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} at {}", self.wait_reason, self.current_line)?;
+        for caller in self.displayed_callers() {
+            write!(f, ", called from {caller}")?;
+        }
+        Ok(())
+    }
+}
+
+/// The innermost line of the student's code in a thread's backtrace.
+#[derive(Clone, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
+pub struct SolutionLocation {
+    /// Why the thread is waiting at that line.
+    pub wait_reason: WaitReason,
+    /// The file and line number, such as `raft/src/raft.rs:410`.
+    pub source_line: String,
+}
+
+/// Finds the innermost frame that is in a file that students write, if there is one.
+pub fn solution_location(frames: &[sim::Frame]) -> Option<SolutionLocation> {
+    let status = ThreadStatus::from_frames(frames, None)?;
+    let source_line = status.solution_lines().first()?.file_and_line();
+    Some(SolutionLocation {
+        wait_reason: status.wait_reason,
+        source_line,
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn frame(file: &str, line: u32, function: &str) -> sim::Frame {
+        sim::Frame {
+            file: file.into(),
+            line,
+            function: function.to_string(),
+        }
+    }
+
+    fn spawned_at(file: &str, line: u32) -> Option<SpawnSite<'_>> {
+        Some(SpawnSite {
+            file: Path::new(file),
+            line,
+        })
+    }
+
+    fn format_status(frames: &[sim::Frame], spawn_site: Option<SpawnSite<'_>>) -> String {
+        ThreadStatus::from_frames_in(Path::new("/lab"), frames, spawn_site)
+            .unwrap()
+            .to_string()
+    }
+
+    #[test]
+    fn status_shows_the_wait_reason_and_the_callers() {
+        let frames = [
+            frame("/registry/parking_lot/src/raw_mutex.rs", 9, "lock_slow"),
+            frame("/lab/raft/src/raft.rs", 412, "lock<raft::State>"),
+            frame("/lab/raft/src/raft.rs", 300, "raft::Raft::request_vote"),
+            frame(
+                "/lab/raft/src/raft.rs",
+                120,
+                "raft::Raft::make::{{closure}}",
+            ),
+            frame(
+                "/lab/labrpc/src/service.rs",
+                40,
+                "labrpc::Service::dispatch",
+            ),
+        ];
+        assert_eq!(
+            format_status(&frames, None),
+            "waits for a lock at raft/src/raft.rs:412 lock, \
+             called from raft/src/raft.rs:300 raft::Raft::request_vote, \
+             called from raft/src/raft.rs:120"
+        );
+    }
+
+    #[test]
+    fn status_limits_the_number_of_callers() {
+        let frames: Vec<_> = (0..9)
+            .map(|line| frame("/lab/raft/src/raft.rs", line, "f"))
+            .collect();
+        let status = format_status(&frames, None);
+        assert_eq!(
+            status.matches(", called from ").count(),
+            MAX_DISPLAYED_CALLERS
+        );
+    }
+
+    #[test]
+    fn frame_of_a_merged_closure_is_dropped() {
+        let file = "/lab/kvraft/src/server.rs";
+        let frames = [
+            frame(file, 99, "kvraft::server::KVServer::apply"),
+            frame(file, 517, "kvraft::server::another::{{closure}}"),
+        ];
+        let without_closure = "runs at kvraft/src/server.rs:99 kvraft::server::KVServer::apply";
+        let with_closure = format!("{without_closure}, called from kvraft/src/server.rs:517");
+        let in_other_file = spawned_at("/lab/raft/src/raft.rs", 44);
+        let after_closure = spawned_at("kvraft/src/server.rs", 600);
+        let before_closure = spawned_at("kvraft/src/server.rs", 515);
+
+        assert_eq!(format_status(&frames, in_other_file), without_closure);
+        assert_eq!(format_status(&frames, after_closure), without_closure);
+        assert_eq!(format_status(&frames, before_closure), with_closure);
+        assert_eq!(format_status(&frames, None), with_closure);
+        // The innermost line is kept, because the student may call `go` through a wrapper.
+        assert_eq!(
+            format_status(&frames[1..], in_other_file),
+            "runs at kvraft/src/server.rs:517"
+        );
+    }
+}

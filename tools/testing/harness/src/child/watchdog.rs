@@ -1,0 +1,227 @@
+//! Fails the test on a panic, stack overflow, deadlock, timeout or thread leak.
+
+use super::finish::{self, FailureClaim};
+use super::thread_leaks::BaselineThreads;
+use super::{
+    backtraces, current_thread, deadlock, hang, ipc, output, source_files, test_api, thread_owners,
+};
+use crate::protocol::{ChildMessage, LeakPolicy};
+use backtrace::Backtrace;
+use labrpc::TaskName;
+use record::Focus;
+use std::panic::PanicHookInfo;
+use std::time::Duration;
+
+/// How often to check for a deadlock or a timeout.
+pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(500);
+
+/// How long threads may take to exit after the test if a leak would fail the test. They may be
+/// sleeping for a whole election timeout.
+const STRICT_LEAK_GRACE_PERIOD: Duration = Duration::from_secs(5);
+
+/// How long threads may take to exit after the test if a leak causes only a warning.
+const LEAK_GRACE_PERIOD: Duration = Duration::from_secs(1);
+
+/// The maximum number of frames that are shown for a stack overflow.
+const MAX_OVERFLOW_FRAMES: usize = 8;
+
+/// Returns whether the test has passed its checks and background threads can no longer fail it.
+pub(super) fn has_passed() -> bool {
+    test_api::passed_line().is_some() && leak_policy() != LeakPolicy::Fail
+}
+
+fn leak_policy() -> LeakPolicy {
+    ipc::request().map_or(LeakPolicy::Ignore, |request| request.leak_policy)
+}
+
+/// Fails the test with `message` and exits the process. A panic has the same effect, but also
+/// shows the thread's name and backtrace.
+pub fn fail(message: &str) -> ! {
+    fail_for_server(current_thread::server(), message)
+}
+
+/// Like [`fail`], but attributes the failure to `server` instead of the current thread's server.
+fn fail_for_server(server: Option<usize>, message: &str) -> ! {
+    sim::break_at_failure();
+    sim::flush_trace();
+    // Virtual time does not advance past this point.
+    sim::unsimulated(|| FailureClaim::acquire(server).report_and_exit(message))
+}
+
+/// Fails the test if `has_violation` finds that a server broke one of Raft's safety rules, even
+/// though the test observed no wrong result.
+///
+/// This does nothing unless [`SimulatedRun::judged`](crate::SimulatedRun::judged) is set. A correct
+/// solution always passes, because it could not have sent the RPCs that count as a violation.
+pub fn check_raft_rules(has_violation: impl FnOnce() -> bool) {
+    let uses_checkers = ipc::simulation_settings().is_some_and(|run| run.judged);
+    if uses_checkers && sim::unsimulated(has_violation) {
+        fail(
+            "Rules of Raft: a server violated the protocol. It did no harm in this run, but could \
+             in another.",
+        );
+    }
+}
+
+/// Fails the test because the harness could not start a thread.
+pub(super) fn fail_with_spawn_error(error: &std::io::Error) -> ! {
+    fail(&format!(
+        "cannot start a thread: {error}. {}",
+        labrpc::thread_census()
+    ))
+}
+
+/// Fails the test because the thread with this backtrace overflowed its stack.
+pub(super) fn fail_with_stack_overflow(mut frames: Vec<sim::Frame>) -> ! {
+    let task = thread_owners::take_overflowed_task();
+    let thread = match &task {
+        Some(task) => format!("thread \"{task}\""),
+        None => "a thread".to_string(),
+    };
+    frames.retain(|frame| !frame.file.starts_with("/rustc"));
+    frames.truncate(MAX_OVERFLOW_FRAMES);
+    let backtrace = backtraces::format_lab_frames(&frames);
+    fail_for_server(
+        task.as_ref().and_then(TaskName::server),
+        &format!("{thread} has overflowed its stack; look for infinite recursion\n{backtrace}"),
+    )
+}
+
+/// The panic hook, which makes a panic on any thread fail the test.
+pub(super) fn handle_panic(info: &PanicHookInfo<'_>) {
+    // The poller may call `get_state` on a server that is being killed, so its panics are ignored.
+    if current_thread::is_state_poller() {
+        return;
+    }
+    sim::break_at_failure();
+    let thread = current_thread::display_name().unwrap_or_else(|| "<unnamed>".to_string());
+    let message = panic_message(info);
+    let location = info
+        .location()
+        .filter(|at| !source_files::is_test_support_file(at.file()));
+    let location_line = match location {
+        Some(at) => format!("\n  at {}:{}", at.file(), at.line()),
+        None => String::new(),
+    };
+    if has_passed() && !current_thread::is_test_thread() {
+        warn_about_late_panic(&format!(
+            "after the test had passed, thread \"{thread}\" panicked: {message}{location_line}"
+        ));
+    }
+
+    // This is the message with which `std::thread::spawn` panics.
+    let thread_counts = if message.starts_with("failed to spawn thread") {
+        labrpc::thread_census()
+    } else {
+        String::new()
+    };
+    let headline = format!("thread \"{thread}\": {message}{location_line}\n");
+    sim::flush_trace();
+    sim::unsimulated(|| {
+        // Symbolizing a backtrace is slow on a busy machine. Claim the failure and inform the
+        // parent first, so that neither a second failure nor a timeout can hide this one.
+        let claim = FailureClaim::acquire(current_thread::server());
+        claim.send_provisional_failure(&format!("{headline}{thread_counts}"));
+        let backtrace = backtraces::format_panic_backtrace(&Backtrace::new(), location.is_some());
+        claim.report_and_exit(&format!("{headline}{backtrace}{thread_counts}"))
+    })
+}
+
+fn panic_message<'a>(info: &'a PanicHookInfo<'_>) -> &'a str {
+    if let Some(message) = info.payload().downcast_ref::<&str>() {
+        message
+    } else if let Some(message) = info.payload().downcast_ref::<String>() {
+        message
+    } else {
+        "(a panic without a message)"
+    }
+}
+
+/// Reports a panic that happened after the test passed, and blocks the panicking thread forever.
+/// The thread must not unwind, because labrpc exits the process if a pool thread panics.
+fn warn_about_late_panic(warning: &str) -> ! {
+    output::write_stderr(&format!("warning: {warning}\n"));
+    sim::unsimulated(|| {
+        ipc::send_to_parent(ChildMessage::LatePanic {
+            text: warning.to_string(),
+        })
+    });
+    loop {
+        std::thread::sleep(Duration::MAX);
+    }
+}
+
+/// Fails the test if a thread has overflowed its stack, threads are deadlocked, or `limit` has
+/// passed.
+pub(super) fn poll_watchdog(limit: Duration) {
+    if let Some(frames) = sim::stack_overflow_backtrace() {
+        fail_with_stack_overflow(frames);
+    }
+    if let Some(deadlock) = deadlock::find_deadlock() {
+        let message = format!(
+            "deadlock: these threads wait for each other's locks\n{}{}",
+            deadlock.description,
+            report::format_operations()
+        );
+        fail_for_server(deadlock.server, &message);
+    }
+    if record::elapsed() > limit {
+        fail_with_timeout(limit);
+    }
+}
+
+fn fail_with_timeout(limit: Duration) -> ! {
+    if let Some(oldest) = record::with_operations(|operations| operations.oldest_pending()) {
+        record::set_failure_focus(Focus::Operation(oldest));
+    } else if let Some((server, _)) = record::unresponsive_server() {
+        record::set_failure_focus(Focus::Server(server));
+    }
+    // List the operations first, because collecting the threads' backtraces takes a while.
+    let operations = report::format_operations();
+    let hang::HangReport {
+        diagnosis,
+        thread_dump,
+    } = hang::analyze_hang();
+    let throughput = describe_throughput();
+    // The diagnosis comes first, because some readers see only the first lines of a failure.
+    fail(&format!(
+        "{} {} seconds\n{diagnosis}{throughput}{operations}{thread_dump}",
+        report::TIMEOUT_MESSAGE_PREFIX,
+        limit.as_secs()
+    ))
+}
+
+/// Returns a line with the numbers of operations and RPCs, or nothing if no RPC was recorded.
+fn describe_throughput() -> String {
+    let operations = record::with_operations(|operations| operations.ended_count());
+    let rpcs = record::with_rpcs(|rpcs, _| rpcs.dropped() + rpcs.iter().count() as u64);
+    if rpcs == 0 {
+        return String::new();
+    }
+    format!(
+        "  {operations} operations completed using {rpcs} RPCs; run `make cost` to compare with \
+         correct solutions\n"
+    )
+}
+
+/// Applies the [`LeakPolicy`] after the test function has returned.
+///
+/// Threads get a grace period in which to exit or return to labrpc's pool. If some do not, this
+/// either fails the test or returns a warning that lists them.
+pub(super) fn check_for_leaked_threads(baseline: &BaselineThreads) -> Option<String> {
+    match leak_policy() {
+        LeakPolicy::Fail => {
+            let leak = baseline.wait_for_other_threads(STRICT_LEAK_GRACE_PERIOD)?;
+            let rule = "Every thread that a server starts must exit soon after kill() is called.";
+            fail_for_server(leak.server, &format!("{}\n{rule}", leak.description))
+        }
+        LeakPolicy::Warn => {
+            sim::unsimulated(finish::send_provisional_pass);
+            let leak = baseline.wait_for_other_threads(LEAK_GRACE_PERIOD)?;
+            let note =
+                "The test still passed, because it allows leaked threads, as the Go lab does.";
+            Some(format!("{}\n  {note}", leak.description))
+        }
+        LeakPolicy::Ignore => None,
+    }
+}

@@ -1,0 +1,45 @@
+//! The `main` functions of test binaries. Each one acts as either the parent or the child.
+
+use crate::protocol::{CHILD_ENV_VAR, USAGE_EXIT_CODE};
+use crate::test::Test;
+use crate::{child, parent};
+use std::process::ExitCode;
+use std::time::Duration;
+
+/// Runs the tests that the command line selects. Call this from a test binary's `main`.
+pub fn run(tests: &'static [Test]) -> ExitCode {
+    run_with_time_limit(lab::DEFAULT_TIME_LIMIT, tests, &[])
+}
+
+/// Like [`run`], with additional tests that are always simulated, even without `LAB_SIM`.
+///
+/// Tests that measure time belong in `simulated`, because a busy machine does not affect virtual
+/// time. They are reported as ignored on systems that the simulator does not support.
+pub fn run_with_simulated(tests: &'static [Test], simulated: &'static [Test]) -> ExitCode {
+    run_with_time_limit(lab::DEFAULT_TIME_LIMIT, tests, simulated)
+}
+
+/// Like [`run_with_simulated`], with a custom time limit for tests that are not in the rubric.
+pub fn run_with_time_limit(
+    default_limit: Duration,
+    tests: &'static [Test],
+    simulated: &'static [Test],
+) -> ExitCode {
+    if is_child() {
+        return child::run(default_limit, &[tests, simulated].concat());
+    }
+    match parent::run(default_limit, tests, simulated) {
+        Ok(exit_code) => exit_code,
+        Err(error) => {
+            eprintln!("{error}");
+            ExitCode::from(USAGE_EXIT_CODE)
+        }
+    }
+}
+
+/// Returns whether the harness started this process to run a single test.
+///
+/// If so, [`run`] ignores the command line and runs the test that the parent process requests.
+pub fn is_child() -> bool {
+    std::env::var_os(CHILD_ENV_VAR).is_some()
+}

@@ -1,0 +1,116 @@
+//! Inspects the `cargo test` command that started this process, to learn which packages it tests.
+
+use std::path::Path;
+use std::process::Command;
+
+/// The command line of a cargo process.
+pub(super) struct CargoCommand {
+    /// Cargo's own arguments, without those after `--`, which are for the test binaries.
+    args: Vec<String>,
+}
+
+impl CargoCommand {
+    /// Returns the command line of the parent process, or `None` if the parent is not cargo.
+    pub(super) fn from_parent_process() -> Option<CargoCommand> {
+        let args = parent_command_line()?;
+        let program = Path::new(args.first()?).file_name()?;
+        let is_cargo = program.to_string_lossy().starts_with("cargo");
+        is_cargo.then(|| CargoCommand::new(args))
+    }
+
+    fn new(args: Vec<String>) -> CargoCommand {
+        CargoCommand {
+            args: args.into_iter().take_while(|arg| arg != "--").collect(),
+        }
+    }
+
+    /// Returns whether this command tests `package`.
+    ///
+    /// `runs_in_other_package` says that cargo was started inside another package's folder, where
+    /// it tests only that package by default.
+    pub(super) fn selects_package(&self, package: &str, runs_in_other_package: bool) -> bool {
+        let is_excluded = self.option_values(&["--exclude"]).contains(&package);
+        if self
+            .args
+            .iter()
+            .any(|arg| arg == "--workspace" || arg == "--all")
+        {
+            return !is_excluded;
+        }
+        let specs = self.option_values(&["--package", "-p"]);
+        if specs.is_empty() {
+            return !runs_in_other_package && !is_excluded;
+        }
+        // Assume that a glob, or a spec with a version or URL, could refer to any package.
+        specs
+            .iter()
+            .any(|spec| *spec == package || spec.contains(['*', '?', '[', '@', '#', '/']))
+    }
+
+    /// Returns the values of every use of an option, which may be written as `-p raft`, `-praft`,
+    /// `--package raft` or `--package=raft`.
+    fn option_values(&self, spellings: &[&str]) -> Vec<&str> {
+        let mut values = Vec::new();
+        for (index, arg) in self.args.iter().enumerate() {
+            match spellings
+                .iter()
+                .find_map(|spelling| arg.strip_prefix(spelling))
+            {
+                Some("") => values.extend(self.args.get(index + 1).map(String::as_str)),
+                Some(attached) => values.push(attached.trim_start_matches('=')),
+                None => {}
+            }
+        }
+        values
+    }
+}
+
+fn parent_command_line() -> Option<Vec<String>> {
+    let parent = std::os::unix::process::parent_id();
+    if let Ok(cmdline) = std::fs::read(format!("/proc/{parent}/cmdline")) {
+        let cmdline = String::from_utf8_lossy(&cmdline);
+        return Some(cmdline.split('\0').map(str::to_string).collect());
+    }
+    // Systems other than Linux have no `/proc`.
+    let ps = Command::new("ps")
+        .args(["-o", "args=", "-p", &parent.to_string()])
+        .output()
+        .ok()?;
+    let cmdline = String::from_utf8_lossy(&ps.stdout);
+    Some(cmdline.split_whitespace().map(str::to_string).collect())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn selects_kvraft(command: &str, runs_in_other_package: bool) -> bool {
+        let args = command.split(' ').map(str::to_string).collect();
+        CargoCommand::new(args).selects_package("kvraft", runs_in_other_package)
+    }
+
+    #[test]
+    fn package_options_decide_which_packages_are_selected() {
+        for command in [
+            "cargo test a",
+            "cargo test --workspace --exclude raft a",
+            "cargo test -p raft -pkvraft a",
+        ] {
+            assert!(selects_kvraft(command, false), "{command}");
+        }
+        for command in [
+            "cargo test --workspace --exclude kvraft a",
+            "cargo test --all --exclude=kvraft",
+            "cargo test -p raft -p labrpc a",
+            "cargo test --package=raft a -- -p kvraft",
+        ] {
+            assert!(!selects_kvraft(command, false), "{command}");
+        }
+    }
+
+    #[test]
+    fn inside_a_package_folder_other_packages_need_an_option() {
+        assert!(!selects_kvraft("cargo test a", true));
+        assert!(selects_kvraft("cargo test --workspace a", true));
+    }
+}

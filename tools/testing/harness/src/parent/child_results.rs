@@ -1,0 +1,102 @@
+//! Collects the messages that a child sends, and decides which of its results counts.
+
+use crate::protocol::{self, ChildMessage};
+use lines::PassedLine;
+use record::actions::Steps;
+use report::{Artifacts, Mistake};
+
+/// The maximum number of warnings to keep, because the code under test can send any number.
+const MAX_WARNINGS: usize = 4;
+
+/// A test result, as the child reported it.
+pub(super) enum ReportedResult {
+    Passed(Option<PassedLine>),
+    Failed {
+        message: String,
+        mistake: Option<Box<Mistake>>,
+        out_of_threads: bool,
+    },
+}
+
+/// Everything that a child has reported so far.
+#[derive(Default)]
+pub(super) struct ChildResults {
+    /// The secret token that a message must contain to report a pass.
+    token: String,
+    /// The first final result. Later ones are ignored.
+    pub(super) final_result: Option<ReportedResult>,
+    /// The result that counts if the child dies before sending a final one. The first failure
+    /// overrides everything else.
+    pub(super) provisional_result: Option<ReportedResult>,
+    pub(super) warnings: Vec<String>,
+    /// The warning about the first thread that panicked after the test passed.
+    pub(super) late_panic: Option<String>,
+    pub(super) metrics: Option<String>,
+    pub(super) actions: Steps,
+    pub(super) artifacts: Option<Artifacts>,
+}
+
+impl ChildResults {
+    pub(super) fn new(token: String) -> ChildResults {
+        ChildResults {
+            token,
+            ..ChildResults::default()
+        }
+    }
+
+    pub(super) fn has_final_result(&self) -> bool {
+        self.final_result.is_some()
+    }
+
+    /// Handles one line from the child's socket. The line may come from the code under test, so
+    /// anything invalid is ignored.
+    pub(super) fn handle_line(&mut self, line: &[u8]) {
+        let Some(message) = protocol::decode_line(line) else {
+            return;
+        };
+        match message {
+            ChildMessage::Passed {
+                token,
+                line,
+                is_final,
+            } => {
+                if token == self.token {
+                    self.store_result(ReportedResult::Passed(line), is_final);
+                }
+            }
+            ChildMessage::Failed {
+                message,
+                mistake,
+                out_of_threads,
+                is_final,
+            } => {
+                let mistake = mistake.map(Box::new);
+                let failure = ReportedResult::Failed {
+                    message,
+                    mistake,
+                    out_of_threads,
+                };
+                self.store_result(failure, is_final);
+            }
+            ChildMessage::Warning { text } => {
+                if self.warnings.len() < MAX_WARNINGS {
+                    self.warnings.push(text);
+                }
+            }
+            ChildMessage::LatePanic { text } => {
+                self.late_panic.get_or_insert(text);
+            }
+            ChildMessage::Metrics { metrics } => self.metrics = Some(metrics),
+            ChildMessage::Actions(actions) => self.actions = actions,
+            ChildMessage::Artifacts(artifacts) => self.artifacts = Some(artifacts),
+        }
+    }
+
+    fn store_result(&mut self, result: ReportedResult, is_final: bool) {
+        if is_final {
+            self.final_result.get_or_insert(result);
+        } else if !matches!(self.provisional_result, Some(ReportedResult::Failed { .. })) {
+            self.provisional_result = Some(result);
+        }
+    }
+}

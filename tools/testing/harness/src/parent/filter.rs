@@ -1,0 +1,205 @@
+//! Matches test names against filters, and suggests names for a filter that matches nothing.
+//!
+//! A filter is either a substring, as in libtest, or a name or simple pattern, as in `go test`.
+
+/// The maximum number of names that are suggested for a filter that matches nothing.
+const MAX_SUGGESTIONS: usize = 3;
+
+/// Returns the names that `filter` matches, in their original order.
+///
+/// The filter is first tried as a substring, or as the whole name if `exact` is set. If that
+/// matches nothing, it is tried as a Go pattern: `TestBasic3A` and `3A` both match `test_basic_3a`,
+/// and `|`, `^` and `$` work as in a regular expression.
+pub(super) fn matching_names<'a>(filter: &str, exact: bool, names: &[&'a str]) -> Vec<&'a str> {
+    // Editors put the module path before the test's name.
+    let filter = filter.rsplit("::").next().unwrap_or(filter);
+    let select = |is_match: &dyn Fn(&str) -> bool| -> Vec<&'a str> {
+        names
+            .iter()
+            .copied()
+            .filter(|name| is_match(name))
+            .collect()
+    };
+
+    let literal_matches = if exact {
+        select(&|name| name == filter)
+    } else {
+        select(&|name| name.contains(filter))
+    };
+    if !literal_matches.is_empty() {
+        return literal_matches;
+    }
+    let patterns = || filter.split('|');
+    let go_matches =
+        select(&|name| patterns().any(|pattern| matches_go_pattern(name, pattern, exact)));
+    if !go_matches.is_empty() {
+        return go_matches;
+    }
+    select(&|name| patterns().any(|pattern| is_split_from_go_test(name, pattern)))
+}
+
+/// Returns the names that are most similar to `filter`, or none if no name is close.
+pub(super) fn similar_names<'a>(filter: &str, names: &[&'a str]) -> Vec<&'a str> {
+    let filter = normalize_name(filter);
+    let distance_to = |name: &str| substring_edit_distance(&filter, &normalize_name(name));
+    let Some(best) = names.iter().map(|name| distance_to(name)).min() else {
+        return Vec::new();
+    };
+    // Suggest nothing if more than a third of the filter would have to change.
+    if best * 3 > filter.len() {
+        return Vec::new();
+    }
+    let closest = names
+        .iter()
+        .copied()
+        .filter(|name| distance_to(name) == best);
+    closest.take(MAX_SUGGESTIONS).collect()
+}
+
+/// Returns whether `name` matches one alternative of a Go pattern. An empty one matches nothing.
+fn matches_go_pattern(name: &str, pattern: &str, exact: bool) -> bool {
+    let name = normalize_name(name);
+    let text = normalize_name(pattern);
+    if text.is_empty() {
+        return false;
+    }
+    let anchored_at_start = exact || pattern.starts_with('^');
+    let anchored_at_end = exact || pattern.ends_with('$');
+    match (anchored_at_start, anchored_at_end) {
+        (true, true) => name == text,
+        (true, false) => name.starts_with(&text),
+        (false, true) => name.ends_with(&text),
+        (false, false) => name.contains(&text),
+    }
+}
+
+/// Returns whether `name` is one of the tests into which the Go test `go_name` was split.
+///
+/// For example, `TestOnePartition3A` became three tests named `test_one_partition_..._3a`.
+fn is_split_from_go_test(name: &str, go_name: &str) -> bool {
+    let name = normalize_name(name);
+    let go_name = normalize_name(go_name);
+    let Some(part_start) = go_name.len().checked_sub("3a".len()) else {
+        return false;
+    };
+    let Some((stem, part)) = go_name.split_at_checked(part_start) else {
+        return false;
+    };
+    let is_go_test_name = stem.len() > "test".len()
+        && stem.starts_with("test")
+        && part.starts_with(|c: char| c.is_ascii_digit());
+    is_go_test_name && name.starts_with(stem) && name.ends_with(part)
+}
+
+/// Lowercases a name or pattern and removes underscores and anchors, so that `TestBasic3A` and
+/// `test_basic_3a` both become `testbasic3a`.
+fn normalize_name(name: &str) -> String {
+    name.chars()
+        .filter(|c| !"_^$".contains(*c))
+        .flat_map(char::to_lowercase)
+        .collect()
+}
+
+/// Returns the smallest Levenshtein distance between `text` and an equally long substring of
+/// `name`.
+fn substring_edit_distance(text: &str, name: &str) -> usize {
+    let name: Vec<char> = name.chars().collect();
+    name.windows(text.chars().count().clamp(1, name.len()))
+        .map(|substring| strsim::levenshtein(text, &String::from_iter(substring)))
+        .min()
+        .unwrap_or_default()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const TEST_NAMES: [&str; 8] = [
+        "test_basic_3a",
+        "test_concurrent_3a",
+        "test_one_partition_progress_in_majority_3a",
+        "test_one_partition_completion_after_heal_3a",
+        "test_persist1_2c",
+        "test_snapshot_rpc_3b",
+        "test_figure8_2c",
+        "test_figure8_unreliable_2c",
+    ];
+
+    #[track_caller]
+    fn assert_matches(filter: &str, expected: &[&str]) {
+        assert_eq!(
+            matching_names(filter, false, &TEST_NAMES),
+            expected,
+            "{filter}"
+        );
+    }
+
+    #[test]
+    fn literal_substring_match_takes_precedence() {
+        assert_matches("basic", &["test_basic_3a"]);
+        assert_matches(
+            "_2",
+            &[
+                "test_persist1_2c",
+                "test_figure8_2c",
+                "test_figure8_unreliable_2c",
+            ],
+        );
+    }
+
+    #[test]
+    fn matches_go_names_and_patterns() {
+        assert_matches("TestBasic3A", &["test_basic_3a"]);
+        assert_matches("TestPersist12C", &["test_persist1_2c"]);
+        assert_matches("TestSnapshotRPC3B", &["test_snapshot_rpc_3b"]);
+        assert_matches("TestFigure82C", &["test_figure8_2c"]);
+        assert_matches("3A", &TEST_NAMES[..4]);
+        assert_matches("Basic", &["test_basic_3a"]);
+        assert_matches(
+            "TestBasic3A|TestConcurrent",
+            &["test_basic_3a", "test_concurrent_3a"],
+        );
+        assert_matches(
+            "^TestFigure8",
+            &["test_figure8_2c", "test_figure8_unreliable_2c"],
+        );
+        assert_matches(
+            "2C$",
+            &[
+                "test_persist1_2c",
+                "test_figure8_2c",
+                "test_figure8_unreliable_2c",
+            ],
+        );
+        assert_matches("TestOnePartition3A", &TEST_NAMES[2..4]);
+        assert_matches("TestNothing3A", &[]);
+        assert_matches("^", &[]);
+    }
+
+    #[test]
+    fn exact_filter_needs_the_whole_rust_or_go_name() {
+        assert_eq!(
+            matching_names("test_figure8_2c", true, &TEST_NAMES),
+            ["test_figure8_2c"]
+        );
+        assert_eq!(
+            matching_names("TestFigure82C", true, &TEST_NAMES),
+            ["test_figure8_2c"]
+        );
+        assert_eq!(matching_names("figure8", true, &TEST_NAMES), [""; 0]);
+    }
+
+    #[test]
+    fn suggests_similar_names_for_a_typo() {
+        assert_eq!(similar_names("TestBasik3A", &TEST_NAMES), ["test_basic_3a"]);
+        assert_eq!(
+            similar_names("concurent", &TEST_NAMES),
+            ["test_concurrent_3a"]
+        );
+        assert_eq!(
+            similar_names("figure9", &TEST_NAMES),
+            ["test_figure8_2c", "test_figure8_unreliable_2c"]
+        );
+        assert_eq!(similar_names("speed", &TEST_NAMES), [""; 0]);
+    }
+}

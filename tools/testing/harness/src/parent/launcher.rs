@@ -1,0 +1,82 @@
+//! Starts the child process of a test.
+
+use crate::protocol::CHILD_ENV_VAR;
+use crate::test::Test;
+use rustix::process::Pid;
+use std::io::{ErrorKind, PipeWriter};
+use std::os::fd::OwnedFd;
+use std::os::unix::process::CommandExt;
+use std::process::{Command, Stdio};
+
+/// How far the code under test is trusted, which also decides where its standard error goes.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum TrustLevel {
+    /// The user's own code. The child inherits standard error, and debuggers can attach to it.
+    Own,
+    /// The user's own code, in one of many parallel processes. Standard error is captured together
+    /// with standard output.
+    OneOfMany,
+    /// An untrusted submission. Standard error is captured, no failure report is written, and on
+    /// Linux the user's other processes cannot read the child's memory.
+    Foreign,
+}
+
+/// How to start the child process of a test.
+pub enum Launcher {
+    /// Run this command, which must start a test binary. [`run_test`](crate::run_test) sets up its
+    /// standard input and output.
+    Program(Command),
+    /// Fork the current process, which contains these tests. The process must be single-threaded
+    /// and must have called [`prepare_to_fork`](crate::prepare_to_fork).
+    Copy(&'static [Test]),
+}
+
+impl From<Command> for Launcher {
+    fn from(command: Command) -> Launcher {
+        Launcher::Program(command)
+    }
+}
+
+impl Launcher {
+    /// Starts the child in a new process group.
+    pub(super) fn spawn(
+        &mut self,
+        stdin: OwnedFd,
+        stdout: PipeWriter,
+        trust: TrustLevel,
+    ) -> std::io::Result<Pid> {
+        match self {
+            Launcher::Program(command) => spawn_command(command, stdin, stdout, trust),
+            Launcher::Copy(tests) => {
+                let pid = sim::fork(stdin, stdout.into(), || {
+                    crate::child::run(lab::DEFAULT_TIME_LIMIT, tests);
+                })?;
+                Pid::from_raw(pid as i32).ok_or(ErrorKind::Other.into())
+            }
+        }
+    }
+}
+
+fn spawn_command(
+    command: &mut Command,
+    stdin: OwnedFd,
+    stdout: PipeWriter,
+    trust: TrustLevel,
+) -> std::io::Result<Pid> {
+    let captures_stderr = trust != TrustLevel::Own;
+    if captures_stderr {
+        command.stderr(stdout.try_clone()?);
+    }
+    let child = command
+        .env(CHILD_ENV_VAR, "1")
+        .stdin(stdin)
+        .stdout(stdout)
+        .process_group(0)
+        .spawn();
+    // `command` still owns the child's file descriptors. Close them, or we would never see EOF.
+    command.stdin(Stdio::null()).stdout(Stdio::null());
+    if captures_stderr {
+        command.stderr(Stdio::null());
+    }
+    Ok(Pid::from_child(&child?))
+}

@@ -1,0 +1,275 @@
+//! Runs one test in a child process and determines its result.
+//!
+//! The code under test runs in the child, where it can print anything, exit, start processes or
+//! hang. A test therefore passes only if the child reports a pass with a secret token that only
+//! the harness knows. The token travels over a Unix socket, which unlike a pipe cannot be reopened
+//! through `/proc`. It never appears in the environment, the arguments or a file.
+
+use super::child_process::ChildProcess;
+use super::child_results::{ChildResults, ReportedResult};
+use super::launcher::{Launcher, TrustLevel};
+use super::test_result::{TestFailure, TestPass};
+use crate::protocol::{LeakPolicy, ReportPolicy, RunRequest, TestOptions};
+use report::SimulatedRun;
+use std::path::Path;
+use std::time::{Duration, Instant};
+
+/// How long a child may take to exit after sending its final result, before it is killed. Coverage
+/// tools need this time, because they write their files at exit.
+const EXIT_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// How long a child may take to write the failure report and exit. The result is already final, so
+/// an overloaded machine can cause only the report to be lost.
+const REPORT_WRITE_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// How much of a simulation's output is held back until its result is known.
+const MAX_BUFFERED_OUTPUT_BYTES: usize = 64 << 20;
+
+/// The note that is printed if a failed simulation does not fail again when it is rerun to record
+/// the failure.
+pub(super) const REPLAY_DIVERGED_NOTE: &str = "  No event history: replaying this seed gave a \
+    different run.\n  See \"Why a replay may differ\" in docs/simulation.md.";
+
+/// The arguments of [`run_test`].
+pub struct TestRun<'a> {
+    /// How to start the child process.
+    pub launch: Launcher,
+    /// The name of the test function.
+    pub test: &'a str,
+    /// The child is killed if it has not reported a result after this time. It should be longer
+    /// than the test's own limit ([`lab::GradedTest::limit`]), at which the child explains the
+    /// hang.
+    pub limit: Duration,
+    /// How far the code under test is trusted.
+    pub trust: TrustLevel,
+    /// The workspace in which the test binary was built, or `None` to let the child find it with
+    /// [`lab::workspace_root`]. Source lines in failure messages are relative to it.
+    pub workspace: Option<&'a Path>,
+    /// The simulation's settings, or `None` to run the test in real time.
+    pub simulation: Option<SimulatedRun>,
+    /// How to handle leaked threads.
+    pub left_threads: LeakPolicy,
+}
+
+/// Runs one test in a new process group, passes its output to `on_output`, and finally kills every
+/// process in the group. Once the child has reported a pass, nothing can change the result.
+///
+/// Recording is slow, so a simulation normally runs without it first. If the test fails, it runs
+/// again with recording, which does not affect the run.
+///
+/// # Errors
+/// Returns the reason if the test did not pass.
+pub fn run_test(
+    run: TestRun<'_>,
+    on_output: &mut dyn FnMut(&[u8]),
+) -> Result<TestPass, TestFailure> {
+    let TestRun {
+        launch: mut launcher,
+        test,
+        limit,
+        trust,
+        workspace,
+        simulation,
+        left_threads,
+    } = run;
+    let report_policy = match &simulation {
+        None => ReportPolicy::OnFailure,
+        Some(simulation) if !simulation.is_shown => ReportPolicy::Never,
+        Some(simulation) if simulation.folder.is_some() => ReportPolicy::Always,
+        Some(_) => ReportPolicy::OnFailure,
+    };
+    let options = TestOptions {
+        report_policy,
+        ..TestOptions::default()
+    };
+    let request = RunRequest {
+        workspace: workspace.map(Path::to_path_buf),
+        simulation: simulation.map(|simulation| SimulatedRun {
+            on_kernel_threads: simulation.stop.is_some(),
+            ..simulation
+        }),
+        leak_policy: left_threads,
+        ..RunRequest::new(test, options)
+    };
+    if report_policy == ReportPolicy::Never {
+        simulate_and_record_failure(&mut launcher, trust, request, limit, on_output)
+    } else {
+        run_once(&mut launcher, trust, request, limit, on_output)
+    }
+}
+
+/// Runs a simulation. If it fails and was not recorded, runs it again with recording, and returns
+/// the output and result of the second run instead.
+fn simulate_and_record_failure(
+    launcher: &mut Launcher,
+    trust: TrustLevel,
+    request: RunRequest,
+    limit: Duration,
+    on_output: &mut dyn FnMut(&[u8]),
+) -> Result<TestPass, TestFailure> {
+    let started = Instant::now();
+    // The checkers need a recording, so a run that uses them is recorded the first time.
+    let is_recorded = request.simulation.as_ref().is_some_and(|run| run.judged);
+    let first_request = RunRequest {
+        is_recorded,
+        ..request.clone()
+    };
+    let mut first_output = Vec::new();
+    let mut has_forwarded_output = false;
+    let first_result = run_once(launcher, trust, first_request, limit, &mut |bytes| {
+        first_output.extend_from_slice(bytes);
+        if first_output.len() > MAX_BUFFERED_OUTPUT_BYTES {
+            on_output(&std::mem::take(&mut first_output));
+            has_forwarded_output = true;
+        }
+    });
+
+    let is_reported_failure = |result: &Result<TestPass, TestFailure>| {
+        result
+            .as_ref()
+            .is_err_and(TestFailure::was_reported_by_child)
+    };
+    if !has_forwarded_output && !is_recorded && is_reported_failure(&first_result) {
+        let remaining = limit.saturating_sub(started.elapsed());
+        let second_request = RunRequest {
+            is_recorded: true,
+            ..request
+        };
+        let mut second_output = Vec::new();
+        let second_result = run_once(launcher, trust, second_request, remaining, &mut |bytes| {
+            second_output.extend_from_slice(bytes);
+        });
+        if is_reported_failure(&second_result) {
+            on_output(&second_output);
+            return second_result;
+        }
+        // The first failure still counts.
+        first_output.extend_from_slice(format!("{REPLAY_DIVERGED_NOTE}\n").as_bytes());
+    }
+    on_output(&first_output);
+    first_result
+}
+
+/// Like [`run_test`], but never reruns the test. It generates the token for `request`.
+pub(super) fn run_once(
+    launcher: &mut Launcher,
+    trust: TrustLevel,
+    mut request: RunRequest,
+    limit: Duration,
+    on_output: &mut dyn FnMut(&[u8]),
+) -> Result<TestPass, TestFailure> {
+    let deadline = Instant::now() + limit;
+    // The code under test could find the token in its own process's memory, but nowhere else.
+    request.token = format!("{:032x}", rand::random::<u128>());
+    request.is_untrusted = trust == TrustLevel::Foreign;
+    if !request.is_recorded {
+        request.options.report_policy = ReportPolicy::Never;
+    }
+    if request.simulation.is_some()
+        && let Launcher::Program(command) = launcher
+    {
+        // A preloaded library, such as another allocator, makes calls that bypass the simulator.
+        command.env_remove("LD_PRELOAD");
+    }
+
+    let mut child =
+        ChildProcess::spawn(launcher, trust, &request).map_err(TestFailure::NotStarted)?;
+    let has_exited = child.supervise_until(deadline, ChildResults::has_final_result, on_output);
+    if !has_exited && child.results.has_final_result() {
+        wait_for_exit(&mut child, request.is_untrusted, on_output);
+    }
+    let status = child.kill_and_drain(on_output);
+
+    let mut results = child.results;
+    let result = if let Some(result) = results.final_result.take() {
+        result
+    } else if let Some(result) = results.provisional_result.take() {
+        // The child prints its result only with the final message, so print it on its behalf.
+        match &result {
+            ReportedResult::Passed(line) => {
+                if let Some(line) = line {
+                    on_output(format!("{line}\n").as_bytes());
+                }
+                let fate = match status {
+                    Some(status) if has_exited => format!("ended ({status})"),
+                    _ => "had to be killed".to_string(),
+                };
+                let warning = format!(
+                    "the test passed, but its process {fate} during the check for leaked threads"
+                );
+                add_warning(&mut results, warning, on_output);
+            }
+            ReportedResult::Failed { message, .. } => {
+                on_output(format!("  ... FAILED -- {message}\n").as_bytes());
+            }
+        }
+        result
+    } else if has_exited {
+        return Err(TestFailure::Ended { status });
+    } else {
+        return Err(TestFailure::Hung(limit));
+    };
+    build_test_result(result, results, &request)
+}
+
+/// Gives a child that has sent its final result some time to exit by itself.
+fn wait_for_exit(child: &mut ChildProcess, is_untrusted: bool, on_output: &mut dyn FnMut(&[u8])) {
+    let has_passed = matches!(child.results.final_result, Some(ReportedResult::Passed(_)));
+    let timeout = if has_passed || is_untrusted {
+        EXIT_TIMEOUT
+    } else {
+        REPORT_WRITE_TIMEOUT
+    };
+    let has_exited = child.supervise_until(Instant::now() + timeout, |_| false, on_output);
+    if has_passed && !has_exited {
+        let seconds = timeout.as_secs();
+        let warning = format!(
+            "the test passed, but its process did not exit within {seconds} s and was killed"
+        );
+        add_warning(&mut child.results, warning, on_output);
+    }
+}
+
+/// Appends a warning from the parent to both the test's output and its results.
+fn add_warning(results: &mut ChildResults, warning: String, on_output: &mut dyn FnMut(&[u8])) {
+    on_output(format!("warning: {warning}\n").as_bytes());
+    results.warnings.push(warning);
+}
+
+/// Combines the result that counts with everything else that the child reported.
+fn build_test_result(
+    result: ReportedResult,
+    results: ChildResults,
+    request: &RunRequest,
+) -> Result<TestPass, TestFailure> {
+    match result {
+        ReportedResult::Passed(line) => {
+            let mut warnings = results.warnings;
+            // The hunt discards the output of a trial that passes, so it would miss this warning.
+            if request
+                .simulation
+                .as_ref()
+                .is_some_and(|run| run.hunted.is_some())
+            {
+                warnings.extend(results.late_panic);
+            }
+            Ok(TestPass {
+                line,
+                remarks: warnings,
+                figures: results.metrics,
+            })
+        }
+        ReportedResult::Failed {
+            message,
+            mistake,
+            out_of_threads,
+        } => Err(TestFailure::Failed {
+            message,
+            mistake,
+            // An untrusted child writes no report, so any paths from it are forged.
+            drawing: results.artifacts.filter(|_| !request.is_untrusted),
+            acts: results.actions,
+            lacks_threads: out_of_threads,
+        }),
+    }
+}

@@ -1,0 +1,125 @@
+//! The results that [`run_test`](crate::run_test) returns.
+
+use lines::PassedLine;
+use record::actions::Steps;
+use report::{Artifacts, Mistake};
+use rustix::process::Signal;
+use std::fmt;
+use std::os::unix::process::ExitStatusExt;
+use std::process::ExitStatus;
+use std::time::Duration;
+
+/// The result of a test that passed.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct TestPass {
+    /// The test's "Passed" line, if it set one.
+    pub line: Option<PassedLine>,
+    /// Warnings, which come from calls to [`warn`](crate::warn), from leaked threads, or from a
+    /// process that did not exit cleanly. The code under test can forge them.
+    ///
+    /// In a hunt trial, the list ends with the warning about a thread that panicked after the test
+    /// passed, if there was one. Other tests only print that warning.
+    pub remarks: Vec<String>,
+    /// The value that the test passed to [`send_metrics`](crate::send_metrics). The code under
+    /// test can forge it.
+    pub figures: Option<String>,
+}
+
+/// The reason why a test did not pass. Displays as the full failure message.
+#[derive(Debug)]
+pub enum TestFailure {
+    /// The child process could not be started.
+    NotStarted(std::io::Error),
+    /// The child reported a failure.
+    Failed {
+        /// The full failure message.
+        message: String,
+        /// The bug that a checker identified as the cause, if any.
+        mistake: Option<Box<Mistake>>,
+        /// The paths of the failure report and the log file, if the child tried to write them.
+        drawing: Option<Artifacts>,
+        /// The actions that were applied to the servers.
+        acts: Steps,
+        /// Whether the test ran out of threads because the user's other processes had used them
+        /// up.
+        lacks_threads: bool,
+    },
+    /// The child exited without reporting a result.
+    Ended {
+        /// The exit status, if it is known.
+        status: Option<ExitStatus>,
+    },
+    /// The child was killed because it reported no result within this time.
+    Hung(Duration),
+}
+
+impl TestFailure {
+    /// Returns whether the child itself reported the failure. Only then can a second, recorded run
+    /// explain it in more detail.
+    pub(super) fn was_reported_by_child(&self) -> bool {
+        matches!(self, TestFailure::Failed { .. })
+    }
+
+    /// Returns the text for the list of failures at the end of a run. If the child has already
+    /// printed the full message, only its first lines and the report's paths are repeated.
+    pub(super) fn summary(&self) -> String {
+        let TestFailure::Failed {
+            message, drawing, ..
+        } = self
+        else {
+            return self.to_string();
+        };
+        let mut summary = report::failure_summary(message);
+        if let Some(artifacts) = drawing {
+            summary += &format!("\n{artifacts}");
+        }
+        summary
+    }
+}
+
+impl fmt::Display for TestFailure {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            TestFailure::NotStarted(error) => {
+                write!(f, "cannot start a process for the test: {error}")
+            }
+            TestFailure::Failed {
+                message, drawing, ..
+            } => match drawing {
+                Some(artifacts) => write!(f, "{message}\n{artifacts}"),
+                None => f.write_str(message),
+            },
+            TestFailure::Ended { status } => {
+                match status {
+                    Some(status) => write!(f, "its process ended ({status})")?,
+                    None => f.write_str("its process ended (status unknown)")?,
+                }
+                f.write_str(" before the test did.")?;
+                if let Some(hint) = early_exit_hint(*status) {
+                    write!(f, " Unless the output above explains this, {hint}.")?;
+                }
+                Ok(())
+            }
+            TestFailure::Hung(limit) => {
+                let seconds = limit.as_secs();
+                write!(
+                    f,
+                    "the test hung: it was killed after {seconds} s without a result"
+                )
+            }
+        }
+    }
+}
+
+impl std::error::Error for TestFailure {}
+
+/// Suggests where to look for the cause of a process exiting with this status.
+fn early_exit_hint(status: Option<ExitStatus>) -> Option<&'static str> {
+    let signal = status.and_then(|status| status.signal());
+    match signal.and_then(Signal::from_named_raw) {
+        None => Some("look for a call to std::process::exit"),
+        Some(Signal::ABORT) => Some("look for a call to std::process::abort"),
+        Some(Signal::KILL) => Some("it ran out of memory or a debugger killed it"),
+        Some(_) => None,
+    }
+}

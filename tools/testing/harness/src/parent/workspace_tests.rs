@@ -1,0 +1,188 @@
+//! Searches the workspace's source files for a test that matches a filter.
+//!
+//! Cargo passes the same filters to every test binary that it runs, so it is normal for a filter to
+//! match nothing in this binary. If it matches nothing in any of them, it is probably a typo, and
+//! the harness reports an error.
+
+use super::cargo_command::CargoCommand;
+use super::filter;
+use std::path::{Path, PathBuf};
+
+/// Where in the workspace a filter has a match.
+pub(super) enum FilterMatch {
+    /// The test is in a package that the current cargo command also tests.
+    InSelectedPackage,
+    /// The test is in a package that the current cargo command does not test.
+    InOtherPackage { package: String, test: String },
+}
+
+/// Looks for a test that matches `filter` in all packages of the workspace.
+///
+/// Returns `None` if there is no such test, or if this binary was not started by cargo.
+pub(super) fn find_match(filter: &str, exact: bool) -> Option<FilterMatch> {
+    let own_package_dir = canonical_path_from_env("CARGO_MANIFEST_DIR")?;
+    let workspace = lab::workspace_root().ok()?.canonicalize().ok()?;
+    let user_dir = canonical_path_from_env("PWD").unwrap_or_default();
+    let runs_in_package = user_dir
+        .ancestors()
+        .take_while(|dir| dir.starts_with(&workspace) && *dir != workspace)
+        .any(|dir| dir.join("Cargo.toml").is_file());
+    let cargo = CargoCommand::from_parent_process();
+
+    let mut first_match = None;
+    for test in find_test_functions(&workspace) {
+        if !test.matches(filter, exact) {
+            continue;
+        }
+        // Cargo cannot run a test that is outside every package.
+        let Some(package) = package_containing(&test.file) else {
+            continue;
+        };
+        // If the cargo command is unknown, assume that it tests all packages.
+        let is_selected = cargo
+            .as_ref()
+            .is_none_or(|cargo| cargo.selects_package(&package, runs_in_package));
+        if is_selected || test.file.starts_with(&own_package_dir) {
+            return Some(FilterMatch::InSelectedPackage);
+        }
+        first_match.get_or_insert(FilterMatch::InOtherPackage {
+            package,
+            test: test.name,
+        });
+    }
+    first_match
+}
+
+/// Reads a path from an environment variable and resolves symbolic links, which `PWD` may contain.
+fn canonical_path_from_env(name: &str) -> Option<PathBuf> {
+    PathBuf::from(std::env::var_os(name)?).canonicalize().ok()
+}
+
+/// Returns the name of the package that a source file belongs to, from the nearest manifest.
+fn package_containing(file: &Path) -> Option<String> {
+    let manifest = file
+        .ancestors()
+        .find_map(|dir| std::fs::read_to_string(dir.join("Cargo.toml")).ok())?;
+    package_name(&manifest).map(str::to_string)
+}
+
+/// Extracts `name` from a manifest's `[package]` table. It handles only the usual layout, with one
+/// key per line, so that the harness does not have to depend on a TOML parser.
+fn package_name(manifest: &str) -> Option<&str> {
+    let lines = manifest.lines().map(str::trim);
+    let package_table = lines
+        .skip_while(|line| !line.starts_with("[package]"))
+        .skip(1)
+        .take_while(|line| !line.starts_with('['));
+    for line in package_table {
+        if let Some((key, value)) = line.split_once('=')
+            && key.trim() == "name"
+        {
+            return value.split(['"', '\'']).nth(1);
+        }
+    }
+    None
+}
+
+/// A test function that was found in a source file.
+struct TestFunction {
+    file: PathBuf,
+    name: String,
+}
+
+impl TestFunction {
+    /// Returns whether libtest would select this test with `filter`. Its name for a unit test
+    /// starts with the module path, and its name for a doctest starts with the file's path.
+    fn matches(&self, filter: &str, exact: bool) -> bool {
+        let module_path = self
+            .file
+            .with_extension("")
+            .to_string_lossy()
+            .replace('/', "::");
+        let full_name = format!("{module_path}::tests::{}", self.name);
+        let matches_module = full_name.ends_with(&format!("::{filter}"))
+            || (!exact && filter.contains("::") && full_name.contains(filter));
+        let matches_file =
+            !exact && filter.contains(".rs") && self.file.to_string_lossy().contains(filter);
+        matches_module
+            || matches_file
+            || !filter::matching_names(filter, exact, &[&self.name]).is_empty()
+    }
+}
+
+/// Recursively finds the test functions in `dir`, skipping anything that cannot be read.
+fn find_test_functions(dir: &Path) -> Vec<TestFunction> {
+    let Ok(entries) = std::fs::read_dir(dir) else {
+        return Vec::new();
+    };
+    let mut paths: Vec<PathBuf> = entries.flatten().map(|entry| entry.path()).collect();
+    paths.sort();
+
+    let mut tests = Vec::new();
+    for path in paths {
+        let file_name = path.file_name().unwrap_or_default().to_string_lossy();
+        if path.is_dir() && file_name != "target" && !file_name.starts_with('.') {
+            tests.extend(find_test_functions(&path));
+        } else if file_name.ends_with(".rs") {
+            let source = std::fs::read_to_string(&path).unwrap_or_default();
+            for name in test_names_in_source(&source) {
+                tests.push(TestFunction {
+                    file: path.clone(),
+                    name: name.to_string(),
+                });
+            }
+        }
+    }
+    tests
+}
+
+/// Returns the names of the functions that have a test attribute.
+fn test_names_in_source(source: &str) -> Vec<&str> {
+    let mut names = Vec::new();
+    let mut next_fn_is_test = false;
+    for line in source.lines().map(str::trim) {
+        if line == "#[test]" || line == "#[cfg_attr(rust_analyzer, test)]" {
+            next_fn_is_test = true;
+        } else if next_fn_is_test && let Some(signature) = line.strip_prefix("fn ") {
+            names.extend(signature.split('(').next());
+            next_fn_is_test = false;
+        }
+    }
+    names
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn package_name_comes_from_the_package_table() {
+        let manifest = "[[bin]]\nname = \"tool\"\n\n[package]\nname = \"hunt\" # comment\n";
+        assert_eq!(package_name(manifest), Some("hunt"));
+        assert_eq!(package_name("[package]\n[lib]\nname = \"other\"\n"), None);
+        assert_eq!(
+            package_name("[workspace.package]\nname = \"other\"\n"),
+            None
+        );
+    }
+
+    #[test]
+    fn finds_tests_of_nested_packages_in_this_workspace() {
+        let tests = find_test_functions(&lab::workspace_root().unwrap());
+        let packages_with_tests_in = |dir: &str| -> Vec<String> {
+            let tests = tests
+                .iter()
+                .filter(|test| test.file.to_string_lossy().contains(dir));
+            let mut packages: Vec<_> = tests
+                .filter_map(|test| package_containing(&test.file))
+                .collect();
+            packages.dedup();
+            packages
+        };
+        assert_eq!(
+            packages_with_tests_in("/tools/testing/harness/"),
+            ["harness"]
+        );
+        assert_eq!(packages_with_tests_in("/tools/hunt/core/"), ["hunt"]);
+    }
+}
