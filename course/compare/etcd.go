@@ -1,7 +1,8 @@
-// Part of `make compare PART=store`: loads etcd with its own client, one connection for each client, as redis-benchmark loads the others.
-// Prints how many operations a second were done, and how many milliseconds the slowest took.
+// A load generator for etcd, used by `make compare PART=store`. Like redis-benchmark, it opens one
+// connection for each client. It prints the operations per second, and the maximum latency in
+// milliseconds.
 //
-//	etcd ENDPOINT set|get CLIENTS COUNT
+//	etcd-load ENDPOINT set|get CLIENTS REQUESTS
 package main
 
 import (
@@ -10,7 +11,6 @@ import (
 	"log"
 	"math/rand"
 	"os"
-	"sort"
 	"strconv"
 	"strings"
 	"sync"
@@ -19,56 +19,75 @@ import (
 	"go.etcd.io/etcd/clientv3"
 )
 
-const keys = 1000
+const (
+	keyCount    = 1000
+	valueBytes  = 100
+	dialTimeout = 5 * time.Second
+)
+
+var value = strings.Repeat("x", valueBytes)
+
+// sendRequest puts or gets a random key, and returns the latency. It exits on any error.
+func sendRequest(ctx context.Context, client *clientv3.Client, isPut bool) time.Duration {
+	start := time.Now()
+	key := fmt.Sprintf("key:%012d", rand.Intn(keyCount))
+	var err error
+	if isPut {
+		_, err = client.Put(ctx, key, value)
+	} else {
+		_, err = client.Get(ctx, key)
+	}
+	if err != nil {
+		log.Fatal(err)
+	}
+	return time.Since(start)
+}
 
 func main() {
-	endpoint, isPut := os.Args[1], os.Args[2] == "set"
-	clients, _ := strconv.Atoi(os.Args[3])
-	count, _ := strconv.Atoi(os.Args[4])
-	value := strings.Repeat("x", 100)
+	config := clientv3.Config{Endpoints: []string{os.Args[1]}, DialTimeout: dialTimeout}
+	isPut := os.Args[2] == "set"
+	clientCount, _ := strconv.Atoi(os.Args[3])
+	requestCount, _ := strconv.Atoi(os.Args[4])
+	requestsPerClient := requestCount / clientCount
+
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
-	var ready, done sync.WaitGroup
-	begin := make(chan struct{})
-	slowest := make([]time.Duration, clients)
-	for c := 0; c < clients; c++ {
-		client, err := clientv3.New(clientv3.Config{Endpoints: []string{endpoint}, DialTimeout: 5 * time.Second})
+	var connected, finished sync.WaitGroup
+	startSignal := make(chan struct{})
+	maxLatencyByClient := make([]time.Duration, clientCount)
+	for id := 0; id < clientCount; id++ {
+		client, err := clientv3.New(config)
 		if err != nil {
 			log.Fatal(err)
 		}
-		ready.Add(1)
-		done.Add(1)
-		go func(slowest *time.Duration) {
-			defer done.Done()
-			operate := func() {
-				var err error
-				if key := fmt.Sprintf("key:%012d", rand.Intn(keys)); isPut {
-					_, err = client.Put(ctx, key, value)
-				} else {
-					_, err = client.Get(ctx, key)
-				}
-				if err != nil {
-					log.Fatal(err)
-				}
-			}
-			// The connection is made now.
-			operate()
-			ready.Done()
-			<-begin
-			for i := 0; i < count/clients; i++ {
-				begun := time.Now()
-				operate()
-				if took := time.Since(begun); took > *slowest {
-					*slowest = took
+		connected.Add(1)
+		finished.Add(1)
+		go func(id int) {
+			defer finished.Done()
+			// The first request opens the connection, so it is not measured.
+			sendRequest(ctx, client, isPut)
+			connected.Done()
+			<-startSignal
+			for i := 0; i < requestsPerClient; i++ {
+				latency := sendRequest(ctx, client, isPut)
+				if latency > maxLatencyByClient[id] {
+					maxLatencyByClient[id] = latency
 				}
 			}
-		}(&slowest[c])
+		}(id)
 	}
-	ready.Wait()
+
+	connected.Wait()
 	start := time.Now()
-	close(begin)
-	done.Wait()
-	speed := float64(count/clients*clients) / time.Since(start).Seconds()
-	sort.Slice(slowest, func(i, j int) bool { return slowest[i] > slowest[j] })
-	fmt.Printf("%.0f %.1f\n", speed, float64(slowest[0].Microseconds())/1000)
+	close(startSignal)
+	finished.Wait()
+	throughput := float64(requestsPerClient*clientCount) / time.Since(start).Seconds()
+
+	var maxLatency time.Duration
+	for _, latency := range maxLatencyByClient {
+		if latency > maxLatency {
+			maxLatency = latency
+		}
+	}
+	fmt.Printf("%.0f %.1f\n", throughput, float64(maxLatency.Microseconds())/1000)
 }

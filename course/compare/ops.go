@@ -1,6 +1,7 @@
 package lab
 
-// Part of course/tools/compare. One client makes a fixed number of operations: memory can then be compared.
+// The Go side of `make compare PART=ops`. course/compare/run adds this file to the Go lab's kvraft
+// package. One client performs a fixed number of operations, so that memory use is comparable.
 
 import (
 	"fmt"
@@ -8,19 +9,20 @@ import (
 	"time"
 )
 
-const compareOperations = 3000
+const compareOperationCount = 3000
 
 func TestCompareOperations(t *testing.T) {
 	cfg := make_config(t, 5, false, -1)
 	defer cfg.cleanup()
-	ck := cfg.makeClient(cfg.All())
-	ck.Put("0", "")
-	rpcs := cfg.rpcTotal()
+	clerk := cfg.makeClient(cfg.All())
+	clerk.Put("0", "")
+	rpcsBefore := cfg.rpcTotal()
 	start := time.Now()
-	for i := 0; i < compareOperations/2; i++ {
-		ck.Append("0", fmt.Sprintf("x 0 %d y", i))
-		ck.Get("0")
+	for i := 0; i < compareOperationCount/2; i++ {
+		clerk.Append("0", fmt.Sprintf("x 0 %d y", i))
+		clerk.Get("0")
 	}
 	seconds := time.Since(start).Seconds()
-	fmt.Printf("  ... Passed --  %.3f  5 %d %d\n", seconds, cfg.rpcTotal()-rpcs, compareOperations)
+	rpcs := cfg.rpcTotal() - rpcsBefore
+	fmt.Printf("  ... Passed --  %.3f  5 %d %d\n", seconds, rpcs, compareOperationCount)
 }

@@ -1,6 +1,7 @@
 package lab
 
-// Part of course/tools/compare. Measures the time of an RPC on a reliable network.
+// The Go side of `make compare PART=rpc`. course/compare/run adds this file to the Go lab's labrpc
+// package. It measures how long RPCs take on a reliable network.
 
 import (
 	"fmt"
@@ -9,9 +10,10 @@ import (
 	"time"
 )
 
-const compareRPCs = 100000
+const compareRPCCount = 100000
 
-func compareRPC(t *testing.T, callers int) {
+// timeRPCs divides the RPCs among concurrent callers, and prints a result line like the lab's.
+func timeRPCs(t *testing.T, callers int) {
 	net := MakeNetwork()
 	defer net.Cleanup()
 	server := MakeServer()
@@ -20,16 +22,16 @@ func compareRPC(t *testing.T, callers int) {
 
 	start := time.Now()
 	var wg sync.WaitGroup
-	for c := 0; c < callers; c++ {
-		end := net.MakeEnd(c)
-		net.Connect(c, "server")
-		net.Enable(c, true)
+	for caller := 0; caller < callers; caller++ {
+		endpoint := net.MakeEnd(caller)
+		net.Connect(caller, "server")
+		net.Enable(caller, true)
 		wg.Add(1)
 		go func() {
 			defer wg.Done()
-			for i := 0; i < compareRPCs/callers; i++ {
+			for i := 0; i < compareRPCCount/callers; i++ {
 				reply := ""
-				if !end.Call("JunkServer.Handler2", 111, &reply) || reply != "handler2-111" {
+				if !endpoint.Call("JunkServer.Handler2", 111, &reply) || reply != "handler2-111" {
 					t.Error("wrong reply")
 					return
 				}
@@ -38,9 +40,9 @@ func compareRPC(t *testing.T, callers int) {
 	}
 	wg.Wait()
 	seconds := time.Since(start).Seconds()
-	fmt.Printf("  ... Passed --  %.3f  1 %d %d\n", seconds, compareRPCs, compareRPCs)
+	fmt.Printf("  ... Passed --  %.3f  1 %d %d\n", seconds, compareRPCCount, compareRPCCount)
 }
 
-func TestCompareSequential(t *testing.T) { compareRPC(t, 1) }
+func TestCompareSequential(t *testing.T) { timeRPCs(t, 1) }
 
-func TestCompareTwentyCallers(t *testing.T) { compareRPC(t, 20) }
+func TestCompareTwentyCallers(t *testing.T) { timeRPCs(t, 20) }
