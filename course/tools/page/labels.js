@@ -1,16 +1,24 @@
-// Puts the labels of docs/reading-failures.png on a page, for course/judge draw.
+// Adds the yellow labels to the screenshot docs/reading-failures.png. Pass this file to
+// `course/judge draw`.
 "use strict";
-const labels = [
-  ["header", 72, "why the test failed"],
-  ["#story", 1, "what happened: click, or step with , and ."],
-  ["#chart", 312, "who led in which term, and each message: a request, and dashed its reply"],
-  ["#logs", 38, "the servers\u2019 logs at this instant"],
-  ["#detail", 34, "what is selected"],
+
+const SCREENSHOT_LABELS = [
+  { selector: "header", top: 72, text: "why the test failed" },
+  { selector: "#event-history", top: 1, text: "event history: click, or step with , and ." },
+  {
+    selector: "#timeline",
+    top: 312,
+    text: "timeline: leaders, terms and RPCs (replies are dashed)",
+  },
+  { selector: "#logs", top: 38, text: "the servers’ logs at the selected time" },
+  { selector: "#details", top: 34, text: "details of the selection" },
 ];
-for (const [place, top, text] of labels) {
-  const around = document.querySelector(place),
-    label = around.appendChild(document.createElement("b"));
-  around.style.position = "relative";
+
+for (const { selector, top, text } of SCREENSHOT_LABELS) {
+  const section = document.querySelector(selector);
+  section.style.position = "relative";
+  const label = section.appendChild(document.createElement("b"));
   label.textContent = text;
-  label.style = `position: absolute; top: ${top}px; right: 8px; padding: 2px 10px; border-radius: 10px; background: #ffd84d; color: #000; font: 600 13px system-ui`;
+  label.style = `position: absolute; top: ${top}px; right: 8px; padding: 2px 10px;
+    border-radius: 10px; background: #ffd84d; color: #000; font: 600 13px system-ui`;
 }

@@ -1,107 +1,201 @@
-// Follows a failure to what it comes from: course/tools/page/tests/page.rs runs it in a browser. The page is that of the sample
-// test "elects_two_leaders".
+// Tests tracing a failure to its cause, on the report of the sample `elects_two_leaders`.
 "use strict";
-checks(async (check) => {
-  const answer = () => $("said").querySelector("button.answer");
-  const { messages } = picture;
 
-  await frame();
+// The report opens at the cause, which is server 2's second vote in one term.
+const secondVote = selectedItem();
 
-  // The page opens at the second vote. To where the test noticed it, and back.
-  const vote = picture.selected();
-  check("the failure comes from the second vote", vote.kind === "message" && vote.lane.name === "server 2" && vote.other.name === "server 1");
-  check("that is said", said().includes("The failure comes from this: server 2 votes for server 1"));
-  check("the first vote is in view too", messages.sent[vote.rpc - 2] > picture.view.from && picture.view.to > vote.end);
-  answer().click();
-  const noticed = picture.selected();
-  check("one click goes to where the test noticed it", noticed.kind === "failure" && noticed.lane.name === "server 1");
-  check("and one back", answer().textContent.includes("It comes from this"));
-  answer().click();
-  check("to the vote", picture.selected() === vote);
-  key("0");
-  key("f");
-  check("f goes there from anywhere", picture.selected() === vote && vote.t > picture.view.from && vote.end < picture.view.to);
+function testLinksBetweenCauseAndFailure() {
+  const link = () => document.querySelector("#details-summary .item-link");
+  check(
+    "the second vote is selected",
+    secondVote.lane.name === "server 2" && secondVote.receiverLane.name === "server 1",
+  );
+  check(
+    "it is named as the cause",
+    summaryHas("This caused the failure: server 2 votes for server 1"),
+  );
+  check(
+    "the first vote is in view too",
+    rpcs.sent[secondVote.rpc - 2] > view.from && view.to > secondVote.end,
+  );
+  link().click();
+  check("a link leads to the failure", selectedItem() === firstItemOfKind("server 1", "failure"));
+  check("the failure has a link to its cause", link().textContent.startsWith("Caused at"));
+  link().click();
+  check("that link selects the vote", selectedItem() === secondVote);
+  pressKey("0");
+  pressKey("f");
+  check(
+    "f shows the vote",
+    selectedItem() === secondVote && secondVote.t > view.from && secondVote.end < view.to,
+  );
+}
 
-  // The story.
-  const story = [...document.querySelectorAll("#story button")].map((one) => one.textContent);
-  check("a leader of another term is not told", story.length > 2 && !story.some((line) => /term 1(?!\d)/.test(line)));
-  check("both leaders are", ["server 0 leads in term 5", "server 1 leads in term 5"].every((what) => story.some((line) => line.includes(what))));
-  check("the cause is marked", document.querySelector("#story .bad").textContent.includes("server 2 votes for server 1"));
-  const line = document.querySelector("#story button");
-  check("a long line is wrapped", getComputedStyle(line).whiteSpace === "normal");
-
-  // Roles that nobody asked for.
-  check("messages tell who leads", lane("server 0").bands.some((band) => band.term === 5 && band.leads));
-  check("and who is a candidate", lane("server 0").items.some((item) => item.what === "a candidate in term 5"));
-
-  // What leads to a candidacy.
-  const request = picture.messageItem(vote.key - 1);
-  picture.go(request);
-  check("a candidate has its timer for a cause", around().includes("its election timer") && around().includes("on its own"));
-  check("which is no message", picture.causeOf(request).item === undefined);
-  key("ArrowLeft");
-  check("left stays there", picture.selected() === request);
-  const put = picture.messageItem(0);
-  picture.go(put);
-  key("ArrowLeft");
-  check("a client sends what the test has called", picture.selected().what === 'put("1")' && picture.selected().lane.name === "client 4");
-
-  // A client's number.
-  const log = lane("server 2").items.find((item) => item.kind === "line");
-  picture.go(log);
-  const row = document.querySelector("table.clients tbody tr");
-  check("a number in the log is a client's", row.textContent.includes("816347client 4put"));
-  row.click();
-  check("one click goes to the client's lane", picture.selected().lane.name === "client 4");
-  check("other numbers are nobody's", picture.clientsIn("entry 816348 of server 2, term 5, seq 1").length === 0);
-  check("a number in a longer one is none", picture.clientsIn("9816347 8163470 x816347").length === 0);
-
-  // Finding messages.
-  const enter = (shiftKey) => $("find").dispatchEvent(new KeyboardEvent("keydown", { key: "Enter", shiftKey }));
-  await find("vote_granted: true");
-  check("replies are searched, and counted", $("found").textContent === "2 hits" && $("found").title.startsWith("2 in messages"));
-  await find("816347");
-  check("items and messages are found together", $("found").textContent === "6 hits" && $("found").title.startsWith("3 in messages"));
-  picture.go(lane("server 2").items[0]);
-  const seen = [];
-  for (let n = 0; n < 6; n++) {
-    enter(false);
-    seen.push(picture.selected());
+function testEventHistory() {
+  const lines = eventButtons().map((button) => button.textContent);
+  check(
+    "the leader of an unrelated term is omitted",
+    lines.length > 2 && !lines.some((line) => /term 1(?!\d)/.test(line)),
+  );
+  for (const server of [0, 1]) {
+    check(
+      `server ${server} is listed as a leader`,
+      lines.some((line) => line.includes(`server ${server} leads in term 5`)),
+    );
   }
-  check("Enter goes to each", new Set(seen).size === 6 && seen.filter((one) => one.kind === "message").length === 3);
-  check("in the order of time", seen.every((one, i) => i === 0 || one.t >= seen[i - 1].t) && seen[1].kind === "line");
-  check("and says which it is", $("found").textContent.startsWith("6 of 6 hits"));
-  enter(true);
-  check("with Shift it goes back", picture.selected() === seen[4]);
-  $("next").click();
-  check("so do the buttons", picture.selected() === seen[5]);
-  $("before").click();
-  check("in both directions", picture.selected() === seen[4]);
-  await find("AppendEntries");
-  check("methods are searched", $("found").title.includes("2 in messages"));
-  await find("seq: 2");
-  check("arguments are searched", $("found").title.includes("1 in messages"));
-  choose("Sample.RequestVote");
-  await frame();
-  check("messages that are not shown are not found", $("found").textContent === "0 hits");
-  choose("");
+  const highlighted = document.querySelector("#event-history .error");
+  check(
+    "the cause is highlighted",
+    highlighted.textContent.includes("server 2 votes for server 1"),
+  );
+  check("long lines wrap", getComputedStyle(eventButtons()[0]).whiteSpace === "normal");
+}
 
-  // Which message a server sends on its own.
-  const numbers = [
-    [1, 0, 0, 0, 5, 10, 15, 0],
-    [1, 0, 1, 100000, 5, 10, 15, 0],
-    [1, 0, 1, 20, 5, 10, 15, 0],
-    [1, 0, 2, 20, 5, 10, 15, 0],
-    [1, 0, 2, 30000, 5, 10, 15, 0],
-  ].flat();
-  const read = (votes, list) =>
-    readMessages({ columns: "from to method sent arrived answered ended outcome".split(" "), parties: [], methods: ["Raft.PreVote", "Raft.RequestVote", "Raft.AppendEntries"], outcomes: [{ replied: true }], first: 0, contents: [], votes }, list);
-  const made = read([[0, null], [1, null], [2, null]], numbers);
-  check("a first message has no cause", made.trigger(0).timer === "election timer");
-  check("after a time without messages it is a timer", made.trigger(2).timer === "election timer" && made.trigger(2).quiet === 99985);
-  check("a second request for votes is the timer's, however soon", made.trigger(4).timer === "election timer");
-  check("an append follows from a reply", made.trigger(6).key === 5);
-  check("unless it came long ago", made.trigger(8).timer === "timer");
-  const rounds = read([[0, null], [1, null]], [1, 0, 0, 0, 5, 10, 15, 0, 1, 0, 1, 20, 5, 10, 15, 0]);
-  check("the second round of an election follows from the first", rounds.trigger(2).key === 1);
-});
+function testRolesInferredFromRpcs() {
+  const { bands, items } = laneNamed("server 0");
+  check(
+    "a leader is inferred",
+    bands.some((band) => band.term === 5 && band.leads),
+  );
+  check(
+    "a candidate is inferred",
+    items.some((item) => item.what === "a candidate in term 5"),
+  );
+}
+
+function testCausesOfRequests() {
+  const voteRequest = requestItem(secondVote.rpc);
+  revealItem(voteRequest);
+  check(
+    "the election timer causes a vote request",
+    sectionsHave("its election timer") && sectionsHave("on its own"),
+  );
+  check("a timer is not an item", report.findCause(voteRequest).item === undefined);
+  pressKey("ArrowLeft");
+  check("left keeps the selection", selectedItem() === voteRequest);
+  revealItem(requestItem(0));
+  pressKey("ArrowLeft");
+  check("an operation causes a client's request", isSelected("client 4", 'put("1")'));
+}
+
+function testClientIds() {
+  revealItem(firstItemOfKind("server 2", "line"));
+  const row = document.querySelector("table.clients tbody tr");
+  check("a client ID in a log line is recognized", row.textContent.includes("816347client 4put"));
+  row.click();
+  check("a click goes to the client's lane", selectedItem().lane.name === "client 4");
+  const mentionsNoClient = (text) => report.findMentionedClients(text).length === 0;
+  check("other numbers are ignored", mentionsNoClient("entry 816348 of server 2, term 5, seq 1"));
+  check("an ID inside a longer word is ignored", mentionsNoClient("9816347 8163470 x816347"));
+}
+
+function testSearchInMessages() {
+  const status = byId("search-status");
+  const pressEnter = (shiftKey) => pressKey("Enter", byId("search-input"), { shiftKey });
+  searchFor("vote_granted: true");
+  check(
+    "replies are searched",
+    status.textContent === "2 hits" && status.title.startsWith("2 in messages"),
+  );
+  searchFor("816347");
+  check(
+    "items and messages are found together",
+    status.textContent === "6 hits" && status.title.startsWith("3 in messages"),
+  );
+
+  revealItem(laneNamed("server 2").items[0]);
+  const hits = [];
+  for (let i = 0; i < 6; i++) {
+    pressEnter(false);
+    hits.push(selectedItem());
+  }
+  check(
+    "Enter visits every hit",
+    new Set(hits).size === 6 && hits.filter((hit) => hit.kind === "message").length === 3,
+  );
+  check(
+    "the hits are in time order",
+    hits.every((hit, i) => i === 0 || hit.t >= hits[i - 1].t) && hits[1].kind === "line",
+  );
+  check("the position is shown", status.textContent.startsWith("6 of 6 hits"));
+  pressEnter(true);
+  check("Shift+Enter goes back", selectedItem() === hits[4]);
+  byId("next-match").click();
+  check("a button goes forward", selectedItem() === hits[5]);
+  byId("previous-match").click();
+  check("a button goes back", selectedItem() === hits[4]);
+
+  searchFor("AppendEntries");
+  check("method names are searched", status.title.includes("2 in messages"));
+  searchFor("seq: 2");
+  check("arguments are searched", status.title.includes("1 in messages"));
+  filterMessages("Sample.RequestVote");
+  check("hidden messages are not searched", status.textContent === "0 hits");
+  filterMessages("");
+}
+
+// Builds a table of successful RPCs from one server to another, each of which takes 15 µs. Each
+// request is [method, microseconds since the previous request].
+function buildRpcTable(requests) {
+  const methods = ["PreVote", "RequestVote", "AppendEntries"];
+  const header = {
+    columns: ["from", "to", "method", "sent", "arrived", "answered", "ended", "outcome"],
+    methods,
+    outcomes: [{ replied: true }],
+    first: 0,
+    contents: [],
+    votes: requests.flatMap(([method], rpc) => (method === "AppendEntries" ? [] : [[rpc, null]])),
+  };
+  const cells = requests.flatMap(([method, delay]) => [
+    1,
+    0,
+    methods.indexOf(method),
+    delay,
+    5,
+    10,
+    15,
+    0,
+  ]);
+  return new RpcTable(header, cells);
+}
+
+function testFindTrigger() {
+  const table = buildRpcTable([
+    ["PreVote", 0],
+    ["RequestVote", 100000],
+    ["RequestVote", 20],
+    ["AppendEntries", 20],
+    ["AppendEntries", 30000],
+  ]);
+  const trigger = (rpc) => table.findTrigger(requestKey(rpc));
+  check("a timer triggers the first message", trigger(0).timer === "election timer");
+  check(
+    "a timer triggers a vote request after a long gap",
+    trigger(1).timer === "election timer" && trigger(1).idleTime === 99985,
+  );
+  check(
+    "a timer triggers a vote request even just after a reply",
+    trigger(2).timer === "election timer",
+  );
+  check("a recent reply triggers AppendEntries", trigger(3).key === replyKey(2));
+  check("an old reply does not", trigger(4).timer === "timer");
+
+  const twoRounds = buildRpcTable([
+    ["PreVote", 0],
+    ["RequestVote", 20],
+  ]);
+  check(
+    "a Pre-Vote reply triggers the real vote",
+    twoRounds.findTrigger(requestKey(1)).key === replyKey(0),
+  );
+}
+
+runTests(
+  testLinksBetweenCauseAndFailure,
+  testEventHistory,
+  testRolesInferredFromRpcs,
+  testCausesOfRequests,
+  testClientIds,
+  testSearchInMessages,
+  testFindTrigger,
+);

@@ -1,42 +1,74 @@
-// Follows the messages of a page as a person does, and writes the results into the document: course/tools/page/tests/page.rs
-// runs it in a browser. The page is that of the sample test "exchanges_messages".
+// Tests a report with many real RPCs, that of the sample `exchanges_messages`. synthetic_test.js
+// covers the other features for messages.
 "use strict";
-checks(async (check) => {
-  const { messages } = picture;
 
-  await frame();
-  check("every RPC is there", messages.count === 2 * 701 + 3);
-  $("all").click();
-  await frame();
-  check("from far away, only the selection has arrows", picture.arrows().length < 10);
-  check("but how many there are", lane("messages"));
+async function testZoomedOutView() {
+  check("every RPC is in the report", rpcs.count === 2 * 701 + 3);
+  byId("whole-test").click();
+  await nextFrame();
+  check("when zoomed out, only the selection has arrows", report.drawnArrows().length < 10);
+  check("there is a lane for the RPC counts", laneNamed("messages"));
+}
 
-  // Who answered a get is one click away.
-  $("failure").click();
-  await frame();
-  check("the failure is the get", picture.selected().what === 'get("k")');
-  // How many messages are in view here depends on how fast they were.
-  for (let n = 0; n < 12 && picture.arrows().length === 0; n++) {
-    key("+");
-    await frame();
+async function testFailingOperationsRpcs() {
+  byId("go-to-failure").click();
+  await nextFrame();
+  check("the failing get is selected", selectedItem().what === 'get("k")');
+  // The number of messages in view depends on how fast the machine sent them.
+  for (let i = 0; i < 12 && report.drawnArrows().length === 0; i++) {
+    pressKey("+");
+    await nextFrame();
   }
-  check("nearer to it, messages are arrows", picture.arrows().length > 0);
-  check("its RPCs are listed", around().includes("Its 2 RPCs") && around().includes("was disconnected from server 0"));
-  const answer = document.querySelector("button.answer");
-  check("who answered it is said", answer.textContent === 'Answered by server 0: GetReply { value: Some("<\/script> of k") }');
-  answer.click();
-  await frame();
-  const reply = picture.selected();
-  check("one click selects the reply", reply.kind === "message" && reply.lane.name === "server 0");
-  check("who got it finds it by the time", messages.messageAt(messages.receiver(reply.key), messages.arrives(reply.key)) === reply.key);
-  check("it is told in words", said().includes("reply to Sample.Get") && said().includes("reached its handler"));
-  check("its arguments are shown", around().includes('GetArgs { key: "k", attempt: 2 }'));
+  check("when zoomed in, messages are arrows", report.drawnArrows().length > 0);
+  check(
+    "its RPCs are listed",
+    sectionsHave("Its 2 RPCs") && sectionsHave("was disconnected from server 0"),
+  );
 
-  // The rest of what a page does with messages is tried on invented ones, in invented_test.js.
-  picture.go(picture.messageItem(2 * (messages.count - 1)));
-  check("a handler that does not return is told", said().includes("had not returned when the test ended"));
-  check("its reply is not claimed", !around().includes("GetReply"));
-  await find("was disconnected from server 0");
-  check("a message is found by what became of it", $("found").textContent === "1 hit" && $("found").title.startsWith("1 in messages"));
-  check("the story says who answered", $("story").textContent.includes("server 0 answers it"));
-});
+  const link = document.querySelector(".item-link");
+  // This file is inlined in a script element, so it must not contain the closing tag literally.
+  const value = "</" + "script> of k";
+  check(
+    "a link names the server that answered",
+    link.textContent === `Answered by server 0: GetReply { value: Some("${value}") }`,
+  );
+  link.click();
+  await nextFrame();
+  const { kind, lane, key } = selectedItem();
+  check("the link selects the reply", kind === "message" && lane.name === "server 0");
+  check(
+    "the reply is found by its delivery time",
+    rpcs.messageAt(rpcs.receiver(key), rpcs.deliveryTime(key)) === key,
+  );
+  check(
+    "the reply is described",
+    summaryHas("reply to Sample.Get") && summaryHas("reached its handler"),
+  );
+  check("its arguments are shown", sectionsHave('GetArgs { key: "k", attempt: 2 }'));
+  check(
+    "the event history names the server",
+    textIn("event-history").includes("server 0 answers it"),
+  );
+}
+
+function testHandlerThatNeverReturns() {
+  revealItem(requestItem(rpcs.count - 1));
+  check(
+    "a handler that never returns is reported",
+    summaryHas("had not returned when the test ended"),
+  );
+  check("no reply is shown for it", !sectionsHave("GetReply"));
+}
+
+function testSearchByOutcome() {
+  searchFor("was disconnected from server 0");
+  check("a message is found by its outcome", textIn("search-status") === "1 hit");
+  check("the hit is counted as a message", byId("search-status").title.startsWith("1 in messages"));
+}
+
+runTests(
+  testZoomedOutView,
+  testFailingOperationsRpcs,
+  testHandlerThatNeverReturns,
+  testSearchByOutcome,
+);

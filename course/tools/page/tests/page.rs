@@ -1,162 +1,175 @@
-//! Uses pictures in a browser: Chromium opens a copy of the page of a failed sample test, without a window. Checks in the
-//! copy, such as `page_test.js`, use the page and write into it what they found.
+//! Tests the HTML failure report in headless Chromium.
+//!
+//! Each test runs a failing sample test and adds a script, such as `navigation_test.js`, to a copy
+//! of its report. The script operates the page and writes its results into the document.
 
 #![allow(
     clippy::unwrap_used,
-    reason = "clippy.toml allows it in tests; this is for their helpers"
+    reason = "clippy.toml allows `unwrap` in test functions, but not in their helpers"
 )]
 
+use std::fs;
 use std::path::{Path, PathBuf};
-use std::process::Command;
+use std::process::{Command, Output};
 
-/// The names of Chromium's program.
-const BROWSERS: [&str; 4] = ["chromium", "chromium-browser", "google-chrome", "chrome"];
+/// The names under which Chromium may be installed.
+const CHROMIUM_NAMES: [&str; 4] = ["chromium", "chromium-browser", "google-chrome", "chrome"];
 
-/// The data of a test that never ran: it has each case that the checks need, at times that are known.
-const INVENTED: [(&str, &str); 2] = [
-    ("data", include_str!("invented_data.json")),
-    ("messages", include_str!("invented_messages.json")),
+/// The syntax and the functions that Safari 15.0 lacks.
+const UNSUPPORTED_FEATURES: [&str; 12] = [
+    // Lookbehind in regular expressions.
+    "(?<=",
+    "(?<!",
+    // Added in Safari 15.4 or later.
+    ":has(",
+    ".at(",
+    ".findLast",
+    ".hasOwn(",
+    ".toReversed(",
+    ".toSorted(",
+    ".toSpliced(",
+    ".with(",
+    "structuredClone(",
+    "groupBy(",
 ];
 
-fn browser() -> PathBuf {
+/// The folders with the HTML, CSS and JavaScript that is sent to students' browsers.
+const WEB_SOURCE_FOLDERS: [&str; 3] = [
+    "tools/debugging/report/src/page",
+    "tools/debugging/report/src/page/js",
+    "tools/debugging/play/src",
+];
+
+fn find_chromium() -> PathBuf {
     let path = std::env::var_os("PATH").unwrap_or_default();
-    let folders: Vec<PathBuf> = std::env::split_paths(&path).collect();
-    let programs = BROWSERS
-        .iter()
-        .flat_map(|name| folders.iter().map(move |folder| folder.join(name)));
-    let found = programs.into_iter().find(|program| program.is_file());
-    found.unwrap_or_else(|| {
-        panic!("none of {BROWSERS:?} is there; on Debian: apt-get install chromium")
-    })
+    for name in CHROMIUM_NAMES {
+        for folder in std::env::split_paths(&path) {
+            if folder.join(name).is_file() {
+                return folder.join(name);
+            }
+        }
+    }
+    panic!("none of {CHROMIUM_NAMES:?} is installed. On Debian, run: apt-get install chromium")
 }
 
-/// The page's document, when its scripts have run, and what the browser said.
-fn document(page: &Path, profile: &Path) -> (String, String) {
-    let mut command = Command::new(browser());
-    // Chromium's own sandbox does not work for root. Only our page is opened.
-    command.args([
-        "--headless",
-        "--no-sandbox",
-        "--disable-gpu",
-        "--disable-quic",
-        "--no-first-run",
-    ]);
-    command.args([
-        "--disable-background-networking",
-        "--disable-component-update",
-        "--disable-sync",
-    ]);
-    command.args([
-        "--window-size=1280,800",
-        "--virtual-time-budget=20000",
-        "--dump-dom",
-    ]);
-    command.arg(format!("--user-data-dir={}", profile.display()));
-    let output = command
-        .arg(format!("file://{}", page.display()))
+/// Opens an HTML file in Chromium, which prints the document to stdout after its scripts have run.
+fn dump_document(html_file: &Path, profile_folder: &Path) -> Output {
+    Command::new(find_chromium())
+        .args([
+            "--headless",
+            // Chromium's sandbox does not work for root. The browser opens only our own page.
+            "--no-sandbox",
+            "--disable-gpu",
+            "--disable-quic",
+            "--no-first-run",
+            "--disable-background-networking",
+            "--disable-component-update",
+            "--disable-sync",
+            "--window-size=1280,800",
+            "--virtual-time-budget=20000",
+            "--dump-dom",
+        ])
+        .arg(format!("--user-data-dir={}", profile_folder.display()))
+        .arg(format!("file://{}", html_file.display()))
         .output()
-        .unwrap();
-    let said = format!(
-        "{}: {}",
-        output.status,
-        String::from_utf8_lossy(&output.stderr)
-    );
-    (String::from_utf8_lossy(&output.stdout).into_owned(), said)
+        .unwrap()
 }
 
-/// The page of a sample test that fails.
+/// Runs a sample test that fails, and returns the HTML of its report.
 #[track_caller]
-fn page_of(test: &str, environment: &[(&str, &str)]) -> String {
-    let mut samples = Command::new(env!("CARGO_BIN_EXE_page-samples"));
-    let output = samples
-        .args(["--exact", test])
+fn report_for_sample(sample: &str, environment: &[(&str, &str)]) -> String {
+    let output = Command::new(env!("CARGO_BIN_EXE_page-samples"))
+        .args(["--exact", sample])
         .envs(environment.iter().copied())
         .output()
         .unwrap();
-    let said = String::from_utf8([output.stderr, output.stdout].concat()).unwrap();
-    let page = said
+    let text = String::from_utf8([output.stderr, output.stdout].concat()).unwrap();
+    let Some(path) = text
         .lines()
         .find_map(|line| line.strip_prefix("  picture: "))
-        .unwrap_or_else(|| panic!("{said}"));
-    std::fs::read_to_string(page).unwrap()
+    else {
+        panic!("{sample} wrote no report:\n{text}");
+    };
+    fs::read_to_string(path).unwrap()
 }
 
-/// Adds `checks` to the page of a sample test, and opens it. None may fail.
+/// Runs a test script on a report, and asserts that all of its checks pass.
 #[track_caller]
-fn check(test: &str, environment: &[(&str, &str)], checks: &str) {
-    check_page(&page_of(test, environment), checks);
-}
+fn assert_script_passes(report: &str, test_script: &str) {
+    assert!(!report.contains("http"), "the report must work offline");
 
-/// The same for a page.
-#[track_caller]
-fn check_page(page: &str, checks: &str) {
-    assert!(!page.contains("http"), "it needs nothing from the network");
-
-    // A folder for each browser: two browsers with one profile are one browser, and one of the two has no document.
+    // Each browser needs its own profile. Otherwise it would hand its page to a running instance,
+    // and print nothing.
     let folder = tempfile::tempdir().unwrap();
-    let copy = folder.path().join("page.html");
-    let run = include_str!("checks.js");
-    let scripts = format!("<script>{run}</script>\n<script>{checks}</script>\n</html>");
-    std::fs::write(&copy, page.replace("</html>", &scripts)).unwrap();
-    let (document, said) = document(&copy, &folder.path().join("profile"));
-    // Ignore the error: the browser's helpers may outlive it for a moment, and write there.
+    let html_file = folder.path().join("page.html");
+    let support = include_str!("test_support.js");
+    let scripts = format!("<script>{support}</script>\n<script>{test_script}</script>\n</html>");
+    fs::write(&html_file, report.replace("</html>", &scripts)).unwrap();
+    let output = dump_document(&html_file, &folder.path().join("profile"));
+    // This can fail, because the browser's child processes may still be writing to the folder.
     let _ = folder.close();
 
-    let results = document
+    let document = String::from_utf8_lossy(&output.stdout);
+    let Some((results, _)) = document
         .split_once("<pre id=\"results\">")
-        .and_then(|(_, rest)| rest.split_once("</pre>"));
-    let (results, _) =
-        results.unwrap_or_else(|| panic!("the checks did not end: {document}\n{said}"));
+        .and_then(|(_, rest)| rest.split_once("</pre>"))
+    else {
+        let stderr = String::from_utf8_lossy(&output.stderr);
+        panic!(
+            "the script did not finish: {document}\n{}: {stderr}",
+            output.status
+        );
+    };
     println!("{results}");
     assert!(
         results.ends_with("end of the results") && !results.contains("FAILED: "),
         "{results}"
     );
-    assert!(results.contains("ok: "), "nothing was checked");
+    assert!(results.contains("ok: "), "the script checked nothing");
 }
 
-/// The page with other data in the script elements with these ids.
-fn with_data(page: &str, data: &[(&str, &str)]) -> String {
-    let replaced = |page: String, (id, data): &(&str, &str)| {
-        let (before, rest) = page.split_once(&format!(" id=\"{id}\">")).unwrap();
-        let (_, after) = rest.split_once("</script>").unwrap();
-        format!("{before} id=\"{id}\">{data}</script>{after}")
-    };
-    data.iter().fold(page.to_string(), replaced)
+/// Replaces the JSON in the report's script element with this ID.
+fn replace_json_block(report: &str, id: &str, json: &str) -> String {
+    let (before, rest) = report.split_once(&format!(" id=\"{id}\">")).unwrap();
+    let (_, after) = rest.split_once("</script>").unwrap();
+    format!("{before} id=\"{id}\">{json}</script>{after}")
 }
 
-/// One thing that a browser does not know, and the whole page is empty.
+/// A single unsupported feature can leave the whole page blank.
 #[test]
-fn the_pages_need_no_newer_browser_than_safari_15_0() {
-    // In a regular expression a lookbehind; and what came with Safari 15.4 and later.
-    let newer = "(?<= (?<! :has( .at( .findLast .hasOwn( .toReversed( .toSorted( .toSpliced( .with( structuredClone( groupBy(";
-    let tools = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../tools");
-    let folders = ["debugging/report/src/page", "debugging/play/src"]
-        .map(|folder| std::fs::read_dir(tools.join(folder)).unwrap());
-    let files = folders
-        .into_iter()
-        .flatten()
-        .map(|file| file.unwrap().path());
-    let of_pages = files.filter(|file| {
-        ["js", "css", "html"]
-            .iter()
-            .any(|end| file.extension().unwrap() == *end)
-    });
-    let mut count = 0;
-    for file in of_pages {
-        let text = std::fs::read_to_string(&file).unwrap();
-        let found: Vec<&str> = newer.split(' ').filter(|one| text.contains(one)).collect();
-        assert!(found.is_empty(), "{}: {found:?}", file.display());
-        count += 1;
+fn web_sources_use_only_features_of_safari_15_0() {
+    let workspace = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../..");
+    let mut checked_files = 0;
+    for folder in WEB_SOURCE_FOLDERS {
+        for entry in fs::read_dir(workspace.join(folder)).unwrap() {
+            let path = entry.unwrap().path();
+            let extension = path.extension().and_then(|extension| extension.to_str());
+            if !matches!(extension, Some("js" | "css" | "html")) {
+                continue;
+            }
+            let source = fs::read_to_string(&path).unwrap();
+            for feature in UNSUPPORTED_FEATURES {
+                assert!(
+                    !source.contains(feature),
+                    "{} uses {feature}",
+                    path.display()
+                );
+            }
+            checked_files += 1;
+        }
     }
-    assert!(count > 15, "{count} files");
+    assert!(checked_files > 15, "found only {checked_files} files");
 }
 
 #[test]
 #[ignore = "needs chromium; make page-check runs it"]
-fn a_page_is_used_by_keyboard_and_mouse() {
-    for (test, environment, checks) in [
-        ("breaks_a_history", &[][..], include_str!("page_test.js")),
+fn reports_of_samples_respond_to_keyboard_and_mouse() {
+    for (sample, environment, script) in [
+        (
+            "breaks_a_history",
+            &[][..],
+            include_str!("navigation_test.js"),
+        ),
         ("exchanges_messages", &[], include_str!("messages_test.js")),
         ("elects_two_leaders", &[], include_str!("elections_test.js")),
         (
@@ -165,49 +178,46 @@ fn a_page_is_used_by_keyboard_and_mouse() {
             include_str!("hang_test.js"),
         ),
     ] {
-        check(test, environment, checks);
+        assert_script_passes(&report_for_sample(sample, environment), script);
     }
 }
 
 #[test]
 #[ignore = "needs chromium; make page-check runs it"]
-fn invented_data_is_drawn_and_told() {
-    check_page(
-        &with_data(&page_of("breaks_a_history", &[]), &INVENTED),
-        include_str!("invented_test.js"),
-    );
+fn report_displays_synthetic_data_correctly() {
+    let report = report_for_sample("breaks_a_history", &[]);
+    let report = replace_json_block(&report, "data", include_str!("synthetic_data.json"));
+    let report = replace_json_block(&report, "messages", include_str!("synthetic_rpcs.json"));
+    assert_script_passes(&report, include_str!("synthetic_test.js"));
 }
 
 #[test]
 #[ignore = "needs chromium; make page-check runs it"]
-fn a_page_opens_at_the_failure() {
-    let pages = [
-        (
-            "panics_in_a_go_statement",
-            &[][..],
-            "shows('server 2', 'apply out of order')",
-        ),
-        (
-            "leaves_a_go_statement",
-            &[("LAB_STRICT", "1")],
-            "shows('server 3', '1 thread is left')",
-        ),
-        ("misses_an_element", &[], "$('find').value === 'x 0 1 y'"),
-        (
+fn report_opens_at_the_failure() {
+    let assert_on_open = |sample: &str, environment: &[(&str, &str)], condition: &str| {
+        let script = format!("runTests(() => check(`{sample}`, {condition}));");
+        assert_script_passes(&report_for_sample(sample, environment), &script);
+    };
+    assert_on_open(
+        "panics_in_a_go_statement",
+        &[],
+        "isSelected('server 2', 'apply out of order')",
+    );
+    assert_on_open(
+        "leaves_a_go_statement",
+        &[("LAB_STRICT", "1")],
+        "isSelected('server 3', '1 thread')",
+    );
+    assert_on_open(
+        "misses_an_element",
+        &[],
+        "byId('search-input').value === 'x 0 1 y'",
+    );
+    if harness::CAN_SIMULATE {
+        assert_on_open(
             "panics_in_a_go_statement",
             &[("LAB_SIM", "1"), ("LAB_SEED", "7")],
-            "/simulation, seed 7[^]*LAB_SIM=1 LAB_SEED=7/.test($('remarks').innerText)",
-        ),
-    ];
-    // The last one needs the simulator.
-    for (test, environment, is_said) in pages
-        .into_iter()
-        .take(3 + usize::from(harness::CAN_SIMULATE))
-    {
-        check(
-            test,
-            environment,
-            &format!("checks(async (check) => check(`{test}`, {is_said}));"),
+            "/simulation, seed 7[^]*LAB_SIM=1 LAB_SEED=7/.test(byId('remarks').innerText)",
         );
     }
 }

@@ -1,257 +1,445 @@
-// The controls of `make play`, on the page of a run. Each click opens the page of another run: its address holds the seed and the steps.
+// Adds the controls of `make play` to the report of a run. The URL holds the run's seed and steps,
+// so each control works by navigating to the URL of a modified run.
+//
+// Times are microseconds, except in the text of a step, where they are seconds.
 "use strict";
 (() => {
-  const $ = (id) => document.getElementById(id),
-    game = JSON.parse($("play").textContent),
-    { data, lanes, view, x, time, look, whole, selected, showLogsAt, free } = window.picture,
-    chart = $("chart"),
-    NAMES = 126,
-    servers = lanes.filter((lane) => lane.kind === "server");
-  const make = (tag, text, className, parent) => {
-    const made = document.createElement(tag);
-    made.textContent = text;
-    made.className = className;
-    if (parent) parent.append(made);
-    return made;
-  };
+  const MICROS_PER_SECOND = 1e6;
 
-  // Where the next step goes: the selected instant, in microseconds, and the server of the lane that was clicked last.
-  let now = 1.5e6,
-    server = 0,
-    last = null;
+  // A button's label reflects the server's state this long after the cursor, so that a step at the
+  // cursor's own time has taken effect.
+  const STEP_EFFECT_DELAY_MICROS = 2000;
 
-  // A time as a step has it: as exact as a pixel is.
-  const exact = (t) => {
-    const pixel = (view.to - view.from) / 1e6 / Math.max(1, chart.clientWidth - NAMES);
-    return String(Number((Math.max(0, t) / 1e6).toFixed(Math.min(6, Math.max(2, Math.ceil(-Math.log10(pixel)))))));
-  };
+  // After a step is added, the cursor moves forward by at most this much.
+  const MAX_CURSOR_ADVANCE_MICROS = 300000;
 
-  // Opens the run with these steps at the instant `next`. The browser's back button comes back to this run and this instant.
-  function open(steps, seed = game.seed, next = now) {
-    const isWhole = view.from <= 0 && view.to >= data.end,
-      keep = (run, now) => sessionStorage.setItem(run, JSON.stringify({ now, server, view: isWhole ? null : [view.from, view.to] })),
-      // As game.rs writes it, so that a run has one address: only what an address would take for something else is encoded.
-      run = `?seed=${seed}&steps=${steps.join(";").replace(/[^\w.;: -]/gu, encodeURIComponent).replace(/ /g, "+")}`;
-    keep(location.search, now);
-    keep(run, next);
-    location.assign(run);
-  }
-  // The next turn is a little later: what the step did can be seen there.
-  const add = (act, at = exact(now)) =>
-    open([...game.steps, `${at} ${act}`], game.seed, at * 1e6 + Math.min(3e5, (view.to - view.from) / 10));
+  // The step bar has several rows, so that steps that are close together remain readable.
+  const STEP_BAR_ROWS = 3;
+  const STEP_ROW_HEIGHT = 17;
 
-  // Whether a server is up, and whether it is cut off, right after the selected instant.
-  const AT_ONCE = 2000;
-  const isNow = (band) => band.t <= now + AT_ONCE && now + AT_ONCE < band.until;
-  const isUp = (i) => !servers[i].bands.some((band) => band.kind === "down" && isNow(band));
-  function isCut(i) {
-    const network = lanes.find((lane) => lane.kind === "network"),
-      groups = network.items.filter((item) => item.kind === "groups" && item.t <= now + AT_ONCE).pop();
-    return isUp(i) && groups?.letters?.[i] === "alone";
+  // The height that a lane's name and buttons need.
+  const LANE_BUTTONS_BOTTOM = 37;
+
+  const { report } = window;
+  const { NAME_COLUMN_WIDTH, data, lanes, view, timeToX, xToTime } = report;
+  // The seed, the steps and the other settings from `controls_html` in session.rs.
+  const run = JSON.parse(document.getElementById("play").textContent);
+  const timeline = document.getElementById("timeline");
+  const serverLanes = lanes.filter((lane) => lane.kind === "server");
+  const networkLane = lanes.find((lane) => lane.kind === "network");
+
+  // The next step is added at `cursorTime`. Keyboard shortcuts apply to `cursorServer`.
+  let cursorTime = 1.5 * MICROS_PER_SECOND;
+  let cursorServer = 0;
+
+  // The last selected item that the cursor has dealt with. It follows each new selection once.
+  let handledSelection = null;
+
+  function appendElement(parent, tag, text = "", className = "") {
+    const element = document.createElement(tag);
+    element.textContent = text;
+    element.className = className;
+    return parent.appendChild(element);
   }
 
-  // The command that nobody has started yet.
-  const newCommand = () => 1 + Math.max(100, ...game.steps.map((step) => Number((step.match(/start \d+ (\d+)/) || [])[1] || 0)));
-  const acts = {
-    c: ["crash", "restart", isUp, (i) => add(`${isUp(i) ? "crash" : "restart"} ${i}`)],
-    x: ["cut", "join", (i) => !isCut(i), (i) => add(`${isCut(i) ? "join" : "cut"} ${i}`)],
-    s: ["start", "start", () => true, (i) => add(`start ${i} ${newCommand()}`)],
-    e: ["elect", "elect", () => true, (i) => add(`elect ${i}`)],
-  };
-  if (game.commands !== "start") delete acts.s;
+  function appendButton(parent, label, handleClick) {
+    const button = appendElement(parent, "button", label);
+    button.addEventListener("click", handleClick);
+    return button;
+  }
 
-  // The selected message, as a step names it.
-  const ends = ({ lane, other }) => [lane, other].map((one) => (one.kind === "server" ? one.number : "client")).join(" ");
-  const onMessage = (act, more = "") => {
-    const item = selected();
-    if (item && item.kind === "message") add(`${act} ${ends(item)}${more}`, String(item.t / 1e6));
-  };
+  // Navigation.
 
-  // What stands at the lanes' names.
-  const rows = servers.map((lane) => {
-    const row = make("div", "", "acts", chart);
-    for (const [key, [, , , act]] of Object.entries(acts)) {
-      const button = make("button", "", "", row);
+  // Formats a time for a step, with enough decimals to resolve one pixel at the current zoom level.
+  function formatStepTime(time) {
+    const plotWidth = Math.max(1, timeline.clientWidth - NAME_COLUMN_WIDTH);
+    const secondsPerPixel = (view.to - view.from) / MICROS_PER_SECOND / plotWidth;
+    const decimals = Math.min(6, Math.max(2, Math.ceil(-Math.log10(secondsPerPixel))));
+    // Converting to a number and back removes trailing zeros.
+    return String(Number((Math.max(0, time) / MICROS_PER_SECOND).toFixed(decimals)));
+  }
+
+  // Encodes a run in the same way as `to_url_query` in session.rs, so that each run has one URL.
+  function toUrlQuery(seed, steps) {
+    const encodedSteps = steps
+      .join(";")
+      .replace(/[^\w.;: -]/gu, encodeURIComponent)
+      .replace(/ /g, "+");
+    return `?seed=${seed}&steps=${encodedSteps}`;
+  }
+
+  // Saves the cursor and the view, for when the page with this URL query is next loaded.
+  function saveViewState(query, time) {
+    const showsWholeRun = view.from <= 0 && view.to >= data.end;
+    const state = {
+      time,
+      server: cursorServer,
+      range: showsWholeRun ? null : [view.from, view.to],
+    };
+    sessionStorage.setItem(query, JSON.stringify(state));
+  }
+
+  function restoreViewState() {
+    const state = JSON.parse(sessionStorage.getItem(location.search));
+    if (!state) return;
+    cursorTime = state.time;
+    cursorServer = state.server;
+    handledSelection = report.selectedItem();
+    if (data.failed) return;
+    // Override the view that the URL's fragment chose, which may be the start of a clicked band.
+    if (state.range) report.showTimeRange(...state.range);
+    else report.showWholeTest();
+  }
+
+  // Opens the run with these steps. The browser's back button returns to the current run and
+  // cursor.
+  function openRun(steps, { seed = run.seed, nextCursorTime = cursorTime } = {}) {
+    const query = toUrlQuery(seed, steps);
+    saveViewState(location.search, cursorTime);
+    saveViewState(query, nextCursorTime);
+    location.assign(query);
+  }
+
+  // Opens the run with one more step, and moves the cursor a little past it, to where its effect
+  // shows.
+  function addStep(action, seconds = formatStepTime(cursorTime)) {
+    const advance = Math.min(MAX_CURSOR_ADVANCE_MICROS, (view.to - view.from) / 10);
+    openRun([...run.steps, `${seconds} ${action}`], {
+      nextCursorTime: seconds * MICROS_PER_SECOND + advance,
+    });
+  }
+
+  // Actions on servers and on the network.
+
+  function isDownAtCursor(server) {
+    const time = cursorTime + STEP_EFFECT_DELAY_MICROS;
+    return serverLanes[server].bands.some(
+      (band) => band.kind === "down" && band.t <= time && time < band.until,
+    );
+  }
+
+  function isIsolatedAtCursor(server) {
+    const time = cursorTime + STEP_EFFECT_DELAY_MICROS;
+    const partition = networkLane.items
+      .filter((item) => item.kind === "groups" && item.t <= time)
+      .pop();
+    return !isDownAtCursor(server) && partition?.letters?.[server] === "alone";
+  }
+
+  // Returns a command that no step has started yet. The first one is 101.
+  function unusedCommand() {
+    const commands = run.steps.map((step) => Number(step.match(/start \d+ (\d+)/)?.[1] ?? 0));
+    return 1 + Math.max(100, ...commands);
+  }
+
+  // The buttons next to each server, by keyboard shortcut. Each function returns the button's
+  // current label, which is also the verb of the step that it adds.
+  const serverVerbs = {
+    c: (server) => (isDownAtCursor(server) ? "restart" : "crash"),
+    x: (server) => (isIsolatedAtCursor(server) ? "join" : "cut"),
+    s: () => "start",
+    e: () => "elect",
+  };
+  if (run.commands !== "start") delete serverVerbs.s;
+
+  function addServerStep(key, server) {
+    const verb = serverVerbs[key](server);
+    addStep(verb === "start" ? `start ${server} ${unusedCommand()}` : `${verb} ${server}`);
+  }
+
+  // Asks for a partition. The suggestion puts the leader in a minority.
+  function promptForSplit() {
+    const servers = serverLanes.map((lane) => lane.server);
+    const isLeaderAtCursor = (lane) =>
+      lane.bands.some((band) => band.leads && band.t <= cursorTime && cursorTime < band.until);
+    const leader = Math.max(0, serverLanes.findIndex(isLeaderAtCursor));
+    const minority = servers.length >= 5 ? [leader, (leader + 1) % servers.length] : [leader];
+    const majority = servers.filter((server) => !minority.includes(server));
+    const groups = prompt(
+      "Enter the groups of servers, separated by |",
+      `${minority.join(" ")} | ${majority.join(" ")}`,
+    );
+    if (groups) addStep(`split ${groups}`);
+  }
+
+  function createServerButtons(lane) {
+    const row = appendElement(timeline, "div", "", "lane-buttons");
+    for (const key of Object.keys(serverVerbs)) {
+      const button = appendButton(row, "", () => addServerStep(key, lane.server));
       button.dataset.key = key;
-      button.title = `${lane.name} at the selected instant (key ${key})`;
-      button.addEventListener("click", () => act(lane.number));
+      button.title = `Applies to ${lane.name} at the selected time (key ${key})`;
     }
     return row;
-  });
-  const net = make("div", "", "acts", chart);
-  const split = make("button", "split…", "", net);
-  make("button", "heal", "", net).addEventListener("click", () => add("heal"));
-  split.addEventListener("click", () => {
-    // The leader with one other server on one side, and the others on the other.
-    const all = servers.map((lane) => lane.number),
-      leads = (lane) => lane.bands.some((band) => band.leads && band.t <= now && now < band.until),
-      leader = Math.max(0, servers.findIndex(leads)),
-      few = [leader, (leader + 1) % all.length].slice(0, Math.max(1, Math.floor((all.length - 1) / 2))),
-      groups = prompt("Who reaches whom?", `${few.join(" ")} | ${all.filter((i) => !few.includes(i)).join(" ")}`);
-    if (groups) add(`split ${groups}`);
-  });
+  }
 
-  // The steps on the time line: drag one to move it.
-  const line = make("div", "", "");
-  line.id = "steps";
-  chart.before(line);
-  const clock = make("b", "", "", line);
-  make("i", "your steps", "", line);
-  const chips = game.steps.map((step, i) => {
-    const [at, ...words] = step.split(" "),
-      chip = make("div", words.join(" "), "step", line),
-      others = game.steps.filter((_, other) => other !== i);
-    chip.title = `${step}: click it to select its instant, or drag it to another time`;
-    make("span", "✕", "", chip).title = "remove this step";
-    let from = null;
+  function createNetworkButtons() {
+    const row = appendElement(timeline, "div", "", "lane-buttons");
+    appendButton(row, "split…", promptForSplit);
+    appendButton(row, "heal", () => addStep("heal"));
+    return row;
+  }
+
+  // Actions on messages.
+
+  // Adds a step for the selected message. Does nothing if the selected item is not a message.
+  function addMessageStep(verb, ...extraWords) {
+    const item = report.selectedItem();
+    if (item?.kind !== "message") return;
+    const endpoints = [item.lane, item.receiverLane].map((lane) =>
+      lane.kind === "server" ? lane.server : "client",
+    );
+    addStep([verb, ...endpoints, ...extraWords].join(" "), String(item.t / MICROS_PER_SECOND));
+  }
+
+  const loseSelectedMessage = () => addMessageStep("lose");
+  const holdSelectedMessage = () => addMessageStep("hold", panel.holdSecondsInput.value);
+
+  // The step bar above the timeline, which shows each step as a draggable chip.
+
+  function createStepBar() {
+    const element = document.createElement("div");
+    element.id = "step-bar";
+    element.addEventListener("click", moveCursorToPointer);
+    timeline.before(element);
+    const cursorLabel = appendElement(element, "b");
+    appendElement(element, "i", "your steps");
+    const chips = run.steps.map((step, index) => createStepChip(element, step, index));
+    return { cursorLabel, chips };
+  }
+
+  function createStepChip(bar, step, index) {
+    const [seconds, ...actionWords] = step.split(" ");
+    const time = seconds * MICROS_PER_SECOND;
+    const action = actionWords.join(" ");
+    const otherSteps = run.steps.filter((_, other) => other !== index);
+    const chip = appendElement(bar, "div", action, "step");
+    chip.title = `${step}: click to select its time, or drag it to another time`;
+    const removeButton = appendElement(chip, "span", "✕");
+    removeButton.title = "Remove this step";
+
+    let dragStartX = null;
     chip.addEventListener("pointerdown", (event) => {
-      if (event.target !== chip) return;
-      from = event.clientX;
+      if (event.target === removeButton) return;
+      dragStartX = event.clientX;
       chip.setPointerCapture(event.pointerId);
     });
     chip.addEventListener("pointermove", (event) => {
-      if (from !== null) chip.style.transform = `translateX(${event.clientX - from}px)`;
+      if (dragStartX !== null) chip.style.transform = `translateX(${event.clientX - dragStartX}px)`;
     });
     chip.addEventListener("pointerup", (event) => {
-      const moved = from === null ? 0 : event.clientX - from;
-      from = null;
-      if (Math.abs(moved) > 3) open([...others, `${exact(time(x(at * 1e6) + moved))} ${words.join(" ")}`]);
+      const dx = dragStartX === null ? 0 : event.clientX - dragStartX;
+      dragStartX = null;
+      if (Math.abs(dx) <= 3) return;
+      const newTime = xToTime(timeToX(time) + dx);
+      openRun([...otherSteps, `${formatStepTime(newTime)} ${action}`]);
     });
     chip.addEventListener("click", (event) => {
       event.stopPropagation();
-      if (event.target !== chip) return open(others);
-      now = at * 1e6;
-      place();
+      if (event.target === removeButton) {
+        openRun(otherSteps);
+      } else {
+        cursorTime = time;
+        updateControls();
+      }
     });
-    return [chip, at * 1e6];
-  });
-
-  // The box above what is said about the selection.
-  const turn = make("div", "", "turn");
-  $("detail").prepend(turn);
-  const hint = make("p", "", "", turn);
-  const forMessage = make("p", "", "", turn);
-  make("button", "Lose this message", "", forMessage).addEventListener("click", () => onMessage("lose"));
-  forMessage.append(" ");
-  make("button", "Hold it back", "", forMessage).addEventListener("click", () => onMessage("hold", ` ${seconds.value}`));
-  forMessage.append(" for ");
-  const seconds = make("input", "", "", forMessage);
-  seconds.value = "0.3";
-  seconds.size = 3;
-  forMessage.append(" s");
-  if (game.commands === "operate") {
-    const client = make("p", "client ", "", turn),
-      [who, key, value] = [["client", "0"], ["key", "x"], ["value", String.fromCharCode(97 + (game.steps.length % 26))]].map(([name, text]) => {
-        const field = make("input", "", "", client);
-        field.setAttribute("aria-label", name);
-        field.title = name;
-        field.value = text;
-        field.size = 2;
-        client.append(" ");
-        return field;
-      });
-    for (const act of ["put", "append", "get"]) {
-      make("button", act, "", client).addEventListener("click", () =>
-        add(`${act} ${who.value} ${key.value}${act === "get" ? "" : ` ${value.value}`}`),
-      );
-      client.append(" ");
-    }
+    return { chip, time };
   }
-  const later = make("p", "", "", turn);
-  make("button", "Go on for 2 s more", "", later).addEventListener("click", () =>
-    open([...game.steps.filter((step) => !step.endsWith(" wait")), `${(data.end / 1e6).toFixed(1)} wait`]),
-  );
-  later.append(" ");
-  make("button", "Another seed", "", later).addEventListener("click", () => open(game.steps, 1 + Math.floor(Math.random() * 1e6)));
-  // What the servers said to the steps: refused, lost.
-  for (const { t, lane, topic, what } of lanes.flatMap(({ items }) => items)) {
-    if (topic === "play") make("p", `${(t / 1e6).toFixed(4)} s, ${lane.name}: ${what}`, "", turn);
-  }
-  const all = make("details", "", "", turn);
-  make("summary", "All steps as text, and the command that replays this run", "", all);
-  const text = make("textarea", game.steps.join("\n"), "", all);
-  text.setAttribute("aria-label", "All steps");
-  text.rows = Math.min(12, game.steps.length + 2);
-  make("button", "Run these", "", all).addEventListener("click", () => open(text.value.split(/[;\n]/).map((one) => one.trim()).filter(Boolean)));
-  make("pre", data.simulation.replay, "", all);
 
-  // Puts everything where its time and its lane are in the picture.
-  let shown = null;
-  function place() {
-    if (shown !== now) {
-      shown = now;
-      showLogsAt(now);
-    }
-    if (selected() && selected() !== last) {
-      last = selected();
-      now = last.t;
-      if (last.lane.kind === "server") server = last.lane.number;
-    }
-    // A button covers nothing, and stands only at a lane whose name can be seen.
-    const [top, bottom] = free(),
-      isFree = (lane) => lane.y >= top - 1 && lane.y + 37 <= bottom;
-    servers.forEach((lane, i) => {
-      rows[i].style.top = `${lane.y + 20}px`;
-      rows[i].hidden = !isFree(lane);
-      Object.values(acts).forEach(([yes, no, isSo], n) => (rows[i].children[n].textContent = isSo(i) ? yes : no));
-    });
-    const network = lanes.find((lane) => lane.kind === "network");
-    net.hidden = !network || !isFree(network);
-    if (network) net.style.top = `${network.y + 19}px`;
-    clock.textContent = `▸ ${exact(now)} s`;
-    mark.style.left = `${x(now) - 1}px`;
-    mark.hidden = x(now) < NAMES;
-    // Three rows, so that steps that are near each other can be read.
-    const taken = [0, 0, 0];
-    for (const [chip, t] of chips) {
-      const fits = taken.findIndex((right) => right <= x(t)),
-        row = fits < 0 ? taken.indexOf(Math.min(...taken)) : fits,
-        left = Math.max(x(t), x(t) < NAMES ? 0 : taken[row]);
-      chip.hidden = left < NAMES - 1;
+  // Puts each chip at its time, in the first row that has room. If none has, shifts it to the
+  // right.
+  function positionStepChips() {
+    const rowEnds = new Array(STEP_BAR_ROWS).fill(0);
+    for (const { chip, time } of stepBar.chips) {
+      const x = timeToX(time);
+      let row = rowEnds.findIndex((end) => end <= x);
+      if (row < 0) row = rowEnds.indexOf(Math.min(...rowEnds));
+      const left = x < NAME_COLUMN_WIDTH ? x : Math.max(x, rowEnds[row]);
+      chip.hidden = left < NAME_COLUMN_WIDTH - 1;
       chip.style.left = `${left}px`;
-      chip.style.top = `${2 + 17 * row}px`;
-      if (!chip.hidden) taken[row] = left + chip.offsetWidth;
+      chip.style.top = `${2 + STEP_ROW_HEIGHT * row}px`;
+      if (!chip.hidden) rowEnds[row] = left + chip.offsetWidth;
     }
-    const item = selected();
-    forMessage.hidden = !item || item.kind !== "message";
-    hint.textContent = `Your turn at ${exact(now)} s: press a button at a server's name, or click another instant in the chart first. A click on a message offers to lose it. The browser's back button undoes.`;
   }
-  const mark = make("div", "", "", chart);
-  mark.id = "now";
 
-  // A click anywhere selects the instant under it, whatever else it selects.
-  let down = null;
-  const pick = (event) => {
-    const px = event.clientX - chart.getBoundingClientRect().left;
-    if (px < NAMES) return;
-    last = selected();
-    now = time(px);
-    const y = event.clientY - chart.getBoundingClientRect().top,
-      lane = servers.find((one) => y >= one.y && y < one.y + one.height);
-    if (lane) server = lane.number;
-    place();
-  };
-  const canvas = chart.querySelector("canvas");
-  canvas.addEventListener("pointerdown", (event) => (down = event.clientX));
-  canvas.addEventListener("pointerup", (event) => {
-    if (Math.abs(event.clientX - down) <= 4) pick(event);
-  });
-  line.addEventListener("click", pick);
-  addEventListener("keydown", (event) => {
-    if (event.ctrlKey || event.metaKey || event.altKey || event.target.matches("input, select, textarea")) return;
-    if (acts[event.key]) acts[event.key][3](server);
-    if (event.key === "l") onMessage("lose");
-    if (event.key === "h") onMessage("hold", ` ${seconds.value}`);
-  });
-  chart.addEventListener("drawn", place);
+  // The control panel at the top of the details pane.
 
-  const kept = JSON.parse(sessionStorage.getItem(location.search));
-  if (kept) {
-    ({ now, server } = kept);
-    last = selected();
-    // Not where the address leads: that may be the beginning of a band that was clicked.
-    if (!data.failed) kept.view ? look(...kept.view) : whole();
+  function createControlPanel() {
+    const element = document.createElement("div");
+    element.className = "control-panel";
+    document.getElementById("details").prepend(element);
+    const hint = appendElement(element, "p");
+
+    const messageControls = appendElement(element, "p");
+    appendButton(messageControls, "Lose this message", loseSelectedMessage);
+    messageControls.append(" ");
+    appendButton(messageControls, "Hold it back", holdSelectedMessage);
+    messageControls.append(" for ");
+    const holdSecondsInput = appendElement(messageControls, "input");
+    holdSecondsInput.value = "0.3";
+    messageControls.append(" s");
+
+    if (run.commands === "operate") appendClientControls(element);
+    appendRunControls(element);
+    appendStepFeedback(element);
+    appendStepEditor(element);
+    return { hint, messageControls, holdSecondsInput };
   }
-  dispatchEvent(new Event("resize"));
-  place();
+
+  function appendClientControls(parent) {
+    const row = appendElement(parent, "p", "client ");
+    const appendField = (name, initialValue) => {
+      const field = appendElement(row, "input");
+      field.setAttribute("aria-label", name);
+      field.title = name;
+      field.value = initialValue;
+      row.append(" ");
+      return field;
+    };
+    const client = appendField("client", "0");
+    const key = appendField("key", "x");
+    // Suggest a different letter for each step, so that the writes can be told apart.
+    const value = appendField(
+      "value",
+      String.fromCharCode("a".charCodeAt(0) + (run.steps.length % 26)),
+    );
+    for (const verb of ["put", "append", "get"]) {
+      appendButton(row, verb, () => {
+        const action = `${verb} ${client.value} ${key.value}`;
+        addStep(verb === "get" ? action : `${action} ${value.value}`);
+      });
+      row.append(" ");
+    }
+  }
+
+  function appendRunControls(parent) {
+    const row = appendElement(parent, "p");
+    appendButton(row, "Run 2 s longer", () => {
+      // A run continues for 2 s after its last step.
+      const otherSteps = run.steps.filter((step) => !step.endsWith(" wait"));
+      openRun([...otherSteps, `${(data.end / MICROS_PER_SECOND).toFixed(1)} wait`]);
+    });
+    row.append(" ");
+    appendButton(row, "Another seed", () =>
+      openRun(run.steps, { seed: 1 + Math.floor(Math.random() * 1e6) }),
+    );
+  }
+
+  // Lists the log lines that report how steps turned out, such as a rejected command.
+  function appendStepFeedback(parent) {
+    for (const item of lanes.flatMap((lane) => lane.items)) {
+      if (item.topic !== "play") continue;
+      const seconds = (item.t / MICROS_PER_SECOND).toFixed(4);
+      appendElement(parent, "p", `${seconds} s, ${item.lane.name}: ${item.what}`);
+    }
+  }
+
+  function appendStepEditor(parent) {
+    const editor = appendElement(parent, "details");
+    appendElement(editor, "summary", "All steps as text, and the command that replays this run");
+    const textArea = appendElement(editor, "textarea", run.steps.join("\n"));
+    textArea.setAttribute("aria-label", "All steps");
+    textArea.rows = Math.min(12, run.steps.length + 2);
+    appendButton(editor, "Run these", () => {
+      const steps = textArea.value.split(/[;\n]/).map((step) => step.trim());
+      openRun(steps.filter(Boolean));
+    });
+    appendElement(editor, "pre", data.simulation.replay);
+  }
+
+  // Keeping the controls up to date.
+
+  // The time for which the report's log table was last updated.
+  let logTableTime = null;
+
+  // Aligns the controls with the timeline and the cursor. Runs after every redraw.
+  function updateControls() {
+    const selected = report.selectedItem();
+    if (selected && selected !== handledSelection) {
+      handledSelection = selected;
+      cursorTime = selected.t;
+      if (selected.lane.kind === "server") cursorServer = selected.lane.server;
+    }
+    if (logTableTime !== cursorTime) {
+      logTableTime = cursorTime;
+      report.pinLogTime(cursorTime);
+    }
+    positionLaneButtons();
+    positionStepChips();
+    cursorLine.style.left = `${timeToX(cursorTime) - 1}px`;
+    cursorLine.hidden = timeToX(cursorTime) < NAME_COLUMN_WIDTH;
+    const seconds = formatStepTime(cursorTime);
+    stepBar.cursorLabel.textContent = `▸ ${seconds} s`;
+    panel.messageControls.hidden = selected?.kind !== "message";
+    panel.hint.textContent =
+      `To add a step at ${seconds} s, click a button next to a server's name. Click the timeline ` +
+      "to choose another time, or a message to lose it. To undo, use the browser's back button.";
+  }
+
+  // Puts the buttons below each lane's name, and hides those that would cover something else.
+  function positionLaneButtons() {
+    const { top, bottom } = report.uncoveredRange();
+    const hasRoom = (lane) => lane.top >= top - 1 && lane.top + LANE_BUTTONS_BOTTOM <= bottom;
+    for (const lane of serverLanes) {
+      const row = serverButtonRows[lane.server];
+      row.style.top = `${lane.top + 20}px`;
+      row.hidden = !hasRoom(lane);
+      for (const button of row.children)
+        button.textContent = serverVerbs[button.dataset.key](lane.server);
+    }
+    networkButtonRow.hidden = !networkLane || !hasRoom(networkLane);
+    if (networkLane) networkButtonRow.style.top = `${networkLane.top + 19}px`;
+  }
+
+  // Moves the cursor to the clicked time, even if the click also selected an item.
+  function moveCursorToPointer(event) {
+    const bounds = timeline.getBoundingClientRect();
+    const x = event.clientX - bounds.left;
+    const y = event.clientY - bounds.top;
+    if (x < NAME_COLUMN_WIDTH) return;
+    handledSelection = report.selectedItem();
+    cursorTime = xToTime(x);
+    const lane = serverLanes.find(({ top, height }) => y >= top && y < top + height);
+    if (lane) cursorServer = lane.server;
+    updateControls();
+  }
+
+  function handleKeyDown(event) {
+    if (
+      event.ctrlKey ||
+      event.metaKey ||
+      event.altKey ||
+      event.target.matches("input, select, textarea")
+    )
+      return;
+    if (serverVerbs[event.key]) addServerStep(event.key, cursorServer);
+    if (event.key === "l") loseSelectedMessage();
+    if (event.key === "h") holdSelectedMessage();
+  }
+
+  function installEventListeners() {
+    const canvas = timeline.querySelector("canvas");
+    let pressX = null;
+    canvas.addEventListener("pointerdown", (event) => {
+      pressX = event.clientX;
+    });
+    canvas.addEventListener("pointerup", (event) => {
+      const isClick = Math.abs(event.clientX - pressX) <= 4;
+      if (isClick) moveCursorToPointer(event);
+    });
+    window.addEventListener("keydown", handleKeyDown);
+    timeline.addEventListener("drawn", updateControls);
+  }
+
+  const serverButtonRows = serverLanes.map(createServerButtons);
+  const networkButtonRow = createNetworkButtons();
+  const stepBar = createStepBar();
+  const panel = createControlPanel();
+  const cursorLine = appendElement(timeline, "div");
+  cursorLine.id = "time-cursor";
+
+  installEventListeners();
+  restoreViewState();
+  // The controls changed the layout, so have the report fit its log table again.
+  window.dispatchEvent(new Event("resize"));
+  updateControls();
 })();

@@ -1,53 +1,89 @@
-// Clicks through the pages of `make play`: play.rs adds this, and a list of clicks, to each page that the browser loads. A click is
-// [what, what it does, what holds on the page to which it leads]. `pauses`: for how many seconds a person looks at the first pages before the
-// click. The browser uses a connection for it that it has opened before.
+// Runs a list of interactions on the pages of `make play`. browser.rs adds this file, followed by
+// one such list, to every page that the browser loads.
+//
+// Each interaction navigates to a new page, so the results so far are kept in sessionStorage.
 "use strict";
-// The page may load nothing, but lead elsewhere.
-const tell = (lines) => location.assign(`/results/${encodeURIComponent(`${lines.join("\n")}\nend`)}`);
-// A click that throws leads to no page: without this, the test would only run out of time.
-addEventListener("error", (event) => tell([...JSON.parse(sessionStorage.results || "[]"), `FAILED ${location.search} ${event.message}`]));
-const $ = (id) => document.getElementById(id),
-  game = JSON.parse($("play").textContent),
-  { data, lanes } = picture,
-  lane = (name) => lanes.find((one) => one.name === name),
-  has = (step) => game.steps.some((one) => one.endsWith(` ${step}`)),
-  // A button at a lane, or in the box beside the chart.
-  press = (text, number = 0) => [...document.querySelectorAll(".acts button, .turn button")].filter((one) => one.textContent === text)[number].click(),
-  type = (key) => document.body.dispatchEvent(new KeyboardEvent("keydown", { key, bubbles: true })),
-  pointer = (target, type, x, y) => target.dispatchEvent(new PointerEvent(type, { clientX: x, clientY: y, pointerId: 1, bubbles: true })),
-  // Clicks on an instant, in seconds, on the lane of a server.
-  pick = (seconds, server = 0) => {
-    const canvas = $("chart").querySelector("canvas"),
-      box = canvas.getBoundingClientRect(),
-      [px, py] = [box.left + picture.x(seconds * 1e6), box.top + lane(`server ${server}`).y + 10];
-    canvas.setPointerCapture = () => {};
-    for (const event of ["pointerdown", "pointerup"]) pointer(canvas, event, px, py);
-  },
-  // When somebody led, or a server did.
-  leads = (server) => lanes.filter((one) => server === undefined || one.name === `server ${server}`).flatMap((one) => one.bands.filter((band) => band.leads)),
-  leaders = () => new Set(leads().map((band) => band.term));
 
-function run(clicks, pauses = []) {
-  // Once the page is loaded: what leads away earlier takes its place in the browser's history. Also when the browser shows a page again that it
-  // has kept.
-  addEventListener("pageshow", () => setTimeout(() => go(clicks, pauses), 50));
+const { data, lanes, rpcs } = report;
+const { steps } = JSON.parse(document.getElementById("play").textContent);
+
+const laneNamed = (name) => lanes.find((lane) => lane.name === name);
+const serverLane = (server) => laneNamed(`server ${server}`);
+const hasStep = (action) => steps.some((step) => step.endsWith(` ${action}`));
+const hasStepMatching = (pattern) => steps.some((step) => pattern.test(step));
+
+// Returns the periods in which a server was the leader or, without an argument, in which any was.
+function leaderBands(server) {
+  const chosenLanes = server === undefined ? lanes : [serverLane(server)];
+  return chosenLanes.flatMap((lane) => lane.bands.filter((band) => band.leads));
 }
 
-function go(clicks, pauses) {
-  const done = JSON.parse(sessionStorage.results || "[]"),
-    check = (what, test) => {
-      let yes = false;
-      try {
-        yes = test();
-      } catch (e) {
-        what += ` (${e})`;
-      }
-      done.push(`${yes ? "ok" : `FAILED ${location.search}`} ${what}`);
-    };
-  if (done.length > 0) check(clicks[done.length - 1][0], clicks[done.length - 1][2]);
-  else done.push("ok the first page");
-  sessionStorage.results = JSON.stringify(done);
-  const next = clicks[done.length - 1];
-  if (next && !done.some((line) => line.startsWith("FAILED"))) return setTimeout(next[1], 1000 * (pauses[done.length - 1] || 0));
-  tell(done);
+// Clicks a button with this label. For the buttons next to the lanes, `index` picks the server.
+function clickButton(label, index = 0) {
+  const buttons = [...document.querySelectorAll(".lane-buttons button, .control-panel button")];
+  buttons.filter((button) => button.textContent === label)[index].click();
+}
+
+function pressKey(key) {
+  document.body.dispatchEvent(new KeyboardEvent("keydown", { key, bubbles: true }));
+}
+
+function dispatchPointerEvent(target, type, clientX, clientY) {
+  // A synthetic pointer cannot be captured.
+  target.setPointerCapture = () => {};
+  target.dispatchEvent(new PointerEvent(type, { clientX, clientY, pointerId: 1, bubbles: true }));
+}
+
+// Moves the cursor by clicking on a server's lane.
+function clickAtTime(seconds, server = 0) {
+  const canvas = document.querySelector("#timeline canvas");
+  const bounds = canvas.getBoundingClientRect();
+  const x = bounds.left + report.timeToX(seconds * 1e6);
+  const y = bounds.top + serverLane(server).top + 10;
+  dispatchPointerEvent(canvas, "pointerdown", x, y);
+  dispatchPointerEvent(canvas, "pointerup", x, y);
+}
+
+const savedResults = () => JSON.parse(sessionStorage.results || "[]");
+
+// The content security policy forbids `fetch`, so the results are sent by navigating.
+function sendResults(results) {
+  location.assign(`/results/${encodeURIComponent([...results, "end"].join("\n"))}`);
+}
+
+// An interaction that throws leads to no new page. Without this handler, the test would time out.
+window.addEventListener("error", (event) => {
+  sendResults([...savedResults(), `FAILED ${location.search} ${event.message}`]);
+});
+
+// Runs interactions of the form { name, perform, verify, delaySeconds }. `perform` acts on one
+// page, and `verify` checks the page that it leads to. With `delaySeconds`, the browser idles
+// first, so that it then uses a connection that it opened in advance.
+function runInteractions(interactions) {
+  // Wait for the page to load, because an earlier navigation would replace its history entry. This
+  // event also fires when the back button restores a cached page.
+  window.addEventListener("pageshow", () =>
+    setTimeout(() => continueInteractions(interactions), 50),
+  );
+}
+
+function continueInteractions(interactions) {
+  const results = savedResults();
+  // The first result is for the initial page, and each later one is for an interaction.
+  const previous = interactions[results.length - 1];
+  const next = interactions[results.length];
+  const result = previous ? verifyInteraction(previous) : "ok the first page";
+  results.push(result);
+  sessionStorage.results = JSON.stringify(results);
+  if (next && !result.startsWith("FAILED"))
+    setTimeout(next.perform, 1000 * (next.delaySeconds ?? 0));
+  else sendResults(results);
+}
+
+function verifyInteraction({ name, verify }) {
+  try {
+    return verify() ? `ok ${name}` : `FAILED ${location.search} ${name}`;
+  } catch (error) {
+    return `FAILED ${location.search} ${name} (${error})`;
+  }
 }

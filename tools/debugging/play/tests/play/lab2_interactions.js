@@ -1,57 +1,154 @@
-const first = lanes.findIndex((one) => one.kind === "server" && one.bands.some((band) => band.leads && band.term === Math.min(...leaders()))) - lanes.indexOf(lane("server 0"));
-const lostAppends = (server) => {
-  const { arrived, from, method, methods, parties } = picture.messages,
-    isLost = ([key]) => !(key & 1) && arrived[key >> 1] < 0 && parties[from[key >> 1]] === `server ${server}`;
-  return picture.arrows().filter((arrow) => isLost(arrow) && methods[method[arrow[0] >> 1]] === "Raft.AppendEntries").length;
-};
-run([
-  ["a command is started", () => (pick(1), press("start", first)), () => has(`start ${first} 101`) && lane("server 0").items.some((item) => item.kind === "apply")],
-  ["the leader is cut off", () => (pick(1.5), press("cut", first)), () => has(`cut ${first}`) && leaders().size === 2],
-  // It sends the command to each of the others again and again: the first time is drawn.
-  ["the command is started on it", () => (pick(1.7, first), type("s")), () => has(`start ${first} 102`) && lostAppends(first) === 4],
-  ["all are connected again", () => (pick(2.6), press("heal")), () => has("heal")],
-  ["a server crashes", () => (pick(1.2, 3), type("c")), () => has("crash 3") && lane("server 3").bands.some((band) => band.kind === "down")],
-  ["it restarts", () => (pick(1.4, 3), press("restart")), () => has("restart 3")],
-  [
-    "a message is lost",
-    () => {
-      picture.go(picture.messageItem(20));
-      press("Lose this message");
+// Uses each kind of control on a Raft cluster. See browser_driver.js.
+
+const leaderTerms = new Set(leaderBands().map((band) => band.term));
+const firstLeader = leaderBands().find((band) => band.term === Math.min(...leaderTerms))?.lane
+  .server;
+
+// Counts the arrows for undelivered AppendEntries requests from a server.
+function countLostAppendArrows(server) {
+  const isLostAppend = ({ key }) =>
+    !isReply(key) &&
+    rpcs.deliveryTime(key) === NEVER &&
+    rpcs.endpoints[rpcs.sender(key)] === `server ${server}` &&
+    rpcs.methodName(rpcNumber(key)) === "Raft.AppendEntries";
+  return report.drawnArrows().filter(isLostAppend).length;
+}
+
+runInteractions([
+  {
+    name: "start a command",
+    delaySeconds: 2,
+    perform() {
+      clickAtTime(1);
+      clickButton("start", firstLeader);
     },
-    () => game.steps.some((step) => / lose \d \d$/.test(step)) && picture.messages.outcomes.some((outcome) => outcome.failed),
-  ],
-  ["a message is held back", () => (picture.go(picture.messageItem(40)), type("h")), () => game.steps.some((step) => / hold \d \d 0.3$/.test(step))],
-  ["the network is split", () => ((window.prompt = (_, groups) => groups), pick(2.8), press("split…")), () => game.steps.some((step) => / split \d \d \| \d \d \d$/.test(step))],
-  ["a step is removed", () => document.querySelectorAll(".step span")[0].click(), () => game.steps.length === 8],
-  [
-    "a step is moved",
-    () => {
-      const chip = document.querySelector(".step"),
-        { left, top } = chip.getBoundingClientRect();
-      chip.setPointerCapture = () => {};
-      pointer(chip, "pointerdown", left + 5, top + 5);
-      pointer(chip, "pointermove", left + 25, top + 5);
-      pointer(chip, "pointerup", left + 25, top + 5);
+    verify: () =>
+      hasStep(`start ${firstLeader} 101`) &&
+      serverLane(0).items.some((item) => item.kind === "apply"),
+  },
+  {
+    name: "disconnect the leader",
+    delaySeconds: 6,
+    perform() {
+      clickAtTime(1.5);
+      clickButton("cut", firstLeader);
     },
-    () => game.steps.length === 8,
-  ],
-  ["the run goes on", () => (pick(2.5), press("Go on for 2 s more")), () => has("wait") && data.end > 6e6],
-  ["back undoes, and all of the run is in view", () => history.back(), () => !has("wait") && picture.view.to >= data.end],
-  [
-    "steps are typed",
-    () => {
-      document.querySelector(".turn textarea").value = "0 servers 3\n0.05 pause 0 1; 0.05 pause 1 1; 0.05 pause 2 1; 2 crash 1; 2.5 restart 1";
-      press("Run these");
+    verify: () => hasStep(`cut ${firstLeader}`) && leaderTerms.size === 2,
+  },
+  {
+    name: "start a command on the disconnected leader",
+    delaySeconds: 12,
+    perform() {
+      clickAtTime(1.7, firstLeader);
+      pressKey("s");
     },
-    () => game.steps.length === 6 && !lane("server 3") && leads().every((band) => band.t > 1.05e6),
-  ],
-  [
-    "another server is elected",
-    () => (pick(2.8), press("elect", [0, 1, 2].find((i) => leads(i).length === 0))),
-    () => {
-      const elected = Number(game.steps[6].match(/ elect (\d)$/)[1]),
-        stands = (i) => lane(`server ${i}`).items.some((item) => item.kind === "pause" && item.t > 2.7e6);
-      return leads(elected).some((band) => band.t > 2.8e6) && [0, 1, 2].every((i) => stands(i) === (i !== elected));
+    // The leader keeps retrying, but only its first request to each of the four peers is drawn.
+    verify: () => hasStep(`start ${firstLeader} 102`) && countLostAppendArrows(firstLeader) === 4,
+  },
+  {
+    name: "heal the network",
+    perform() {
+      clickAtTime(2.6);
+      clickButton("heal");
     },
-  ],
-], [2, 6, 12]);
+    verify: () => hasStep("heal"),
+  },
+  {
+    name: "crash a server",
+    perform() {
+      clickAtTime(1.2, 3);
+      pressKey("c");
+    },
+    verify: () => hasStep("crash 3") && serverLane(3).bands.some((band) => band.kind === "down"),
+  },
+  {
+    name: "restart the server",
+    perform() {
+      clickAtTime(1.4, 3);
+      clickButton("restart");
+    },
+    verify: () => hasStep("restart 3"),
+  },
+  {
+    name: "lose a message",
+    perform() {
+      report.revealItem(report.messageItem(requestKey(10)));
+      clickButton("Lose this message");
+    },
+    verify: () =>
+      hasStepMatching(/ lose \d \d$/) && rpcs.outcomes.some((outcome) => outcome.failed),
+  },
+  {
+    name: "delay a message",
+    perform() {
+      report.revealItem(report.messageItem(requestKey(20)));
+      pressKey("h");
+    },
+    verify: () => hasStepMatching(/ hold \d \d 0.3$/),
+  },
+  {
+    name: "partition the network",
+    perform() {
+      window.prompt = (_, suggestion) => suggestion;
+      clickAtTime(2.8);
+      clickButton("split…");
+    },
+    verify: () => hasStepMatching(/ split \d \d \| \d \d \d$/),
+  },
+  {
+    name: "remove a step",
+    perform: () => document.querySelector(".step span").click(),
+    verify: () => steps.length === 8,
+  },
+  {
+    name: "drag a step",
+    perform() {
+      const chip = document.querySelector(".step");
+      const { left, top } = chip.getBoundingClientRect();
+      dispatchPointerEvent(chip, "pointerdown", left + 5, top + 5);
+      dispatchPointerEvent(chip, "pointermove", left + 25, top + 5);
+      dispatchPointerEvent(chip, "pointerup", left + 25, top + 5);
+    },
+    verify: () => steps.length === 8,
+  },
+  {
+    name: "extend the run",
+    perform() {
+      clickAtTime(2.5);
+      clickButton("Run 2 s longer");
+    },
+    verify: () => hasStep("wait") && data.end > 6e6,
+  },
+  {
+    name: "undo with the back button and see the whole run",
+    perform: () => history.back(),
+    verify: () => !hasStep("wait") && report.view.to >= data.end,
+  },
+  {
+    name: "type steps",
+    perform() {
+      document.querySelector(".control-panel textarea").value =
+        "0 servers 3\n0.05 pause 0 1; 0.05 pause 1 1; 0.05 pause 2 1; 2 crash 1; 2.5 restart 1";
+      clickButton("Run these");
+    },
+    verify: () =>
+      steps.length === 6 && !serverLane(3) && leaderBands().every((band) => band.t > 1.05e6),
+  },
+  {
+    name: "elect another server",
+    perform() {
+      const follower = [0, 1, 2].find((server) => leaderBands(server).length === 0);
+      clickAtTime(2.8);
+      clickButton("elect", follower);
+    },
+    verify() {
+      const elected = Number(steps[6].match(/ elect (\d)$/)[1]);
+      const wasPaused = (server) =>
+        serverLane(server).items.some((item) => item.kind === "pause" && item.t > 2.7e6);
+      const onlyOthersWerePaused = [0, 1, 2].every(
+        (server) => wasPaused(server) === (server !== elected),
+      );
+      return leaderBands(elected).some((band) => band.t > 2.8e6) && onlyOthersWerePaused;
+    },
+  },
+]);

@@ -1,11 +1,42 @@
-const isClients = (party) => picture.messages.parties[party].startsWith("client");
-run([
-  ["a client puts", () => (pick(1), press("put")), () => has("put 0 x a") && lane("client 0").items.some((item) => item.what.startsWith("put"))],
-  ["it appends", () => (pick(1.2), press("append")), () => has("append 0 x b")],
-  ["it gets", () => (pick(1.4), press("get")), () => has("get 0 x") && lane("client 0").items.some((item) => item.result && item.result.includes("ab"))],
-  [
-    "its reply is lost, and it asks again",
-    () => (picture.go(picture.messageItem(1 + 2 * picture.messages.from.findIndex(isClients))), press("Lose this message")),
-    () => game.steps.some((step) => / lose \d client$/.test(step)) && picture.messages.from.filter(isClients).length > 3,
-  ],
+// Uses the client controls on a key/value cluster. See browser_driver.js.
+
+const isClient = (endpoint) => rpcs.endpoints[endpoint].startsWith("client");
+
+runInteractions([
+  {
+    name: "put a value",
+    perform() {
+      clickAtTime(1);
+      clickButton("put");
+    },
+    verify: () =>
+      hasStep("put 0 x a") &&
+      laneNamed("client 0").items.some((item) => item.what.startsWith("put")),
+  },
+  {
+    name: "append to the value",
+    perform() {
+      clickAtTime(1.2);
+      clickButton("append");
+    },
+    verify: () => hasStep("append 0 x b"),
+  },
+  {
+    name: "get the value",
+    perform() {
+      clickAtTime(1.4);
+      clickButton("get");
+    },
+    verify: () =>
+      hasStep("get 0 x") && laneNamed("client 0").items.some((item) => item.result?.includes("ab")),
+  },
+  {
+    name: "lose a reply so that the client retries",
+    perform() {
+      const firstClientRpc = rpcs.from.findIndex(isClient);
+      report.revealItem(report.messageItem(replyKey(firstClientRpc)));
+      clickButton("Lose this message");
+    },
+    verify: () => hasStepMatching(/ lose \d client$/) && rpcs.from.filter(isClient).length > 3,
+  },
 ]);

@@ -1,36 +1,39 @@
-//! The page's HTML and its script, for every program that writes such a page.
+//! The HTML template and the script of the failure report.
 //!
-//! The script's files stand in [`SCRIPT`] alone; each begins with what it is for. `messages.js` is
-//! a function that needs nothing else. The others are joined in one closure, in which each sees
-//! what the others declare. They follow two rules:
+//! The `history` example of the `linearizability` crate includes this file by path, so it must not
+//! depend on the rest of the crate.
 //!
-//! - Only `start.js`, the last, does something. The others declare functions, constants and
-//!   variables; `lanes.js`, the first, has the data.
-//! - A variable is assigned only in the file that declares it; its functions do that for the other
-//!   files.
+//! The script is concatenated from the files in `js/`. `rpc_table.js` is self-contained. All other
+//! files share one closure, so each can use the others' declarations. They follow two rules:
+//!
+//! - Only `main.js`, the last file, changes the page when it is loaded. The others declare
+//!   functions, constants and variables.
+//! - A variable is assigned only in the file that declares it. Other files call a function there.
 
-/// The page: `@TITLE@`, `@SCRIPT@`, `@MESSAGES@` and `@DATA@` are to be replaced, in this order,
-/// because the data may contain anything.
+/// The report's HTML. Replace `@TITLE@`, `@SCRIPT@`, `@MESSAGES@` and `@DATA@` in this order,
+/// because the data may contain text that looks like a placeholder.
 pub(super) const PAGE: &str = include_str!("page.html");
 
-/// What stands for `@SCRIPT@`.
+/// The replacement for `@SCRIPT@` in the template.
 pub(super) const SCRIPT: &str = concat!(
-    include_str!("messages.js"),
+    include_str!("js/rpc_table.js"),
     "(() => {\n",
-    include_str!("lanes.js"),
-    include_str!("rpcs.js"),
-    include_str!("view.js"),
-    include_str!("drawing.js"),
-    include_str!("drawing_lanes.js"),
-    include_str!("drawing_messages.js"),
-    include_str!("text.js"),
-    include_str!("causes.js"),
-    include_str!("clients.js"),
-    include_str!("selecting.js"),
-    include_str!("story.js"),
-    include_str!("logs.js"),
-    include_str!("finding.js"),
-    include_str!("keys_and_mouse.js"),
-    include_str!("start.js"),
+    include_str!("js/utilities.js"),
+    include_str!("js/data.js"),
+    include_str!("js/message_items.js"),
+    include_str!("js/view.js"),
+    include_str!("js/drawing.js"),
+    include_str!("js/drawing_lanes.js"),
+    include_str!("js/drawing_messages.js"),
+    include_str!("js/details_pane.js"),
+    include_str!("js/causality.js"),
+    include_str!("js/client_ids.js"),
+    include_str!("js/selection.js"),
+    include_str!("js/event_history.js"),
+    include_str!("js/log_table.js"),
+    include_str!("js/search.js"),
+    include_str!("js/hit_testing.js"),
+    include_str!("js/input.js"),
+    include_str!("js/main.js"),
     "})();\n",
 );

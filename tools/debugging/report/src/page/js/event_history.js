@@ -1,0 +1,160 @@
+// Shows the event history (`data.story`), which lists the events that led to the failure. Also
+// moves the view to an event, or to the failure itself.
+"use strict";
+
+// An event matches a server's start or crash if their times differ by at most this much.
+const SAME_EVENT_WINDOW_MICROS = 1000;
+
+// The view of a failure's cause also includes the events within this time of it.
+const CAUSE_CONTEXT_MICROS = 60000;
+
+// A history with more events than this is laid out in two columns.
+const MAX_SINGLE_COLUMN_EVENTS = 7;
+
+const eventButtons = () => [...document.querySelectorAll("#event-history button")];
+
+function showEventHistory() {
+  const events = data.story;
+  byId("event-history").hidden = events.length === 0;
+  byId("omitted-events").hidden = data.storyLeftOut === 0;
+  byId("omitted-events").textContent =
+    `Event history (${pluralize(data.storyLeftOut, "earlier event")} left out):`;
+  const list = byId("event-history").querySelector("ol");
+  const columns = events.length > MAX_SINGLE_COLUMN_EVENTS ? 2 : 1;
+  list.style.setProperty("--rows", Math.ceil(events.length / columns));
+  events.forEach((event, index) => {
+    const button = createElement("button", `${formatEventTime(event.t)} s  ${event.what}`);
+    if (index === data.cause) button.className = "error";
+    button.addEventListener("click", () => revealEvent(index));
+    list.appendChild(createElement("li")).append(button);
+  });
+}
+
+// Formats a time with four decimals, as the terminal does. Uses six if another event's time would
+// otherwise look the same.
+function formatEventTime(time) {
+  const text = toSecondsText(time, 4);
+  const isAmbiguous = data.story.some(
+    (event) => event.t !== time && toSecondsText(event.t, 4) === text,
+  );
+  return isAmbiguous ? toSecondsText(time, 6) : text;
+}
+
+const eventItemCache = [];
+
+// Returns the timeline item for the event at this index in the history.
+function itemForEvent(index) {
+  eventItemCache[index] ||= findEventItem(data.story[index]);
+  return eventItemCache[index];
+}
+
+// Resolves an event's `place`, which `event_json` in page.rs writes. Depending on its `kind`, `of`
+// is an item's ID, a message key or a server. It is undefined for the network.
+function findEventItem({ t: time, place }) {
+  if (itemsById[place.kind]) return itemsById[place.kind].get(place.of);
+  if (place.kind === "rpc") return messageItem(place.of);
+  const lane = place.of === undefined ? networkLane : serverLanes[place.of];
+  let item;
+  if (place.kind === "message") {
+    item = messageItem(rpcs.messageAt(lane.endpoint, time));
+  } else if (place.kind === "server") {
+    // A note about a server usually accompanies its start or its crash.
+    const isSimultaneousStartOrCrash = ({ kind, t }) =>
+      (kind === "up" || kind === "down") && Math.abs(t - time) <= SAME_EVENT_WINDOW_MICROS;
+    item = nearestItem(lane, time, isSimultaneousStartOrCrash);
+  } else {
+    item = nearestItem(lane, time, ({ kind }) => kind === place.kind);
+  }
+  return item || nearestItem(lane, time);
+}
+
+// Highlights the line that was clicked or, without an argument, the first line for the selected
+// item.
+function highlightCurrentEvent(clickedIndex) {
+  const currentIndex =
+    clickedIndex ??
+    data.story.findIndex((_, index) => selected && itemForEvent(index) === selected);
+  eventButtons().forEach((button, index) => {
+    button.ariaCurrent = index === currentIndex ? "true" : null;
+    if (index === clickedIndex) button.scrollIntoView({ block: "nearest" });
+  });
+}
+
+// Selects an event's item, and zooms to it unless it is already easy to see.
+function revealEvent(index) {
+  const item = itemForEvent(index);
+  if (item) {
+    const [start, end] = itemExtent(item);
+    const isFullyVisible = start >= view.from && end <= view.to;
+    revealItem(item, {
+      zoomIn: !isFullyVisible || isFullyZoomedOut() || isTooSmallToSee(item, 1 / 12),
+    });
+  }
+  highlightCurrentEvent(index);
+}
+
+// Moves to the previous (-1) or next (1) event. If no line is highlighted, starts from the time of
+// the selected item.
+function revealAdjacentEvent(direction) {
+  const currentIndex = eventButtons().findIndex((button) => button.ariaCurrent);
+  let index = currentIndex + direction;
+  if (currentIndex < 0) {
+    let firstLater = data.story.findIndex((event) => !selected || event.t > selected.t);
+    if (firstLater < 0) firstLater = data.story.length;
+    index = direction > 0 ? firstLater : firstLater - 1;
+  }
+  if (data.story[index]) revealEvent(index);
+}
+
+// Returns the item of the event that caused the failure, or undefined if the cause is unknown.
+function failureCauseItem() {
+  return typeof data.cause === "number" ? itemForEvent(data.cause) : undefined;
+}
+
+// Moves to the cause of the failure or, if that is unknown, to where the test noticed the failure.
+function revealFailure() {
+  const eventTimes = data.story.map((event) => event.t);
+  const cause = failureCauseItem();
+  if (cause) {
+    revealItem(cause, { zoomIn: true });
+    const isClose = (time) => Math.abs(time - cause.t) < CAUSE_CONTEXT_MICROS;
+    showWithContext(itemExtent(cause), [failureItem.t, ...eventTimes].filter(isClose));
+    return;
+  }
+  if (!failureItem) return;
+  revealItem(failureItem, { zoomIn: true });
+  if (failureItem.pending) {
+    // The reason for a hang lies at the start of the operation.
+    const end = Math.max(
+      failureItem.t + PENDING_OPERATION_VIEW_MICROS,
+      ...eventTimes.map((time) => time + 100000),
+    );
+    showTimeRange(failureItem.t - 20000, end);
+    return;
+  }
+
+  // Include the preceding events, but not so many that the failure itself becomes too small to
+  // read. If the failure has no focus, look further back.
+  const [start, end] = itemExtent(failureItem);
+  const hasNoFocus = failureItem.kind === "failure";
+  const maxLookback = hasNoFocus ? 2 * MICROS_PER_SECOND : Math.max(2 * (end - start), 20000);
+  const lastLinearized = failureItem.counterexample?.order.slice(-1).flatMap(itemExtent) ?? [];
+  const contextTimes = [...eventTimes, ...lastLinearized].filter(
+    (time) => time <= end && end - time <= maxLookback,
+  );
+  if (hasNoFocus && contextTimes.length === 0) contextTimes.push(Math.max(0, end - maxLookback));
+  showWithContext([start, end], contextTimes);
+}
+
+// Shows a time range with a wide margin, and the `contextTimes` with a narrow one. The margin
+// around an instant is at least a few milliseconds.
+function showWithContext([start, end], contextTimes) {
+  const from = Math.min(start, ...contextTimes);
+  const to = Math.max(end, ...contextTimes);
+  const narrowMargin = Math.max(0.15 * (to - from), end > start ? 500 : 5000);
+  const wideMargin = (end - start) / 2;
+  showTimeRange(
+    Math.min(start - wideMargin, from - narrowMargin),
+    Math.max(end + wideMargin, to + narrowMargin),
+  );
+}

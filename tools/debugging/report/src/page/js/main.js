@@ -1,0 +1,117 @@
+// The entry point. Fills in the header and the toolbar, and shows the initial view.
+"use strict";
+
+// The header shows this many lines of the failure message until it is expanded.
+const COLLAPSED_MESSAGE_LINES = 4;
+
+// Sorts the lines of the failure message so that the most useful ones are visible in the header:
+// the diagnosis, the violated rule, all other text, and finally the source locations.
+function sortMessageLines(message) {
+  const rank = (line) => {
+    if (line.startsWith("Why: ")) return 0;
+    if (line.startsWith("This breaks ")) return 1;
+    const isSourceLocation = /^\s+(\(no line|(at )?\S+\.rs:\d+)/.test(line);
+    return isSourceLocation ? 3 : 2;
+  };
+  return message.split("\n").sort((a, b) => rank(a) - rank(b));
+}
+
+function fillHeader() {
+  document.body.classList.add(data.failed ? "failed" : "passed");
+  document.querySelector("h1").textContent = data.description || data.name;
+  byId("result").textContent = data.failed
+    ? `✗ FAILED after ${toSecondsText(testEnd, 1)} s`
+    : "✓ passed";
+  const lines = sortMessageLines(data.message);
+  byId("message").textContent = lines.join("\n");
+  byId("expand-message").hidden = lines.length <= COLLAPSED_MESSAGE_LINES;
+  byId("expand-message").textContent = `all ${lines.length} lines`;
+}
+
+function fillRemarks() {
+  byId("remarks").hidden = data.remarks.length === 0;
+  byId("remarks").textContent = data.remarks.join("\n");
+}
+
+// Returns a method's name without its service, unless that would be ambiguous.
+function methodMenuLabel(method) {
+  const shortName = withoutServiceName(method);
+  const namesakes = rpcs.methods.filter((other) => withoutServiceName(other) === shortName);
+  return namesakes.length === 1 ? shortName : method;
+}
+
+function fillToolbar() {
+  byId("go-to-failure").hidden = !data.failed;
+
+  const logMenu = byId("log-filter");
+  logMenu.append(new Option("all lines", SHOW_ALL), new Option("no lines", SHOW_NONE));
+  const topics = new Set(
+    lanes.flatMap((lane) => lane.items.map((item) => item.topic).filter(Boolean)),
+  );
+  for (const topic of [...topics].sort()) logMenu.append(new Option(topic, topic));
+
+  // The first option is the default.
+  const messageMenu = byId("message-filter");
+  messageMenu.parentElement.hidden = rpcs.count === 0;
+  if (rpcs.outcomes.some((outcome) => outcome.heartbeat)) {
+    messageMenu.append(new Option("no heartbeats", HIDE_ROUTINE_RPCS));
+  }
+  messageMenu.append(new Option("all", SHOW_ALL), new Option("none", SHOW_NONE));
+  for (const method of rpcs.methods)
+    messageMenu.append(new Option(methodMenuLabel(method), method));
+  setMessageFilter(messageMenu.value);
+
+  if (data.sought) {
+    byId("search-input").value = data.sought;
+    runSearch(data.sought);
+  }
+}
+
+function showInitialView() {
+  showWholeTest();
+  if (revealLinkedItem()) return;
+  if (data.failed) {
+    revealFailure();
+  } else {
+    const hint = "Nothing is selected. Click an item, or use the arrow keys in the timeline.";
+    byId("details-summary").replaceChildren(createElement("p", hint));
+  }
+}
+
+prepareLanes();
+loadColors();
+fillHeader();
+fillRemarks();
+fillToolbar();
+showEventHistory();
+installEventListeners();
+resizeCanvas();
+showInitialView();
+showLogTable();
+drawTimeline();
+// The load time in milliseconds, for measuring how fast large reports open.
+document.body.dataset.openedAfter = String(Math.round(performance.now()));
+
+// The interface for the controls of `make play` and for the browser tests.
+window.report = {
+  NAME_COLUMN_WIDTH,
+  data,
+  lanes,
+  rpcs,
+  view,
+  timeToX,
+  xToTime,
+  zoom,
+  showTimeRange,
+  showWholeTest,
+  drawTimeline,
+  revealItem,
+  pinLogTime,
+  itemAtPoint,
+  messageItem,
+  findCause,
+  findMentionedClients,
+  drawnArrows: () => frame.arrows,
+  uncoveredRange: () => frame.uncoveredRange,
+  selectedItem: () => selected,
+};
