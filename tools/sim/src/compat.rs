@@ -24,125 +24,125 @@ pub const MOST_LOCK_WAITS: usize = MAX_LOCK_WAITS;
 #[doc(hidden)]
 #[deprecated(note = "renamed to `with_sim_clock_only`")]
 pub fn aside<T>(f: impl FnOnce() -> T) -> T {
-    imp::aside(f)
+    imp::with_sim_clock_only(f)
 }
 
 #[doc(hidden)]
 #[deprecated(note = "renamed to `set_spawn_hook`")]
 pub fn at_each_start(hook: fn() -> Option<ThreadInit>) {
-    imp::at_each_start(hook);
+    imp::set_spawn_hook(hook);
 }
 
 #[doc(hidden)]
 #[deprecated(note = "renamed to `limit_pauses`")]
 pub fn calm() {
-    imp::calm();
+    imp::limit_pauses();
 }
 
 #[doc(hidden)]
 #[deprecated(note = "renamed to `stall_thread`")]
 pub fn catch(server: usize, max_duration: Duration) -> Option<usize> {
-    imp::catch(server, max_duration)
+    imp::stall_thread(server, max_duration)
 }
 
 #[doc(hidden)]
 #[deprecated(note = "renamed to `catch_stack_overflows`")]
 pub fn catch_overflows(on_overflow: fn()) {
-    imp::catch_overflows(on_overflow);
+    imp::catch_stack_overflows(on_overflow);
 }
 
 #[doc(hidden)]
 #[deprecated(note = "renamed to `fork`")]
 pub fn copy(input: OwnedFd, output: OwnedFd, f: impl FnOnce()) -> io::Result<u32> {
-    imp::copy(input, output, f)
+    imp::fork(input, output, f)
 }
 
 #[doc(hidden)]
 #[deprecated(note = "renamed to `release_thread`")]
 pub fn let_go(thread: usize) {
-    imp::let_go(thread);
+    imp::release_thread(thread);
 }
 
 #[doc(hidden)]
 #[deprecated(note = "renamed to `take_lock_waits`")]
 pub fn lock_waits() -> Vec<LockWait> {
-    imp::lock_waits()
+    imp::take_lock_waits()
 }
 
 #[doc(hidden)]
 #[deprecated(note = "renamed to `unsimulated`")]
 pub fn outside<T>(f: impl FnOnce() -> T) -> T {
-    imp::outside(f)
+    imp::unsimulated(f)
 }
 
 #[doc(hidden)]
 #[deprecated(note = "renamed to `stack_overflow_backtrace`")]
 pub fn overflow() -> Option<Vec<Frame>> {
-    imp::overflow()
+    imp::stack_overflow_backtrace()
 }
 
 #[doc(hidden)]
 #[deprecated(note = "renamed to `pause_threads`")]
 pub fn pause(duration: Duration, is_selected: impl FnMut(usize, &str) -> bool) {
-    imp::pause(duration, is_selected);
+    imp::pause_threads(duration, is_selected);
 }
 
 #[doc(hidden)]
 #[deprecated(note = "renamed to `peak_thread_count`")]
 pub fn peak() -> usize {
-    imp::peak()
+    imp::peak_thread_count()
 }
 
 #[doc(hidden)]
 #[deprecated(note = "renamed to `symbolize`")]
 pub fn places(addresses: impl Iterator<Item = usize>) -> Vec<Frame> {
-    imp::places(addresses)
+    imp::symbolize(addresses)
 }
 
 #[doc(hidden)]
 #[deprecated(note = "renamed to `prepare_fork`")]
 pub fn prepare_copies(hooks: Hooks) {
-    imp::prepare_copies(hooks);
+    imp::prepare_fork(hooks);
 }
 
 #[doc(hidden)]
 #[deprecated(note = "renamed to `set_profiler`")]
 pub fn set_meter(profiler: &'static dyn Profiler) {
-    imp::set_meter(profiler);
+    imp::set_profiler(profiler);
 }
 
 #[doc(hidden)]
 #[deprecated(note = "renamed to `mark_daemon`")]
 pub fn stand_by() {
-    imp::stand_by();
+    imp::mark_daemon();
 }
 
 #[doc(hidden)]
 #[deprecated(note = "renamed to `break_at_failure`")]
 pub fn stop_at_failure() {
-    imp::stop_at_failure();
+    imp::break_at_failure();
 }
 
 #[doc(hidden)]
 #[deprecated(note = "renamed to `set_break_condition`")]
 pub fn stop_if(condition: fn() -> bool) {
-    imp::stop_if(condition);
+    imp::set_break_condition(condition);
 }
 
 #[doc(hidden)]
 #[deprecated(note = "renamed to `live_threads`")]
 pub fn threads() -> Option<Vec<(usize, String)>> {
-    imp::threads()
+    imp::live_threads()
 }
 
 #[doc(hidden)]
 #[deprecated(note = "renamed to `record_lock_waits`")]
 pub fn watch_locks() {
-    imp::watch_locks();
+    imp::record_lock_waits();
 }
 
 #[doc(hidden)]
 #[deprecated(note = "renamed to `thread_backtraces`")]
 pub fn whereabouts(ids: &[usize]) -> Vec<Vec<Frame>> {
-    imp::whereabouts(ids)
+    imp::thread_backtraces(ids)
 }

@@ -1,4 +1,4 @@
-//! The settings of a simulation, and its result.
+//! The public types that configure a simulation and describe its results.
 
 use crate::strategy::Strategy;
 use std::fs::File;
@@ -7,102 +7,117 @@ use std::time::Duration;
 
 /// The settings of a simulation.
 pub struct Options {
-    /// Determines every choice of the scheduler and every random number that the program draws.
+    /// Determines every scheduling decision and every random number that the program gets.
     pub seed: u64,
-    /// How the scheduler chooses.
+    /// The scheduling strategy.
     pub strategy: Strategy,
-    /// The file that the trace is written to.
+    /// The file to write the trace to, if a trace is wanted.
     pub trace: Option<File>,
-    /// The file with the sites that the run reaches, for programs that were compiled in different ways from one source: the first run writes
-    /// them into the empty file, and the next ones read them and go the same way. None: each program goes its own way.
+    /// A file that lets different builds of the same source code replay the same run.
+    ///
+    /// The IDs of preemption points ("sites") are derived from code addresses, so they normally
+    /// differ between builds. The first run records the IDs in this file, which must be empty at
+    /// first, and later runs use the recorded IDs instead of their own.
     pub sites: Option<File>,
-    /// How the simulation switches threads. This changes nothing in the run.
+    /// The mechanism for switching threads. It does not affect the run.
     pub switcher: Switcher,
-    /// The functions that the simulator calls.
+    /// The callbacks that the simulator needs from the test harness.
     pub hooks: Hooks,
 }
 
-/// How a simulation switches from one thread to another. The same seed gives the same run with both.
+/// The mechanism for switching from one simulated thread to another. A seed gives the same run with
+/// either mechanism.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
 pub enum Switcher {
-    /// All simulated threads run on one kernel thread. A switch exchanges registers. This is the default. Where it does
-    /// not work, the simulation uses [`Switcher::Kernel`].
+    /// All simulated threads share one kernel thread, and a switch swaps registers in user space.
+    /// If the system does not allow this, the simulation falls back to [`Switcher::Kernel`].
     #[default]
     Registers,
-    /// Each simulated thread runs on a kernel thread of its own, so that debuggers see all of them. A switch wakes one
-    /// kernel thread and puts another to sleep, which takes much longer.
+    /// Each simulated thread has its own kernel thread, so debuggers can see all of them. A switch
+    /// wakes one kernel thread and puts another to sleep, which is much slower.
     Kernel,
 }
 
-/// Functions that the simulator calls.
+/// The callbacks that the simulator needs from the test harness.
 #[derive(Clone, Copy)]
 pub struct Hooks {
-    /// Describes what the calling thread does. None: the thread's name is used.
+    /// Returns a description of the calling thread for use in reports. If it returns `None`, the
+    /// deadlock report uses the thread's name.
     pub describe: fn() -> Option<String>,
-    /// Whether the calling thread runs the code of this server, or of any if none is named.
+    /// Returns whether the calling thread belongs to the given server, or to any server if the
+    /// argument is `None`.
     pub runs_server: fn(Option<usize>) -> bool,
-    /// Ends the process with this message, because the simulation cannot go on.
+    /// Exits the process with the given error message. Called when the simulation cannot continue.
     pub fail: fn(&str) -> !,
-    /// Ends the process, because a thread has overflowed its stack there (see [`catch_overflows`](crate::catch_overflows)).
+    /// Exits the process after a stack overflow. The argument is the backtrace of the thread that
+    /// overflowed (see [`catch_stack_overflows`](crate::catch_stack_overflows)).
     pub overflown: fn(Vec<Frame>) -> !,
-    /// Writes a backtrace: a line of text for each place that the reader should see.
+    /// Formats a backtrace, with one line for each frame that is relevant to the user.
     pub places: fn(&[Frame]) -> String,
 }
 
-/// What a new thread calls before anything else (see [`at_each_start`](crate::at_each_start)).
+/// A closure that a new thread runs before any other code. Its argument is the new thread's ID (see
+/// [`set_spawn_hook`](crate::set_spawn_hook)).
 pub type ThreadInit = Box<dyn FnOnce(usize) + Send>;
 
-/// Hears what simulated threads do, each time on the thread that does it. Its functions are called outside of the simulation: they
-/// change nothing in the run, and must not wait for another thread.
+/// Receives profiling events from simulated threads.
+///
+/// Each method is called on the thread that caused the event. The calls are
+/// [`unsimulated`](crate::unsimulated), so they do not affect the run and must not wait for another
+/// thread.
 pub trait Profiler: Sync {
-    /// The thread waits, yields, wakes others or looks at the clock. Returns a number if it wants to know how long a wait takes.
+    /// Called when a thread blocks, yields, wakes other threads or reads the clock. To find out how
+    /// long the thread blocks, return a token, which is later passed to [`Profiler::waited`].
     fn step(&self) -> Option<usize>;
 
-    /// The wait that began with a step has taken so long.
+    /// Called when a thread resumes after blocking for `time`. `step` is the token that
+    /// [`Profiler::step`] returned when the thread blocked.
     fn waited(&self, step: usize, time: Duration);
 
-    /// The thread has got a block of memory.
+    /// Called when a thread allocates `size` bytes at the address `block`.
     fn allocated(&self, block: usize, size: usize);
 
-    /// The thread gives a block back.
+    /// Called when a thread frees `size` bytes at the address `block`.
     fn freed(&self, block: usize, size: usize);
 }
 
-/// One line of a backtrace.
+/// One symbolized frame of a backtrace.
 #[derive(Clone)]
 pub struct Frame {
-    /// The file, by the path that the compiler was given.
+    /// The path of the source file, as it was passed to the compiler.
     pub file: PathBuf,
-    /// The line in the file.
+    /// The line number in the source file.
     pub line: u32,
-    /// The function.
+    /// The demangled function name.
     pub function: String,
 }
 
-/// How many waits for locks are noted at most: each takes some microseconds.
+/// The maximum number of lock waits to record. There is a limit because recording one takes several
+/// microseconds.
 pub const MAX_LOCK_WAITS: usize = 10_000;
 
-/// A wait for a lock that goes on because the thread that holds the lock waits for something else, or sleeps.
+/// A period in which a thread waited for a lock whose holder was itself sleeping or blocked.
 pub struct LockWait {
-    /// When it began: the time since the simulation began.
+    /// When the wait began, measured from the start of the simulation.
     pub since: Duration,
-    /// When it was over.
+    /// When the wait ended, measured from the start of the simulation.
     pub until: Duration,
-    /// The thread that waits, as [`Hooks::describe`] names it, and where it is.
+    /// The waiting thread's description (from [`Hooks::describe`]) and backtrace.
     pub waiter: (String, Vec<Frame>),
-    /// The same of the thread that holds the lock, or a lock for which the holder waits.
+    /// The lock holder's description and backtrace. If the holder was waiting for another lock,
+    /// this is the thread at the end of that chain.
     pub holder: (String, Vec<Frame>),
 }
 
-/// How a simulation ended.
+/// A summary of a finished simulation.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Outcome {
-    /// How long it took on the virtual clock.
+    /// The virtual time that the simulation took.
     pub elapsed: Duration,
-    /// How many times the scheduler chose a thread.
+    /// The number of times that the scheduler chose a thread.
     pub steps: u64,
-    /// A hash of which thread ran when. Two different runs almost certainly have different fingerprints.
+    /// A hash of the schedule. Different runs almost certainly have different fingerprints.
     pub fingerprint: u64,
-    /// The threads that had not ended.
+    /// The names of the threads that were still alive at the end.
     pub left: Vec<String>,
 }

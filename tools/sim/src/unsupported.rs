@@ -1,5 +1,5 @@
-//! The same functions as the simulator's, for programs that are built without it.
-#![allow(missing_docs, reason = "the simulator's have the same docs")]
+//! Stubs of the simulator's API for platforms that the simulator does not support.
+#![allow(missing_docs, reason = "documented in the real implementation")]
 
 use crate::{Frame, Hooks, LockWait, Options, Outcome, Profiler, ThreadInit};
 use std::fmt;
@@ -9,20 +9,18 @@ use std::time::Duration;
 pub const SUPPORTED: bool = false;
 
 pub fn run(options: Options, _name: &str, _f: impl FnOnce() + Send + 'static) -> Outcome {
-    (options.hooks.fail)(
-        "this program was built without the simulator, or it runs on another system",
-    )
+    (options.hooks.fail)("simulation works only on x86-64 and aarch64 Linux with glibc")
 }
 
 pub fn is_simulated() -> bool {
     false
 }
 
-pub fn outside<T>(f: impl FnOnce() -> T) -> T {
+pub fn unsimulated<T>(f: impl FnOnce() -> T) -> T {
     f()
 }
 
-pub fn aside<T>(f: impl FnOnce() -> T) -> T {
+pub fn with_sim_clock_only<T>(f: impl FnOnce() -> T) -> T {
     f()
 }
 
@@ -38,43 +36,43 @@ pub fn is_tracing() -> bool {
     false
 }
 
-pub fn stand_by() {}
+pub fn mark_daemon() {}
 
-pub fn pause(_duration: Duration, _is_chosen: impl FnMut(usize, &str) -> bool) {}
+pub fn pause_threads(_duration: Duration, _is_selected: impl FnMut(usize, &str) -> bool) {}
 
-pub fn calm() {}
+pub fn limit_pauses() {}
 
-pub fn catch(_server: usize, _longest: Duration) -> Option<usize> {
+pub fn stall_thread(_server: usize, _max_duration: Duration) -> Option<usize> {
     None
 }
 
-pub fn let_go(_thread: usize) {}
+pub fn release_thread(_thread: usize) {}
 
-pub fn threads() -> Option<Vec<(usize, String)>> {
+pub fn live_threads() -> Option<Vec<(usize, String)>> {
     None
 }
 
-pub fn peak() -> usize {
+pub fn peak_thread_count() -> usize {
     0
 }
 
-pub fn prepare_copies(_hooks: Hooks) {}
+pub fn prepare_fork(_hooks: Hooks) {}
 
-pub fn copy(_input: OwnedFd, _output: OwnedFd, _f: impl FnOnce()) -> std::io::Result<u32> {
+pub fn fork(_input: OwnedFd, _output: OwnedFd, _f: impl FnOnce()) -> std::io::Result<u32> {
     Err(std::io::ErrorKind::Unsupported.into())
 }
 
-pub fn stop_at_failure() {}
+pub fn break_at_failure() {}
 
-pub fn stop_if(_stops: fn() -> bool) {}
+pub fn set_break_condition(_condition: fn() -> bool) {}
 
 pub fn is_instrumented() -> bool {
     false
 }
 
-pub fn set_meter(_meter: &'static dyn Profiler) {}
+pub fn set_profiler(_profiler: &'static dyn Profiler) {}
 
-pub fn places(_addresses: impl Iterator<Item = usize>) -> Vec<Frame> {
+pub fn symbolize(_addresses: impl Iterator<Item = usize>) -> Vec<Frame> {
     Vec::new()
 }
 
@@ -82,20 +80,20 @@ pub fn lock_holder(_thread: usize) -> Option<usize> {
     None
 }
 
-pub fn watch_locks() {}
+pub fn record_lock_waits() {}
 
-pub fn lock_waits() -> Vec<LockWait> {
+pub fn take_lock_waits() -> Vec<LockWait> {
     Vec::new()
 }
 
-pub fn at_each_start(_heir: fn() -> Option<ThreadInit>) {}
+pub fn set_spawn_hook(_hook: fn() -> Option<ThreadInit>) {}
 
-pub fn catch_overflows(_note: fn()) {}
+pub fn catch_stack_overflows(_on_overflow: fn()) {}
 
-pub fn overflow() -> Option<Vec<Frame>> {
+pub fn stack_overflow_backtrace() -> Option<Vec<Frame>> {
     None
 }
 
-pub fn whereabouts(ids: &[usize]) -> Vec<Vec<Frame>> {
+pub fn thread_backtraces(ids: &[usize]) -> Vec<Vec<Frame>> {
     ids.iter().map(|_| Vec::new()).collect()
 }

@@ -1,70 +1,74 @@
-//! The program's allocator: the arena for simulated threads, the system's allocator for all others.
+//! The global allocator. It uses the arena for simulated threads and the system allocator for all
+//! other threads.
 
-use super::{arena, scheduler, thread};
+use super::scheduler::preemption;
+use super::{arena, thread};
 use std::alloc::{GlobalAlloc, Layout, System};
 use std::ptr::copy_nonoverlapping;
 
-struct Allocator;
+struct SimAllocator;
 
 #[global_allocator]
-static ALLOCATOR: Allocator = Allocator;
+static GLOBAL_ALLOCATOR: SimAllocator = SimAllocator;
 
-// SAFETY: `arena::allocate` returns a block that is at least as large and as aligned as the layout says, and that
-// belongs to nobody else until it is freed. All other blocks are the system allocator's.
-unsafe impl GlobalAlloc for Allocator {
+// SAFETY: `arena::allocate` returns a block that satisfies the layout's size and alignment, and
+// that is not handed out again until it is freed. All other blocks come from the system allocator.
+unsafe impl GlobalAlloc for SimAllocator {
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
-        if !thread::are_calls_simulated() {
-            // SAFETY: the caller vouches for the layout.
+        if !thread::is_intercepted() {
+            // SAFETY: the caller guarantees that the layout is valid.
             return unsafe { System.alloc(layout) };
         }
-        if scheduler::is_usual_allocation(layout.size()) {
+        if preemption::try_count_allocation(layout.size()) {
             return arena::allocate(layout);
         }
-        allocate_rarely(layout)
+        allocate_slow(layout)
     }
 
     unsafe fn dealloc(&self, block: *mut u8, layout: Layout) {
         if !arena::contains(block) {
-            // SAFETY: a block outside the arena was allocated by the system.
+            // SAFETY: a block outside the arena came from the system allocator.
             return unsafe { System.dealloc(block, layout) };
         }
-        if thread::are_calls_simulated() {
-            // SAFETY: the block is the arena's, and the caller vouches that it was allocated with this layout and is
-            // not used any more.
+        if thread::is_intercepted() {
+            // SAFETY: the block is in the arena, and the caller guarantees that it was allocated
+            // with this layout and is no longer used.
             unsafe { arena::free(block, layout) };
         } else {
             // SAFETY: as above.
-            unsafe { free_outside(block, layout) };
+            unsafe { free_unsimulated(block, layout) };
         }
     }
 
     unsafe fn realloc(&self, block: *mut u8, layout: Layout, new_size: usize) -> *mut u8 {
         if !arena::contains(block) {
-            // SAFETY: a block outside the arena was allocated by the system.
+            // SAFETY: a block outside the arena came from the system allocator.
             return unsafe { System.realloc(block, layout, new_size) };
         }
-        // SAFETY: the caller vouches for the new size.
+        // SAFETY: the caller guarantees that the new size is valid for this alignment.
         let new_layout = unsafe { Layout::from_size_align_unchecked(new_size, layout.align()) };
-        if arena::have_equal_blocks(layout, new_layout) {
+        if arena::have_same_block_size(layout, new_layout) {
             return block;
         }
-        // SAFETY: both layouts are valid; the blocks are distinct, and each is at least as long as the copied part.
+        // SAFETY: both layouts are valid. The blocks are distinct, and each is at least as long as
+        // the copied part.
         unsafe {
-            let new = self.alloc(new_layout);
-            if !new.is_null() {
-                copy_nonoverlapping(block, new, layout.size().min(new_size));
+            let new_block = self.alloc(new_layout);
+            if !new_block.is_null() {
+                copy_nonoverlapping(block, new_block, layout.size().min(new_size));
                 self.dealloc(block, layout);
             }
-            new
+            new_block
         }
     }
 
     unsafe fn alloc_zeroed(&self, layout: Layout) -> *mut u8 {
-        if !thread::are_calls_simulated() {
-            // SAFETY: the caller vouches for the layout.
+        if !thread::is_intercepted() {
+            // SAFETY: the caller guarantees that the layout is valid.
             return unsafe { System.alloc_zeroed(layout) };
         }
-        // SAFETY: the caller vouches for the layout; the block is at least as long as the layout says.
+        // SAFETY: the caller guarantees that the layout is valid, and the block is at least
+        // `layout.size()` bytes long.
         unsafe {
             let block = self.alloc(layout);
             if !block.is_null() {
@@ -75,25 +79,25 @@ unsafe impl GlobalAlloc for Allocator {
     }
 }
 
-/// An allocation at which another thread may run, or that takes time.
+/// The slow path of `alloc`, which may advance the clock or preempt the calling thread.
 #[cold]
 #[inline(never)]
-fn allocate_rarely(layout: Layout) -> *mut u8 {
-    scheduler::at_rare_allocation(layout.size());
+fn allocate_slow(layout: Layout) -> *mut u8 {
+    preemption::count_allocation_slow(layout.size());
     arena::allocate(layout)
 }
 
-/// Frees a block of the arena on a thread whose calls are not simulated.
+/// Frees an arena block on a thread that is not in simulated mode.
 ///
 /// # Safety
-/// As for [`arena::free`].
+/// See [`arena::free`].
 #[cold]
 #[inline(never)]
-unsafe fn free_outside(block: *mut u8, layout: Layout) {
-    // A thread that is not simulated frees a block at an unpredictable moment. If the arena used that block again,
-    // addresses would depend on the moment. The block is therefore never used again.
+unsafe fn free_unsimulated(block: *mut u8, layout: Layout) {
+    // A thread that does not belong to the simulation frees blocks at unpredictable times. Reusing
+    // such a block would make later addresses nondeterministic, so the block is leaked.
     if thread::is_simulated() {
-        // SAFETY: the caller vouches for it.
+        // SAFETY: the caller upholds the contract of `arena::free`.
         unsafe { arena::free(block, layout) };
     }
 }

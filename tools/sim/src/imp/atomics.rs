@@ -1,113 +1,167 @@
-//! The atomic operations of instrumented code. The compiler replaces each of them by a call of a function here (LLVM's pass `tsan`).
+//! The runtime for instrumented code. LLVM's ThreadSanitizer pass (`tsan`) replaces each atomic
+//! operation with a call to a function in this file.
 //!
-//! Taking a free lock needs no system call: it is one atomic operation. In safe Rust, threads learn of each other only by such operations
-//! and by calls that the simulator knows anyway. So another thread need run only at these, and all else that can happen happens there.
+//! Taking an uncontended lock is a single atomic operation and makes no system call, so the
+//! simulator would not otherwise see it. In safe Rust, threads communicate only through atomic
+//! operations and through calls that the simulator already intercepts. Switching threads at these
+//! operations is therefore enough to produce every observable interleaving.
 
-use super::{baton, scheduler, sites};
+use super::scheduler::preemption;
+use super::{preemption_points, switcher};
 use std::arch::naked_asm;
 use std::ffi::c_int;
 use std::ptr::from_ref;
 use std::sync::atomic::Ordering::{Relaxed, SeqCst};
 use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU16, AtomicU32, AtomicU64};
 
-/// True if this program has such code.
-static ARE_CALLS: AtomicBool = AtomicBool::new(false);
+/// Whether this program contains instrumented code.
+static IS_INSTRUMENTED: AtomicBool = AtomicBool::new(false);
 
-/// True if the program was built so that a thread can lose the processor at any atomic operation (`make sim-races`).
-pub fn are_calls() -> bool {
-    ARE_CALLS.load(SeqCst)
+/// Returns whether the program was built so that threads can be preempted at any atomic operation,
+/// as `make sim-races` does.
+pub fn is_instrumented() -> bool {
+    IS_INSTRUMENTED.load(SeqCst)
 }
 
-/// Each instrumented part of the program calls this before `main`.
+/// Called before `main` by each instrumented compilation unit.
 #[unsafe(no_mangle)]
 extern "C" fn __tsan_init() {
-    ARE_CALLS.store(true, SeqCst);
+    IS_INSTRUMENTED.store(true, SeqCst);
 }
 
-/// Defines a function with this name that adds the address to which it returns as the sixth argument, and goes on in another function.
-macro_rules! pass_caller {
-    ($name:expr, $to:ident) => {
+/// The probable purpose of an atomic operation.
+///
+/// A thread may be paused for a long time before an `Acquire` or after a `Release`. Pausing at any
+/// other operation is no more useful than pausing at the next preemption point, and would make
+/// other threads spin while they wait for the operation.
+enum AtomicRole {
+    /// Tries to acquire a lock or a slot in a channel.
+    Acquire,
+    /// Releases a lock or a slot in a channel.
+    Release,
+    Other,
+}
+
+impl AtomicRole {
+    /// Classifies a swap or compare-and-swap by the value that it stores. Zero means "free".
+    #[inline]
+    fn from_stored_value(value: u64) -> AtomicRole {
+        if value == 0 {
+            AtomicRole::Release
+        } else {
+            AtomicRole::Acquire
+        }
+    }
+}
+
+/// Exports a function called `$name` that jumps to `$target`, passing its own return address as the
+/// sixth argument. The compiler passes at most five arguments itself.
+macro_rules! export_with_return_address {
+    ($name:expr, $target:ident) => {
         #[unsafe(naked)]
         #[unsafe(export_name = $name)]
-        extern "C" fn call() {
+        extern "C" fn trampoline() {
             #[cfg(target_arch = "x86_64")]
-            naked_asm!("mov r9, [rsp]", "jmp {}", sym $to);
+            naked_asm!("mov r9, [rsp]", "jmp {}", sym $target);
             #[cfg(target_arch = "aarch64")]
-            naked_asm!("mov x5, x30", "b {}", sym $to);
+            naked_asm!("mov x5, x30", "b {}", sym $target);
         }
     };
 }
 
-/// Defines the function `__tsan_atomicBITS_NAME`. It lets other threads run, and does the operation. `takes`: whether the thread takes a lock or a
-/// place in a channel, if that is free, or gives one back; None: neither. Before the first, and after the second, it may pause for long. At other
-/// operations, a pause is as good as one before the next step, and others would wait for it in loops. The last argument is the address to which
-/// the function returns; compilers pass up to five arguments.
-macro_rules! operation {
-    (($bits:literal $atomic:ident $int:ident) $name:literal |$word:ident, $a:ident, $b:ident| $takes:expr, $result:expr) => {
+/// Defines the function `__tsan_atomic{$bits}_{$name}`, which evaluates `$operation` and gives the
+/// scheduler a chance to preempt the calling thread.
+///
+/// `$word` names the atomic variable, and `$a` and `$b` name the operands. `$role` is the
+/// operation's [`AtomicRole`].
+macro_rules! define_operation {
+    (
+        ($bits:literal $atomic:ident $int:ident)
+        $name:literal |$word:ident, $a:ident, $b:ident| $role:expr, $operation:expr
+    ) => {
         const _: () = {
-            extern "C" fn operate(
+            extern "C" fn run_operation(
                 $word: &$atomic,
                 $a: $int,
                 $b: $int,
                 _: c_int,
                 _: c_int,
-                caller: usize,
+                return_address: usize,
             ) -> $int {
-                let site = |word| {
-                    sites::reached(caller.wrapping_sub(__tsan_init as *const () as usize), word)
-                };
-                match $takes {
-                    Some(true) => scheduler::at_site(site(Some(from_ref($word).addr()))),
-                    Some(false) => {}
-                    None => scheduler::at_operation(),
+                // Unlike the address, this offset does not depend on where the program is loaded.
+                let code_offset = return_address.wrapping_sub(__tsan_init as *const () as usize);
+                let role = $role;
+                match role {
+                    AtomicRole::Acquire => {
+                        let resource = Some(from_ref($word).addr());
+                        let point = preemption_points::visit_point(code_offset, resource);
+                        preemption::at_preemption_point(point);
+                    }
+                    AtomicRole::Release => {}
+                    AtomicRole::Other => preemption::at_atomic_operation(),
                 }
-                let result = $result;
-                if $takes == Some(false) {
-                    scheduler::at_site(site(None));
+                let result = $operation;
+                if let AtomicRole::Release = role {
+                    let point = preemption_points::visit_point(code_offset, None);
+                    preemption::at_preemption_point(point);
                 }
                 result
             }
 
-            pass_caller!(concat!("__tsan_atomic", $bits, "_", $name), operate);
+            export_with_return_address!(concat!("__tsan_atomic", $bits, "_", $name), run_operation);
         };
     };
 }
 
-/// Replaces the value of a word, and returns the old one.
-macro_rules! replace {
+/// Replaces the value of the atomic variable `$word` with `$new`, and returns the old value.
+macro_rules! read_modify_write {
     ($word:ident, |$old:ident| $new:expr) => {
-        if baton::on_shared_kernel_thread() {
-            // No other thread runs between the two steps, so they need not be atomic for the processor, which would take longer.
+        if switcher::is_on_fiber() {
+            // No other fiber can run between the load and the store, so there is no need for a
+            // slower atomic instruction.
             let $old = $word.load(Relaxed);
             $word.store($new, Relaxed);
             $old
         } else {
-            $word.fetch_update(SeqCst, SeqCst, |$old| Some($new)).unwrap_or_else(|old| old)
+            $word
+                .fetch_update(SeqCst, SeqCst, |$old| Some($new))
+                .unwrap_or_else(|old| old)
         }
     };
 }
 
-/// Defines all operations on words of a kind: the bits, the atomic type and the number's.
-macro_rules! operations {
-    ($kind:tt) => {
-        operation!($kind "load" |word, _a, _b| None, word.load(SeqCst));
-        operation!($kind "store" |word, new, _b| None, replace!(word, |_old| new));
-        operation!($kind "exchange" |word, new, _b| Some(new != 0), replace!(word, |_old| new));
-        operation!($kind "compare_exchange_val" |word, expected, new| Some(new != 0),
-            replace!(word, |old| if old == expected { new } else { old }));
-        operation!($kind "fetch_add" |word, by, _b| None, replace!(word, |old| old.wrapping_add(by)));
-        operation!($kind "fetch_sub" |word, by, _b| None, replace!(word, |old| old.wrapping_sub(by)));
-        operation!($kind "fetch_and" |word, by, _b| None, replace!(word, |old| old & by));
-        operation!($kind "fetch_or" |word, by, _b| None, replace!(word, |old| old | by));
-        operation!($kind "fetch_xor" |word, by, _b| None, replace!(word, |old| old ^ by));
-        operation!($kind "fetch_nand" |word, by, _b| None, replace!(word, |old| !(old & by)));
+/// Defines every atomic operation for one integer width. `$width` consists of the number of bits,
+/// the atomic type and the integer type.
+macro_rules! define_all_operations {
+    ($width:tt) => {
+        define_operation!($width "load" |word, _a, _b| AtomicRole::Other, word.load(SeqCst));
+        define_operation!($width "store" |word, new, _b| AtomicRole::Other,
+            read_modify_write!(word, |_old| new));
+        define_operation!($width "exchange" |word, new, _b|
+            AtomicRole::from_stored_value(new.into()),
+            read_modify_write!(word, |_old| new));
+        define_operation!($width "compare_exchange_val" |word, expected, new|
+            AtomicRole::from_stored_value(new.into()),
+            read_modify_write!(word, |old| if old == expected { new } else { old }));
+        define_operation!($width "fetch_add" |word, operand, _b| AtomicRole::Other,
+            read_modify_write!(word, |old| old.wrapping_add(operand)));
+        define_operation!($width "fetch_sub" |word, operand, _b| AtomicRole::Other,
+            read_modify_write!(word, |old| old.wrapping_sub(operand)));
+        define_operation!($width "fetch_and" |word, operand, _b| AtomicRole::Other,
+            read_modify_write!(word, |old| old & operand));
+        define_operation!($width "fetch_or" |word, operand, _b| AtomicRole::Other,
+            read_modify_write!(word, |old| old | operand));
+        define_operation!($width "fetch_xor" |word, operand, _b| AtomicRole::Other,
+            read_modify_write!(word, |old| old ^ operand));
+        define_operation!($width "fetch_nand" |word, operand, _b| AtomicRole::Other,
+            read_modify_write!(word, |old| !(old & operand)));
     };
 }
 
-operations!(("8" AtomicU8 u8));
-operations!(("16" AtomicU16 u16));
-operations!(("32" AtomicU32 u32));
-operations!(("64" AtomicU64 u64));
+define_all_operations!(("8" AtomicU8 u8));
+define_all_operations!(("16" AtomicU16 u16));
+define_all_operations!(("32" AtomicU32 u32));
+define_all_operations!(("64" AtomicU64 u64));
 
 #[unsafe(no_mangle)]
 extern "C" fn __tsan_atomic_thread_fence(_: c_int) {

@@ -1,65 +1,65 @@
-//! The virtual clock: what it shows, and how much each action advances it.
+//! The virtual clock, and the virtual time that each kind of operation costs.
+//!
+//! Operations must cost time, because otherwise a loop that polls the clock would never end.
 
-pub(crate) const SECOND: u64 = 1_000_000_000;
+pub(crate) const NANOS_PER_SECOND: u64 = 1_000_000_000;
 
-/// What the monotonic clock shows when a simulation begins. Real monotonic clocks show less: a time that was read
-/// before the simulation must lie in the past.
-const START: u64 = 1_000_000_000 * SECOND;
-/// What the wall clock shows when a simulation begins.
-const WALL_START: u64 = 1_800_000_000 * SECOND;
+/// The monotonic time at the start of a simulation. It is far ahead of any real monotonic clock, so
+/// that an `Instant` from before the simulation is in the past.
+const MONOTONIC_START_NS: u64 = 1_000_000_000 * NANOS_PER_SECOND;
+/// The wall-clock time at the start of a simulation.
+const WALL_START_NS: u64 = 1_800_000_000 * NANOS_PER_SECOND;
 
-// What each action costs, in virtual nanoseconds. Actions must cost time: otherwise a loop that waits for a time to
-// pass would never end.
-/// A step: the scheduler chooses a thread.
-pub(crate) const STEP: u64 = 5_000;
-pub(crate) const CLOCK_READ: u64 = 50;
-pub(crate) const YIELD: u64 = 500;
-pub(crate) const ALLOCATION: u64 = 100;
-/// How many bytes of a large allocation cost one nanosecond, because the program will fill them. Otherwise a service that encodes its
-/// whole log at each save would execute more operations than it does in real time, and its log would grow all the longer.
-pub(crate) const BYTES_FILLED: u64 = 2;
-/// The atomic operations of instrumented code, from one at which another thread may run to the next.
-pub(crate) const OPERATIONS: u64 = 1_000;
+/// The cost of a scheduling step, in which the scheduler chooses the next thread.
+pub(crate) const STEP_COST_NS: u64 = 5_000;
+pub(crate) const CLOCK_READ_COST_NS: u64 = 50;
+pub(crate) const YIELD_COST_NS: u64 = 500;
+pub(crate) const ALLOCATION_COST_NS: u64 = 100;
+/// A large allocation costs one nanosecond per this many bytes, to model the time to fill it.
+///
+/// Without this cost, a service that encodes its whole log each time it persists would complete
+/// more operations than it does in real time, and its log would grow even longer.
+pub(crate) const BYTES_FILLED_PER_NS: u64 = 2;
+/// The total cost of the atomic operations between two preemptions in instrumented code.
+pub(crate) const ATOMIC_BATCH_COST_NS: u64 = 1_000;
 
-/// The monotonic clock, in virtual nanoseconds.
+/// The virtual monotonic clock. All times are in nanoseconds.
 pub(crate) struct Clock(u64);
 
 impl Clock {
     pub(crate) fn new() -> Clock {
-        Clock(START)
+        Clock(MONOTONIC_START_NS)
     }
 
     pub(crate) fn now(&self) -> u64 {
         self.0
     }
 
-    /// The time since the simulation began.
+    /// Returns the time since the simulation started.
     pub(crate) fn elapsed(&self) -> u64 {
         Clock::elapsed_at(self.0)
     }
 
-    /// The time from the beginning of the simulation to `time`.
+    /// Converts a monotonic time to the time since the simulation started.
     pub(crate) fn elapsed_at(time: u64) -> u64 {
-        time - START
+        time - MONOTONIC_START_NS
     }
 
-    /// Advances by the cost of an action.
-    pub(crate) fn charge(&mut self, cost: u64) {
-        self.0 += cost;
+    pub(crate) fn advance_by(&mut self, nanos: u64) {
+        self.0 += nanos;
     }
 
-    /// Advances to a time. Does nothing if that time is in the past.
+    /// Advances the clock to `time`. Does nothing if that time is in the past.
     pub(crate) fn advance_to(&mut self, time: u64) {
         self.0 = self.0.max(time);
     }
 }
 
-/// Converts a time on the monotonic clock to the wall clock.
-pub(crate) fn to_wall(monotonic: u64) -> u64 {
-    monotonic - START + WALL_START
+pub(crate) fn monotonic_to_wall(monotonic: u64) -> u64 {
+    monotonic - MONOTONIC_START_NS + WALL_START_NS
 }
 
-/// Converts a time on the wall clock to the monotonic clock. A time from long before the simulation becomes 0.
-pub(crate) fn from_wall(wall: u64) -> u64 {
-    (wall + START).saturating_sub(WALL_START)
+/// Converts a wall-clock time to a monotonic time. Times long before the simulation saturate at 0.
+pub(crate) fn wall_to_monotonic(wall: u64) -> u64 {
+    (wall + MONOTONIC_START_NS).saturating_sub(WALL_START_NS)
 }

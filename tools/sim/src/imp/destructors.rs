@@ -1,10 +1,13 @@
-//! The end of a simulated thread: the destructors of its thread-local values.
+//! Runs the destructors of a simulated thread's thread-local values.
 //!
-//! The C library calls these when a kernel thread ends. A simulated thread may have no kernel thread. If it has one, the
-//! destructors must run before that ends, because they are a part of the simulation. So the simulator keeps the list of
-//! destructors, and calls them as the C library would.
+//! Normally, libc runs these destructors when a kernel thread exits. A simulated thread may not
+//! have its own kernel thread, and even if it does, its destructors must run earlier, as part of
+//! the simulation. The simulator therefore tracks the destructors and calls them as libc would.
+//!
+//! There are two kinds: those registered with `__cxa_thread_atexit_impl`, which `thread_local!`
+//! uses, and those of pthread keys.
 
-use super::thread::{current, outside};
+use super::thread::{current_if_intercepted, unsimulated};
 use std::cell::Cell;
 use std::ffi::c_void;
 use std::ptr::{null, null_mut};
@@ -12,124 +15,131 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 pub(crate) type Destructor = unsafe extern "C" fn(*mut c_void);
 
-/// The largest number of rounds in which the destructors of thread-specific values are called. One round may not be
-/// enough, because destructors may set values anew. POSIX demands at least this number.
-const ROUNDS: usize = 4;
+/// The maximum number of passes over the pthread keys when a thread exits. One pass may not be
+/// enough, because a destructor can set values again. POSIX requires at least four.
+const MAX_KEY_DESTRUCTOR_PASSES: usize = 4;
 
-/// The destructor of one thread-local value.
-struct Registered {
+/// A node in a thread's linked list of thread-local destructors.
+struct DestructorNode {
     destructor: Destructor,
     value: *mut c_void,
-    /// Whether it was registered inside `outside`. It runs there too.
-    is_outside: bool,
-    before: *mut Registered,
+    /// Whether the destructor was registered in unsimulated mode. If so, it also runs in that
+    /// mode.
+    is_unsimulated: bool,
+    previous: *mut DestructorNode,
 }
 
 thread_local! {
-    /// The destructor that the calling thread has registered last.
-    static LAST: Cell<*mut Registered> = const { Cell::new(null_mut()) };
+    /// The head of the calling thread's list of destructors.
+    static NEWEST_DESTRUCTOR: Cell<*mut DestructorNode> = const { Cell::new(null_mut()) };
 }
 
-/// All keys of thread-specific values, by their numbers: 0 for a number that is no key, `WITHOUT` for a key without destructor, and
-/// otherwise the destructor's address. An allocator may make a key before it can allocate, so nothing here does.
-static KEYS: [AtomicUsize; MOST_KEYS] = [const { AtomicUsize::new(0) }; MOST_KEYS];
-const MOST_KEYS: usize = 1024;
-const WITHOUT: usize = 1;
+/// The maximum number of pthread keys in glibc.
+const MAX_PTHREAD_KEYS: usize = 1024;
+/// The entry in [`KEY_DESTRUCTORS`] for a key that has not been created.
+const UNUSED_KEY: usize = 0;
+/// The entry in [`KEY_DESTRUCTORS`] for a key that has no destructor.
+const KEY_WITHOUT_DESTRUCTOR: usize = 1;
 
-/// One more than the largest key.
-static END: AtomicUsize = AtomicUsize::new(0);
+/// The address of each pthread key's destructor, indexed by key.
+///
+/// This is a fixed-size array because an allocator may create a key before it is able to allocate.
+static KEY_DESTRUCTORS: [AtomicUsize; MAX_PTHREAD_KEYS] =
+    [const { AtomicUsize::new(UNUSED_KEY) }; MAX_PTHREAD_KEYS];
 
-/// Notes that `destructor(value)` is to be called when the calling thread ends.
-pub(crate) fn register(destructor: Destructor, value: *mut c_void) {
-    let registered = Registered {
+/// The length of the used part of [`KEY_DESTRUCTORS`], which is one more than the largest key.
+static KEY_TABLE_LEN: AtomicUsize = AtomicUsize::new(0);
+
+/// Arranges for `destructor(value)` to be called when the calling thread exits.
+pub(crate) fn register_thread_local(destructor: Destructor, value: *mut c_void) {
+    let node = DestructorNode {
         destructor,
         value,
-        is_outside: current().is_none(),
-        before: LAST.get(),
+        is_unsimulated: current_if_intercepted().is_none(),
+        previous: NEWEST_DESTRUCTOR.get(),
     };
-    LAST.set(outside(|| Box::into_raw(Box::new(registered))));
+    NEWEST_DESTRUCTOR.set(unsimulated(|| Box::into_raw(Box::new(node))));
 }
 
-/// Notes a key of thread-specific values.
-pub(crate) fn add_key(key: libc::pthread_key_t, destructor: Option<Destructor>) {
-    // The C library has no more keys than there is room for. It gives the number of a deleted key to a new one.
-    KEYS[key as usize].store(
-        destructor.map_or(WITHOUT, |destructor| destructor as usize),
-        Ordering::Release,
-    );
-    END.fetch_max(key as usize + 1, Ordering::Release);
+/// Records a newly created pthread key and its destructor.
+pub(crate) fn register_key(key: libc::pthread_key_t, destructor: Option<Destructor>) {
+    let entry = match destructor {
+        Some(destructor) => destructor as usize,
+        None => KEY_WITHOUT_DESTRUCTOR,
+    };
+    // The index is in bounds, because glibc has the same limit and reuses deleted keys.
+    KEY_DESTRUCTORS[key as usize].store(entry, Ordering::Release);
+    KEY_TABLE_LEN.fetch_max(key as usize + 1, Ordering::Release);
 }
 
-/// Calls the destructors of the calling thread's values: first those of its thread-local values, the newest first, then
-/// those of its thread-specific values.
-pub(crate) fn run() {
-    while let Some(Registered {
-        destructor,
-        value,
-        is_outside,
-        ..
-    }) = take_last()
-    {
-        // SAFETY: whoever registered the destructor vouches for this one call of it.
-        let destroy = || unsafe { destructor(value) };
-        if is_outside {
-            outside(destroy)
+/// Runs the calling thread's destructors: first those of its thread-local values, from newest to
+/// oldest, and then those of its pthread keys.
+pub(crate) fn run_all() {
+    while let Some(node) = pop_newest_destructor() {
+        // SAFETY: the code that registered the destructor guarantees that it can be called once
+        // with this value.
+        let destroy = || unsafe { (node.destructor)(node.value) };
+        if node.is_unsimulated {
+            unsimulated(destroy)
         } else {
             destroy()
         }
     }
-    let mut round = 0;
-    while round < ROUNDS && destroy_specific_values() {
-        round += 1;
+    for _ in 0..MAX_KEY_DESTRUCTOR_PASSES {
+        if !run_key_destructors() {
+            break;
+        }
     }
-    // The next thread in this slot begins without values.
-    for (key, _) in keys() {
-        // SAFETY: any value may be set; a key that was deleted is an error that changes nothing.
+    // The next thread that uses this fiber must start without any values.
+    for (key, _) in registered_keys() {
+        // SAFETY: any value may be set. For a deleted key, the call fails and changes nothing.
         unsafe { libc::pthread_setspecific(key, null()) };
     }
 }
 
-fn take_last() -> Option<Registered> {
-    let last = LAST.get();
-    if last.is_null() {
+fn pop_newest_destructor() -> Option<DestructorNode> {
+    let newest = NEWEST_DESTRUCTOR.get();
+    if newest.is_null() {
         return None;
     }
-    // SAFETY: `register` made this box, and each is taken once.
-    let registered = outside(|| *unsafe { Box::from_raw(last) });
-    LAST.set(registered.before);
-    Some(registered)
+    // SAFETY: `register_thread_local` created this box, and each node is popped only once.
+    let node = unsimulated(|| *unsafe { Box::from_raw(newest) });
+    NEWEST_DESTRUCTOR.set(node.previous);
+    Some(node)
 }
 
-/// Calls the destructors of the values that are set now. Returns false if there was none.
-fn destroy_specific_values() -> bool {
-    let mut has_called = false;
-    for (key, destructor) in keys() {
-        // SAFETY: the C library accepts any key.
+/// Calls the destructor of each pthread key that has a value in the calling thread. Returns whether
+/// any destructor was called.
+fn run_key_destructors() -> bool {
+    let mut called_any = false;
+    for (key, destructor) in registered_keys() {
+        // SAFETY: glibc accepts any key.
         let value = unsafe { libc::pthread_getspecific(key) };
         if let Some(destructor) = destructor
             && !value.is_null()
         {
-            has_called = true;
-            // SAFETY: whoever made the key vouches for one call of the destructor with each value that was set.
+            called_any = true;
+            // SAFETY: the key's creator guarantees that the destructor can be called once with each
+            // value that was set.
             unsafe {
                 libc::pthread_setspecific(key, null());
                 destructor(value);
             }
         }
     }
-    has_called
+    called_any
 }
 
-/// All keys, in order.
-fn keys() -> impl Iterator<Item = (libc::pthread_key_t, Option<Destructor>)> {
-    let all = KEYS[..END.load(Ordering::Acquire)].iter().enumerate();
-    all.filter_map(|(key, noted)| match noted.load(Ordering::Acquire) {
-        0 => None,
-        WITHOUT => Some((key as libc::pthread_key_t, None)),
-        // SAFETY: `add_key` has stored a destructor's address.
-        noted => Some((
-            key as libc::pthread_key_t,
-            Some(unsafe { std::mem::transmute::<usize, Destructor>(noted) }),
-        )),
+/// Returns every pthread key with its destructor, in ascending order of keys.
+fn registered_keys() -> impl Iterator<Item = (libc::pthread_key_t, Option<Destructor>)> {
+    let entries = &KEY_DESTRUCTORS[..KEY_TABLE_LEN.load(Ordering::Acquire)];
+    entries.iter().enumerate().filter_map(|(key, entry)| {
+        let destructor = match entry.load(Ordering::Acquire) {
+            UNUSED_KEY => return None,
+            KEY_WITHOUT_DESTRUCTOR => None,
+            // SAFETY: `register_key` stored the address of a destructor.
+            address => Some(unsafe { std::mem::transmute::<usize, Destructor>(address) }),
+        };
+        Some((key as libc::pthread_key_t, destructor))
     })
 }

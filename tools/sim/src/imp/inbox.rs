@@ -1,57 +1,58 @@
-//! Messages from one simulated thread to another.
+//! The messages with which one simulated thread resumes another.
 
-use super::real;
+use super::real_libc;
 use std::sync::atomic::{AtomicU32, Ordering};
 
-/// What a thread is told when it gets the baton.
+/// The reason why a suspended thread is being resumed.
 #[derive(Clone, Copy)]
-pub(crate) enum Message {
-    /// Go on.
+pub(crate) enum Wakeup {
+    /// The thread should continue running the program.
     Run = 1,
-    /// Write a statement about where you are, for the report of a deadlock, and pass the baton back.
-    Locate = 2,
-    /// Report that all threads are deadlocked.
+    /// The thread should capture its backtrace and switch back to the thread that requested it.
+    CaptureBacktrace = 2,
+    /// The thread should report that the simulation is deadlocked.
     ReportDeadlock = 3,
 }
 
-/// The value of an inbox without a message.
-const EMPTY: u32 = 0;
+/// The value of an empty inbox.
+const NO_MESSAGE: u32 = 0;
 
-/// Holds one message at most. A thread gets a message only when it waits for one, so none is overwritten.
+/// Holds at most one [`Wakeup`] message for a thread. A thread is sent a message only while it is
+/// waiting for one, so messages are never overwritten.
 pub(crate) struct Inbox(AtomicU32);
 
 impl Inbox {
     pub(crate) fn new() -> Inbox {
-        Inbox(AtomicU32::new(EMPTY))
+        Inbox(AtomicU32::new(NO_MESSAGE))
     }
 
-    /// Leaves a message. Its reader sees everything that this thread wrote before.
+    /// Stores a message. The receiver will see all of the calling thread's earlier writes.
     #[inline]
-    pub(crate) fn put(&self, message: Message) {
-        self.0.store(message as u32, Ordering::Release);
+    pub(crate) fn put(&self, wakeup: Wakeup) {
+        self.0.store(wakeup as u32, Ordering::Release);
     }
 
-    /// Wakes the kernel thread that waits for a message.
-    pub(crate) fn wake(&self) {
-        real::wake(&self.0);
+    /// Wakes the kernel thread that is blocked in [`Inbox::wait_for_message`].
+    pub(crate) fn wake_receiver(&self) {
+        real_libc::futex_wake(&self.0);
     }
 
-    /// Puts the calling kernel thread to sleep until there is a message.
-    pub(crate) fn wait(&self) {
-        while self.0.load(Ordering::Acquire) == EMPTY {
-            real::wait(&self.0, EMPTY);
+    /// Blocks the calling kernel thread until the inbox holds a message.
+    pub(crate) fn wait_for_message(&self) {
+        while self.0.load(Ordering::Acquire) == NO_MESSAGE {
+            real_libc::futex_wait(&self.0, NO_MESSAGE);
         }
     }
 
-    /// Takes the message that is there.
+    /// Removes and returns the message. The inbox must not be empty.
     #[inline]
-    pub(crate) fn take(&self) -> Message {
+    pub(crate) fn take(&self) -> Wakeup {
         let value = self.0.load(Ordering::Acquire);
-        self.0.store(EMPTY, Ordering::Relaxed);
+        self.0.store(NO_MESSAGE, Ordering::Relaxed);
         match value {
-            value if value == Message::Locate as u32 => Message::Locate,
-            value if value == Message::ReportDeadlock as u32 => Message::ReportDeadlock,
-            _ => Message::Run,
+            value if value == Wakeup::CaptureBacktrace as u32 => Wakeup::CaptureBacktrace,
+            value if value == Wakeup::ReportDeadlock as u32 => Wakeup::ReportDeadlock,
+            _ => Wakeup::Run,
         }
     }
 }

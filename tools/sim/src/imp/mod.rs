@@ -1,135 +1,150 @@
-//! The simulator.
+//! The simulator's implementation, and the entry points of the public API.
 //!
-//! | task | modules |
+//! The simulator defines its own versions of the libc functions that threads use to block, wake
+//! each other, spawn, and get the time or random numbers. These versions call a scheduler instead
+//! of the kernel.
+//!
+//! | Task | Modules |
 //! | --- | --- |
-//! | serve the program's calls | `interpose`: the C library's functions; `allocator` |
-//! | decide which thread runs | `scheduler`; its `clock`, `threads`, `timers` and `stacks`; `locks`: who holds them; `sites` and `atomics`: of instrumented code |
-//! | pause threads | `trap`; the strategies |
-//! | switch threads | `baton`: passes the baton on; `inbox`, `context`, `slots`, `locals`; `thread`: knows the calling thread |
-//! | copy the process | `copy` |
-//! | begin and end threads | `heirs`; `destructors`; `overflow`: notices that a stack is full |
-//! | place memory | `memory`: the addresses; `arena`: the allocations |
-//! | save time | `spins`: shortens loops that wait for other threads |
-//! | stop in a debugger | `stops` |
-//! | report | `trace`; `meter`; `deadlock`; `watch`: finds a thread that hangs; `progress`: what the watch looks at; `places` |
-//! | begin | `check`: tests the simulator |
-//! | call the C library's own functions | `real` |
+//! | Intercept the program's calls | `interpose`, `real_libc`, `allocator`, `atomics` |
+//! | Decide which thread runs | `scheduler`, `thread_table`, `clock`, `timers` |
+//! | Delay threads in instrumented code | `preemption_points`, `stall` |
+//! | Switch threads | `switcher`, `inbox`, `context`, `fiber_pool`, `tls` |
+//! | Start, identify and end threads | `spawn_hook`, `thread`, `destructors` |
+//! | Keep addresses reproducible | `address_space`, `arena`, `stacks` |
+//! | Detect failures | `deadlock`, `watchdog`, `progress`, `stack_overflow`, `self_test` |
+//! | Inspect threads | `backtraces`, `signal_backtraces`, `symbolize`, `lock_owners` |
+//! | Support tools | `trace`, `profiler_hook`, `breakpoints` |
+//! | Save time | `fork`, `patch_spin_loops` |
 //!
-//! No two modules use each other, directly or through others.
+//! The modules use these terms:
 //!
-//! | word | meaning |
-//! | --- | --- |
-//! | baton | what the running thread has. There is one, so one simulated thread runs at a time |
-//! | slot | a stack and a thread-local storage, in which one simulated thread after the other runs |
-//! | arena | the memory for the allocations of simulated threads |
-//! | site | a place in instrumented code where a thread takes something, such as a lock, or gives it back |
-//! | trap | holds a thread of a server that comes to a random site |
-//! | outside | code of a simulated thread whose calls are real, and change nothing in the run |
-//! | beside | the same, but the clock and waiting for locks are simulated |
+//! - The *running thread* is the one simulated thread that is executing. All others are suspended
+//!   until the running thread switches to them. The safety of most unsafe code here rests on this.
+//! - A *kernel thread* is a real operating system thread.
+//! - A *fiber* is a stack together with thread-local storage (TLS). By default, simulated threads
+//!   run in fibers, which share one kernel thread.
+//! - The *arena* is the heap for simulated threads.
+//! - *Instrumented code* was compiled with `rustc-atomics`, and calls the simulator at every atomic
+//!   operation.
+//! - A *preemption point* is a location in instrumented code where a thread acquires or releases a
+//!   resource, such as a lock.
+//! - A simulated thread is in one of three *modes*. In simulated mode, its calls go to the
+//!   scheduler. In unsimulated mode ([`unsimulated`]), they go to libc and do not affect the run.
+//!   In clock-only mode ([`with_sim_clock_only`]), only clock reads and futex calls are simulated.
 
+mod address_space;
 mod allocator;
 mod arena;
 mod atomics;
-mod baton;
-mod check;
+mod backtraces;
+mod breakpoints;
 mod clock;
 mod context;
-mod copy;
 mod deadlock;
 mod destructors;
-mod heirs;
+mod fiber_pool;
+mod fork;
 mod inbox;
 mod interpose;
-mod locals;
-mod locks;
-mod memory;
-mod meter;
-mod overflow;
-mod places;
+mod lock_owners;
+mod patch_spin_loops;
+mod preemption_points;
+mod profiler_hook;
 mod progress;
-mod real;
+mod real_libc;
 mod scheduler;
-mod sites;
-mod slots;
-mod spins;
+mod self_test;
+mod signal_backtraces;
+mod spawn_hook;
+mod stack_overflow;
 mod stacks;
-mod stops;
+mod stall;
+mod switcher;
+mod symbolize;
 mod thread;
-mod threads;
+mod thread_table;
 mod timers;
+mod tls;
 mod trace;
-mod trap;
-mod watch;
+mod watchdog;
 
 use crate::options::{Frame, Hooks, LockWait, Options, Outcome, Switcher};
+use scheduler::{inspection, lifecycle, lock_waits, pausing, preemption, tracing};
 use std::fmt;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::mpsc::{RecvTimeoutError, channel};
+use std::sync::mpsc::{Receiver, RecvTimeoutError, channel};
 use std::time::Duration;
-use thread::current;
-use watch::Watch;
+use thread::current_if_intercepted;
+use watchdog::Watchdog;
 
-pub use atomics::are_calls as is_instrumented;
-pub use copy::copy;
-pub use heirs::at_each_start;
-pub use meter::set as set_meter;
-pub use overflow::{catch_overflows, overflow};
-pub use places::of_addresses as places;
-pub use stops::{stop_at_failure, stop_if};
+pub use atomics::is_instrumented;
+pub use breakpoints::{break_at_failure, set_break_condition};
+pub use fork::fork;
+pub use profiler_hook::set_profiler;
+pub use spawn_hook::set_spawn_hook;
+pub use stack_overflow::{catch_stack_overflows, stack_overflow_backtrace};
+pub use symbolize::symbolize;
 pub use thread::is_simulated;
 
-/// True if [`run`] can simulate.
+/// Whether the simulator supports this platform.
 pub const SUPPORTED: bool = true;
 
-/// Whether the simulator has been tried in this process, or in the one of which it is a copy.
-static IS_TRIED: AtomicBool = AtomicBool::new(false);
+/// Whether the self-test has run, either in this process or in the parent that forked it.
+static SELF_TEST_DONE: AtomicBool = AtomicBool::new(false);
 
-/// Tries the simulator now, and makes what threads need: copies of this process (see [`copy`]) then need not. Call this on the only thread
-/// of a process that does not simulate itself.
-pub fn prepare_copies(hooks: Hooks) {
-    begin(hooks);
-    baton::choose_switcher(Switcher::Registers);
-    // The thread must have ended when the process is copied.
-    let _ = std::thread::spawn(move || try_once(hooks)).join();
-    copy::prepare();
+/// Runs the simulator's self-test and preallocates thread stacks, so that the children created by
+/// [`fork`] can skip that work.
+///
+/// The process must have only one thread, and must not run a simulation itself.
+pub fn prepare_fork(hooks: Hooks) {
+    prepare_process(hooks);
+    switcher::select(Switcher::Registers);
+    // Join the thread, because only a single-threaded process can fork.
+    let _ = std::thread::spawn(move || run_self_test_once(hooks)).join();
+    fork::preallocate_fibers();
 }
 
-/// Does what must come before the first simulated thread.
-fn begin(hooks: Hooks) {
-    check::symbols(hooks);
-    check::addresses(hooks);
-    memory::economise();
-    spins::shorten();
+/// Performs the checks and the setup that must precede the first simulated thread.
+fn prepare_process(hooks: Hooks) {
+    self_test::check_interposed_symbols(hooks);
+    self_test::check_address_space(hooks);
+    address_space::tune_malloc();
+    patch_spin_loops::patch_executable();
 }
 
-fn try_once(hooks: Hooks) {
-    if IS_TRIED.swap(true, Ordering::Relaxed) {
+fn run_self_test_once(hooks: Hooks) {
+    if SELF_TEST_DONE.swap(true, Ordering::Relaxed) {
         return;
     }
-    check::learn_locks(hooks);
-    check::replay(hooks);
+    self_test::discover_lock_layout(hooks);
+    self_test::check_determinism(hooks);
 }
 
-/// Runs `f` on the first thread of a simulation, which gets the name `name`, and waits until `f` returns. The calling
-/// thread is not simulated. When `f` returns, the other simulated threads stop where they are, for good. A process can
-/// do this only once, because libraries keep state in their statics.
+/// Runs `f` as the main thread of a simulation, and waits for it to return.
 ///
-/// Calls `Options::hooks.fail` in three cases: when all threads wait and none of them has a deadline; when one thread
-/// keeps the others from running for 10 seconds, because it computes or waits in the kernel; and when the simulator
-/// cannot work in this program, because of how the program was linked. The simulator does not handle panics: the panic
-/// hook does.
+/// The new thread is called `name`. The calling thread is not simulated. When `f` returns, all
+/// other simulated threads stay suspended forever. A process can run only one simulation, because
+/// libraries keep state in statics.
+///
+/// Panics are left to the panic hook. [`Hooks::fail`] is called if:
+///
+/// - all threads are blocked and none of them has a timeout;
+/// - one thread keeps the others from running for 10 seconds, by computing or by blocking in the
+///   kernel;
+/// - the program was linked in a way that prevents the simulator from working.
 pub fn run(options: Options, name: &str, f: impl FnOnce() + Send + 'static) -> Outcome {
     let hooks = options.hooks;
-    if !IS_TRIED.load(Ordering::Relaxed) {
-        begin(hooks);
+    if !SELF_TEST_DONE.load(Ordering::Relaxed) {
+        prepare_process(hooks);
     }
-    let (done, finished) = channel();
+    let (outcome_tx, outcome_rx) = channel();
     let name = name.to_string();
-    let first = std::thread::Builder::new()
+    let root_thread = std::thread::Builder::new()
         .name("simulation".to_string())
         .spawn(move || {
-            baton::choose_switcher(options.switcher);
-            try_once(hooks);
+            switcher::select(options.switcher);
+            run_self_test_once(hooks);
             let Options {
                 seed,
                 strategy,
@@ -138,166 +153,201 @@ pub fn run(options: Options, name: &str, f: impl FnOnce() + Send + 'static) -> O
                 ..
             } = options;
             if let Some(file) = sites
-                && let Err(e) = sites::keep(&file)
+                && let Err(error) = preemption_points::map_id_file(&file)
             {
-                (hooks.fail)(&format!("cannot use the file of sites: {e}"));
+                (hooks.fail)(&format!(
+                    "cannot map the file of preemption points: {error}"
+                ));
             }
-            let outcome = scheduler::simulate(seed, strategy, trace, hooks, || {
-                // `f` does not run on this thread, whose stack is where the kernel put it.
-                let thread = std::thread::Builder::new()
+            let outcome = lifecycle::simulate(seed, strategy, trace, hooks, || {
+                // `f` needs a new thread, because this thread's stack is at a random address.
+                let main_thread = std::thread::Builder::new()
                     .name(name)
                     .spawn(f)
-                    .expect("a thread can be started");
-                if thread.join().is_err() {
-                    (hooks.fail)("the simulation's first thread panicked");
+                    .expect("failed to spawn the simulation's main thread");
+                if main_thread.join().is_err() {
+                    (hooks.fail)("the simulation's main thread panicked");
                 }
             });
-            // Ignore the error: the receiver exists, because the thread that started this one waits for the message.
-            let _ = done.send(outcome);
+            // Sending cannot fail, because the caller of `run` is waiting for the outcome.
+            let _ = outcome_tx.send(outcome);
         });
-    if let Err(e) = first {
-        (hooks.fail)(&format!("cannot start a thread: {e}"));
+    if let Err(error) = root_thread {
+        (hooks.fail)(&format!("cannot start a thread: {error}"));
     }
-    let mut watch = Watch::default();
+    wait_for_outcome(&outcome_rx, hooks)
+}
+
+/// Waits for the simulation to finish, and fails if a thread overflows its stack or hangs.
+fn wait_for_outcome(outcome_rx: &Receiver<Outcome>, hooks: Hooks) -> Outcome {
+    let mut watchdog = Watchdog::default();
     loop {
-        match finished.recv_timeout(watch::INTERVAL) {
+        match outcome_rx.recv_timeout(watchdog::POLL_INTERVAL) {
             Ok(outcome) => return outcome,
             Err(RecvTimeoutError::Disconnected) => {
                 (hooks.fail)("the simulation ended without a result")
             }
             Err(RecvTimeoutError::Timeout) => {}
         }
-        if let Some(places) = overflow() {
-            (hooks.overflown)(places);
+        if let Some(frames) = stack_overflow_backtrace() {
+            (hooks.overflown)(frames);
         }
-        if let Some(places) = watch.look(watch::INTERVAL, watch::PATIENCE) {
+        if let Some(frames) = watchdog.poll(watchdog::POLL_INTERVAL, watchdog::HANG_TIMEOUT) {
             (hooks.fail)(&format!(
-                "a thread has kept all others from running for {} s: it waits in a loop without a call that lets \
-                 them run, or computes for very long, at\n{}",
-                watch::PATIENCE.as_secs(),
-                (hooks.places)(&places)
+                "a thread has kept all others from running for {} s. It is busy-waiting or in a \
+                 long computation, at\n{}",
+                watchdog::HANG_TIMEOUT.as_secs(),
+                (hooks.places)(&frames)
             ));
         }
     }
 }
 
-/// Runs `f` as if there were no simulation: its calls are real, and they change nothing in the run. `f` must not wait
-/// for another simulated thread, and must not take a lock that other threads also take without `outside`.
-pub fn outside<T>(f: impl FnOnce() -> T) -> T {
-    scheduler::unseen(|| thread::outside(f))
+/// Runs `f` with simulation turned off, so that its calls are real and do not affect the run.
+///
+/// `f` must not wait for another simulated thread, and must not take a lock that is also taken
+/// outside of `unsimulated`.
+pub fn unsimulated<T>(f: impl FnOnce() -> T) -> T {
+    preemption::preserving_counters(|| thread::unsimulated(f))
 }
 
-/// As [`outside`], for code that is not the caller's own, such as that which formats a value for a log: `f` reads the virtual
-/// clock. If it has to wait for a lock, it waits in the simulation, and only then it changes the run.
-pub fn aside<T>(f: impl FnOnce() -> T) -> T {
-    scheduler::unseen(|| thread::aside(f))
+/// Like [`unsimulated`], but `f` reads the virtual clock and may block on locks.
+///
+/// Use this to call code that you do not control, such as a `Display` implementation in a log
+/// message. `f` affects the run only if it has to wait for a lock.
+pub fn with_sim_clock_only<T>(f: impl FnOnce() -> T) -> T {
+    preemption::preserving_counters(|| thread::with_sim_clock_only(f))
 }
 
-/// The time since the simulation began, on the virtual clock. The clock stops when the simulation ends. None: no
-/// simulation has begun. Every thread may call this function; the call takes no virtual time.
+/// Returns the virtual time since the simulation started, or `None` if it has not started.
+///
+/// The clock stops when the simulation ends. Any thread may call this function, and the call takes
+/// no virtual time.
 pub fn elapsed() -> Option<Duration> {
-    progress::elapsed().map(Duration::from_nanos)
+    progress::elapsed_nanos().map(Duration::from_nanos)
 }
 
-/// Adds a line to the trace if the calling thread is simulated and a trace is written. This changes nothing in the run.
+/// Adds a line to the trace if the calling thread is simulated and tracing is on. This does not
+/// affect the run.
 pub fn trace(text: fmt::Arguments<'_>) {
-    if let Some(me) = current() {
-        scheduler::trace(me, text);
+    if let Some(me) = current_if_intercepted() {
+        tracing::write_line(me, text);
     }
 }
 
-/// Writes the buffered lines of the trace to its file. A simulated thread calls this before it ends the process.
+/// Writes any buffered trace lines to the trace file. A simulated thread should call this before it
+/// exits the process.
 pub fn flush_trace() {
-    // Inside `outside` the calling thread may be in the scheduler, which may be writing the trace.
-    if current().is_some() {
-        scheduler::flush_trace();
+    // In unsimulated mode, the calling thread may be inside the scheduler, writing the trace.
+    if current_if_intercepted().is_some() {
+        tracing::flush();
     }
 }
 
-/// True if the calling thread is simulated and a trace is written.
+/// Returns whether the calling thread is simulated and tracing is on.
 pub fn is_tracing() -> bool {
-    is_simulated() && scheduler::is_tracing()
+    is_simulated() && tracing::is_enabled()
 }
 
-/// Marks the calling thread as one that only watches the others. If all other threads wait without a deadline, the
-/// simulation is deadlocked, even if this thread has a deadline.
-pub fn stand_by() {
-    if let Some(me) = current() {
-        scheduler::stand_by(me);
+/// Marks the calling thread as a daemon, which deadlock detection ignores.
+///
+/// Use this for threads that only monitor the others. If all other threads are blocked without a
+/// timeout, the simulation is deadlocked even if a daemon is due to wake up.
+pub fn mark_daemon() {
+    if let Some(me) = current_if_intercepted() {
+        lifecycle::mark_daemon(me);
     }
 }
 
-/// Keeps some simulated threads from running for `duration`, as if the machine had no processor for them. `is_chosen` gets
-/// each thread's number and name; the calling thread is never paused. A thread that waits for a lock or a time goes on
-/// waiting, and is paused if the wait ends too early. Does nothing on a thread that is not simulated.
-pub fn pause(duration: Duration, is_chosen: impl FnMut(usize, &str) -> bool) {
-    if let Some(me) = current() {
-        scheduler::pause(me, duration.as_nanos() as u64, is_chosen);
+/// Prevents the selected threads from running for `duration`, as if they got no CPU time.
+///
+/// `is_selected` receives each thread's ID and name. The calling thread is never paused. A thread
+/// that is blocked stays blocked, and is paused for the remaining time if it wakes up early. Does
+/// nothing if the calling thread is not simulated.
+pub fn pause_threads(duration: Duration, is_selected: impl FnMut(usize, &str) -> bool) {
+    if let Some(me) = current_if_intercepted() {
+        pausing::pause_threads(me, duration.as_nanos() as u64, is_selected);
     }
 }
 
-/// From now on, the strategy `slow-places` pauses one thread at a time, and none for three quarters of the time. Raft elects a
-/// leader only if messages are much faster than election timeouts (section 5.6 of the Raft paper). Does nothing on a thread
-/// that is not simulated.
-pub fn calm() {
+/// Restricts the `slow-places` strategy for the rest of the run, so that it pauses only one thread
+/// at a time, for at most a quarter of the time.
+///
+/// Call this before checking liveness, because Raft can elect a leader only if messages are much
+/// faster than election timeouts (section 5.6 of the Raft paper). Does nothing if the calling
+/// thread is not simulated.
+pub fn limit_pauses() {
     if is_simulated() {
-        scheduler::calm();
+        pausing::limit_pauses();
     }
 }
 
-/// Waits until a thread that runs the code of this server is about to take a lock, or to do another atomic operation, at a random place, and holds the thread there, until
-/// [`let_go`], but not for longer than `longest`. Returns the thread's number. None: no thread has come within 50 ms, or the calling thread is not simulated.
-pub fn catch(server: usize, longest: Duration) -> Option<usize> {
-    scheduler::catch(current()?, server, longest.as_nanos() as u64)
+/// Stalls one of `server`'s threads at a random preemption point, and returns that thread's ID.
+///
+/// The thread stays stalled until [`release_thread`] is called or `max_duration` has passed.
+/// Returns `None` if no thread reaches a selected point within 50 ms, or if the calling thread is
+/// not simulated.
+pub fn stall_thread(server: usize, max_duration: Duration) -> Option<usize> {
+    let me = current_if_intercepted()?;
+    pausing::stall_thread(me, server, max_duration.as_nanos() as u64)
 }
 
-/// Lets a thread go on that [`catch`] holds.
-pub fn let_go(thread: usize) {
+/// Resumes a thread that was stalled by [`stall_thread`].
+pub fn release_thread(thread: usize) {
     if is_simulated() {
-        scheduler::let_go(thread);
+        pausing::release_thread(thread);
     }
 }
 
-/// The numbers and names of the simulated threads that have not ended. None: the calling thread is not simulated.
-pub fn threads() -> Option<Vec<(usize, String)>> {
-    is_simulated().then(scheduler::alive)
+/// Returns the ID and name of each live simulated thread, or `None` if the calling thread is not
+/// simulated.
+pub fn live_threads() -> Option<Vec<(usize, String)>> {
+    is_simulated().then(inspection::live_threads)
 }
 
-/// The largest number of simulated threads that had not ended at any one time; 0 if nothing has been simulated. Every thread
-/// of the process can ask, also after the simulation.
-pub fn peak() -> usize {
-    threads::peak()
+/// Returns the largest number of simulated threads that were alive at the same time, or 0 if no
+/// simulation has run. Any thread may call this, even after the simulation has ended.
+pub fn peak_thread_count() -> usize {
+    thread_table::peak_thread_count()
 }
 
-/// The simulated thread that holds the lock for which this one waits: both are numbers that [`threads`] gives. None: it waits for no lock, or
-/// for one of std, of which nobody knows who holds it. On a thread that is not simulated, nothing is known.
+/// Returns the ID of the thread that holds the lock that `thread` is waiting for.
+///
+/// IDs are those of [`live_threads`]. Returns `None` if `thread` is not waiting for a parking_lot
+/// lock (std does not track lock owners), or if the calling thread is not simulated.
 pub fn lock_holder(thread: usize) -> Option<usize> {
-    current().and_then(|_| scheduler::lock_holder(thread))
+    current_if_intercepted()?;
+    inspection::lock_holder(thread)
 }
 
-/// From now on, notes each wait for a lock that lasts because the thread that holds the lock sleeps, or waits for something else. Forgets those
-/// that were noted before. This changes nothing in the run. Does nothing on a thread that is not simulated.
-pub fn watch_locks() {
-    if current().is_some() {
-        scheduler::watch_locks();
+/// Starts recording every wait for a lock whose holder is sleeping or blocked, and discards any
+/// waits recorded earlier.
+///
+/// Recording does not affect the run. Does nothing if the calling thread is not simulated.
+pub fn record_lock_waits() {
+    if current_if_intercepted().is_some() {
+        lock_waits::start_recording();
     }
 }
 
-/// The waits that were noted since [`watch_locks`], in the order in which they began; the first [`MAX_LOCK_WAITS`](crate::MAX_LOCK_WAITS). Nothing more is noted.
-pub fn lock_waits() -> Vec<LockWait> {
-    if current().is_some() {
-        scheduler::lock_waits()
+/// Stops the recording that [`record_lock_waits`] started, and returns the first
+/// [`MAX_LOCK_WAITS`](crate::MAX_LOCK_WAITS) waits in the order in which they began.
+pub fn take_lock_waits() -> Vec<LockWait> {
+    if current_if_intercepted().is_some() {
+        lock_waits::finish_recording()
     } else {
         Vec::new()
     }
 }
 
-/// The places where other threads are, the innermost first. On a simulated thread, `ids` are numbers that [`threads`] gives;
-/// otherwise they are the kernel's ids of threads of this process, which a signal (SIGUSR2) asks. Empty for a thread that has
-/// not begun, has ended or does not answer, and where there is no simulator.
-pub fn whereabouts(ids: &[usize]) -> Vec<Vec<Frame>> {
-    match current() {
-        Some(me) => scheduler::locate(me, ids),
-        None => watch::places_of_threads(ids),
+/// Returns the backtrace of each thread in `ids`, with the innermost frame first.
+///
+/// If the calling thread is simulated, `ids` come from [`live_threads`]. Otherwise they are kernel
+/// thread IDs in this process, and each thread is interrupted with SIGUSR2. A backtrace is empty if
+/// the thread has not started, has exited or does not respond, or if the platform is unsupported.
+pub fn thread_backtraces(ids: &[usize]) -> Vec<Vec<Frame>> {
+    match current_if_intercepted() {
+        Some(me) => inspection::thread_backtraces(me, ids),
+        None => signal_backtraces::kernel_thread_backtraces(ids),
     }
 }

@@ -1,45 +1,51 @@
-//! The simulation's progress, which the scheduler writes and threads outside the simulation read.
+//! Progress indicators that the scheduler publishes for threads outside the simulation, such as the
+//! watchdog.
 
 use std::sync::atomic::{AtomicI32, AtomicU64, Ordering};
 
-/// Grows with each use of the scheduler.
-static COUNT: AtomicU64 = AtomicU64::new(0);
-/// The kernel's id of the thread that has the baton.
-static HOLDER: AtomicI32 = AtomicI32::new(0);
-/// The time since the simulation began, in virtual nanoseconds; `NONE` if there was no simulation.
-static ELAPSED: AtomicU64 = AtomicU64::new(NONE);
-const NONE: u64 = u64::MAX;
+/// The number of times that a thread has entered the scheduler.
+static SCHEDULER_CALL_COUNT: AtomicU64 = AtomicU64::new(0);
+/// The ID of the kernel thread that the running simulated thread is on.
+static RUNNING_KERNEL_ID: AtomicI32 = AtomicI32::new(0);
+/// The virtual time since the simulation started, or [`NOT_STARTED`].
+static ELAPSED_NS: AtomicU64 = AtomicU64::new(NOT_STARTED);
+/// The value of [`ELAPSED_NS`] before the simulation starts.
+const NOT_STARTED: u64 = u64::MAX;
 
-/// A number that grows while the simulation gets on.
-pub(crate) fn count() -> u64 {
-    COUNT.load(Ordering::Relaxed)
+/// Returns a counter that increases as long as the simulation makes progress.
+pub(crate) fn scheduler_call_count() -> u64 {
+    SCHEDULER_CALL_COUNT.load(Ordering::Relaxed)
 }
 
-/// Notes that the simulation gets on. Only the thread with the baton calls this, so no increment is lost.
+/// Records that the simulation has made progress. Only the running thread calls this, so no
+/// increment is lost.
 #[inline]
 pub(crate) fn advance() {
-    COUNT.store(count() + 1, Ordering::Relaxed);
+    SCHEDULER_CALL_COUNT.store(scheduler_call_count() + 1, Ordering::Relaxed);
 }
 
-pub(crate) fn holder() -> libc::pid_t {
-    HOLDER.load(Ordering::Relaxed)
-}
-
-#[inline]
-pub(crate) fn set_holder(kernel_id: libc::pid_t) {
-    HOLDER.store(kernel_id, Ordering::Relaxed);
-}
-
-pub(crate) fn elapsed() -> Option<u64> {
-    Some(ELAPSED.load(Ordering::Relaxed)).filter(|elapsed| *elapsed != NONE)
+pub(crate) fn running_kernel_id() -> libc::pid_t {
+    RUNNING_KERNEL_ID.load(Ordering::Relaxed)
 }
 
 #[inline]
-pub(crate) fn set_elapsed(nanoseconds: u64) {
-    ELAPSED.store(nanoseconds, Ordering::Relaxed);
+pub(crate) fn set_running_kernel_id(kernel_id: libc::pid_t) {
+    RUNNING_KERNEL_ID.store(kernel_id, Ordering::Relaxed);
 }
 
-/// Forgets the time, as if there had been no simulation.
+pub(crate) fn elapsed_nanos() -> Option<u64> {
+    match ELAPSED_NS.load(Ordering::Relaxed) {
+        NOT_STARTED => None,
+        nanos => Some(nanos),
+    }
+}
+
+#[inline]
+pub(crate) fn set_elapsed_nanos(nanos: u64) {
+    ELAPSED_NS.store(nanos, Ordering::Relaxed);
+}
+
+/// Resets the elapsed time, as if no simulation had started.
 pub(crate) fn clear_elapsed() {
-    ELAPSED.store(NONE, Ordering::Relaxed);
+    ELAPSED_NS.store(NOT_STARTED, Ordering::Relaxed);
 }

@@ -1,144 +1,130 @@
-//! The stacks of simulated threads.
+//! Allocates the stacks of simulated threads at reproducible addresses.
 
-use super::locals::Locals;
-use super::{memory, real};
+use super::address_space::{MAX_PAGE_BYTES, STACKS_RANGE, map_fixed};
+use super::real_libc::{self, StartRoutine};
+use super::tls::TlsSegment;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::{c_int, c_void};
 use std::sync::{Mutex, PoisonError};
 
-/// std's default size of a stack.
-const DEFAULT_SIZE: usize = 2 << 20;
+/// The default stack size of a thread spawned by std.
+const DEFAULT_STACK_BYTES: usize = 2 << 20;
 
-/// The distance in bytes from one stack of the default size to the next. The memory between two stacks is never mapped:
-/// a stack overflow ends the program, as it does without simulation.
-const DISTANCE: usize = if cfg!(target_arch = "aarch64") {
+/// The distance from the start of one default-size stack to the start of the next. The gap between
+/// two stacks is never mapped, so a stack overflow faults just as it does without simulation.
+const DEFAULT_STACK_STRIDE_BYTES: usize = if cfg!(target_arch = "aarch64") {
     4 << 20
 } else {
     16 << 20
 };
-/// There are this many sizes, each twice as large as the one before.
-const SIZES: usize = 10;
-/// All stacks of one size lie in a range of addresses that is as long as this.
-const RANGE: usize = (memory::STACKS.end - memory::STACKS.start) / SIZES;
-/// The largest number of stacks of the default size.
-pub(crate) const MOST: usize = RANGE / DISTANCE;
+/// The number of stack size classes. Each class is twice as large as the previous one.
+const SIZE_CLASS_COUNT: usize = 10;
+/// The amount of address space that is reserved for the stacks of each size class.
+const BYTES_PER_SIZE_CLASS: usize = (STACKS_RANGE.end - STACKS_RANGE.start) / SIZE_CLASS_COUNT;
+/// The maximum number of stacks of the default size that can exist at once.
+pub(crate) const MAX_DEFAULT_SIZE_STACKS: usize = BYTES_PER_SIZE_CLASS / DEFAULT_STACK_STRIDE_BYTES;
 
-/// The stacks that this process has mapped, by address. They remain mapped when a simulation ends, and the next one uses
-/// them again.
-static MAPPED: Mutex<BTreeSet<usize>> = Mutex::new(BTreeSet::new());
+/// The addresses of all stacks that this process has mapped. They stay mapped when a simulation
+/// ends, and the next simulation reuses them.
+static MAPPED_STACKS: Mutex<BTreeSet<usize>> = Mutex::new(BTreeSet::new());
 
-/// A stack. It is mapped.
+/// The mapped memory of one thread's stack.
 #[derive(Clone, Copy)]
 pub(crate) struct Stack {
-    /// The lowest address.
+    /// The lowest address of the mapping.
     pub(crate) address: usize,
     pub(crate) size: usize,
 }
 
 impl Stack {
-    /// The upper end of the program's part. A thread begins here, so that its variables have the same addresses in each
-    /// run.
+    /// Returns a thread's initial stack pointer, just below the part that is reserved for libc.
+    /// Starting there gives the thread's local variables the same addresses in every run.
     pub(crate) fn top(self) -> usize {
-        self.address + self.size - storage()
+        self.address + self.size - bytes_reserved_for_libc()
     }
 
-    /// Starts a kernel thread on this stack.
+    /// Starts a kernel thread that calls `routine(argument)` on this stack.
     ///
     /// # Errors
-    /// The number of the error with which the C library did not start it.
-    pub(crate) fn start(
+    /// Returns the error number if `pthread_create` fails.
+    pub(crate) fn spawn_kernel_thread(
         self,
-        routine: extern "C" fn(*mut c_void) -> *mut c_void,
+        routine: StartRoutine,
         argument: *mut c_void,
     ) -> Result<libc::pthread_t, c_int> {
-        let mut kernel_thread: libc::pthread_t = 0;
-        // SAFETY: the attributes are initialised before they are used, and destroyed afterwards. The stack is mapped,
-        // and the caller has it for the new thread.
+        let mut handle: libc::pthread_t = 0;
+        // SAFETY: the attributes are initialized before use and destroyed afterward. The stack is
+        // mapped, and the caller has reserved it for the new thread.
         let error = unsafe {
             let mut attributes: libc::pthread_attr_t = std::mem::zeroed();
             libc::pthread_attr_init(&mut attributes);
             libc::pthread_attr_setstack(&mut attributes, self.address as *mut c_void, self.size);
-            let error = real::pthread_create()(&mut kernel_thread, &attributes, routine, argument);
+            let error = real_libc::pthread_create()(&mut handle, &attributes, routine, argument);
             libc::pthread_attr_destroy(&mut attributes);
             error
         };
-        if error == 0 {
-            Ok(kernel_thread)
-        } else {
-            Err(error)
-        }
+        if error == 0 { Ok(handle) } else { Err(error) }
     }
 }
 
-/// The size of the upper end of each stack, where the C library keeps the thread's storage and calls its first function.
-/// The program's part of the stack is below. The size depends on the program's thread-local values.
-fn storage() -> usize {
-    /// Enough for the C library's record of the thread, the room that it leaves for libraries that are loaded later, and
-    /// its own calls.
-    const OF_THE_C_LIBRARY: usize = 48 << 10;
-    (OF_THE_C_LIBRARY + Locals::size_of_all()).next_multiple_of(memory::PAGE)
+/// Returns the size of the region at the top of each stack where libc keeps the thread's TLS and
+/// calls its entry function. The size depends on the program's thread-local variables.
+fn bytes_reserved_for_libc() -> usize {
+    /// Enough for libc's thread descriptor, its spare TLS for libraries that are loaded later, and
+    /// its own stack frames.
+    const LIBC_OVERHEAD_BYTES: usize = 48 << 10;
+    (LIBC_OVERHEAD_BYTES + TlsSegment::max_total_size()).next_multiple_of(MAX_PAGE_BYTES)
 }
 
-/// There is no memory for another stack.
-#[derive(Debug)]
-pub(crate) struct NoStack {
-    pub(crate) size: usize,
-}
-
-/// The stacks of one simulation.
+/// Allocates and recycles the stacks of one simulation.
 #[derive(Default)]
-pub(crate) struct Stacks {
-    /// By size.
-    sizes: BTreeMap<usize, Free>,
+pub(crate) struct StackAllocator {
+    pools_by_size: BTreeMap<usize, StackPool>,
 }
 
-/// The stacks of one size that no thread has.
+/// The stacks of one size class.
 #[derive(Default)]
-struct Free {
-    addresses: Vec<usize>,
-    /// How many stacks threads have had so far.
-    used: usize,
+struct StackPool {
+    /// The addresses of the stacks whose threads have exited.
+    free_addresses: Vec<usize>,
+    /// The number of distinct stacks that have been handed out.
+    created_count: usize,
 }
 
-impl Stacks {
-    /// A stack for a new thread whose program wants `size` bytes.
-    ///
-    /// # Errors
-    /// When there is no memory for it.
-    pub(crate) fn take(&mut self, size: usize) -> Result<Stack, NoStack> {
-        let rank = size
-            .div_ceil(DEFAULT_SIZE)
+impl StackAllocator {
+    /// Allocates a stack with at least `requested_size` usable bytes. Returns `None` if there is no
+    /// memory or address space for it.
+    pub(crate) fn allocate(&mut self, requested_size: usize) -> Option<Stack> {
+        let size_class = requested_size
+            .div_ceil(DEFAULT_STACK_BYTES)
             .max(1)
             .next_power_of_two()
             .trailing_zeros() as usize;
-        let error = NoStack { size };
-        if rank >= SIZES {
-            return Err(error);
+        if size_class >= SIZE_CLASS_COUNT {
+            return None;
         }
-        let (size, distance) = ((DEFAULT_SIZE << rank) + storage(), DISTANCE << rank);
-        let free = self.sizes.entry(size).or_default();
-        if let Some(address) = free.addresses.pop() {
-            return Ok(Stack { address, size });
+        let size = (DEFAULT_STACK_BYTES << size_class) + bytes_reserved_for_libc();
+        let stride = DEFAULT_STACK_STRIDE_BYTES << size_class;
+        let pool = self.pools_by_size.entry(size).or_default();
+        if let Some(address) = pool.free_addresses.pop() {
+            return Some(Stack { address, size });
         }
-        let offset = free.used * distance;
-        let address = memory::STACKS.start + rank * RANGE + offset;
-        let mut mapped = MAPPED.lock().unwrap_or_else(PoisonError::into_inner);
+        let offset = pool.created_count * stride;
+        let address = STACKS_RANGE.start + size_class * BYTES_PER_SIZE_CLASS + offset;
+        let mut mapped = MAPPED_STACKS.lock().unwrap_or_else(PoisonError::into_inner);
         if !mapped.contains(&address) {
-            if offset + distance > RANGE || !memory::map(address, size) {
-                return Err(error);
+            if offset + stride > BYTES_PER_SIZE_CLASS || !map_fixed(address, size) {
+                return None;
             }
             mapped.insert(address);
         }
-        free.used += 1;
-        Ok(Stack { address, size })
+        pool.created_count += 1;
+        Some(Stack { address, size })
     }
 
-    /// Takes back the stack of a thread that has ended.
-    pub(crate) fn give(&mut self, stack: Stack) {
-        self.sizes
-            .entry(stack.size)
-            .or_default()
-            .addresses
-            .push(stack.address);
+    /// Makes the stack of an exited thread available for reuse.
+    pub(crate) fn free(&mut self, stack: Stack) {
+        let pool = self.pools_by_size.entry(stack.size).or_default();
+        pool.free_addresses.push(stack.address);
     }
 }

@@ -1,4 +1,4 @@
-//! Simulated threads, and whether the calling thread is one of them.
+//! Simulated threads, and the identity and mode of the calling thread.
 
 use super::context::{self, Context};
 use super::inbox::Inbox;
@@ -7,57 +7,61 @@ use std::cell::Cell;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicI32, AtomicUsize, Ordering};
 
-/// A simulated thread. It is never freed.
+/// A simulated thread. These values are leaked, so references to them are `'static`.
 pub(crate) struct Thread {
-    /// The thread's number: threads are numbered from 0 in the order in which they are started.
+    /// The thread's ID. IDs count up from 0 in the order in which threads are spawned.
     pub(crate) id: usize,
-    /// The inbox at which the thread waits while it does not run.
+    /// Receives the message that wakes the thread while it is suspended.
     pub(crate) inbox: Inbox,
-    /// Where the thread goes on, if it shares its kernel thread with others.
+    /// The saved state from which the thread resumes, if it runs in a fiber.
     pub(crate) context: Context,
-    /// The thread's statement for the report of a deadlock. The thread writes it when it is asked.
-    pub(crate) statement: Mutex<Option<Statement>>,
+    /// The thread stores its backtrace here when another thread requests it.
+    pub(crate) captured_backtrace: Mutex<Option<CapturedBacktrace>>,
     kernel_id: AtomicI32,
 }
 
-/// What a thread says about itself in the report of a deadlock.
-pub(crate) struct Statement {
-    /// What the thread does, if `Hooks::describe` knows more than its name.
-    pub(crate) task: Option<String>,
+/// A thread's description and unsymbolized backtrace, which the thread captures itself.
+pub(crate) struct CapturedBacktrace {
+    /// The result of calling `Hooks::describe` on the thread.
+    pub(crate) description: Option<String>,
     pub(crate) backtrace: Backtrace,
 }
 
 thread_local! {
-    /// The calling thread, if it is simulated.
-    static SELF: Cell<Option<&'static Thread>> = const { Cell::new(None) };
+    /// The calling thread, if it belongs to a simulation.
+    static CURRENT_THREAD: Cell<Option<&'static Thread>> = const { Cell::new(None) };
 }
 
-/// The thread pointer of the thread that has the baton, if its calls are simulated; otherwise 0. The program asks at each allocation and at
-/// each look at the clock. To compare numbers takes less time than to read a thread-local value, for which the compiler saves registers.
-static SIMULATED: AtomicUsize = AtomicUsize::new(0);
+/// The running thread's thread pointer if that thread is in simulated mode, and 0 otherwise.
+///
+/// Every allocation and clock read checks the mode. Comparing two integers is faster than reading a
+/// thread-local value, for which the compiler has to save registers.
+static INTERCEPTED_THREAD_POINTER: AtomicUsize = AtomicUsize::new(0);
 
-/// The thread pointer of that thread, if it is in `aside`, and not in a call of `outside` in there; otherwise 0.
-static BESIDE: AtomicUsize = AtomicUsize::new(0);
+/// The running thread's thread pointer if that thread is in clock-only mode, and 0 otherwise.
+static CLOCK_ONLY_THREAD_POINTER: AtomicUsize = AtomicUsize::new(0);
 
-/// What `SIMULATED` and `BESIDE` hold. When a thread gets the baton back, they must hold what they did when it passed the baton on.
-pub(crate) struct Mode {
-    simulated: usize,
-    beside: usize,
+/// The running thread's mode, as a copy of [`INTERCEPTED_THREAD_POINTER`] and
+/// [`CLOCK_ONLY_THREAD_POINTER`]. A thread must save its mode before it is suspended, and restore
+/// it when it resumes.
+pub(crate) struct InterceptMode {
+    intercepted: usize,
+    clock_only: usize,
 }
 
-impl Mode {
+impl InterceptMode {
     #[inline]
-    pub(crate) fn now() -> Mode {
-        Mode {
-            simulated: SIMULATED.load(Ordering::Relaxed),
-            beside: BESIDE.load(Ordering::Relaxed),
+    pub(crate) fn load() -> InterceptMode {
+        InterceptMode {
+            intercepted: INTERCEPTED_THREAD_POINTER.load(Ordering::Relaxed),
+            clock_only: CLOCK_ONLY_THREAD_POINTER.load(Ordering::Relaxed),
         }
     }
 
     #[inline]
-    pub(crate) fn set(&self) {
-        SIMULATED.store(self.simulated, Ordering::Relaxed);
-        BESIDE.store(self.beside, Ordering::Relaxed);
+    pub(crate) fn store(&self) {
+        INTERCEPTED_THREAD_POINTER.store(self.intercepted, Ordering::Relaxed);
+        CLOCK_ONLY_THREAD_POINTER.store(self.clock_only, Ordering::Relaxed);
     }
 }
 
@@ -67,113 +71,122 @@ impl Thread {
             id,
             inbox: Inbox::new(),
             context: Context::new(),
-            statement: Mutex::new(None),
+            captured_backtrace: Mutex::new(None),
             kernel_id: AtomicI32::new(0),
         }))
     }
 
-    /// Makes the calling thread this simulated thread.
-    pub(crate) fn enter(&'static self) {
-        self.context.note_thread_pointer();
-        // SAFETY: gettid takes no argument and always succeeds.
-        self.kernel_id
-            .store(unsafe { libc::gettid() }, Ordering::Relaxed);
-        SELF.set(Some(self));
-        Mode {
-            simulated: context::thread_pointer(),
-            beside: 0,
-        }
-        .set();
+    /// Binds the calling thread to this simulated thread, and puts it in simulated mode.
+    pub(crate) fn make_current(&'static self) {
+        self.context.save_thread_pointer();
+        // SAFETY: `gettid` takes no arguments and always succeeds.
+        let kernel_id = unsafe { libc::gettid() };
+        self.kernel_id.store(kernel_id, Ordering::Relaxed);
+        CURRENT_THREAD.set(Some(self));
+        let mode = InterceptMode {
+            intercepted: context::thread_pointer(),
+            clock_only: 0,
+        };
+        mode.store();
     }
 
-    /// Whether the thread has run. Before that, nothing may be called on it: std refuses to start a thread on which
-    /// `std::thread::current` was called already.
-    pub(crate) fn has_begun(&self) -> bool {
+    /// Returns whether the thread has started running.
+    ///
+    /// Until then, the simulator must not run any code on it, because std refuses to start a thread
+    /// on which `std::thread::current` has already been called.
+    pub(crate) fn has_started(&self) -> bool {
         self.kernel_id() != 0
     }
 
-    /// The kernel's id of the kernel thread on which this thread runs.
+    /// Returns the ID of the kernel thread that this thread runs on.
     pub(crate) fn kernel_id(&self) -> libc::pid_t {
         self.kernel_id.load(Ordering::Relaxed)
     }
 }
 
-/// The calling thread, if it is simulated and in `aside`, and not in a call of `outside` in there.
+/// Removes the calling thread, which must be the running thread, from the simulation.
+pub(crate) fn clear_current() {
+    CURRENT_THREAD.set(None);
+    let mode = InterceptMode {
+        intercepted: 0,
+        clock_only: 0,
+    };
+    mode.store();
+}
+
+/// Returns the calling thread if it belongs to a simulation, whatever its mode.
 #[inline]
-pub(crate) fn beside() -> Option<&'static Thread> {
-    if BESIDE.load(Ordering::Relaxed) == context::thread_pointer() {
-        SELF.get()
+pub(crate) fn current_in_any_mode() -> Option<&'static Thread> {
+    CURRENT_THREAD.get()
+}
+
+/// Returns whether the calling thread is in simulated mode, in which its calls go to the scheduler.
+#[inline]
+pub(crate) fn is_intercepted() -> bool {
+    INTERCEPTED_THREAD_POINTER.load(Ordering::Relaxed) == context::thread_pointer()
+}
+
+/// Returns the calling thread if it is in simulated mode, in which its calls go to the scheduler.
+#[inline]
+pub(crate) fn current_if_intercepted() -> Option<&'static Thread> {
+    if is_intercepted() {
+        CURRENT_THREAD.get()
     } else {
         None
     }
 }
 
-/// Makes the calling thread, which has the baton, one that is not simulated.
-pub(crate) fn leave() {
-    SELF.set(None);
-    Mode {
-        simulated: 0,
-        beside: 0,
-    }
-    .set();
-}
-
-/// The calling thread, if it is simulated, even inside `outside`.
+/// Returns the calling thread if it is inside [`with_sim_clock_only`], and not inside a nested call
+/// to [`unsimulated`].
 #[inline]
-pub(crate) fn this() -> Option<&'static Thread> {
-    SELF.get()
-}
-
-/// Whether the calling thread's calls are simulated.
-#[inline]
-pub(crate) fn are_calls_simulated() -> bool {
-    SIMULATED.load(Ordering::Relaxed) == context::thread_pointer()
-}
-
-/// The calling thread, if its calls are simulated.
-#[inline]
-pub(crate) fn current() -> Option<&'static Thread> {
-    if are_calls_simulated() {
-        SELF.get()
+pub(crate) fn current_if_clock_only() -> Option<&'static Thread> {
+    if CLOCK_ONLY_THREAD_POINTER.load(Ordering::Relaxed) == context::thread_pointer() {
+        CURRENT_THREAD.get()
     } else {
         None
     }
 }
 
-/// True if the calling thread belongs to a simulation.
+/// Returns whether the calling thread belongs to a simulation.
 #[inline]
 pub fn is_simulated() -> bool {
-    this().is_some()
+    current_in_any_mode().is_some()
 }
 
-/// Runs `f` with the calls and allocations of the calling thread real. The simulator's own code runs in this way.
+/// Runs `f` in unsimulated mode, in which calls and allocations go to libc. The simulator's own
+/// code runs in this mode.
 #[inline]
-pub(crate) fn outside<T>(f: impl FnOnce() -> T) -> T {
-    leave_for(f, 0)
+pub(crate) fn unsimulated<T>(f: impl FnOnce() -> T) -> T {
+    without_interception(f, 0)
 }
 
-/// As `outside`, but the clock and waiting for locks are the simulation's (`beside`).
-pub(crate) fn aside<T>(f: impl FnOnce() -> T) -> T {
-    leave_for(f, SIMULATED.load(Ordering::Relaxed))
+/// Runs `f` in clock-only mode, in which only clock reads and futex calls are simulated.
+pub(crate) fn with_sim_clock_only<T>(f: impl FnOnce() -> T) -> T {
+    without_interception(f, INTERCEPTED_THREAD_POINTER.load(Ordering::Relaxed))
 }
 
+/// Leaves simulated mode while `f` runs. `clock_only` is the temporary value for
+/// [`CLOCK_ONLY_THREAD_POINTER`].
 #[inline]
-fn leave_for<T>(f: impl FnOnce() -> T, beside: usize) -> T {
-    struct Back(Mode);
-    impl Drop for Back {
+fn without_interception<T>(f: impl FnOnce() -> T, clock_only: usize) -> T {
+    struct RestoreModeOnDrop(InterceptMode);
+    impl Drop for RestoreModeOnDrop {
         fn drop(&mut self) {
-            self.0.set();
+            self.0.store();
         }
     }
-    let (before, me) = (Mode::now(), context::thread_pointer());
-    // All other threads are outside already, and must not touch what belongs to the thread with the baton.
-    let _back = (before.simulated == me || before.beside == me).then(|| {
-        Mode {
-            simulated: 0,
-            beside,
-        }
-        .set();
-        Back(before)
-    });
+    let previous = InterceptMode::load();
+    let me = context::thread_pointer();
+    // Any other caller is already unsimulated, and must not change the running thread's mode.
+    let _guard = if previous.intercepted == me || previous.clock_only == me {
+        let mode = InterceptMode {
+            intercepted: 0,
+            clock_only,
+        };
+        mode.store();
+        Some(RestoreModeOnDrop(previous))
+    } else {
+        None
+    };
     f()
 }

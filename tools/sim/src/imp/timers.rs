@@ -1,60 +1,61 @@
-//! The deadlines of waiting threads, in order.
+//! A priority queue of the deadlines of blocked threads.
 
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 
-/// The deadline of one wait of one thread. The order of the fields decides the order of timers: timers with the same
-/// deadline ring in the order in which they were added.
+/// The deadline of one wait by one thread.
+///
+/// The derived ordering depends on the order of the fields. It makes timers with the same deadline
+/// fire in the order in which they were added.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-struct Timer {
-    deadline: u64,
-    number: u64,
-    thread: usize,
-    wait: u64,
+pub(crate) struct Timer {
+    pub(crate) deadline: u64,
+    sequence_number: u64,
+    pub(crate) thread: usize,
+    /// Identifies which of the thread's waits this timer belongs to.
+    pub(crate) wait_number: u64,
 }
 
+/// A min-heap of timers. If a thread is woken before its deadline, its timer becomes stale, and is
+/// removed only when it reaches the top of the heap.
 #[derive(Default)]
-pub(crate) struct Timers {
+pub(crate) struct TimerQueue {
     heap: BinaryHeap<Reverse<Timer>>,
-    added: u64,
+    next_sequence_number: u64,
 }
 
-impl Timers {
-    /// Adds a timer for a thread's wait. `wait` is the number of that wait among the thread's waits.
-    pub(crate) fn add(&mut self, deadline: u64, thread: usize, wait: u64) {
+impl TimerQueue {
+    pub(crate) fn add(&mut self, deadline: u64, thread: usize, wait_number: u64) {
         self.heap.push(Reverse(Timer {
             deadline,
-            number: self.added,
+            sequence_number: self.next_sequence_number,
             thread,
-            wait,
+            wait_number,
         }));
-        self.added += 1;
+        self.next_sequence_number += 1;
     }
 
-    /// False if no deadline has come, whether somebody still waits for it or not.
-    pub(crate) fn may_ring(&self, now: u64) -> bool {
+    /// Returns whether any timer, including a stale one, has a deadline at or before `now`.
+    pub(crate) fn has_expired_timer(&self, now: u64) -> bool {
         self.heap
             .peek()
             .is_some_and(|Reverse(timer)| timer.deadline <= now)
     }
 
-    /// The earliest deadline and its thread. Removes timers of waits that are over. `is_waiting` gets a thread and the
-    /// number of a wait, and returns false if that wait is over.
-    pub(crate) fn first(
-        &mut self,
-        is_waiting: impl Fn(usize, u64) -> bool,
-    ) -> Option<(u64, usize)> {
+    /// Returns the earliest timer for which `is_active` returns true, and discards the stale timers
+    /// ahead of it.
+    pub(crate) fn earliest_active(&mut self, is_active: impl Fn(&Timer) -> bool) -> Option<Timer> {
         while let Some(Reverse(timer)) = self.heap.peek() {
-            if is_waiting(timer.thread, timer.wait) {
-                return Some((timer.deadline, timer.thread));
+            if is_active(timer) {
+                return Some(*timer);
             }
             self.heap.pop();
         }
         None
     }
 
-    /// Removes the timer that `first` returned.
-    pub(crate) fn remove_first(&mut self) {
+    /// Removes the timer that [`TimerQueue::earliest_active`] returned.
+    pub(crate) fn remove_earliest(&mut self) {
         self.heap.pop();
     }
 }

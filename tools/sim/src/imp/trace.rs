@@ -1,35 +1,35 @@
-//! The trace file.
+//! Buffered output to the trace file.
 
 use std::fmt::{self, Write as _};
 use std::fs::File;
 use std::io::Write as _;
 
-/// The buffer is written to the file when it is longer than this.
-const BUFFER: usize = 1 << 16;
+/// The buffer is written to the file once it exceeds this size.
+const FLUSH_THRESHOLD_BYTES: usize = 1 << 16;
 
-pub(crate) struct Trace {
+pub(crate) struct TraceWriter {
     file: File,
     buffer: String,
 }
 
-impl Trace {
-    pub(crate) fn new(file: File) -> Trace {
-        Trace {
+impl TraceWriter {
+    pub(crate) fn new(file: File) -> TraceWriter {
+        TraceWriter {
             file,
             buffer: String::new(),
         }
     }
 
-    pub(crate) fn add_line(&mut self, line: fmt::Arguments<'_>) {
-        // Writing to a String does not fail.
+    pub(crate) fn write_line(&mut self, line: fmt::Arguments<'_>) {
+        // Writing to a `String` cannot fail.
         let _ = writeln!(self.buffer, "{line}");
-        if self.buffer.len() > BUFFER {
+        if self.buffer.len() > FLUSH_THRESHOLD_BYTES {
             self.flush();
         }
     }
 
     pub(crate) fn flush(&mut self) {
-        // If this fails, the trace is incomplete; the run must not change because of it.
+        // An I/O error leaves the trace incomplete, but must not affect the run.
         let _ = self.file.write_all(self.buffer.as_bytes());
         self.buffer.clear();
     }

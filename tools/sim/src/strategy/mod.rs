@@ -1,37 +1,38 @@
-//! Strategies: how the next thread is chosen, and which threads are paused.
+//! Scheduling strategies, which decide which thread runs next and which threads are paused.
 //!
-//! Each strategy is a type that implements [`Chooser`], in a file of its own. A new strategy needs its file, a `mod`
-//! line and three lines in [`Strategy`] below. Nothing else in this crate names a strategy.
+//! Each strategy is a type that implements [`SchedulingPolicy`], in its own file. To add one, write
+//! that file, declare the module, and extend [`Strategy`], [`Strategy::ALL`] and
+//! `Strategy::new_policy`. No other code in this crate refers to a specific strategy.
 
-pub(crate) mod chooser;
 mod pauses;
-mod priorities;
+mod pct;
+pub(crate) mod policy;
 mod slow_places;
 mod uniform;
 
-use chooser::Chooser;
-
+use policy::SchedulingPolicy;
 use std::fmt;
 use std::str::FromStr;
 
-/// How the next thread is chosen, and which threads are paused.
+/// A scheduling strategy, which decides which thread runs next and which threads are paused.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Strategy {
-    /// Chooses each thread that can run with the same probability.
+    /// Chooses among the runnable threads with equal probability.
     #[default]
     Uniform,
-    /// Runs the thread with the highest priority. Priorities are random, and now and then one changes, so that some
-    /// threads starve for a while.
+    /// Runs the thread with the highest priority. Priorities are random and change occasionally, so
+    /// some threads starve for a while.
     Priorities,
-    /// As uniform, but several times a second a thread pauses wherever it is, for up to 20 ms, as on a busy machine.
+    /// Like `Uniform`, but imitates a busy machine by pausing a thread for up to 20 ms several
+    /// times per second.
     Pauses,
-    /// As uniform, but some places in the code, others in each run, are slow: threads pause there, for up to 20 ms. Only
-    /// instrumented code has such places.
+    /// Like `Uniform`, but pauses threads for up to 20 ms at a set of preemption points that is
+    /// chosen at random for each run. Only instrumented code has preemption points.
     SlowPlaces,
 }
 
 impl Strategy {
-    /// All strategies, with their names on the command line.
+    /// Every strategy, paired with its name on the command line.
     pub const ALL: [(&'static str, Strategy); 4] = [
         ("uniform", Strategy::Uniform),
         ("priorities", Strategy::Priorities),
@@ -39,13 +40,13 @@ impl Strategy {
         ("slow-places", Strategy::SlowPlaces),
     ];
 
-    /// A new chooser that follows this strategy.
-    pub(crate) fn chooser(self) -> Box<dyn Chooser> {
+    /// Creates the policy that implements this strategy.
+    pub(crate) fn new_policy(self) -> Box<dyn SchedulingPolicy> {
         match self {
-            Strategy::Uniform => Box::new(uniform::Uniform),
-            Strategy::Priorities => Box::new(priorities::Priorities::default()),
-            Strategy::Pauses => Box::new(pauses::Pauses::default()),
-            Strategy::SlowPlaces => Box::new(slow_places::SlowPlaces::default()),
+            Strategy::Uniform => Box::new(uniform::UniformPolicy),
+            Strategy::Priorities => Box::new(pct::PriorityPolicy::default()),
+            Strategy::Pauses => Box::new(pauses::RandomPausePolicy::default()),
+            Strategy::SlowPlaces => Box::new(slow_places::SlowPlacesPolicy::default()),
         }
     }
 }
@@ -54,26 +55,30 @@ impl FromStr for Strategy {
     type Err = UnknownStrategy;
 
     fn from_str(name: &str) -> Result<Strategy, UnknownStrategy> {
-        let found = Strategy::ALL.iter().find(|(known, _)| *known == name);
-        found
-            .map(|(_, strategy)| *strategy)
-            .ok_or_else(|| UnknownStrategy {
+        match Strategy::ALL.iter().find(|(known, _)| *known == name) {
+            Some((_, strategy)) => Ok(*strategy),
+            None => Err(UnknownStrategy {
                 name: name.to_string(),
-            })
+            }),
+        }
     }
 }
 
-/// No strategy has this name. The message lists those that exist.
+/// The error for a name that is not a [`Strategy`]. Its message lists the valid names.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct UnknownStrategy {
-    /// The name that was asked for.
+    /// The name that failed to parse.
     pub name: String,
 }
 
 impl fmt::Display for UnknownStrategy {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let names = Strategy::ALL.map(|(name, _)| name).join(", ");
-        write!(f, "there is no strategy {:?}; there are {names}", self.name)
+        write!(
+            f,
+            "unknown strategy {:?}; expected one of {names}",
+            self.name
+        )
     }
 }
 
@@ -83,35 +88,40 @@ impl std::error::Error for UnknownStrategy {}
 mod tests {
     use super::*;
     use crate::rng::Rng;
-    use crate::strategy::chooser::{AtSite, Site};
+    use crate::strategy::policy::{NANOS_PER_MILLI, PauseDecision, PreemptionPoint};
 
-    const MILLISECOND: u64 = 1_000_000;
-
-    fn site(number: usize) -> Site {
-        Site {
-            number,
-            is_again: false,
+    fn point_with_id(id: usize) -> PreemptionPoint {
+        PreemptionPoint {
+            id,
+            is_reacquire: false,
         }
     }
 
-    /// A chooser that knows `threads` threads, and the choices of a seed.
-    fn chooser(strategy: Strategy, threads: usize) -> (Box<dyn Chooser>, Rng) {
-        let (mut chooser, mut choices) = (strategy.chooser(), Rng::new(7, 1));
-        (0..threads).for_each(|_| chooser.add_thread(choices.next()));
-        (chooser, choices)
+    /// Returns a policy with `thread_count` registered threads, and the generator to pass to it.
+    fn policy_with_threads(
+        strategy: Strategy,
+        thread_count: usize,
+    ) -> (Box<dyn SchedulingPolicy>, Rng) {
+        let mut policy = strategy.new_policy();
+        let mut rng = Rng::new(7, 1);
+        for _ in 0..thread_count {
+            policy.add_thread(rng.next_u64());
+        }
+        (policy, rng)
     }
 
-    /// The threads, out of 0 to 3, that run in 4,000 choices.
-    fn runs(strategy: Strategy) -> Vec<usize> {
-        let (mut chooser, mut choices) = chooser(strategy, 4);
+    /// Returns the thread that `strategy` chooses in each of 4,000 steps. Threads 0 to 3 are always
+    /// runnable.
+    fn sample_schedule(strategy: Strategy) -> Vec<usize> {
+        let (mut policy, mut rng) = policy_with_threads(strategy, 4);
         let ready = [3, 1, 0, 2];
         (0..4000)
-            .map(|_| ready[chooser.choose(&ready, &mut choices)])
+            .map(|_| ready[policy.choose_thread(&ready, &mut rng)])
             .collect()
     }
 
     #[test]
-    fn names_are_parsed_and_a_wrong_one_is_answered_with_the_list() {
+    fn valid_names_parse_and_the_error_lists_them() {
         for (name, strategy) in Strategy::ALL {
             assert_eq!(name.parse(), Ok(strategy));
         }
@@ -119,152 +129,160 @@ mod tests {
         let error = "luck".parse::<Strategy>().unwrap_err();
         assert_eq!(
             error.to_string(),
-            "there is no strategy \"luck\"; there are uniform, priorities, pauses, slow-places"
+            "unknown strategy \"luck\"; expected one of uniform, priorities, pauses, slow-places"
         );
     }
 
     #[test]
-    fn threads_are_equally_likely_but_for_priorities() {
+    fn threads_are_chosen_uniformly_except_with_priorities() {
         for strategy in [Strategy::Uniform, Strategy::Pauses] {
-            let runs = runs(strategy);
+            let schedule = sample_schedule(strategy);
             for thread in 0..4 {
-                let count = runs.iter().filter(|run| **run == thread).count();
+                let count = schedule.iter().filter(|chosen| **chosen == thread).count();
                 assert!(
                     (900..1100).contains(&count),
-                    "{strategy:?} runs thread {thread} {count} times"
+                    "{strategy:?} chose thread {thread} {count} times"
                 );
             }
         }
         // The thread with the highest priority runs until a priority changes.
-        let runs = runs(Strategy::Priorities);
-        let changes = runs.windows(2).filter(|pair| pair[0] != pair[1]).count();
-        assert!((1..40).contains(&changes), "{changes} changes");
+        let schedule = sample_schedule(Strategy::Priorities);
+        let switches = schedule
+            .windows(2)
+            .filter(|pair| pair[0] != pair[1])
+            .count();
+        assert!((1..40).contains(&switches), "{switches} switches");
     }
 
     #[test]
-    fn places_are_slow_for_one_strategy_only() {
+    fn only_slow_places_pauses_at_preemption_points() {
         for (_, strategy) in Strategy::ALL {
-            let (mut chooser, mut choices) = chooser(strategy, 1);
-            let passes = |number| chooser.at_site(site(number), 0, &mut choices) == AtSite::Never;
+            let (mut policy, mut rng) = policy_with_threads(strategy, 1);
+            let has_slow_point = (0..1000).any(|id| {
+                policy.at_preemption_point(point_with_id(id), 0, &mut rng) != PauseDecision::Never
+            });
             assert_eq!(
-                (0..1000).all(passes),
-                strategy != Strategy::SlowPlaces,
+                has_slow_point,
+                strategy == Strategy::SlowPlaces,
                 "{strategy:?}"
             );
         }
     }
 
     #[test]
-    fn slow_places_share_the_time_of_pauses() {
-        const SITES: usize = 400;
+    fn rarely_reached_slow_points_get_their_share_of_pauses() {
+        const POINT_COUNT: usize = 400;
+        const RUN_LENGTH_MS: u64 = 40_000;
         for seed in 0..10 {
-            let (mut chooser, mut choices) = (Strategy::SlowPlaces.chooser(), Rng::new(seed, 1));
-            let mut pauses = [0; SITES];
-            let mut is_slow = [true; SITES];
-            let (mut total, mut longest) = (0, 0);
-            // Every millisecond, for 40 seconds, threads come to all sites with even numbers, and one of the others.
-            for now in (0..40_000).map(|i| i * MILLISECOND) {
-                let seldom = (now / MILLISECOND) as usize % SITES;
-                for number in (0..SITES).filter(|number| number % 2 == 0 || *number == seldom) {
-                    if !is_slow[number] {
+            let mut policy = Strategy::SlowPlaces.new_policy();
+            let mut rng = Rng::new(seed, 1);
+            let mut pause_counts = [0; POINT_COUNT];
+            let mut is_slow = [true; POINT_COUNT];
+            let mut total_pause = 0;
+            let mut longest_pause = 0;
+            // Every millisecond, threads reach all even points and at most one odd point.
+            for millisecond in 0..RUN_LENGTH_MS {
+                let now = millisecond * NANOS_PER_MILLI;
+                let extra_id = millisecond as usize % POINT_COUNT;
+                for id in (0..POINT_COUNT).filter(|id| id % 2 == 0 || *id == extra_id) {
+                    if !is_slow[id] {
                         continue;
                     }
-                    match chooser.at_site(site(number), now, &mut choices) {
-                        AtSite::Never => is_slow[number] = false,
-                        AtSite::GoOnUntil(_) => {}
-                        AtSite::PauseUntil(until) => {
-                            pauses[number] += 1;
-                            total += until - now;
-                            longest = longest.max(until - now);
+                    match policy.at_preemption_point(point_with_id(id), now, &mut rng) {
+                        PauseDecision::Never => is_slow[id] = false,
+                        PauseDecision::NotBefore(_) => {}
+                        PauseDecision::PauseUntil(until) => {
+                            pause_counts[id] += 1;
+                            total_pause += until - now;
+                            longest_pause = longest_pause.max(until - now);
                         }
                     }
                 }
             }
-            let percent = total / (400 * MILLISECOND);
-            let slow: Vec<usize> = (0..SITES).filter(|site| is_slow[*site]).collect();
-            assert!(!slow.is_empty(), "seed {seed}");
-            assert!((1..=150).contains(&percent), "seed {seed}: {percent} %");
-            assert!(longest < 20 * MILLISECOND, "seed {seed}: {longest} ns");
-            // Of 100 visits to a site where threads seldom come, many lead to a pause.
-            let seldom: Vec<u64> = slow
-                .iter()
-                .filter(|site| *site % 2 == 1)
-                .map(|site| pauses[*site])
+            let percent = total_pause * 100 / (RUN_LENGTH_MS * NANOS_PER_MILLI);
+            assert!(is_slow.contains(&true), "seed {seed}");
+            assert!((1..=150).contains(&percent), "seed {seed}: {percent}%");
+            assert!(
+                longest_pause < 20 * NANOS_PER_MILLI,
+                "seed {seed}: {longest_pause} ns"
+            );
+            // Each odd point is reached only 100 times, but still causes several pauses.
+            let rare_counts: Vec<u64> = (0..POINT_COUNT)
+                .filter(|id| is_slow[*id] && id % 2 == 1)
+                .map(|id| pause_counts[id])
                 .collect();
             assert!(
-                seldom.iter().all(|count| *count >= 3),
-                "seed {seed}: {seldom:?}"
+                rare_counts.iter().all(|count| *count >= 3),
+                "seed {seed}: {rare_counts:?}"
             );
         }
     }
 
     #[test]
-    fn threads_pause_at_slow_places_for_a_quarter_of_the_time_when_all_is_calm() {
-        for is_calm in [false, true] {
-            let (mut chooser, mut choices) = chooser(Strategy::SlowPlaces, 7);
-            if is_calm {
-                chooser.calm();
+    fn limit_pauses_caps_paused_time_at_a_quarter() {
+        const RUN_LENGTH_NS: u64 = 100_000 * NANOS_PER_MILLI;
+        for is_limited in [false, true] {
+            let (mut policy, mut rng) = policy_with_threads(Strategy::SlowPlaces, 7);
+            if is_limited {
+                policy.limit_pauses();
             }
-            const TIME: u64 = 100_000 * MILLISECOND;
-            let pauses = (0..TIME)
-                .step_by(MILLISECOND as usize / 10)
-                .enumerate()
-                .filter_map(
-                    |(i, now)| match chooser.at_site(site(i % 3000), now, &mut choices) {
-                        AtSite::PauseUntil(until) => Some(until - now),
-                        _ => None,
-                    },
-                );
-            let percent = pauses.sum::<u64>() * 100 / TIME;
-            assert!(
-                if is_calm {
-                    (5..=25).contains(&percent)
-                } else {
-                    percent > 50
-                },
-                "{percent} %"
-            );
+            let mut total_pause = 0;
+            let times = (0..RUN_LENGTH_NS).step_by(NANOS_PER_MILLI as usize / 10);
+            for (i, now) in times.enumerate() {
+                let decision = policy.at_preemption_point(point_with_id(i % 3000), now, &mut rng);
+                if let PauseDecision::PauseUntil(until) = decision {
+                    total_pause += until - now;
+                }
+            }
+            let percent = total_pause * 100 / RUN_LENGTH_NS;
+            if is_limited {
+                assert!((5..=25).contains(&percent), "{percent}%");
+            } else {
+                assert!(percent > 50, "{percent}%");
+            }
         }
     }
 
     #[test]
-    fn a_deferred_thread_has_the_lowest_priority() {
-        let (mut chooser, mut choices) = chooser(Strategy::Priorities, 2);
-        let favourite = chooser.choose(&[0, 1], &mut choices);
-        chooser.defer(favourite);
-        assert_eq!(chooser.choose(&[0, 1], &mut choices), 1 - favourite);
-        // Two threads that yield to each other run by turns.
-        let mut last = 1 - favourite;
+    fn a_deprioritized_thread_has_the_lowest_priority() {
+        let (mut policy, mut rng) = policy_with_threads(Strategy::Priorities, 2);
+        let highest = policy.choose_thread(&[0, 1], &mut rng);
+        policy.deprioritize(highest);
+        assert_eq!(policy.choose_thread(&[0, 1], &mut rng), 1 - highest);
+        // Two threads that yield to each other alternate.
+        let mut last = 1 - highest;
         for _ in 0..20 {
-            chooser.defer(last);
-            let next = chooser.choose(&[0, 1], &mut choices);
+            policy.deprioritize(last);
+            let next = policy.choose_thread(&[0, 1], &mut rng);
             assert_eq!(next, 1 - last);
             last = next;
         }
     }
 
     #[test]
-    fn pauses_are_as_long_and_as_frequent_as_the_strategy_says() {
-        for (strategy, longest, counts) in [
+    fn pause_length_and_frequency_match_the_strategy() {
+        for (strategy, max_pause, expected_count) in [
             (Strategy::Uniform, 0, 0..=0),
             (Strategy::Priorities, 0, 0..=0),
-            (Strategy::Pauses, 20 * MILLISECOND, 180..=220),
+            (Strategy::Pauses, 20 * NANOS_PER_MILLI, 180..=220),
         ] {
-            let (mut chooser, mut choices) = chooser(strategy, 1);
-            // The scheduler asks every 10 us, for ten seconds.
-            let times = (0..1_000_000).map(|i| i * MILLISECOND / 100);
-            let pauses: Vec<_> = times
-                .filter_map(|now| chooser.pause(now, &mut choices).map(|until| until - now))
-                .collect();
+            let (mut policy, mut rng) = policy_with_threads(strategy, 1);
+            // Preempt the thread every 10 µs for 10 seconds.
+            let mut pauses = Vec::new();
+            for now in (0..1_000_000).map(|i| i * NANOS_PER_MILLI / 100) {
+                if let Some(until) = policy.choose_pause(now, &mut rng) {
+                    pauses.push(until - now);
+                }
+            }
             assert!(
-                counts.contains(&pauses.len()),
+                expected_count.contains(&pauses.len()),
                 "{strategy:?}: {} pauses",
                 pauses.len()
             );
-            let max = pauses.iter().copied().max().unwrap_or(0);
+            let longest = pauses.iter().copied().max().unwrap_or(0);
             assert!(
-                max <= longest && max >= longest * 4 / 5,
-                "{strategy:?}: {max} ns"
+                longest <= max_pause && longest >= max_pause * 4 / 5,
+                "{strategy:?}: {longest} ns"
             );
         }
     }

@@ -1,34 +1,32 @@
-//! The strategy of pauses.
+//! The `pauses` scheduling strategy, which imitates a busy machine.
 
-use super::chooser::Chooser;
-use super::uniform::Uniform;
+use super::policy::{NANOS_PER_MILLI, SchedulingPolicy};
+use super::uniform::UniformPolicy;
 use crate::rng::Rng;
 
-const MILLISECOND: u64 = 1_000_000;
+/// The mean time from the start of one pause to the start of the next.
+const MEAN_PAUSE_INTERVAL_NS: u64 = 50 * NANOS_PER_MILLI;
 
-/// The average time from the start of one pause to the start of the next.
-const INTERVAL: u64 = 50 * MILLISECOND;
+/// The upper bound on the length of a pause.
+const MAX_PAUSE_NS: u64 = 20 * NANOS_PER_MILLI;
 
-/// The upper limit of a pause's length.
-const LONGEST: u64 = 20 * MILLISECOND;
-
-/// Chooses as [`Uniform`] does, and now and then pauses a thread.
+/// Chooses threads like [`UniformPolicy`], and occasionally pauses a preempted thread.
 #[derive(Default)]
-pub(super) struct Pauses {
-    /// The earliest time of the next pause.
-    next: u64,
+pub(super) struct RandomPausePolicy {
+    /// The earliest time at which the next pause may begin.
+    next_pause: u64,
 }
 
-impl Chooser for Pauses {
-    fn choose(&mut self, ready: &[usize], choices: &mut Rng) -> usize {
-        Uniform.choose(ready, choices)
+impl SchedulingPolicy for RandomPausePolicy {
+    fn choose_thread(&mut self, ready: &[usize], rng: &mut Rng) -> usize {
+        UniformPolicy.choose_thread(ready, rng)
     }
 
-    fn pause(&mut self, now: u64, choices: &mut Rng) -> Option<u64> {
-        if now < self.next {
+    fn choose_pause(&mut self, now: u64, rng: &mut Rng) -> Option<u64> {
+        if now < self.next_pause {
             return None;
         }
-        self.next = now + choices.below(2 * INTERVAL);
-        Some(now + choices.below(LONGEST))
+        self.next_pause = now + rng.next_below(2 * MEAN_PAUSE_INTERVAL_NS);
+        Some(now + rng.next_below(MAX_PAUSE_NS))
     }
 }

@@ -1,118 +1,145 @@
-//! The strategy of slow places. Code that looks at something under a lock, releases the lock, and takes it again to act
-//! is wrong only if another thread comes in between, which hardly ever happens. Here it happens whenever the place
-//! between the two is a slow one.
+//! The `slow-places` scheduling strategy, which widens narrow race conditions.
+//!
+//! Suppose that code checks a condition under a lock, releases the lock, and reacquires it to act
+//! on the result. The bug shows only if another thread runs in between, which is very rare. This
+//! strategy marks a random subset of the preemption points as slow and pauses threads there, so the
+//! race is likely in any run where the point between the two critical sections is slow.
 
-use super::chooser::{AtSite, Chooser, Site};
-use super::uniform::Uniform;
+use super::policy::{NANOS_PER_MILLI, PauseDecision, PreemptionPoint, SchedulingPolicy};
+use super::uniform::UniformPolicy;
 use crate::rng::Rng;
 use std::collections::BTreeMap;
 
-const MILLISECOND: u64 = 1_000_000;
+/// Each run picks one of these values, N, and makes one in N preemption points slow.
+const SLOW_POINT_ODDS_CHOICES: [u64; 4] = [1, 2, 4, 10];
 
-/// In each run, one of so many places is slow: one of these numbers is drawn.
-const ONE_IN: [u64; 4] = [1, 2, 4, 10];
+/// A point where a thread reacquires a resource is this many times as likely to be slow.
+const REACQUIRE_WEIGHT: u64 = 4;
 
-/// Places where a thread takes something again are slow so many times as often.
-const MORE_AGAIN: u64 = 4;
+/// Each run picks one of these values as the upper bound on the length of a pause.
+const MAX_PAUSE_CHOICES_NS: [u64; 2] = [4 * NANOS_PER_MILLI, 20 * NANOS_PER_MILLI];
 
-/// The upper limit of a pause's length: one of these is drawn for each run.
-const LONGEST: [u64; 2] = [4 * MILLISECOND, 20 * MILLISECOND];
+/// After [`SchedulingPolicy::limit_pauses`], each pause is followed by a cooldown of this many
+/// times its length, during which no thread pauses.
+///
+/// A RequestVote RPC can pass several slow points, and must not take so long that another server
+/// starts an election in the meantime.
+const COOLDOWN_FACTOR: u64 = 3;
 
-/// After [`Chooser::calm`], a pause is followed by so many times its length without a pause, anywhere. A request for a vote can pass
-/// several slow places, and must not take so long that another server starts an election meanwhile.
-const REST_WHEN_CALM: u64 = 3;
+/// The number of pauses that one point may cause in quick succession. Allowing several means that
+/// two servers that run the same code at the same time both pause.
+const PAUSE_BURST_SIZE: u64 = 3;
 
-/// At one place, so many pauses may come at once. Two servers that do the same at the same time both pause.
-const AT_ONCE: u64 = 3;
-
-/// Chooses as [`Uniform`] does, and pauses threads at slow places.
+/// Chooses threads like [`UniformPolicy`], and pauses them at the slow preemption points.
 #[derive(Default)]
-pub(super) struct SlowPlaces {
-    run: Option<Run>,
-    /// The pauses at each slow place.
-    slow: BTreeMap<usize, Budget>,
-    /// When the next pause may begin, once all is calm. None: it is not.
-    rest_until: Option<u64>,
+pub(super) struct SlowPlacesPolicy {
+    /// Chosen when a thread first reaches a preemption point.
+    parameters: Option<RunParameters>,
+    /// The pause budget of each slow point that has been reached, keyed by the point's ID.
+    slow_points: BTreeMap<usize, PauseBudget>,
+    /// The end of the global cooldown, or `None` if `limit_pauses` has not been called.
+    cooldown_end: Option<u64>,
 }
 
-/// What is drawn for each run.
+/// The strategy's parameters, which are chosen at random once per run.
 #[derive(Clone, Copy)]
-struct Run {
-    one_in: u64,
-    longest: u64,
+struct RunParameters {
+    /// One in this many preemption points is slow.
+    slow_point_odds: u64,
+    /// The upper bound on the length of a pause, in nanoseconds.
+    max_pause: u64,
 }
 
-/// Limits how much of the time is spent in pauses at one place. Each place has the same share, so that places that threads
-/// pass all the time do not hide those that they seldom pass. All shares together are the whole time: there is about one
-/// thread, of all servers, that pauses.
-struct Budget {
-    /// The time from which on the pauses so far, with the rests between them, count no longer.
-    paid_at: u64,
+/// A rate limiter for the pauses at one slow point.
+///
+/// Every slow point gets an equal share of the time, so that frequently reached points do not crowd
+/// out rarely reached ones. The shares add up to the whole run, so on average about one thread in
+/// the cluster is paused.
+struct PauseBudget {
+    /// The time at which the budget will have recovered from all pauses so far.
+    refilled_at: u64,
 }
 
-impl Budget {
-    /// When the next pause may begin. `places`: how many slow places there are.
-    fn next_pause(&self, places: u64, longest: u64) -> u64 {
-        self.paid_at
-            .saturating_sub((AT_ONCE - 1) * places * longest / 2)
+impl PauseBudget {
+    /// Returns the earliest time at which this point may cause another pause.
+    fn next_pause_time(&self, slow_point_count: u64, max_pause: u64) -> u64 {
+        let burst_allowance = (PAUSE_BURST_SIZE - 1) * slow_point_count * max_pause / 2;
+        self.refilled_at.saturating_sub(burst_allowance)
     }
 
-    fn spend(&mut self, now: u64, places: u64, pause: u64) {
-        self.paid_at = self.paid_at.max(now) + (1 + places) * pause;
+    fn charge_pause(&mut self, now: u64, slow_point_count: u64, pause: u64) {
+        self.refilled_at = self.refilled_at.max(now) + (1 + slow_point_count) * pause;
     }
 }
 
-impl Chooser for SlowPlaces {
-    fn choose(&mut self, ready: &[usize], choices: &mut Rng) -> usize {
-        Uniform.choose(ready, choices)
+impl SchedulingPolicy for SlowPlacesPolicy {
+    fn choose_thread(&mut self, ready: &[usize], rng: &mut Rng) -> usize {
+        UniformPolicy.choose_thread(ready, rng)
     }
 
-    fn calm(&mut self) {
-        self.rest_until = Some(0);
-        self.slow.values_mut().for_each(|place| place.paid_at = 0);
+    fn limit_pauses(&mut self) {
+        self.cooldown_end = Some(0);
+        for budget in self.slow_points.values_mut() {
+            budget.refilled_at = 0;
+        }
     }
 
-    fn at_site(&mut self, site: Site, now: u64, choices: &mut Rng) -> AtSite {
-        let Run { one_in, longest } = *self.run.get_or_insert_with(|| Run {
-            one_in: ONE_IN[choices.below(ONE_IN.len() as u64) as usize],
-            longest: LONGEST[choices.below(LONGEST.len() as u64) as usize],
+    fn at_preemption_point(
+        &mut self,
+        point: PreemptionPoint,
+        now: u64,
+        rng: &mut Rng,
+    ) -> PauseDecision {
+        let RunParameters {
+            slow_point_odds,
+            max_pause,
+        } = *self.parameters.get_or_insert_with(|| RunParameters {
+            slow_point_odds: rng.pick(&SLOW_POINT_ODDS_CHOICES),
+            max_pause: rng.pick(&MAX_PAUSE_CHOICES_NS),
         });
-        // A place that is not known to be slow is reached for the first time.
-        let is_new = !self.slow.contains_key(&site.number);
-        let one_in = if site.is_again {
-            one_in.div_ceil(MORE_AGAIN)
+        // The scheduler never asks again about a point that is not slow, so a point that is missing
+        // from the map is being reached for the first time.
+        let is_first_visit = !self.slow_points.contains_key(&point.id);
+        let odds = if point.is_reacquire {
+            slow_point_odds.div_ceil(REACQUIRE_WEIGHT)
         } else {
-            one_in
+            slow_point_odds
         };
-        if is_new && !choices.one_in(one_in) {
-            return AtSite::Never;
+        if is_first_visit && !rng.one_in(odds) {
+            return PauseDecision::Never;
         }
-        let places = self.slow.len() as u64 + u64::from(is_new);
-        if let Some(rest_until) = &mut self.rest_until {
-            let place = self
-                .slow
-                .entry(site.number)
-                .or_insert(Budget { paid_at: 0 });
-            let rests_until = (*rest_until).max(place.paid_at);
-            if now < rests_until {
-                return AtSite::GoOnUntil(rests_until);
+        let slow_point_count = self.slow_points.len() as u64 + u64::from(is_first_visit);
+        let entry = self.slow_points.entry(point.id);
+
+        if let Some(cooldown_end) = &mut self.cooldown_end {
+            let budget = entry.or_insert(PauseBudget { refilled_at: 0 });
+            let earliest = (*cooldown_end).max(budget.refilled_at);
+            if now < earliest {
+                return PauseDecision::NotBefore(earliest);
             }
-            let pause = choices.below(longest);
-            *rest_until = now + (1 + REST_WHEN_CALM) * pause;
-            // The other places come first now.
-            place.paid_at = now + places * (1 + REST_WHEN_CALM) * pause;
-            return AtSite::PauseUntil(now + pause);
+            let pause = rng.next_below(max_pause);
+            *cooldown_end = now + (1 + COOLDOWN_FACTOR) * pause;
+            // Give every other slow point a turn before this one pauses again.
+            budget.refilled_at = now + slow_point_count * (1 + COOLDOWN_FACTOR) * pause;
+            return PauseDecision::PauseUntil(now + pause);
         }
-        // The first pauses of hot places must not all come at the beginning. But some places are reached only once.
-        let place = self.slow.entry(site.number).or_insert_with(|| Budget {
-            paid_at: now + choices.below(2) * choices.below(AT_ONCE * places * longest),
+
+        // Half of the points start with a random delay, so that the hot points do not all pause at
+        // the start of the run. The others may pause at once, because some points are reached only
+        // once.
+        let budget = entry.or_insert_with(|| {
+            let coin_flip = rng.next_below(2);
+            let delay = rng.next_below(PAUSE_BURST_SIZE * slow_point_count * max_pause);
+            PauseBudget {
+                refilled_at: now + coin_flip * delay,
+            }
         });
-        let next = place.next_pause(places, longest);
-        if now < next {
-            return AtSite::GoOnUntil(next);
+        let earliest = budget.next_pause_time(slow_point_count, max_pause);
+        if now < earliest {
+            return PauseDecision::NotBefore(earliest);
         }
-        let pause = choices.below(longest);
-        place.spend(now, places, pause);
-        AtSite::PauseUntil(now + pause)
+        let pause = rng.next_below(max_pause);
+        budget.charge_pause(now, slow_point_count, pause);
+        PauseDecision::PauseUntil(now + pause)
     }
 }

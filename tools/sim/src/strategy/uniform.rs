@@ -1,13 +1,13 @@
-//! The uniform strategy.
+//! The `uniform` scheduling strategy.
 
-use super::chooser::Chooser;
+use super::policy::SchedulingPolicy;
 use crate::rng::Rng;
 
-/// Chooses each thread that can run with the same probability.
-pub(super) struct Uniform;
+/// Chooses among the runnable threads with equal probability.
+pub(super) struct UniformPolicy;
 
-impl Chooser for Uniform {
-    fn choose(&mut self, ready: &[usize], choices: &mut Rng) -> usize {
-        choices.below(ready.len() as u64) as usize
+impl SchedulingPolicy for UniformPolicy {
+    fn choose_thread(&mut self, ready: &[usize], rng: &mut Rng) -> usize {
+        rng.next_below(ready.len() as u64) as usize
     }
 }

@@ -1,15 +1,15 @@
-//! Switches threads on aarch64 processors. The thread pointer is the register `tpidr_el0`.
+//! Context switching on aarch64, where the thread pointer is the `tpidr_el0` register.
 
 use super::Context;
 use std::arch::{asm, naked_asm};
 use std::ffi::c_void;
 
-/// Every program may change its thread pointer.
-pub(crate) fn can_switch() -> bool {
+/// Returns true, because user code can always set the thread pointer on aarch64.
+pub(crate) fn can_set_thread_pointer() -> bool {
     true
 }
 
-/// The calling thread's thread pointer.
+/// Returns the calling thread's thread pointer.
 pub(crate) fn thread_pointer() -> usize {
     let pointer;
     // SAFETY: the instruction only reads the register.
@@ -19,8 +19,8 @@ pub(crate) fn thread_pointer() -> usize {
     pointer
 }
 
-/// Stores the registers that a function must preserve, exchanges the stack pointers and the thread pointers, and loads
-/// the other thread's registers.
+/// Saves the callee-saved registers on the current stack, swaps the stack pointer and the thread
+/// pointer, and restores the registers of `to` from its stack.
 #[unsafe(naked)]
 pub(super) unsafe extern "C" fn switch(from: *const Context, to: *const Context) {
     naked_asm!(
@@ -56,29 +56,31 @@ pub(super) unsafe extern "C" fn switch(from: *const Context, to: *const Context)
     )
 }
 
-/// Writes what `switch` loads for a thread that begins: `begin` finds the function in x19 and the argument in x20.
+/// Writes the frame that the first [`switch`] to a new thread restores, and returns the thread's
+/// initial stack pointer. The frame passes `entry` to [`entry_trampoline`] in x19, and `argument`
+/// in x20.
 ///
 /// # Safety
-/// As for `Context::begin`.
-pub(super) unsafe fn prepare(
-    top: usize,
-    function: unsafe extern "C" fn(*mut c_void),
+/// See [`Context::initialize`].
+pub(super) unsafe fn write_initial_frame(
+    stack_top: usize,
+    entry: unsafe extern "C" fn(*mut c_void),
     argument: *mut c_void,
 ) -> usize {
     let mut frame = [0; 20];
-    (frame[0], frame[1]) = (function as usize, argument as usize);
-    // x30 holds the address to which `switch` returns.
-    frame[11] = begin as *const () as usize;
-    let stack_pointer = top - size_of_val(&frame);
-    // SAFETY: the caller vouches for the memory below `top`.
+    frame[0] = entry as usize; // x19
+    frame[1] = argument as usize; // x20
+    frame[11] = entry_trampoline as *const () as usize; // x30, the return address
+    let stack_pointer = stack_top - size_of_val(&frame);
+    // SAFETY: the caller guarantees that the memory below `stack_top` is an unused stack.
     unsafe { (stack_pointer as *mut [usize; 20]).write(frame) };
     stack_pointer
 }
 
-/// The first code of each thread, on a stack of the simulator: calls the function. If the function returns, goes back to
-/// the stack from which `call_on` came, and to its caller.
+/// The first code that runs on a simulator stack. It calls the thread's entry function. If that
+/// function returns, it switches back to the original stack and returns from [`call_on_stack`].
 #[unsafe(naked)]
-unsafe extern "C" fn begin() {
+unsafe extern "C" fn entry_trampoline() {
     naked_asm!(
         "mov x0, x20",
         "blr x19",
@@ -89,14 +91,14 @@ unsafe extern "C" fn begin() {
     )
 }
 
-/// Calls `function(argument)` on the stack with the upper end `top`. The function finds the stack as `prepare` makes it.
+/// Calls `entry(argument)` on another stack, at the same addresses as a fiber would use.
 ///
 /// # Safety
-/// The memory below `top` must be a stack that nobody uses, and `top` a multiple of 16.
+/// The memory below `stack_top` must be an unused stack, and `stack_top` must be a multiple of 16.
 #[unsafe(naked)]
-pub(crate) unsafe extern "C" fn call_on(
-    top: usize,
-    function: unsafe extern "C" fn(*mut c_void),
+pub(crate) unsafe extern "C" fn call_on_stack(
+    stack_top: usize,
+    entry: unsafe extern "C" fn(*mut c_void),
     argument: *mut c_void,
 ) {
     naked_asm!(
@@ -106,14 +108,15 @@ pub(crate) unsafe extern "C" fn call_on(
         "mov sp, x0",
         "mov x19, x1",
         "mov x20, x2",
-        "b {begin}",
-        begin = sym begin,
+        "b {entry_trampoline}",
+        entry_trampoline = sym entry_trampoline,
     )
 }
 
-/// `set_tid_address(runs)`, then `exit(0)`. The kernel writes 0 to `runs` when it does not use the stack any more.
+/// Makes the system calls `set_tid_address(is_running)` and `exit(0)`. The kernel sets
+/// `is_running` to 0 once the thread no longer uses its stack.
 #[unsafe(naked)]
-pub(super) unsafe extern "C" fn end_kernel_thread(runs: *mut u32) -> ! {
+pub(super) unsafe extern "C" fn exit_kernel_thread(is_running: *mut u32) -> ! {
     naked_asm!(
         "mov x8, #{set_tid_address}",
         "svc #0",

@@ -1,30 +1,30 @@
-//! Switches threads on x86-64 processors. The thread pointer is the base of the segment `fs`.
+//! Context switching on x86-64, where the thread pointer is the base of the `fs` segment.
 
 use super::Context;
 use std::arch::{asm, naked_asm};
 use std::ffi::c_void;
 
-/// True if a program may change its thread pointer without the kernel: the processor has the instruction `wrfsbase`,
-/// and the kernel allows it (Linux does from 5.9 on). Otherwise simulated threads have kernel threads.
-pub(crate) fn can_switch() -> bool {
-    /// The kernel's `HWCAP2_FSGSBASE`.
-    const FSGSBASE: libc::c_ulong = 1 << 1;
-    // SAFETY: the function takes any number.
-    unsafe { libc::getauxval(libc::AT_HWCAP2) & FSGSBASE != 0 }
+/// Returns whether user code can set the thread pointer. This requires the `wrfsbase` instruction,
+/// which Linux enables since version 5.9. Without it, each simulated thread needs a kernel thread.
+pub(crate) fn can_set_thread_pointer() -> bool {
+    /// The hardware capability bit for `wrfsbase`, from the kernel's headers.
+    const HWCAP2_FSGSBASE: libc::c_ulong = 1 << 1;
+    // SAFETY: `getauxval` accepts any value.
+    unsafe { libc::getauxval(libc::AT_HWCAP2) & HWCAP2_FSGSBASE != 0 }
 }
 
-/// The calling thread's thread pointer.
+/// Returns the calling thread's thread pointer.
 pub(crate) fn thread_pointer() -> usize {
     let pointer;
-    // SAFETY: the first word at the thread pointer is the thread pointer itself, as the ABI demands.
+    // SAFETY: the ABI requires the word at the thread pointer to hold the thread pointer itself.
     unsafe {
         asm!("mov {}, fs:[0]", out(reg) pointer, options(nostack, preserves_flags, readonly))
     };
     pointer
 }
 
-/// Pushes the registers that a function must preserve, exchanges the stack pointers and the thread pointers, and pops
-/// the other thread's registers.
+/// Saves the callee-saved registers on the current stack, swaps the stack pointer and the thread
+/// pointer, and restores the registers of `to` from its stack.
 #[unsafe(naked)]
 pub(super) unsafe extern "C" fn switch(from: *const Context, to: *const Context) {
     naked_asm!(
@@ -48,35 +48,36 @@ pub(super) unsafe extern "C" fn switch(from: *const Context, to: *const Context)
     )
 }
 
-/// Writes what `switch` pops for a thread that begins: `begin` finds the function in rbx and the argument in r12.
+/// Writes the frame that the first [`switch`] to a new thread restores, and returns the thread's
+/// initial stack pointer. The frame passes `entry` to [`entry_trampoline`] in rbx, and `argument`
+/// in r12.
 ///
 /// # Safety
-/// As for `Context::begin`.
-pub(super) unsafe fn prepare(
-    top: usize,
-    function: unsafe extern "C" fn(*mut c_void),
+/// See [`Context::initialize`].
+pub(super) unsafe fn write_initial_frame(
+    stack_top: usize,
+    entry: unsafe extern "C" fn(*mut c_void),
     argument: *mut c_void,
 ) -> usize {
-    let [r15, r14, r13, rbp] = [0; 4];
     let frame = [
-        r15,
-        r14,
-        r13,
-        argument as usize,
-        function as usize,
-        rbp,
-        begin as *const () as usize,
+        0,                                      // r15
+        0,                                      // r14
+        0,                                      // r13
+        argument as usize,                      // r12
+        entry as usize,                         // rbx
+        0,                                      // rbp
+        entry_trampoline as *const () as usize, // return address
     ];
-    let stack_pointer = top - size_of_val(&frame);
-    // SAFETY: the caller vouches for the memory below `top`.
+    let stack_pointer = stack_top - size_of_val(&frame);
+    // SAFETY: the caller guarantees that the memory below `stack_top` is an unused stack.
     unsafe { (stack_pointer as *mut [usize; 7]).write(frame) };
     stack_pointer
 }
 
-/// The first code of each thread, on a stack of the simulator: calls the function. If the function returns, goes back to
-/// the stack from which `call_on` came, and to its caller.
+/// The first code that runs on a simulator stack. It calls the thread's entry function. If that
+/// function returns, it switches back to the original stack and returns from [`call_on_stack`].
 #[unsafe(naked)]
-unsafe extern "C" fn begin() {
+unsafe extern "C" fn entry_trampoline() {
     naked_asm!(
         "mov rdi, r12",
         "call rbx",
@@ -88,14 +89,14 @@ unsafe extern "C" fn begin() {
     )
 }
 
-/// Calls `function(argument)` on the stack with the upper end `top`. The function finds the stack as `prepare` makes it.
+/// Calls `entry(argument)` on another stack, at the same addresses as a fiber would use.
 ///
 /// # Safety
-/// The memory below `top` must be a stack that nobody uses, and `top` a multiple of 16.
+/// The memory below `stack_top` must be an unused stack, and `stack_top` must be a multiple of 16.
 #[unsafe(naked)]
-pub(crate) unsafe extern "C" fn call_on(
-    top: usize,
-    function: unsafe extern "C" fn(*mut c_void),
+pub(crate) unsafe extern "C" fn call_on_stack(
+    stack_top: usize,
+    entry: unsafe extern "C" fn(*mut c_void),
     argument: *mut c_void,
 ) {
     naked_asm!(
@@ -106,14 +107,15 @@ pub(crate) unsafe extern "C" fn call_on(
         "mov rsp, rdi",
         "mov rbx, rsi",
         "mov r12, rdx",
-        "jmp {begin}",
-        begin = sym begin,
+        "jmp {entry_trampoline}",
+        entry_trampoline = sym entry_trampoline,
     )
 }
 
-/// `set_tid_address(runs)`, then `exit(0)`. The kernel writes 0 to `runs` when it does not use the stack any more.
+/// Makes the system calls `set_tid_address(is_running)` and `exit(0)`. The kernel sets
+/// `is_running` to 0 once the thread no longer uses its stack.
 #[unsafe(naked)]
-pub(super) unsafe extern "C" fn end_kernel_thread(runs: *mut u32) -> ! {
+pub(super) unsafe extern "C" fn exit_kernel_thread(is_running: *mut u32) -> ! {
     naked_asm!(
         "mov eax, {set_tid_address}",
         "syscall",

@@ -1,0 +1,38 @@
+//! Gets the backtrace of a suspended simulated thread, by briefly resuming the thread so that it
+//! can capture the backtrace itself.
+
+use super::inbox::Wakeup;
+use super::switcher;
+use super::thread::{CapturedBacktrace, Thread};
+use backtrace::Backtrace;
+use std::sync::PoisonError;
+
+/// Returns the description and backtrace of `thread`, which must not have exited. The calling
+/// thread, `me`, must be registered as the simulation's `backtrace_collector`.
+pub(crate) fn request(
+    me: &Thread,
+    thread: &Thread,
+    describe: fn() -> Option<String>,
+) -> Option<CapturedBacktrace> {
+    if thread.id == me.id {
+        capture_own(me, describe);
+    } else {
+        switcher::switch_to(me, thread, Wakeup::CaptureBacktrace);
+    }
+    thread
+        .captured_backtrace
+        .lock()
+        .unwrap_or_else(PoisonError::into_inner)
+        .take()
+}
+
+/// Captures the description and backtrace of the calling thread, and stores them in `me`.
+pub(crate) fn capture_own(me: &Thread, describe: fn() -> Option<String>) {
+    let captured = CapturedBacktrace {
+        description: describe(),
+        backtrace: Backtrace::new_unresolved(),
+    };
+    *me.captured_backtrace
+        .lock()
+        .unwrap_or_else(PoisonError::into_inner) = Some(captured);
+}

@@ -1,0 +1,161 @@
+//! Finds out which parking_lot locks a thread holds, and which one it is waiting for.
+//!
+//! For its deadlock detection, parking_lot keeps this information in thread-local storage (TLS),
+//! but it has no API to read it. The simulator therefore locates the fields by experiment. It makes
+//! one thread hold several locks while another thread waits, and searches the TLS of both threads
+//! for the addresses of those locks. The fields have the same offsets in every thread.
+//!
+//! If the search fails, lock owners are simply unknown. They are always unknown for std's locks,
+//! which keep no such information.
+
+use super::address_space::ARENA_RANGE;
+use super::thread::Thread;
+use super::tls::TlsSegment;
+use std::ptr::with_exposed_provenance;
+use std::sync::OnceLock;
+
+/// The offsets from the thread pointer of the fields of parking_lot's thread-local state.
+#[derive(Clone, Copy, Debug)]
+struct ParkingLotLayout {
+    /// The futex on which the thread parks.
+    futex: isize,
+    /// The address of the lock that the thread is waiting for, or waited for most recently.
+    awaited_lock: isize,
+    /// The data pointer of the `Vec` that lists the addresses of the locks that the thread holds.
+    held_locks_pointer: isize,
+    /// The length of that `Vec`.
+    held_locks_len: isize,
+}
+
+static PARKING_LOT_LAYOUT: OnceLock<ParkingLotLayout> = OnceLock::new();
+
+const WORD_BYTES: usize = size_of::<usize>();
+
+/// The number of locks that a thread must hold for [`discover_layout`].
+pub(super) const PROBE_LOCK_COUNT: usize = 7;
+
+/// The capacity of parking_lot's `Vec` of held locks once it has [`PROBE_LOCK_COUNT`] elements. The
+/// two numbers must differ, so that the length field can be distinguished from the capacity field.
+const PROBE_VEC_CAPACITY: usize = 8;
+
+/// Reads the word at `offset` from the thread pointer of `thread`.
+///
+/// # Safety
+/// The word must lie in the executable's TLS segment.
+unsafe fn read_tls_word(thread: &Thread, offset: isize) -> usize {
+    let address = thread.context.thread_pointer().wrapping_add_signed(offset);
+    // SAFETY: the caller guarantees that the offset is valid. The thread has started, so its TLS
+    // exists, and it cannot run concurrently, because the calling thread is the running thread.
+    unsafe { with_exposed_provenance::<usize>(address).read_volatile() }
+}
+
+/// Returns the offset of the only word in the thread's TLS that satisfies `predicate`. Returns
+/// `None` if no word or several words satisfy it.
+fn find_unique_tls_word(thread: &Thread, predicate: &dyn Fn(usize) -> bool) -> Option<isize> {
+    let offsets = TlsSegment::for_executable()
+        .offset_range()
+        .step_by(WORD_BYTES);
+    // SAFETY: all these offsets lie in the executable's TLS segment.
+    let mut matches = offsets.filter(|offset| predicate(unsafe { read_tls_word(thread, *offset) }));
+    let first = matches.next()?;
+    matches.next().is_none().then_some(first)
+}
+
+/// Locates parking_lot's thread-local fields and stores their offsets, unless they are already
+/// known.
+///
+/// `holder` must hold the locks at the addresses `locks`, and must have taken them in that order.
+/// `waiter` must be parked on `futex`, waiting for the first lock.
+pub(super) fn discover_layout(
+    holder: &Thread,
+    locks: [usize; PROBE_LOCK_COUNT],
+    waiter: &Thread,
+    futex: usize,
+) {
+    if let Some(layout) = search_for_layout(holder, locks, waiter, futex) {
+        // An error only means that the layout is already known.
+        let _ = PARKING_LOT_LAYOUT.set(layout);
+    }
+}
+
+fn search_for_layout(
+    holder: &Thread,
+    locks: [usize; PROBE_LOCK_COUNT],
+    waiter: &Thread,
+    futex: usize,
+) -> Option<ParkingLotLayout> {
+    let points_to_lock_list = |address: usize| {
+        if !ARENA_RANGE.contains(&address) || !address.is_multiple_of(WORD_BYTES) {
+            return false;
+        }
+        let list = with_exposed_provenance::<[usize; PROBE_LOCK_COUNT]>(address);
+        // SAFETY: an arena address in a thread's TLS points to an allocated block. The arena is
+        // mapped in chunks that are much larger than this list.
+        unsafe { list.read_volatile() == locks }
+    };
+    let held_locks_pointer = find_unique_tls_word(holder, &points_to_lock_list)?;
+
+    // The length and the capacity are on either side of the data pointer, in an unspecified order.
+    let before = held_locks_pointer - WORD_BYTES as isize;
+    let after = held_locks_pointer + WORD_BYTES as isize;
+    // SAFETY: the neighbors of a field of parking_lot's state lie in the executable's TLS segment.
+    let neighbors = unsafe { [read_tls_word(holder, before), read_tls_word(holder, after)] };
+    let held_locks_len = match neighbors {
+        [PROBE_LOCK_COUNT, PROBE_VEC_CAPACITY] => before,
+        [PROBE_VEC_CAPACITY, PROBE_LOCK_COUNT] => after,
+        _ => return None,
+    };
+
+    let awaited_lock = find_unique_tls_word(waiter, &|word| word == locks[0])?;
+    let futex = futex.wrapping_sub(waiter.context.thread_pointer()) as isize;
+    let is_futex_in_tls = TlsSegment::for_executable().offset_range().contains(&futex);
+    is_futex_in_tls.then_some(ParkingLotLayout {
+        futex,
+        awaited_lock,
+        held_locks_pointer,
+        held_locks_len,
+    })
+}
+
+/// Given a thread that is blocked on `futex`, returns the address of the lock that it is waiting
+/// for. Returns `None` if the futex does not belong to parking_lot.
+pub(super) fn awaited_lock(thread: &Thread, futex: usize) -> Option<usize> {
+    let layout = PARKING_LOT_LAYOUT.get()?;
+    let parking_lot_futex = thread
+        .context
+        .thread_pointer()
+        .wrapping_add_signed(layout.futex);
+    if futex != parking_lot_futex {
+        return None;
+    }
+    // SAFETY: the layout's offsets lie in the executable's TLS segment.
+    Some(unsafe { read_tls_word(thread, layout.awaited_lock) })
+}
+
+/// Returns whether `thread` holds any parking_lot lock. The thread must have started and must not
+/// have exited.
+pub(super) fn holds_any_lock(thread: &Thread) -> bool {
+    let Some(layout) = PARKING_LOT_LAYOUT.get() else {
+        return false;
+    };
+    // SAFETY: the layout's offsets lie in the executable's TLS segment.
+    unsafe { read_tls_word(thread, layout.held_locks_len) > 0 }
+}
+
+/// Returns whether `thread` holds the lock at the address `lock`. The thread must have started and
+/// must not have exited.
+pub(super) fn holds_lock(thread: &Thread, lock: usize) -> bool {
+    let Some(layout) = PARKING_LOT_LAYOUT.get() else {
+        return false;
+    };
+    // SAFETY: the layout's offsets lie in the executable's TLS segment. The list has `len`
+    // elements, and cannot change concurrently, because the calling thread is the running
+    // thread.
+    unsafe {
+        let list = read_tls_word(thread, layout.held_locks_pointer);
+        let len = read_tls_word(thread, layout.held_locks_len);
+        (0..len).any(|i| {
+            with_exposed_provenance::<usize>(list + i * WORD_BYTES).read_volatile() == lock
+        })
+    }
+}

@@ -1,0 +1,184 @@
+//! Assigns IDs to the preemption points in instrumented code, and tracks the points at which the
+//! scheduler has to consider a pause.
+//!
+//! A point's ID is a hash of its code address. The lowest bit of the ID is set if the thread is
+//! reacquiring a resource.
+
+use super::progress;
+use super::thread::current_if_intercepted;
+use crate::strategy::policy::PreemptionPoint;
+use std::fs::File;
+use std::os::fd::AsRawFd;
+use std::sync::OnceLock;
+use std::sync::atomic::{AtomicU8, AtomicU16, AtomicU64, AtomicUsize, Ordering::Relaxed};
+
+/// The number of distinct point IDs. A typical program has a few hundred points.
+const POINT_ID_COUNT: usize = 1 << 13;
+
+/// For each point, a bit mask of the [`Subscriber`]s to consult when a thread reaches it.
+static POINT_SUBSCRIBERS: [AtomicU8; POINT_ID_COUNT] = [const { AtomicU8::new(0) }; POINT_ID_COUNT];
+
+/// For each point, the elapsed virtual time before which the policy does not have to be consulted.
+static POINT_COOLDOWN_ENDS: [AtomicU64; POINT_ID_COUNT] =
+    [const { AtomicU64::new(0) }; POINT_ID_COUNT];
+
+/// The addresses of the last two resources that the running thread has acquired since it was
+/// scheduled, with the most recent one first.
+pub(super) static RECENTLY_ACQUIRED: [AtomicU64; 2] = [const { AtomicU64::new(0) }; 2];
+
+/// The memory-mapped contents of [`Options::sites`](crate::Options::sites): the ID of each point
+/// that the run visits, in order. IDs are stored with their lowest bit set, so that 0 can mark an
+/// entry that has not been recorded yet.
+static RECORDED_POINT_IDS: OnceLock<&'static [AtomicU16]> = OnceLock::new();
+
+/// The index of the next entry to use in [`RECORDED_POINT_IDS`].
+static NEXT_VISIT_INDEX: AtomicUsize = AtomicUsize::new(0);
+
+/// The capacity of [`RECORDED_POINT_IDS`]. A hunt trial makes a few hundred thousand visits.
+const MAX_RECORDED_VISITS: usize = 1 << 26;
+
+/// A component that may want to pause threads at preemption points. The values are bit flags.
+#[derive(Clone, Copy)]
+#[repr(u8)]
+pub(super) enum Subscriber {
+    Policy = 1,
+    StallTrigger = 2,
+}
+
+/// Records that the running thread has reached the preemption point at `code_offset`, and returns
+/// that point. `acquired` is the address of the resource that the thread is about to acquire, or
+/// `None` if it has just released one.
+#[inline]
+pub(super) fn visit_point(code_offset: usize, acquired: Option<usize>) -> PreemptionPoint {
+    let mut is_reacquire = false;
+    if let Some(address) = acquired {
+        let address = address as u64;
+        let last = RECENTLY_ACQUIRED[0].load(Relaxed);
+        let second_to_last = RECENTLY_ACQUIRED[1].load(Relaxed);
+        is_reacquire = address == last || address == second_to_last;
+        if address != last {
+            RECENTLY_ACQUIRED[0].store(address, Relaxed);
+            RECENTLY_ACQUIRED[1].store(last, Relaxed);
+        }
+    }
+    // Hash the offset to 12 bits, and leave the lowest bit of the ID free.
+    let own_id = ((code_offset as u32).wrapping_mul(0x9e37_79b1) >> 20 << 1) as u16;
+    let id = match RECORDED_POINT_IDS.get() {
+        Some(recorded_ids) => next_recorded_id(recorded_ids, own_id),
+        None => own_id,
+    };
+    PreemptionPoint {
+        id: usize::from(id) | usize::from(is_reacquire),
+        is_reacquire,
+    }
+}
+
+/// Returns the ID for the next visit in the recording. Falls back to `own_id` if the calling thread
+/// is not in simulated mode or if the recording is full.
+#[cold]
+fn next_recorded_id(recorded_ids: &[AtomicU16], own_id: u16) -> u16 {
+    if current_if_intercepted().is_none() {
+        return own_id;
+    }
+    match recorded_ids.get(NEXT_VISIT_INDEX.fetch_add(1, Relaxed)) {
+        Some(entry) => get_or_record_id(entry, own_id),
+        None => own_id,
+    }
+}
+
+/// Returns the ID stored in `entry`. If the entry is empty, stores `own_id` in it first.
+fn get_or_record_id(entry: &AtomicU16, own_id: u16) -> u16 {
+    match entry.load(Relaxed) {
+        0 => {
+            entry.store(own_id | 1, Relaxed);
+            own_id
+        }
+        stored => stored & !1,
+    }
+}
+
+/// Starts using `file` to record and replay point IDs. The file is memory-mapped, so it is complete
+/// even if the process exits abruptly.
+pub(super) fn map_id_file(file: &File) -> std::io::Result<()> {
+    let size = MAX_RECORDED_VISITS * size_of::<AtomicU16>();
+    file.set_len(size as u64)?;
+    let protection = libc::PROT_READ | libc::PROT_WRITE;
+    let fd = file.as_raw_fd();
+    // SAFETY: the kernel chooses an unused address.
+    let address = unsafe {
+        libc::mmap(
+            std::ptr::null_mut(),
+            size,
+            protection,
+            libc::MAP_SHARED,
+            fd,
+            0,
+        )
+    };
+    if address == libc::MAP_FAILED {
+        return Err(std::io::Error::last_os_error());
+    }
+    // SAFETY: the mapping has this size, is never unmapped, and is accessed only through this
+    // slice. Every bit pattern is a valid `AtomicU16`.
+    let recorded_ids = unsafe { std::slice::from_raw_parts(address.cast(), MAX_RECORDED_VISITS) };
+    // This cannot fail, because a process runs only one simulation.
+    let _ = RECORDED_POINT_IDS.set(recorded_ids);
+    Ok(())
+}
+
+/// Returns whether any subscriber has to be consulted when a thread reaches `point` now.
+#[inline]
+pub(super) fn needs_decision(point: PreemptionPoint) -> bool {
+    match POINT_SUBSCRIBERS[point.id].load(Relaxed) {
+        0 => false,
+        subscribers if subscribers == Subscriber::Policy as u8 => {
+            POINT_COOLDOWN_ENDS[point.id].load(Relaxed) <= progress::elapsed_nanos().unwrap_or(0)
+        }
+        _ => true,
+    }
+}
+
+/// Records that the policy does not have to be consulted at `point` until the elapsed virtual time
+/// reaches `end_ns`.
+pub(super) fn set_cooldown(point: PreemptionPoint, end_ns: u64) {
+    POINT_COOLDOWN_ENDS[point.id].store(end_ns, Relaxed);
+}
+
+/// Ends all cooldowns, so that the policy is consulted again at every point it is subscribed to.
+pub(super) fn clear_cooldowns() {
+    for cooldown_end in &POINT_COOLDOWN_ENDS {
+        // Avoid needless writes, because the first write to a page after a fork is slow.
+        if cooldown_end.load(Relaxed) != 0 {
+            cooldown_end.store(0, Relaxed);
+        }
+    }
+}
+
+pub(super) fn is_subscribed(point: PreemptionPoint, subscriber: Subscriber) -> bool {
+    POINT_SUBSCRIBERS[point.id].load(Relaxed) & subscriber as u8 != 0
+}
+
+/// Stops consulting `subscriber` at `point`.
+pub(super) fn unsubscribe(point: PreemptionPoint, subscriber: Subscriber) {
+    let subscribers = &POINT_SUBSCRIBERS[point.id];
+    subscribers.store(subscribers.load(Relaxed) & !(subscriber as u8), Relaxed);
+}
+
+/// Starts consulting `subscriber` at every preemption point.
+pub(super) fn subscribe_to_all(subscriber: Subscriber) {
+    for subscribers in &POINT_SUBSCRIBERS {
+        subscribers.store(subscribers.load(Relaxed) | subscriber as u8, Relaxed);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_recorded_id_overrides_the_ids_of_later_builds() {
+        let entry = AtomicU16::new(0);
+        assert_eq!(get_or_record_id(&entry, 0), 0);
+        assert_eq!(get_or_record_id(&entry, 8), 0);
+    }
+}

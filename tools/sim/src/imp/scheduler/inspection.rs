@@ -1,0 +1,73 @@
+//! Queries about simulated threads: their names, stacks, backtraces and locks.
+
+use super::simulation::with_simulation;
+use crate::imp::lock_owners::{self, PROBE_LOCK_COUNT};
+use crate::imp::stacks::Stack;
+use crate::imp::symbolize::symbolize_backtrace;
+use crate::imp::thread::{Thread, unsimulated};
+use crate::imp::thread_table::ThreadState;
+use crate::imp::{backtraces, progress};
+use crate::options::Frame;
+
+/// Returns the ID and name of each live thread.
+pub(crate) fn live_threads() -> Vec<(usize, String)> {
+    with_simulation(|sim| {
+        sim.threads
+            .iter()
+            .filter(|entry| entry.is_alive())
+            .map(|entry| (entry.thread.id, entry.name.clone()))
+            .collect()
+    })
+}
+
+/// Returns the stack of thread `id`, or `None` for the root thread, whose stack was allocated by
+/// libc.
+pub(crate) fn thread_stack(id: usize) -> Option<Stack> {
+    with_simulation(|sim| sim.threads.get(id).stack)
+}
+
+/// Returns the backtrace of each thread in `ids`. It is empty for `me` and for threads that have
+/// not started or have exited.
+pub(crate) fn thread_backtraces(me: &'static Thread, ids: &[usize]) -> Vec<Vec<Frame>> {
+    let targets = with_simulation(|sim| {
+        sim.backtrace_collector = Some(me);
+        let mut targets = Vec::new();
+        for (index, id) in ids.iter().enumerate() {
+            let entry = sim.threads.get(*id);
+            if entry.is_alive() && entry.thread.has_started() && *id != me.id {
+                targets.push((index, entry.thread));
+            }
+        }
+        targets
+    });
+    let mut frames: Vec<Vec<Frame>> = ids.iter().map(|_| Vec::new()).collect();
+    let threads: Vec<&Thread> = targets.iter().map(|(_, thread)| *thread).collect();
+    let describe = with_simulation(|sim| sim.hooks.describe);
+    unsimulated(|| {
+        for ((index, _), thread) in targets.iter().zip(&threads) {
+            if let Some(captured) = backtraces::request(me, thread, describe) {
+                frames[*index] = symbolize_backtrace(&captured.backtrace);
+            }
+        }
+    });
+    with_simulation(|sim| sim.backtrace_collector = None);
+    progress::set_running_kernel_id(me.kernel_id());
+    frames
+}
+
+/// Returns the ID of the thread that holds the lock that thread `id` is waiting for.
+pub(crate) fn lock_holder(id: usize) -> Option<usize> {
+    with_simulation(|sim| sim.threads.lock_holder(id))
+}
+
+/// Finds out where parking_lot stores each thread's lock state. `me` must hold the locks at the
+/// addresses `held_locks`, and another thread must be waiting for the first of them.
+pub(crate) fn discover_lock_layout(me: &Thread, held_locks: [usize; PROBE_LOCK_COUNT]) {
+    with_simulation(|sim| {
+        for entry in sim.threads.iter() {
+            if let ThreadState::WaitingOnFutex(futex) = entry.state {
+                lock_owners::discover_layout(me, held_locks, entry.thread, futex);
+            }
+        }
+    });
+}

@@ -1,0 +1,154 @@
+//! Starts and ends simulated threads, and the simulation as a whole.
+
+use super::simulation::{Simulation, install_simulation, with_simulation};
+use super::switching::{apply_decision, handle_wakeup};
+use super::{preemption, syscalls};
+use crate::imp::inbox::Wakeup;
+use crate::imp::stacks::{MAX_DEFAULT_SIZE_STACKS, Stack};
+use crate::imp::thread::{self, Thread, is_simulated};
+use crate::imp::thread_table::ThreadState;
+use crate::imp::{progress, switcher};
+use crate::options::{Hooks, Outcome};
+use crate::strategy::Strategy;
+use std::fs::File;
+use std::time::Duration;
+
+/// A thread that spawns another thread is preempted with a probability of one in this many.
+const SPAWN_PREEMPTION_ODDS: u64 = 2;
+
+/// Starts a simulation with the calling thread as its root thread, and runs `f` on that thread.
+/// When `f` returns, the other threads stay suspended forever.
+pub(crate) fn simulate(
+    seed: u64,
+    strategy: Strategy,
+    trace: Option<File>,
+    hooks: Hooks,
+    f: impl FnOnce(),
+) -> Outcome {
+    assert!(!is_simulated(), "simulations cannot be nested");
+    let mut simulation = Simulation::new(seed, strategy, trace, hooks);
+    let me = simulation.add_thread(ThreadState::Running);
+    preemption::reset(&mut simulation.scheduler_rng);
+    // SAFETY: no simulated thread is running. Any earlier simulation has ended, and the threads
+    // that it left behind are suspended forever.
+    unsafe { install_simulation(simulation) };
+    me.make_current();
+    progress::set_running_kernel_id(me.kernel_id());
+    f();
+    let outcome = with_simulation(|sim| {
+        let outcome = Outcome {
+            elapsed: Duration::from_nanos(sim.clock.elapsed()),
+            steps: sim.steps,
+            fingerprint: sim.fingerprint,
+            left: sim
+                .live_program_threads()
+                .map(|entry| entry.name.clone())
+                .collect(),
+        };
+        sim.write_trace_line(me.id, format_args!("end: {outcome:?}"));
+        sim.flush_trace();
+        outcome
+    });
+    thread::clear_current();
+    outcome
+}
+
+/// Registers a thread that `me` is about to spawn, and allocates a stack of at least `stack_size`
+/// bytes for it. The caller must follow up with [`finish_spawn`] or [`cancel_spawn`].
+pub(crate) fn begin_spawn(me: &Thread, stack_size: usize) -> (&'static Thread, Stack) {
+    let registered = with_simulation(|sim| {
+        let stack = sim.stacks.allocate(stack_size)?;
+        let thread = sim.add_thread(ThreadState::Ready);
+        // As on Linux, a new thread inherits its parent's name.
+        let name = sim.threads.get(me.id).name.clone();
+        let entry = sim.threads.get_mut(thread.id);
+        entry.name = name;
+        entry.stack = Some(stack);
+        Some((thread, stack))
+    });
+    match registered {
+        Some(thread_and_stack) => thread_and_stack,
+        None => fail_out_of_stacks(stack_size),
+    }
+}
+
+fn fail_out_of_stacks(stack_size: usize) -> ! {
+    let (live_count, hooks) =
+        with_simulation(|sim| (sim.live_program_threads().count(), sim.hooks));
+    (hooks.fail)(&format!(
+        "simulation: there is no memory for the stack of another thread, of {} KiB\n\
+         {live_count} threads are still alive. A simulation has room for {MAX_DEFAULT_SIZE_STACKS} \
+         stacks of the default size,\n\
+         but `ulimit -v` or vm.max_map_count may allow fewer.",
+        stack_size >> 10,
+    ))
+}
+
+/// Records that `thread` was spawned, and possibly preempts its parent, `me`.
+pub(crate) fn finish_spawn(
+    me: &'static Thread,
+    thread: &'static Thread,
+    kernel_thread: Option<libc::pthread_t>,
+) {
+    let decision = with_simulation(|sim| {
+        sim.threads.get_mut(thread.id).kernel_thread = kernel_thread;
+        sim.maybe_preempt(me.id, SPAWN_PREEMPTION_ODDS)
+    });
+    apply_decision(me, decision);
+}
+
+/// Unregisters a thread that could not be spawned, and frees its stack.
+pub(crate) fn cancel_spawn(thread: &'static Thread) {
+    with_simulation(|sim| {
+        if let Some(stack) = sim.threads.discard(thread.id) {
+            sim.stacks.free(stack);
+        }
+    });
+}
+
+/// Called first on a newly spawned thread. Waits until the scheduler chooses `thread`, and makes it
+/// the current thread.
+pub(crate) fn enter_thread(thread: &'static Thread) {
+    let wakeup = switcher::wait_for_wakeup(thread);
+    thread.make_current();
+    handle_wakeup(thread, wakeup);
+}
+
+/// Ends the calling thread and switches to the next one. This returns only if the thread has its
+/// own kernel thread, which is no longer simulated afterward.
+pub(crate) fn exit_thread(me: &'static Thread) {
+    let (next, wakeup) = with_simulation(|sim| {
+        sim.threads.mark_exited(me.id);
+        sim.exited_thread = Some(me.id);
+        match sim.choose_next_thread() {
+            Some(next) => (next, Wakeup::Run),
+            // This thread's thread-local values have been destroyed, so another thread has to
+            // report the deadlock.
+            None => {
+                let reporter = sim
+                    .live_program_threads()
+                    .next()
+                    .unwrap_or(sim.threads.get(0));
+                (reporter.thread, Wakeup::ReportDeadlock)
+            }
+        }
+    });
+    thread::clear_current();
+    switcher::transfer_control(me, next, wakeup);
+}
+
+/// Blocks until thread `id` has exited.
+pub(crate) fn join_thread(me: &'static Thread, id: usize) {
+    if with_simulation(|sim| sim.threads.get(id).is_alive()) {
+        syscalls::block(me, ThreadState::Joining(id), None);
+    }
+}
+
+pub(crate) fn set_thread_name(id: usize, name: &str) {
+    with_simulation(|sim| sim.threads.get_mut(id).name = name.to_string());
+}
+
+/// Excludes the calling thread from deadlock detection.
+pub(crate) fn mark_daemon(me: &'static Thread) {
+    with_simulation(|sim| sim.threads.get_mut(me.id).is_daemon = true);
+}

@@ -1,0 +1,108 @@
+//! Records the waits for locks whose holders are sleeping or blocked. The harness uses these to
+//! explain why a solution is slow.
+
+use super::simulation::{RecordedLockWait, with_simulation};
+use crate::imp::clock::Clock;
+use crate::imp::symbolize::symbolize;
+use crate::imp::thread::{CapturedBacktrace, Thread, unsimulated};
+use crate::imp::{backtraces, progress};
+use crate::options::{Frame, LockWait, MAX_LOCK_WAITS};
+use std::collections::HashMap;
+use std::iter::once;
+use std::time::Duration;
+
+/// The number of most recent records that are searched for a wait that is still in progress. There
+/// are rarely more threads than this.
+const MAX_ONGOING_WAITS: usize = 200;
+
+/// Starts recording lock waits, and discards any earlier records.
+pub(crate) fn start_recording() {
+    with_simulation(|sim| sim.lock_waits = Some(Vec::new()));
+}
+
+/// Records the threads that will be waiting for a lock while the clock advances to the next
+/// deadline. Every thread must be blocked, including `me`.
+pub(super) fn record_current_waits(me: &'static Thread) {
+    let (since, until) = with_simulation(|sim| {
+        let now = sim.clock.now();
+        let next_deadline = sim.threads.next_deadline().unwrap_or(0);
+        (now, next_deadline.max(now))
+    });
+    // Extend the waits that already have a record, and collect the others.
+    let new_waits = with_simulation(|sim| {
+        sim.backtrace_collector = Some(me);
+        let records = sim.lock_waits.get_or_insert_default();
+        let capacity_left = MAX_LOCK_WAITS.saturating_sub(records.len());
+        let mut new_waits = Vec::new();
+        for key in sim.threads.waits_on_blocked_holders() {
+            let mut recent = records.iter_mut().rev().take(MAX_ONGOING_WAITS);
+            match recent.find(|record| record.key == key) {
+                Some(record) => record.until = until,
+                None if new_waits.len() < capacity_left => new_waits.push(key),
+                None => {}
+            }
+        }
+        new_waits
+    });
+    for key in new_waits {
+        let record = RecordedLockWait {
+            key,
+            since,
+            until,
+            waiter: request_backtrace(me, key.waiter),
+            blocker: request_backtrace(me, key.blocker),
+        };
+        with_simulation(|sim| sim.lock_waits.get_or_insert_default().push(record));
+    }
+    with_simulation(|sim| sim.backtrace_collector = None);
+    progress::set_running_kernel_id(me.kernel_id());
+}
+
+fn request_backtrace(me: &'static Thread, id: usize) -> Option<CapturedBacktrace> {
+    let (thread, describe) =
+        with_simulation(|sim| (sim.threads.get(id).thread, sim.hooks.describe));
+    unsimulated(|| backtraces::request(me, thread, describe))
+}
+
+/// Stops recording, and returns the recorded waits with symbolized backtraces.
+pub(crate) fn finish_recording() -> Vec<LockWait> {
+    let records = with_simulation(|sim| sim.lock_waits.take()).unwrap_or_default();
+    let mut cache = SymbolCache::default();
+    unsimulated(|| {
+        let mut waits = Vec::new();
+        for record in records {
+            if let Some(waiter) = record.waiter
+                && let Some(blocker) = record.blocker
+            {
+                waits.push(LockWait {
+                    since: Duration::from_nanos(Clock::elapsed_at(record.since)),
+                    until: Duration::from_nanos(Clock::elapsed_at(record.until)),
+                    waiter: cache.symbolize_capture(waiter),
+                    holder: cache.symbolize_capture(blocker),
+                });
+            }
+        }
+        waits
+    })
+}
+
+/// Caches the frames for each code address, because symbolizing is slow and most waits happen at
+/// the same few addresses.
+#[derive(Default)]
+struct SymbolCache(HashMap<usize, Vec<Frame>>);
+
+impl SymbolCache {
+    /// Returns the captured thread's description and its symbolized backtrace.
+    fn symbolize_capture(&mut self, captured: CapturedBacktrace) -> (String, Vec<Frame>) {
+        let mut frames = Vec::new();
+        for frame in captured.backtrace.frames() {
+            let address = frame.ip() as usize;
+            let cached = self
+                .0
+                .entry(address)
+                .or_insert_with(|| symbolize(once(address)));
+            frames.extend_from_slice(cached);
+        }
+        (captured.description.unwrap_or_default(), frames)
+    }
+}

@@ -1,0 +1,129 @@
+//! The simulated versions of blocking, waking, yielding, reading the clock and getting random
+//! bytes.
+
+use super::lock_waits;
+use super::simulation::{Decision, Simulation, with_simulation, with_simulation_fast};
+use super::switching::apply_decision;
+use crate::imp::clock::{CLOCK_READ_COST_NS, STEP_COST_NS, YIELD_COST_NS};
+use crate::imp::profiler_hook;
+use crate::imp::thread::{Thread, current_if_intercepted};
+use crate::imp::thread_table::ThreadState;
+
+/// A thread that reads the clock this many times without a scheduling step in between is assumed to
+/// be polling the clock, and is preempted.
+const BUSY_WAIT_CLOCK_READS: u32 = 32;
+
+/// Once a thread has yielded this many times without blocking, every further yield preempts it.
+/// Libraries yield a few times before they block, and switching at those yields would waste time.
+const BUSY_WAIT_YIELDS: u32 = 16;
+
+/// A yield by a thread that is not busy-waiting preempts it with a probability of one in this many.
+const YIELD_PREEMPTION_ODDS: u64 = 64;
+
+/// A thread that wakes another thread is preempted with a probability of one in this many.
+const WAKE_PREEMPTION_ODDS: u64 = 4;
+
+/// Blocks the calling thread until it is woken or the virtual clock reaches `deadline`. Returns
+/// true if the wait timed out.
+pub(crate) fn block(me: &'static Thread, state: ThreadState, deadline: Option<u64>) -> bool {
+    let sample = profiler_hook::report_step();
+    let decision = with_simulation(|sim| {
+        sim.threads.park(me.id, state, deadline);
+        // If no thread is runnable, rescheduling advances the clock, so any lock waits have to be
+        // recorded first.
+        let must_record = sim.lock_waits.is_some() && sim.threads.ready().is_empty();
+        if must_record {
+            None
+        } else {
+            Some(sim.reschedule())
+        }
+    });
+    let decision = match decision {
+        Some(decision) => decision,
+        None => {
+            lock_waits::record_current_waits(me);
+            with_simulation(Simulation::reschedule)
+        }
+    };
+    apply_decision(me, decision);
+    profiler_hook::report_wait_end(sample);
+    with_simulation_fast(|sim| sim.threads.get(me.id).timed_out)
+}
+
+/// Wakes up to `max_count` threads that are waiting on the futex at `address`, and returns the
+/// number of threads woken.
+pub(crate) fn wake_futex(me: &'static Thread, address: usize, max_count: usize) -> usize {
+    let (woken, decision) =
+        with_simulation(|sim| match sim.threads.wake_futex(address, max_count) {
+            0 => (0, Decision::KeepRunning),
+            woken => (woken, sim.maybe_preempt(me.id, WAKE_PREEMPTION_ODDS)),
+        });
+    if woken > 0 {
+        profiler_hook::report_step();
+    }
+    apply_decision(me, decision);
+    woken
+}
+
+pub(crate) fn yield_now(me: &'static Thread) {
+    profiler_hook::report_step();
+    let decision = with_simulation(|sim| {
+        sim.clock.advance_by(YIELD_COST_NS);
+        let entry = sim.threads.get_mut(me.id);
+        entry.yields += 1;
+        if entry.yields < BUSY_WAIT_YIELDS {
+            return sim.maybe_preempt(me.id, YIELD_PREEMPTION_ODDS);
+        }
+        sim.policy.deprioritize(me.id);
+        sim.preempt(me.id)
+    });
+    apply_decision(me, decision);
+}
+
+/// Returns the virtual monotonic time in nanoseconds. The call takes virtual time, and preempts a
+/// thread that is polling the clock.
+pub(crate) fn read_clock() -> u64 {
+    profiler_hook::report_step();
+    let (now, clock_reads) = with_simulation_fast(|sim| {
+        sim.clock.advance_by(CLOCK_READ_COST_NS);
+        sim.clock_reads += 1;
+        (sim.clock.now(), sim.clock_reads)
+    });
+    if clock_reads < BUSY_WAIT_CLOCK_READS {
+        now
+    } else {
+        preempt_clock_poller(now)
+    }
+}
+
+/// Preempts the calling thread because it is polling the clock. Returns `now` unchanged, so that
+/// [`read_clock`] can end with a tail call.
+#[cold]
+#[inline(never)]
+fn preempt_clock_poller(now: u64) -> u64 {
+    let Some(me) = current_if_intercepted() else {
+        return now;
+    };
+    let decision = with_simulation(|sim| {
+        sim.clock_reads = 0;
+        sim.clock.advance_by(STEP_COST_NS);
+        sim.policy.deprioritize(me.id);
+        sim.preempt(me.id)
+    });
+    apply_decision(me, decision);
+    now
+}
+
+/// Returns the virtual monotonic time `nanos` nanoseconds from now, without advancing the clock.
+pub(crate) fn time_after(nanos: u64) -> u64 {
+    with_simulation_fast(|sim| sim.clock.now().saturating_add(nanos))
+}
+
+/// Fills `bytes` with pseudorandom data that is determined by the seed.
+pub(crate) fn fill_random(bytes: &mut [u8]) {
+    with_simulation(|sim| {
+        for chunk in bytes.chunks_mut(8) {
+            chunk.copy_from_slice(&sim.program_rng.next_u64().to_le_bytes()[..chunk.len()]);
+        }
+    });
+}

@@ -1,0 +1,135 @@
+//! Tests of the scheduler that run whole simulations.
+
+use super::preemption::at_atomic_operation;
+use crate::options::{Hooks, Options, Switcher};
+use crate::strategy::Strategy;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::{Duration, Instant};
+
+/// Simulates `f` with the `priorities` strategy, and returns the virtual time that it took.
+fn simulate_with_priorities(seed: u64, f: impl FnOnce() + Send + 'static) -> Duration {
+    /// Prevents parallel tests from running two simulations at once.
+    static SIMULATION_LOCK: Mutex<()> = Mutex::new(());
+    let _guard = SIMULATION_LOCK
+        .lock()
+        .unwrap_or_else(PoisonError::into_inner);
+    let hooks = Hooks {
+        describe: || None,
+        fail: |message| panic!("{message}"),
+        places: |_| String::new(),
+        runs_server: |_| true,
+        overflown: |_| unreachable!(),
+    };
+    let options = Options {
+        seed,
+        strategy: Strategy::Priorities,
+        trace: None,
+        sites: None,
+        switcher: Switcher::Registers,
+        hooks,
+    };
+    crate::run(options, "test", f).elapsed
+}
+
+/// Thread a sleeps while it holds lock 0. Thread b holds lock 1 and waits for lock 0. Thread c
+/// waits for lock 1. Both waits should be attributed to a.
+#[test]
+fn lock_waits_are_attributed_to_the_sleeping_holder() {
+    simulate_with_priorities(1, || {
+        let locks = [(), ()].map(|()| Arc::new(parking_lot::Mutex::new(())));
+        crate::record_lock_waits();
+        let started = Instant::now();
+        let ms = Duration::from_millis;
+        let spawn = |name: &str, lock_indexes: &[usize], delay: Duration, hold_time: Duration| {
+            let locks: Vec<_> = lock_indexes.iter().map(|i| locks[*i].clone()).collect();
+            let work = move || {
+                std::thread::sleep(delay);
+                let guards: Vec<_> = locks.iter().map(|lock| lock.lock()).collect();
+                std::thread::sleep(hold_time);
+                drop(guards);
+            };
+            std::thread::Builder::new()
+                .name(name.to_string())
+                .spawn(work)
+                .unwrap()
+        };
+        let threads = [
+            spawn("a", &[0], ms(0), ms(50)),
+            spawn("b", &[1, 0], ms(10), ms(0)),
+            spawn("c", &[1], ms(20), ms(0)),
+        ];
+        std::thread::sleep(ms(30));
+
+        let live_threads = crate::live_threads().unwrap();
+        let id = |wanted: &str| {
+            live_threads
+                .iter()
+                .find(|(_, name)| name == wanted)
+                .unwrap()
+                .0
+        };
+        assert_eq!(crate::lock_holder(id("a")), None);
+        assert_eq!(crate::lock_holder(id("b")), Some(id("a")));
+        assert_eq!(crate::lock_holder(id("c")), Some(id("b")));
+
+        for thread in threads {
+            thread.join().unwrap();
+        }
+        assert!(started.elapsed() < ms(52));
+        let waits = crate::take_lock_waits();
+        let lengths_ms: Vec<f64> = waits
+            .iter()
+            .map(|wait| ((wait.until - wait.since).as_secs_f64() * 1e3).round())
+            .collect();
+        assert_eq!(lengths_ms, [40.0, 30.0]);
+        for wait in &waits {
+            let (_, holder_frames) = &wait.holder;
+            assert!(
+                holder_frames
+                    .iter()
+                    .any(|frame| frame.function.contains("sleep"))
+            );
+        }
+    });
+}
+
+/// Many threads busy-wait for one worker, which may have the lowest priority. The worker must make
+/// progress whichever way they wait.
+#[test]
+fn busy_waiting_threads_do_not_starve_a_worker() {
+    const WORKER_INDEX: usize = 30;
+    fn read_clock() {
+        let _ = Instant::now();
+    }
+    for spin_once in [at_atomic_operation, read_clock, std::thread::yield_now] {
+        for seed in 1..=10 {
+            let elapsed = simulate_with_priorities(seed, move || {
+                let is_done = Arc::new(AtomicBool::new(false));
+                let spawn = |index: usize| {
+                    let is_done = is_done.clone();
+                    std::thread::spawn(move || {
+                        if index == WORKER_INDEX {
+                            for _ in 0..1000 {
+                                at_atomic_operation();
+                            }
+                            is_done.store(true, Ordering::Relaxed);
+                        } else {
+                            while !is_done.load(Ordering::Relaxed) {
+                                spin_once();
+                            }
+                        }
+                    })
+                };
+                let threads: Vec<_> = (0..60).map(spawn).collect();
+                for thread in threads {
+                    thread.join().unwrap();
+                }
+            });
+            assert!(
+                elapsed < Duration::from_millis(100),
+                "seed {seed}: {elapsed:?}"
+            );
+        }
+    }
+}

@@ -1,0 +1,22 @@
+//! A hook that passes information from a thread to the threads that it spawns.
+
+use crate::options::ThreadInit;
+use std::sync::OnceLock;
+
+static SPAWN_HOOK: OnceLock<fn() -> Option<ThreadInit>> = OnceLock::new();
+
+/// Installs a hook that runs in the parent thread before each thread is spawned. Only the first
+/// call has any effect.
+///
+/// If the hook returns a closure, the new thread runs it first, unsimulated, and passes it its own
+/// ID. That is the ID from [`live_threads`](crate::live_threads) for a simulated thread, and the
+/// kernel's thread ID for any other thread.
+pub fn set_spawn_hook(hook: fn() -> Option<ThreadInit>) {
+    let _ = SPAWN_HOOK.set(hook);
+}
+
+/// Calls the spawn hook, if there is one, and returns the closure that the new thread must run.
+pub(crate) fn call_spawn_hook() -> Option<ThreadInit> {
+    let hook = SPAWN_HOOK.get()?;
+    hook()
+}

@@ -1,0 +1,113 @@
+//! Detects a stack overflow and captures the backtrace of the thread that caused it.
+//!
+//! When a thread overflows its stack, std's fault handler runs on an alternate signal stack, prints
+//! the thread's name and aborts the process. This module catches the resulting SIGABRT. The signal
+//! stack that std allocates is too small for taking a backtrace, so each thread installs a larger
+//! one first, which std then leaves in place.
+
+use super::signal_backtraces;
+use super::symbolize::symbolize;
+use crate::options::Frame;
+use std::ffi::{c_int, c_void};
+use std::sync::OnceLock;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+static OVERFLOW_CALLBACK: OnceLock<fn()> = OnceLock::new();
+
+static HAS_OVERFLOWED: AtomicBool = AtomicBool::new(false);
+
+/// Makes a thread that overflows its stack call `on_overflow` and then block forever, instead of
+/// aborting the process.
+///
+/// Another thread must poll [`stack_overflow_backtrace`] and exit the process. `on_overflow` runs
+/// in a signal handler, so it must not allocate or block.
+pub fn catch_stack_overflows(on_overflow: fn()) {
+    let _ = OVERFLOW_CALLBACK.set(on_overflow);
+    // SAFETY: an all-zero `sigaction` is valid, and the handler has the right signature.
+    unsafe {
+        let mut action: libc::sigaction = std::mem::zeroed();
+        action.sa_sigaction = handle_sigabrt as *const () as usize;
+        libc::sigaction(libc::SIGABRT, &action, std::ptr::null_mut());
+    }
+}
+
+/// Returns the backtrace of the thread that overflowed its stack, with the innermost frame first,
+/// or `None` if there has been no overflow.
+pub fn stack_overflow_backtrace() -> Option<Vec<Frame>> {
+    if HAS_OVERFLOWED.load(Ordering::Acquire) {
+        Some(symbolize(signal_backtraces::captured_addresses()))
+    } else {
+        None
+    }
+}
+
+/// Handles SIGABRT. An abort on the alternate signal stack comes from std's stack overflow handler.
+/// For any other abort, this function returns and the process terminates as usual.
+extern "C" fn handle_sigabrt(_signal: c_int) {
+    // SAFETY: an all-zero `stack_t` is valid, and the call only writes to it.
+    let is_on_signal_stack = unsafe {
+        let mut stack: libc::stack_t = std::mem::zeroed();
+        libc::sigaltstack(std::ptr::null(), &mut stack) == 0
+            && stack.ss_flags & libc::SS_ONSTACK != 0
+    };
+    if !is_on_signal_stack || HAS_OVERFLOWED.load(Ordering::Relaxed) {
+        return;
+    }
+    signal_backtraces::capture_own_addresses();
+    if let Some(on_overflow) = OVERFLOW_CALLBACK.get() {
+        on_overflow();
+    }
+    HAS_OVERFLOWED.store(true, Ordering::Release);
+    loop {
+        // SAFETY: the call takes no arguments.
+        unsafe { libc::pause() };
+    }
+}
+
+/// A guard that owns the calling thread's alternate signal stack, and removes it when dropped.
+pub(crate) struct SignalStack(*mut c_void);
+
+const SIGNAL_STACK_BYTES: usize = 64 << 10;
+
+impl SignalStack {
+    /// Installs an alternate signal stack for the calling thread. Returns `None` if there is no
+    /// memory for it.
+    pub(crate) fn install() -> Option<SignalStack> {
+        let protection = libc::PROT_READ | libc::PROT_WRITE;
+        let flags = libc::MAP_PRIVATE | libc::MAP_ANONYMOUS;
+        // SAFETY: the kernel chooses an unused address.
+        let address = unsafe {
+            libc::mmap(
+                std::ptr::null_mut(),
+                SIGNAL_STACK_BYTES,
+                protection,
+                flags,
+                -1,
+                0,
+            )
+        };
+        if address == libc::MAP_FAILED {
+            return None;
+        }
+        set_signal_stack(address, 0);
+        Some(SignalStack(address))
+    }
+}
+
+impl Drop for SignalStack {
+    fn drop(&mut self) {
+        set_signal_stack(std::ptr::null_mut(), libc::SS_DISABLE);
+        // SAFETY: `install` mapped this memory, and it is no longer used.
+        unsafe { libc::munmap(self.0, SIGNAL_STACK_BYTES) };
+    }
+}
+
+fn set_signal_stack(address: *mut c_void, flags: c_int) {
+    let stack = libc::stack_t {
+        ss_sp: address,
+        ss_flags: flags,
+        ss_size: SIGNAL_STACK_BYTES,
+    };
+    // SAFETY: unless the stack is being disabled, the memory is mapped and has this size.
+    unsafe { libc::sigaltstack(&stack, std::ptr::null_mut()) };
+}

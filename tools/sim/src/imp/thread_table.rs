@@ -1,0 +1,401 @@
+//! The scheduler's table of threads, which tracks their states, deadlines and futex queues.
+
+use super::lock_owners;
+use super::stacks::Stack;
+use super::thread::Thread;
+use super::timers::{Timer, TimerQueue};
+use std::fmt;
+use std::iter::successors;
+use std::sync::atomic::{AtomicUsize, Ordering};
+
+/// The scheduling state of a thread.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum ThreadState {
+    /// Runnable, and waiting for the scheduler to choose it.
+    Ready,
+    Running,
+    /// Blocked on the futex at this address.
+    WaitingOnFutex(usize),
+    Sleeping,
+    /// Put to sleep by the scheduling policy, by a stall or by `crate::pause_threads`.
+    Paused,
+    /// Waiting for the thread with this ID to exit.
+    Joining(usize),
+    Exited,
+}
+
+/// Formats the state as a phrase that follows the thread's name in a deadlock report.
+impl fmt::Display for ThreadState {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            ThreadState::Ready => f.write_str("is runnable"),
+            ThreadState::Running => f.write_str("is running"),
+            ThreadState::WaitingOnFutex(_) => {
+                f.write_str("waits for a lock, a channel or a condition")
+            }
+            ThreadState::Sleeping | ThreadState::Paused => f.write_str("sleeps"),
+            ThreadState::Joining(id) => write!(f, "waits for thread {id} to exit"),
+            ThreadState::Exited => f.write_str("has exited"),
+        }
+    }
+}
+
+/// The scheduler's data for one thread.
+pub(crate) struct ThreadEntry {
+    pub(crate) thread: &'static Thread,
+    pub(crate) name: String,
+    pub(crate) state: ThreadState,
+    /// The time at which the current wait times out.
+    deadline: Option<u64>,
+    /// The number of times that the thread has blocked. It distinguishes the current wait's timer
+    /// from the stale timers of earlier waits.
+    wait_number: u64,
+    /// Whether the most recent wait timed out.
+    pub(crate) timed_out: bool,
+    /// The end time of a pause that was requested while the thread was blocked. The pause takes
+    /// effect when the current wait ends.
+    pending_pause_end: Option<u64>,
+    /// During a pause, the saved value of `timed_out` for the wait that preceded the pause.
+    timed_out_before_pause: Option<bool>,
+    /// The number of yields since the thread last blocked.
+    pub(crate) yields: u32,
+    /// The number of preemptions at atomic operations since the thread last blocked.
+    pub(crate) atomic_preemptions: u32,
+    /// Whether deadlock detection ignores the thread (see `crate::mark_daemon`).
+    pub(crate) is_daemon: bool,
+    /// The thread's own kernel thread, if it has one. It is joined after the thread exits.
+    pub(crate) kernel_thread: Option<libc::pthread_t>,
+    /// The thread's stack, or `None` for the root thread, whose stack was allocated by libc.
+    pub(crate) stack: Option<Stack>,
+}
+
+impl ThreadEntry {
+    /// Returns whether a pending deadline of this thread means that there is no deadlock.
+    ///
+    /// A daemon's deadline counts only while the daemon is paused, because it may then hold a lock
+    /// that other threads need.
+    fn deadline_rules_out_deadlock(&self) -> bool {
+        !self.is_daemon || self.state == ThreadState::Paused
+    }
+
+    /// Returns true until the thread has exited.
+    pub(crate) fn is_alive(&self) -> bool {
+        self.state != ThreadState::Exited
+    }
+}
+
+/// Identifies one wait for a lock, and the thread that is responsible for it.
+#[derive(Clone, Copy, PartialEq)]
+pub(crate) struct LockWaitKey {
+    /// The ID of the waiting thread.
+    pub(crate) waiter: usize,
+    /// Distinguishes this wait from the same thread's other waits.
+    wait_number: u64,
+    /// The ID of the lock's holder. If the holder is waiting for another lock, this is the thread
+    /// at the end of that chain.
+    pub(crate) blocker: usize,
+}
+
+/// All threads of a simulation, indexed by ID.
+#[derive(Default)]
+pub(crate) struct ThreadTable {
+    entries: Vec<ThreadEntry>,
+    /// The IDs of the runnable threads.
+    ready: Vec<usize>,
+    futex_queues: FutexQueues,
+    timers: TimerQueue,
+    /// The number of blocked threads with a deadline that rules out a deadlock.
+    deadline_count: usize,
+    /// The number of threads that have not exited.
+    live_count: usize,
+}
+
+/// The largest number of threads that were alive at the same time. It is a static so that it can be
+/// read after the simulation has ended.
+static PEAK_THREAD_COUNT: AtomicUsize = AtomicUsize::new(0);
+
+pub(crate) fn peak_thread_count() -> usize {
+    PEAK_THREAD_COUNT.load(Ordering::Relaxed)
+}
+
+impl ThreadTable {
+    /// Adds an unnamed thread in the given state.
+    pub(crate) fn add(&mut self, state: ThreadState) -> &'static Thread {
+        let thread = Thread::new(self.entries.len());
+        self.entries.push(ThreadEntry {
+            thread,
+            name: String::new(),
+            state,
+            deadline: None,
+            wait_number: 0,
+            timed_out: false,
+            pending_pause_end: None,
+            timed_out_before_pause: None,
+            yields: 0,
+            atomic_preemptions: 0,
+            is_daemon: false,
+            kernel_thread: None,
+            stack: None,
+        });
+        if state == ThreadState::Ready {
+            self.ready.push(thread.id);
+        }
+        self.live_count += 1;
+        PEAK_THREAD_COUNT.fetch_max(self.live_count, Ordering::Relaxed);
+        thread
+    }
+
+    pub(crate) fn get(&self, id: usize) -> &ThreadEntry {
+        &self.entries[id]
+    }
+
+    pub(crate) fn get_mut(&mut self, id: usize) -> &mut ThreadEntry {
+        &mut self.entries[id]
+    }
+
+    pub(crate) fn iter(&self) -> impl Iterator<Item = &ThreadEntry> {
+        self.entries.iter()
+    }
+
+    /// Returns the IDs of the runnable threads.
+    pub(crate) fn ready(&self) -> &[usize] {
+        &self.ready
+    }
+
+    /// Returns the ID of the thread that holds the lock that thread `id` is waiting for. Returns
+    /// `None` if the thread is not waiting for a lock, or if the holder is unknown.
+    pub(crate) fn lock_holder(&self, id: usize) -> Option<usize> {
+        self.lock_holder_among(&self.threads_holding_locks(), id)
+    }
+
+    /// Returns the threads that hold at least one lock. Even among thousands of threads, there are
+    /// only a few.
+    fn threads_holding_locks(&self) -> Vec<&'static Thread> {
+        self.iter()
+            .filter(|entry| entry.is_alive())
+            .map(|entry| entry.thread)
+            .filter(|thread| thread.has_started() && lock_owners::holds_any_lock(thread))
+            .collect()
+    }
+
+    fn lock_holder_among(&self, candidates: &[&Thread], id: usize) -> Option<usize> {
+        let ThreadState::WaitingOnFutex(futex) = self.get(id).state else {
+            return None;
+        };
+        let lock = lock_owners::awaited_lock(self.get(id).thread, futex)?;
+        candidates
+            .iter()
+            .find(|candidate| lock_owners::holds_lock(candidate, lock))
+            .map(|holder| holder.id)
+    }
+
+    /// Returns the waits for locks whose holders are sleeping or are blocked on something other
+    /// than a lock.
+    ///
+    /// If a holder is itself waiting for a lock, the chain of holders is followed to its end. A
+    /// wait is omitted if the chain ends at a thread that the simulator has paused.
+    pub(crate) fn waits_on_blocked_holders(&self) -> Vec<LockWaitKey> {
+        let holders = self.threads_holding_locks();
+        if holders.is_empty() {
+            return Vec::new();
+        }
+        self.iter()
+            .filter_map(|entry| self.wait_on_blocked_holder(&holders, entry))
+            .collect()
+    }
+
+    fn wait_on_blocked_holder(
+        &self,
+        holders: &[&Thread],
+        waiter: &ThreadEntry,
+    ) -> Option<LockWaitKey> {
+        let next_holder = |id: &usize| self.lock_holder_among(holders, *id);
+        // Limit the length of the chain, because it is a cycle if the threads are deadlocked.
+        let blocker = successors(next_holder(&waiter.thread.id), next_holder)
+            .take(self.live_count)
+            .last()?;
+        let is_cycle = next_holder(&blocker).is_some();
+        let is_blocked = matches!(
+            self.get(blocker).state,
+            ThreadState::Sleeping | ThreadState::WaitingOnFutex(_) | ThreadState::Joining(_)
+        );
+        (is_blocked && !is_cycle).then_some(LockWaitKey {
+            waiter: waiter.thread.id,
+            wait_number: waiter.wait_number,
+            blocker,
+        })
+    }
+
+    /// Removes the thread at `index` from the ready list, marks it as running, and returns its ID.
+    pub(crate) fn set_running(&mut self, index: usize) -> usize {
+        let id = self.ready.swap_remove(index);
+        self.entries[id].state = ThreadState::Running;
+        id
+    }
+
+    /// Marks a thread as runnable and adds it to the ready list.
+    pub(crate) fn set_ready(&mut self, id: usize) {
+        self.entries[id].state = ThreadState::Ready;
+        self.ready.push(id);
+    }
+
+    /// Puts a thread into the blocked state `state`, with an optional deadline.
+    pub(crate) fn park(&mut self, id: usize, state: ThreadState, deadline: Option<u64>) {
+        let entry = &mut self.entries[id];
+        entry.state = state;
+        entry.deadline = deadline;
+        entry.timed_out = false;
+        entry.yields = 0;
+        entry.atomic_preemptions = 0;
+        entry.wait_number += 1;
+        if let ThreadState::WaitingOnFutex(address) = state {
+            self.futex_queues.add(address, id);
+        }
+        if let Some(deadline) = deadline {
+            self.deadline_count += usize::from(entry.deadline_rules_out_deadlock());
+            self.timers.add(deadline, id, entry.wait_number);
+        }
+    }
+
+    /// Ends a thread's wait. The thread becomes runnable unless it has a pending pause.
+    fn unpark(&mut self, id: usize, timed_out: bool) {
+        let entry = &mut self.entries[id];
+        if entry.deadline.take().is_some() {
+            self.deadline_count -= usize::from(entry.deadline_rules_out_deadlock());
+        }
+        if let ThreadState::WaitingOnFutex(address) = entry.state {
+            self.futex_queues.remove(address, id);
+        }
+        // After a pause, the thread must still see the result of the wait that preceded it.
+        entry.timed_out = entry.timed_out_before_pause.take().unwrap_or(timed_out);
+        match entry.pending_pause_end.take() {
+            // If `until` is in the past, the pause ends immediately.
+            Some(until) => {
+                entry.timed_out_before_pause = Some(entry.timed_out);
+                self.park(id, ThreadState::Paused, Some(until));
+            }
+            None => self.set_ready(id),
+        }
+    }
+
+    /// Prevents a thread from running before the time `until`. It must not be the running thread.
+    pub(crate) fn pause(&mut self, id: usize, until: u64) {
+        let entry = &mut self.entries[id];
+        if entry.state == ThreadState::Ready {
+            entry.timed_out_before_pause = Some(entry.timed_out);
+            self.ready.retain(|ready| *ready != id);
+            self.park(id, ThreadState::Paused, Some(until));
+        } else {
+            entry.pending_pause_end = Some(until);
+        }
+    }
+
+    /// Ends a thread's pause early. Does nothing if the thread is not paused.
+    pub(crate) fn end_pause(&mut self, id: usize) {
+        if self.entries[id].state == ThreadState::Paused {
+            self.unpark(id, true);
+        }
+    }
+
+    /// Wakes up to `max_count` threads that are waiting on the futex at `address`, in FIFO order.
+    /// Returns the number of threads woken.
+    pub(crate) fn wake_futex(&mut self, address: usize, max_count: usize) -> usize {
+        let mut woken = 0;
+        while woken < max_count
+            && let Some(id) = self.futex_queues.first_waiter(address)
+        {
+            self.unpark(id, false);
+            woken += 1;
+        }
+        woken
+    }
+
+    /// Marks a thread as exited, and wakes the threads that are joining it.
+    pub(crate) fn mark_exited(&mut self, id: usize) {
+        self.entries[id].state = ThreadState::Exited;
+        self.live_count -= 1;
+        for other in 0..self.entries.len() {
+            if self.entries[other].state == ThreadState::Joining(id) {
+                self.unpark(other, false);
+            }
+        }
+    }
+
+    /// Marks a ready thread that has never run as exited, and returns its stack.
+    pub(crate) fn discard(&mut self, id: usize) -> Option<Stack> {
+        self.ready.retain(|ready| *ready != id);
+        self.entries[id].state = ThreadState::Exited;
+        self.live_count -= 1;
+        self.entries[id].stack
+    }
+
+    /// Returns the earliest deadline of any blocked thread. Returns `None` if there are no
+    /// deadlines other than those of daemons, which is a deadlock unless a thread is runnable.
+    pub(crate) fn next_deadline(&mut self) -> Option<u64> {
+        if self.deadline_count == 0 {
+            return None;
+        }
+        self.earliest_timer().map(|timer| timer.deadline)
+    }
+
+    /// Wakes every thread whose deadline is at or before `now`.
+    pub(crate) fn fire_timers(&mut self, now: u64) {
+        while self.timers.has_expired_timer(now)
+            && let Some(timer) = self.earliest_timer()
+            && timer.deadline <= now
+        {
+            self.timers.remove_earliest();
+            self.unpark(timer.thread, true);
+        }
+    }
+
+    /// Returns the earliest timer that a thread is still waiting for, even if it is a daemon's.
+    fn earliest_timer(&mut self) -> Option<Timer> {
+        self.timers.earliest_active(|timer| {
+            let entry = &self.entries[timer.thread];
+            entry.deadline.is_some() && entry.wait_number == timer.wait_number
+        })
+    }
+}
+
+const FUTEX_BUCKET_COUNT: usize = 64;
+
+/// The threads that are waiting on futexes, in a hash table keyed by the futex's address.
+struct FutexQueues([Vec<FutexWaiter>; FUTEX_BUCKET_COUNT]);
+
+#[derive(PartialEq)]
+struct FutexWaiter {
+    address: usize,
+    thread: usize,
+}
+
+impl Default for FutexQueues {
+    fn default() -> FutexQueues {
+        FutexQueues([const { Vec::new() }; FUTEX_BUCKET_COUNT])
+    }
+}
+
+impl FutexQueues {
+    /// Returns the hash bucket for `address`. Its waiters are in FIFO order.
+    fn bucket(&mut self, address: usize) -> &mut Vec<FutexWaiter> {
+        // Futex addresses are multiples of 4, and one allocation often contains several futexes.
+        &mut self.0[(address >> 2 ^ address >> 8) % FUTEX_BUCKET_COUNT]
+    }
+
+    fn add(&mut self, address: usize, thread: usize) {
+        self.bucket(address).push(FutexWaiter { address, thread });
+    }
+
+    fn remove(&mut self, address: usize, thread: usize) {
+        let removed = FutexWaiter { address, thread };
+        self.bucket(address).retain(|waiter| *waiter != removed);
+    }
+
+    /// Returns the ID of the thread that has waited longest on the futex at `address`.
+    fn first_waiter(&mut self, address: usize) -> Option<usize> {
+        self.bucket(address)
+            .iter()
+            .find(|waiter| waiter.address == address)
+            .map(|waiter| waiter.thread)
+    }
+}
