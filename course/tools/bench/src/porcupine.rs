@@ -1,27 +1,92 @@
-//! `make bench-porcupine PORCUPINE=FOLDER`: compares the linearizability checker with porcupine, the newest relative of the Go lab's, on the
-//! histories with which porcupine's own benchmarks work. Both must give the verdict that porcupine's tests expect.
+//! `make bench-porcupine PORCUPINE=FOLDER`: compares the speed of our linearizability checker with
+//! that of Porcupine, the successor of the Go lab's checker.
+//!
+//! Both checkers run on the histories from Porcupine's own benchmarks, and both must return the
+//! results that Porcupine's tests expect.
 
+use crate::jepsen_history::{parse_kv_history, parse_register_history};
 use anyhow::{Context, Result, ensure};
-use linearizability::{
-    CasInput, CasModel, CasOutput, CheckResult, Event, KvInput, KvModel, KvOp, KvOutput, Model,
-    check_events_timeout,
-};
+use linearizability::{CasModel, CheckResult, Event, KvModel, Model, check_events_timeout};
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
-/// Runs porcupine's benchmarks, then ours on the same histories, and prints the times side by side. `folder` has porcupine's source.
-pub(crate) fn compare(folder: &Path) -> Result<()> {
-    let read = |file: &str| fs::read_to_string(folder.join(file));
-    let tests = read("porcupine_test.go").with_context(|| {
+/// Each history is checked repeatedly until this much time has passed.
+const MIN_MEASUREMENT_TIME: Duration = Duration::from_millis(100);
+
+/// The total time that each checker took for the histories in one row of the table.
+#[derive(Default)]
+struct CheckerTimes {
+    ours: Duration,
+    porcupine: Duration,
+}
+
+/// Runs Porcupine's benchmarks, checks the same histories with our checker, and prints the times
+/// side by side. `checkout` is the directory that contains Porcupine's source code.
+pub fn compare_checkers(checkout: &Path) -> Result<()> {
+    let read = |file: &str| fs::read_to_string(checkout.join(file));
+    let go_test_source = read("porcupine_test.go").with_context(|| {
         format!(
-            "PORCUPINE={} must be the source of github.com/anishathalye/porcupine",
-            folder.display()
+            "PORCUPINE={} is not a checkout of github.com/anishathalye/porcupine",
+            checkout.display()
         )
     })?;
-    let go = Command::new("go")
+    let go_output = run_go_benchmarks(checkout)?;
+
+    let mut rows: BTreeMap<&str, CheckerTimes> = BTreeMap::new();
+    for line in go_output.lines() {
+        // A result looks like this: BenchmarkKv10ClientsOk-2   16   6884375 ns/op
+        let words: Vec<&str> = line.split_whitespace().collect();
+        let [full_name, _, nanoseconds, "ns/op"] = words[..] else {
+            continue;
+        };
+        let name = full_name
+            .trim_start_matches("Benchmark")
+            .split('-')
+            .next()
+            .unwrap_or_default();
+        let (row, our_time) = if let Some(number) = name.strip_prefix("EtcdJepsen") {
+            let history =
+                parse_register_history(&read(&format!("test_data/jepsen/etcd_{number}.log"))?);
+            let is_linearizable = go_test_source
+                .contains(&format!("benchJepsen(b, {}, true)", number.parse::<u32>()?));
+            (
+                "all registers",
+                fastest_check_time(&CasModel, &history, is_linearizable),
+            )
+        } else {
+            let client_count = name.replace(|c: char| !c.is_ascii_digit(), "");
+            let is_linearizable = name.ends_with("Ok");
+            let suffix = if is_linearizable { "ok" } else { "bad" };
+            let history = parse_kv_history(&read(&format!(
+                "test_data/kv/c{client_count:0>2}-{suffix}.txt"
+            ))?);
+            (
+                name,
+                fastest_check_time(&KvModel, &history, is_linearizable),
+            )
+        };
+        let times = rows.entry(row).or_default();
+        times.ours += our_time;
+        times.porcupine += Duration::from_secs_f64(nanoseconds.parse::<f64>()? / 1e9);
+    }
+
+    println!(
+        "{:20} {:>10} {:>10} {:>8}",
+        "", "ours", "porcupine", "ratio"
+    );
+    for (row, CheckerTimes { ours, porcupine }) in rows {
+        let speedup = porcupine.as_secs_f64() / ours.as_secs_f64();
+        println!("{row:20} {ours:>10.1?} {porcupine:>10.1?} {speedup:>7.1}x");
+    }
+    Ok(())
+}
+
+/// Runs Porcupine's benchmarks with `go test`, and returns the output.
+fn run_go_benchmarks(checkout: &Path) -> Result<String> {
+    let output = Command::new("go")
         .args([
             "test",
             "-run=^$",
@@ -29,169 +94,44 @@ pub(crate) fn compare(folder: &Path) -> Result<()> {
             "-benchtime=100ms",
             "-timeout=60m",
         ])
-        .current_dir(folder)
+        .current_dir(checkout)
         .stderr(Stdio::inherit())
         .output()
-        .context("cannot run go (the package golang-go has it)")?;
-    let printed = String::from_utf8_lossy(&go.stdout);
+        .context("cannot run go; install Go (on Debian, the package golang-go)")?;
+    let stdout = String::from_utf8_lossy(&output.stdout).into_owned();
     ensure!(
-        go.status.success(),
-        "porcupine's benchmarks fail:\n{printed}"
+        output.status.success(),
+        "Porcupine's benchmarks failed:\n{stdout}"
     );
-    let mut times: BTreeMap<&str, [Duration; 2]> = BTreeMap::new();
-    for line in printed.lines() {
-        // BenchmarkKv10ClientsOk-2   16   6884375 ns/op
-        let words: Vec<&str> = line.split_whitespace().collect();
-        let [name, _, nanoseconds, "ns/op"] = words[..] else {
-            continue;
-        };
-        let name = name
-            .trim_start_matches("Benchmark")
-            .split('-')
-            .next()
-            .unwrap_or_default();
-        let theirs = Duration::from_secs_f64(nanoseconds.parse::<f64>()? / 1e9);
-        let (row, ours) = if let Some(number) = name.strip_prefix("EtcdJepsen") {
-            let history = history(
-                &read(&format!("test_data/jepsen/etcd_{number}.log"))?,
-                of_register,
-                CasOutput::Unknown,
-            );
-            let is_legal =
-                tests.contains(&format!("benchJepsen(b, {}, true)", number.parse::<u32>()?));
-            ("all registers", time(&CasModel, &history, is_legal))
-        } else {
-            let (clients, is_legal) = (
-                name.replace(|c: char| !c.is_ascii_digit(), ""),
-                name.ends_with("Ok"),
-            );
-            let file = format!(
-                "test_data/kv/c{clients:0>2}-{}.txt",
-                if is_legal { "ok" } else { "bad" }
-            );
-            let history = history(
-                &read(&file)?,
-                of_service,
-                KvOutput {
-                    value: String::new(),
-                },
-            );
-            (name, time(&KvModel, &history, is_legal))
-        };
-        let sums = times.entry(row).or_default();
-        *sums = [sums[0] + ours, sums[1] + theirs];
-    }
-    println!(
-        "{:20} {:>10} {:>10} {:>8}",
-        "", "ours", "porcupine", "ratio"
-    );
-    for (row, [ours, theirs]) in times {
-        println!(
-            "{row:20} {ours:>10.1?} {theirs:>10.1?} {:>7.1}x",
-            theirs.as_secs_f64() / ours.as_secs_f64()
-        );
-    }
-    Ok(())
+    Ok(stdout)
 }
 
-/// The shortest time that a check takes, of all checks within 100 ms.
-fn time<M>(model: &M, history: &[Event<M::Input, M::Output>], is_legal: bool) -> Duration
+/// Checks `history` repeatedly with our checker, and returns the time of the fastest check.
+///
+/// # Panics
+/// Panics if the checker's result disagrees with `is_linearizable`.
+fn fastest_check_time<M>(
+    model: &M,
+    history: &[Event<M::Input, M::Output>],
+    is_linearizable: bool,
+) -> Duration
 where
     M: Model<Input: Sync, Output: Sync> + Sync,
 {
-    let (begun, mut least) = (Instant::now(), Duration::MAX);
-    while least == Duration::MAX || begun.elapsed() < Duration::from_millis(100) {
-        let begun = Instant::now();
-        let result = check_events_timeout(model, history, Duration::MAX);
-        least = least.min(begun.elapsed());
-        assert!(
-            result
-                == if is_legal {
-                    CheckResult::Ok
-                } else {
-                    CheckResult::Illegal
-                },
-            "a wrong verdict"
-        );
-    }
-    least
-}
-
-/// A call or a return.
-enum Half<I, O> {
-    Call(I),
-    Return(O),
-}
-
-/// A history from its text. `half` reads a line: its process, and what the process does. Operations without a return get `unanswered` at the
-/// end.
-fn history<I, O: Clone>(
-    text: &str,
-    half: impl Fn(&str) -> Option<(&str, Half<I, O>)>,
-    unanswered: O,
-) -> Vec<Event<I, O>> {
-    let (mut events, mut running) = (Vec::new(), BTreeMap::new());
-    for (number, (process, half)) in (0..).zip(text.lines().filter_map(half)) {
-        events.push(match half {
-            Half::Call(input) => {
-                running.insert(process, number);
-                Event::Call { id: number, input }
-            }
-            Half::Return(output) => Event::Return {
-                id: running
-                    .remove(process)
-                    .expect("a process returns what it has called"),
-                output,
-            },
-        });
-    }
-    events.extend(running.into_values().map(|id| Event::Return {
-        id,
-        output: unanswered.clone(),
-    }));
-    events
-}
-
-/// A line such as `INFO  jepsen.util - 2 :invoke :cas [3 0]`.
-fn of_register(line: &str) -> Option<(&str, Half<CasInput, CasOutput>)> {
-    let words: Vec<&str> = line.split_once(" - ")?.1.split_whitespace().collect();
-    let number = |i: usize| words.get(i)?.trim_matches(['[', ']']).parse().ok();
-    let half = match (*words.get(1)?, *words.get(2)?) {
-        (":invoke", ":read") => Half::Call(CasInput::Read),
-        (":invoke", ":write") => Half::Call(CasInput::Write(number(3)?)),
-        (":invoke", ":cas") => Half::Call(CasInput::CompareAndSet {
-            expected: number(3)?,
-            new: number(4)?,
-        }),
-        (":ok", ":read") => Half::Return(CasOutput::Read(number(3))),
-        (":ok", ":write") => Half::Return(CasOutput::Written),
-        (kind @ (":ok" | ":fail"), ":cas") => Half::Return(CasOutput::Set(kind == ":ok")),
-        (":fail", ":read") => Half::Return(CasOutput::Unknown),
-        _ => return None,
-    };
-    Some((words[0], half))
-}
-
-/// A line such as `{:process 9, :type :invoke, :f :append, :key "0", :value "x 9 0 y"}`.
-fn of_service(line: &str) -> Option<(&str, Half<KvInput, KvOutput>)> {
-    let field = |name: &str| {
-        let (_, rest) = line.split_once(name)?;
-        Some(rest.split([',', '}']).next()?.trim_matches([' ', '"']))
-    };
-    let value = field(":value ")?.to_string();
-    let half = if field(":type ")? == ":invoke" {
-        let op = match field(":f ")? {
-            ":get" => KvOp::Get,
-            ":put" => KvOp::Put,
-            _ => KvOp::Append,
-        };
-        Half::Call(KvInput {
-            op,
-            key: field(":key ")?.to_string(),
-            value,
-        })
+    let expected = if is_linearizable {
+        CheckResult::Ok
     } else {
-        Half::Return(KvOutput { value })
+        CheckResult::Illegal
     };
-    Some((field(":process ")?, half))
+    let measurement_started = Instant::now();
+    let mut fastest = Duration::MAX;
+    loop {
+        let check_started = Instant::now();
+        let result = check_events_timeout(model, history, Duration::MAX);
+        fastest = fastest.min(check_started.elapsed());
+        assert!(result == expected, "the checker returned the wrong result");
+        if measurement_started.elapsed() >= MIN_MEASUREMENT_TIME {
+            return fastest;
+        }
+    }
 }

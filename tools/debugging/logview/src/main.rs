@@ -1,205 +1,195 @@
-//! Shows a test's log in a terminal, with a column and a colour for each server.
+//! Displays a test's debug log in the terminal, with one column and one color per server.
 //!
 //!     RUST_LOG=debug cargo test -p raft test_backup_2b 2>&1 | cargo run -q -p logview
 //!     cargo run -q -p logview -- target/pictures/test_backup_2b.log
 //!
-//! Lines that do not belong to a log, such as the test's verdict, are shown as they are.
+//! Lines that are not log messages, such as the test's result, are passed through.
 #![forbid(unsafe_code)]
 
+mod input;
 mod view;
 
-use anyhow::{Context, ensure};
+use anyhow::{Context, Result, ensure};
 use clap::Parser;
-use lines::Who;
+use input::{InputLine, read_lines};
+use lines::{LogLine, LogSource};
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
 use std::fs::File;
-use std::io::{BufRead, BufReader, ErrorKind, IsTerminal, Write};
+use std::io::{self, BufRead, BufReader, ErrorKind, IsTerminal, Write};
 use std::path::PathBuf;
 use std::process::ExitCode;
-use view::{Line, Style, View};
+use view::{ColumnView, OutputStyle};
 
-/// The number of columns while the number of servers is not known.
-const FEWEST: usize = 3;
+/// The initial number of columns for a live log, whose number of servers is not known in advance.
+const INITIAL_COLUMN_COUNT: usize = 3;
 
-/// The width of the view when the width of the terminal is not known.
-const USUAL_WIDTH: usize = 120;
+/// The output width, in characters, if the terminal's width is unknown.
+const DEFAULT_OUTPUT_WIDTH: usize = 120;
 
-/// What to do without standard input.
-const SAVED: &str = "To see a saved log, name its file: make logview LOG=target/pictures/TEST.log";
+/// The advice that is printed when no log arrives on stdin.
+const SAVED_LOG_HINT: &str = "To view a saved log, run: make logview LOG=target/pictures/TEST.log";
 
-/// Shows a test's log, with a column for each server.
+/// Displays a test's debug log, with one column per server.
 ///
-/// Each line has the role and the term in which its server was last seen (L5: leader in term 5, F5: follower or candidate),
-/// what its thread does, and its text.
+/// Each line shows the server's last known role and term (L5: leader in term 5; F5: follower or
+/// candidate in term 5), then the topic (the task that logged the line), then the message.
 #[derive(Parser)]
 #[command(name = "logview")]
 struct Arguments {
-    /// A saved log, such as target/pictures/test_backup_2b.log; without it, standard input is shown live
+    /// A saved log, such as target/pictures/test_backup_2b.log [default: follow stdin]
     file: Option<PathBuf>,
-    /// Only these topics, by parts of their names: vote,append
+    /// Show only topics that contain one of these strings, for example vote,append
     #[arg(long, value_delimiter = ',')]
     topics: Vec<String>,
-    /// All topics except these, by parts of their names
+    /// Hide topics that contain one of these strings
     #[arg(long, value_delimiter = ',')]
     without: Vec<String>,
-    /// Only these servers: 0,2
+    /// Show only these servers, for example 0,2
     #[arg(long, value_delimiter = ',')]
     servers: Vec<usize>,
-    /// Only lines from this time on, in milliseconds since the test began, as in the log: 1200
+    /// Hide lines before this time, in milliseconds since the test started
     #[arg(long, value_name = "MS")]
     from: Option<f64>,
-    /// Only lines up to this time, in milliseconds: 1300.5
+    /// Hide lines after this time, in milliseconds since the test started
     #[arg(long, value_name = "MS")]
     to: Option<f64>,
-    /// Lists the topics, and how many lines each has
+    /// List the topics and their line counts instead of showing the log
     #[arg(long)]
     list: bool,
-    /// The width of the view in characters; without it, the width of the terminal
+    /// The output width in characters [default: the terminal's width]
     #[arg(long)]
     width: Option<usize>,
-    /// Uses colours even if the output is not a terminal, for example for less -R
+    /// Use colors even if the output is not a terminal, for example when piping to less -R
     #[arg(long)]
     color: bool,
+}
+
+impl Arguments {
+    /// Returns whether `line` passes the topic and time filters.
+    fn passes_filters(&self, line: &LogLine) -> bool {
+        let topic = line.topic.to_lowercase();
+        let matches_any = |patterns: &[String]| {
+            patterns
+                .iter()
+                .any(|pattern| topic.contains(&pattern.to_lowercase()))
+        };
+        let time_ms = line.at.as_secs_f64() * 1e3;
+        (self.topics.is_empty() || matches_any(&self.topics))
+            && !matches_any(&self.without)
+            && self.from.is_none_or(|from| time_ms >= from)
+            && self.to.is_none_or(|to| time_ms <= to)
+    }
+
+    fn output_style(&self) -> OutputStyle {
+        let color_by_default = io::stdout().is_terminal() && std::env::var_os("NO_COLOR").is_none();
+        OutputStyle {
+            width: self
+                .width
+                .or_else(terminal_width)
+                .unwrap_or(DEFAULT_OUTPUT_WIDTH),
+            use_color: self.color || color_by_default,
+        }
+    }
+}
+
+fn terminal_width() -> Option<usize> {
+    let size = rustix::termios::tcgetwinsize(io::stdout()).ok()?;
+    (size.ws_col > 0).then_some(usize::from(size.ws_col))
 }
 
 fn main() -> ExitCode {
     match run(&Arguments::parse()) {
         Ok(()) => ExitCode::SUCCESS,
-        // The reader of our output has ended: head has its lines, or the user has quit less.
-        Err(e) if e.downcast_ref().map(std::io::Error::kind) == Some(ErrorKind::BrokenPipe) => {
-            ExitCode::SUCCESS
-        }
-        Err(e) => {
-            eprintln!("logview: {e:#}");
+        // It is normal for a reader such as `head` or `less` to exit early.
+        Err(error) if is_broken_pipe(&error) => ExitCode::SUCCESS,
+        Err(error) => {
+            eprintln!("logview: {error:#}");
             ExitCode::FAILURE
         }
     }
 }
 
-fn run(arguments: &Arguments) -> anyhow::Result<()> {
+fn is_broken_pipe(error: &anyhow::Error) -> bool {
+    error.downcast_ref().map(io::Error::kind) == Some(ErrorKind::BrokenPipe)
+}
+
+fn run(arguments: &Arguments) -> Result<()> {
     let Some(path) = &arguments.file else {
-        if std::io::stdin().is_terminal() {
-            eprintln!("logview: waits for a log on standard input (Ctrl-C ends this). {SAVED}");
+        if io::stdin().is_terminal() {
+            eprintln!(
+                "logview: waiting for a log on stdin (press Ctrl-C to quit)\n{SAVED_LOG_HINT}"
+            );
         }
-        let mut input = std::io::stdin().lock();
+        let mut input = io::stdin().lock();
         ensure!(
             !input.fill_buf()?.is_empty(),
-            "there is no log on standard input. {SAVED}"
+            "stdin is empty\n{SAVED_LOG_HINT}"
         );
-        return show(input, FEWEST, arguments);
+        return print_output(input, INITIAL_COLUMN_COUNT, arguments);
     };
-    let of_file = || path.display().to_string();
-    let open = || File::open(path).map(BufReader::new);
-    // Read the file twice: the first time, count the servers.
-    let mut columns = 0;
-    for line in lines(open().with_context(of_file)?) {
-        if let Line::Log(log) = line.with_context(of_file)?
-            && let Who::Server(server) = log.who
+    let file_name = || path.display().to_string();
+    let open = || File::open(path).map(BufReader::new).with_context(file_name);
+    // Read the file twice, so that the layout is known before the first line is printed.
+    let server_count = count_servers(open()?).with_context(file_name)?;
+    print_output(open()?, server_count, arguments)
+}
+
+/// Returns one more than the highest server number in the log, or 0 if no server logged anything.
+fn count_servers(input: impl BufRead) -> io::Result<usize> {
+    let mut count = 0;
+    for line in read_lines(input) {
+        if let InputLine::Log(log) = line?
+            && let LogSource::Server(server) = log.who
         {
-            columns = columns.max(server + 1);
+            count = count.max(server + 1);
         }
     }
-    show(open().with_context(of_file)?, columns, arguments)
+    Ok(count)
 }
 
-fn lines(mut input: impl BufRead) -> impl Iterator<Item = std::io::Result<Line>> {
-    // PowerShell's `>` writes UTF-16, which begins with a byte-order mark.
-    let unit: Option<fn([u8; 2]) -> u16> = match input.fill_buf() {
-        Ok([0xff, 0xfe, ..]) => Some(u16::from_le_bytes),
-        Ok([0xfe, 0xff, ..]) => Some(u16::from_be_bytes),
-        _ => None,
-    };
-    std::iter::from_fn(move || {
-        let line = match unit {
-            Some(unit) => utf16_line(&mut input, unit),
-            None => {
-                let mut line = Vec::new();
-                input
-                    .read_until(b'\n', &mut line)
-                    .map(|_| String::from_utf8_lossy(&line).into_owned())
-            }
-        };
-        let parse =
-            |line: String| Line::parse(line.trim_start_matches('\u{feff}').trim_end_matches('\n'));
-        line.map(|line| (!line.is_empty()).then(|| parse(line)))
-            .transpose()
-    })
-}
-
-/// The next line with its end. Empty: there is none.
-fn utf16_line(input: &mut impl BufRead, unit: fn([u8; 2]) -> u16) -> std::io::Result<String> {
-    let (mut line, mut bytes) = (Vec::new(), [0; 2]);
-    while line.last() != Some(&u16::from(b'\n')) {
-        match input.read_exact(&mut bytes) {
-            Ok(()) => line.push(unit(bytes)),
-            Err(e) if e.kind() == ErrorKind::UnexpectedEof => break,
-            Err(e) => return Err(e),
-        }
-    }
-    Ok(String::from_utf16_lossy(&line))
-}
-
-fn show(input: impl BufRead, columns: usize, arguments: &Arguments) -> anyhow::Result<()> {
+fn print_output(input: impl BufRead, server_count: usize, arguments: &Arguments) -> Result<()> {
     if arguments.list {
-        return list(input);
+        print_topic_counts(input)
+    } else {
+        print_log(input, server_count, arguments)
     }
-    let stdout = std::io::stdout();
-    let colours = arguments.color || stdout.is_terminal() && std::env::var_os("NO_COLOR").is_none();
-    let terminal = rustix::termios::tcgetwinsize(&stdout)
-        .ok()
-        .map(|size| usize::from(size.ws_col));
-    let terminal = terminal.filter(|width| *width > 0);
-    let style = Style {
-        width: arguments.width.or(terminal).unwrap_or(USUAL_WIDTH),
-        colours,
-    };
-    let mut view = View::new(style, &arguments.servers, columns);
-    // Whether the last line is shown; a continuation is shown if the line that it continues is.
-    let mut shown = true;
-    for line in lines(input) {
+}
+
+fn print_log(input: impl BufRead, server_count: usize, arguments: &Arguments) -> Result<()> {
+    let mut view = ColumnView::new(arguments.output_style(), &arguments.servers, server_count);
+    let mut stdout = io::stdout().lock();
+    let mut is_visible = true;
+    for line in read_lines(input) {
         let line = line?;
-        shown = match &line {
-            Line::Log(log) => {
-                let at = log.at.as_secs_f64() * 1e3;
-                is_wanted(&log.topic, arguments)
-                    && arguments.from.is_none_or(|from| at >= from)
-                    && arguments.to.is_none_or(|to| at <= to)
-            }
-            Line::Continued(_) => shown,
-            Line::Other(_) => true,
+        is_visible = match &line {
+            InputLine::Log(log) => arguments.passes_filters(log),
+            // A continuation is filtered together with the line before it.
+            InputLine::Continuation(_) => is_visible,
+            InputLine::Other(_) => true,
         };
-        if shown {
-            // Flush each line: somebody may watch the log live.
-            let mut out = stdout.lock();
-            out.write_all(view.show(&line).as_bytes())?;
-            out.flush()?;
+        if is_visible {
+            stdout.write_all(view.render(&line).as_bytes())?;
+            // Flush every line, because the user may be watching a running test.
+            stdout.flush()?;
         }
     }
     Ok(())
 }
 
-fn is_wanted(topic: &str, arguments: &Arguments) -> bool {
-    let topic = topic.to_lowercase();
-    let has = |parts: &[String]| {
-        parts
-            .iter()
-            .any(|part| topic.contains(&part.to_lowercase()))
-    };
-    (arguments.topics.is_empty() || has(&arguments.topics)) && !has(&arguments.without)
-}
-
-/// Prints the topics, the most frequent first.
-fn list(input: impl BufRead) -> anyhow::Result<()> {
-    let mut counts = std::collections::BTreeMap::new();
-    for line in lines(input) {
-        if let Line::Log(log) = line? {
+/// Prints each topic with its number of lines, starting with the most frequent topic.
+fn print_topic_counts(input: impl BufRead) -> Result<()> {
+    let mut counts = BTreeMap::new();
+    for line in read_lines(input) {
+        if let InputLine::Log(log) = line? {
             *counts.entry(log.topic).or_insert(0) += 1;
         }
     }
     let mut counts: Vec<(String, usize)> = counts.into_iter().collect();
-    counts.sort_by_key(|(_, count)| std::cmp::Reverse(*count));
-    let mut out = std::io::stdout().lock();
-    counts
-        .iter()
-        .try_for_each(|(topic, count)| writeln!(out, "{count:8} {topic}"))?;
+    counts.sort_by_key(|(_, count)| Reverse(*count));
+    let mut stdout = io::stdout().lock();
+    for (topic, count) in counts {
+        writeln!(stdout, "{count:8} {topic}")?;
+    }
     Ok(())
 }

@@ -1,314 +1,291 @@
-//! Shows lines in columns: one for the time, and one for each server. A text that is too long for its column continues
-//! in the next row. If the columns would be too narrow to read, all texts share one wide column, and a digit before the
-//! text says which server it is: the further right, the higher its number.
+//! Lays out log messages in columns: one for the time and one for each server.
+//!
+//! Long messages wrap within their column. If the columns would be too narrow to read, the view
+//! uses a compact layout instead. All messages then share one wide column, and each is preceded by
+//! its server's number, indented according to that number.
 
-use lines::{LogLine, State, Who};
-use textwrap::{Options, WordSplitter};
+use crate::input::InputLine;
+use lines::{LogLine, LogSource};
+use textwrap::WordSplitter;
 
-/// A line of the input.
-pub enum Line {
-    Log(LogLine),
-    /// A further line of the text of the log line before it.
-    Continued(String),
-    /// Anything else.
-    Other(String),
-}
+const TIME_COLUMN_WIDTH: usize = 11;
 
-impl Line {
-    pub fn parse(line: &str) -> Line {
-        match lines::continuation(line) {
-            Some(text) => Line::Continued(text.to_string()),
-            None => match LogLine::parse(line) {
-                Some(LogLine {
-                    who: Who::Server(MOST_SERVERS..),
-                    ..
-                })
-                | None => Line::Other(line.to_string()),
-                Some(line) => Line::Log(line),
-            },
-        }
-    }
-}
+/// If a server's column would be narrower than this, the compact layout is used.
+const MIN_COLUMN_WIDTH: usize = 14;
 
-/// More servers than any log has. A line of a server with a larger number is none of a log.
-const MOST_SERVERS: usize = 100;
+const COLUMN_SEPARATOR: &str = " ";
 
-/// The width of the column of times.
-const TIME: usize = 11;
+/// The ANSI color code for each server. All are legible on both dark and light backgrounds.
+const SERVER_COLORS: [u8; 7] = [36, 33, 35, 32, 34, 31, 96];
+const ANSI_BOLD: u8 = 1;
+const ANSI_DIM: u8 = 2;
 
-/// The least width of a server's column. If there is not enough room, all servers share one column.
-const NARROWEST: usize = 14;
-
-/// The text between columns.
-const GAP: &str = " ";
-
-/// The servers' colours, as ANSI codes. All are easy to read on a dark and on a light background.
-const COLOURS: [u8; 7] = [36, 33, 35, 32, 34, 31, 96];
-
+/// The width of the output, and whether it is colored.
 #[derive(Clone, Copy)]
-pub struct Style {
+pub struct OutputStyle {
+    /// The total width in characters.
     pub width: usize,
-    pub colours: bool,
+    pub use_color: bool,
 }
 
-pub struct View {
-    style: Style,
-    /// The number of each column's server.
-    columns: Vec<usize>,
-    /// Whether every server gets a column. Otherwise only the chosen servers have one.
-    all: bool,
-    /// Whether the columns' names must be shown before the next row.
-    unnamed: bool,
-    /// The column of the last log line. None: a line without a column.
-    last: Option<usize>,
+/// Renders input lines, one at a time, as the rows of a table with one column per server.
+pub struct ColumnView {
+    style: OutputStyle,
+    /// The server that each column shows.
+    column_servers: Vec<usize>,
+    /// Whether to add columns as new servers appear. This is false if the user chose the servers.
+    shows_all_servers: bool,
+    /// Whether the column headers must be printed before the next row.
+    needs_header: bool,
+    /// The column of the most recent log message, or `None` if it did not come from a server.
+    last_column: Option<usize>,
 }
 
-impl View {
-    /// Shows the servers in `wanted`. If it is empty, shows all servers, at first in `columns` columns.
-    pub fn new(style: Style, wanted: &[usize], columns: usize) -> View {
-        let all = wanted.is_empty();
-        let columns = if all {
-            (0..columns).collect()
+impl ColumnView {
+    /// Creates a view of the `selected_servers`. If that list is empty, the view shows all servers,
+    /// starting with `server_count` columns.
+    pub fn new(style: OutputStyle, selected_servers: &[usize], server_count: usize) -> ColumnView {
+        let shows_all_servers = selected_servers.is_empty();
+        let column_servers = if shows_all_servers {
+            (0..server_count).collect()
         } else {
-            wanted.to_vec()
+            selected_servers.to_vec()
         };
-        View {
+        ColumnView {
             style,
-            columns,
-            all,
-            unnamed: true,
-            last: None,
+            column_servers,
+            shows_all_servers,
+            needs_header: true,
+            last_column: None,
         }
     }
 
-    /// The rows of a line. Empty if its server is not wanted.
-    pub fn show(&mut self, line: &Line) -> String {
+    /// Returns the output rows for `line`. The result is empty for a log message from a server that
+    /// is not selected.
+    pub fn render(&mut self, line: &InputLine) -> String {
         match line {
-            Line::Other(text) => format!("{}\n", self.painted(text, 1)),
-            Line::Continued(text) => match self.last {
-                Some(column) => self.rows("", column, text),
-                None => format!("{:TIME$}{GAP}{text}\n", ""),
+            InputLine::Log(log) => self.render_log_line(log),
+            InputLine::Continuation(text) => match self.last_column {
+                Some(column) => self.render_in_column("", column, text),
+                None => format_row("", text),
             },
-            Line::Log(log) => self.log(log),
+            InputLine::Other(text) => format!("{}\n", self.colorize(text, ANSI_BOLD)),
         }
     }
 
-    fn log(
-        &mut self,
-        LogLine {
-            at,
-            who,
-            state,
-            topic,
-            text,
-            ..
-        }: &LogLine,
-    ) -> String {
-        let at = format!("{:.3}", at.as_secs_f64() * 1e3);
-        let Who::Server(server) = *who else {
-            self.last = None;
-            let text = self.painted(&format!("{who} - {topic}: {text}"), 2);
-            return format!("{at:>TIME$}{GAP}{text}\n");
+    fn render_log_line(&mut self, log: &LogLine) -> String {
+        let time = format!("{:.3}", log.at.as_secs_f64() * 1e3);
+        let LogSource::Server(server) = log.who else {
+            self.last_column = None;
+            let text = format!("{} - {}: {}", log.who, log.topic, log.text);
+            return format_row(&time, &self.colorize(&text, ANSI_DIM));
         };
-        if self.all && server >= self.columns.len() {
-            self.columns = (0..=server).collect();
-            self.unnamed = true;
+        if self.shows_all_servers && server >= self.column_servers.len() {
+            self.column_servers = (0..=server).collect();
+            self.needs_header = true;
         }
-        let Some(column) = self.columns.iter().position(|one| *one == server) else {
+        let Some(column) = self
+            .column_servers
+            .iter()
+            .position(|shown| *shown == server)
+        else {
             return String::new();
         };
-        let mut rows = if std::mem::take(&mut self.unnamed) {
-            self.names()
-        } else {
-            String::new()
-        };
-        self.last = Some(column);
-        let text = without_name(text, server);
-        let state = state.map_or(String::new(), |state: State| format!("{state} "));
-        rows += &self.rows(&at, column, &format!("{state}{topic}: {text}"));
+        let mut rows = String::new();
+        if self.needs_header {
+            rows += &self.render_header();
+            self.needs_header = false;
+        }
+        self.last_column = Some(column);
+        let state = log.state.map_or(String::new(), |state| format!("{state} "));
+        let message = strip_server_prefix(&log.text, server);
+        rows += &self.render_in_column(&time, column, &format!("{state}{}: {message}", log.topic));
         rows
     }
 
-    fn names(&self) -> String {
-        let Some(wide) = self.wide() else {
-            let digits: String = (0..self.columns.len())
-                .map(|column| self.digit(column))
+    fn render_header(&self) -> String {
+        let Some(width) = self.column_width() else {
+            let digits: String = (0..self.column_servers.len())
+                .map(|column| self.server_digit(column))
                 .collect();
-            return format!("{:>TIME$}{GAP}{digits}\n", "ms");
+            return format_row("ms", &digits);
         };
-        let names = self.columns.iter().enumerate();
-        let names = names.map(|(column, server)| {
-            let name = format!("{:wide$}", format!("server {server}"));
-            format!("{GAP}{}", self.painted(&name, self.colour(column)))
-        });
-        format!("{:>TIME$}{}\n", "ms", names.collect::<String>().trim_end())
+        let mut titles = Vec::new();
+        for (column, server) in self.column_servers.iter().enumerate() {
+            let title = format!("{:width$}", format!("server {server}"));
+            titles.push(self.colorize(&title, self.column_color(column)));
+        }
+        format_row("ms", titles.join(COLUMN_SEPARATOR).trim_end())
     }
 
-    fn rows(&self, at: &str, column: usize, text: &str) -> String {
-        let columns = self.columns.len();
-        let (wide, indent) = match self.wide() {
-            Some(wide) => (wide, " ".repeat(column * (wide + GAP.len()))),
-            None => {
-                let room = self
-                    .style
-                    .width
-                    .saturating_sub(TIME + 2 * GAP.len() + columns);
-                let [before, after] = [column, columns - column - 1].map(|count| " ".repeat(count));
-                (
-                    room.max(NARROWEST),
-                    format!("{before}{}{after}{GAP}", self.digit(column)),
-                )
-            }
+    /// Wraps `text` to fit in `column`, and returns the resulting rows. Only the first row shows
+    /// the time.
+    fn render_in_column(&self, time: &str, column: usize, text: &str) -> String {
+        let (width, indent) = match self.column_width() {
+            Some(width) => (width, " ".repeat(column * (width + COLUMN_SEPARATOR.len()))),
+            None => (
+                self.compact_text_width(),
+                self.compact_server_marker(column),
+            ),
         };
-        let room = Options::new(wide).word_splitter(WordSplitter::NoHyphenation);
+        let options = textwrap::Options::new(width).word_splitter(WordSplitter::NoHyphenation);
         let mut rows = String::new();
-        for (i, piece) in textwrap::wrap(text, room).iter().enumerate() {
-            let at = if i == 0 { at } else { "" };
-            rows += &format!(
-                "{at:>TIME$}{GAP}{indent}{}\n",
-                self.painted(piece, self.colour(column))
-            );
+        for (i, piece) in textwrap::wrap(text, options).iter().enumerate() {
+            let time = if i == 0 { time } else { "" };
+            let piece = self.colorize(piece, self.column_color(column));
+            rows += &format_row(time, &format!("{indent}{piece}"));
         }
         rows
     }
 
-    /// The width of a server's column. None: the servers share one column.
-    fn wide(&self) -> Option<usize> {
-        let columns = self.columns.len().max(1);
-        let room = self.style.width.saturating_sub(TIME + columns * GAP.len());
-        Some(room / columns).filter(|wide| *wide >= NARROWEST)
+    /// Returns the width of each server's column, or `None` if the compact layout is needed.
+    fn column_width(&self) -> Option<usize> {
+        let column_count = self.column_servers.len().max(1);
+        let overhead = TIME_COLUMN_WIDTH + column_count * COLUMN_SEPARATOR.len();
+        let width = self.style.width.saturating_sub(overhead) / column_count;
+        (width >= MIN_COLUMN_WIDTH).then_some(width)
     }
 
-    /// The last digit of a column's server.
-    fn digit(&self, column: usize) -> String {
-        self.painted(
-            &(self.columns[column] % 10).to_string(),
-            self.colour(column),
+    /// Returns the width of the column that all messages share in the compact layout.
+    fn compact_text_width(&self) -> usize {
+        let overhead = TIME_COLUMN_WIDTH + 2 * COLUMN_SEPARATOR.len() + self.column_servers.len();
+        self.style
+            .width
+            .saturating_sub(overhead)
+            .max(MIN_COLUMN_WIDTH)
+    }
+
+    /// Returns the prefix that identifies a row's server in the compact layout.
+    fn compact_server_marker(&self, column: usize) -> String {
+        let before = " ".repeat(column);
+        let after = " ".repeat(self.column_servers.len() - column - 1);
+        format!(
+            "{before}{}{after}{COLUMN_SEPARATOR}",
+            self.server_digit(column)
         )
     }
 
-    fn colour(&self, column: usize) -> u8 {
-        COLOURS[self.columns[column] % COLOURS.len()]
+    /// Returns the last digit of the number of the server in `column`, in that server's color.
+    fn server_digit(&self, column: usize) -> String {
+        let digit = self.column_servers[column] % 10;
+        self.colorize(&digit.to_string(), self.column_color(column))
     }
 
-    fn painted(&self, text: &str, colour: u8) -> String {
-        if self.style.colours && !text.is_empty() {
-            format!("\x1b[{colour}m{text}\x1b[0m")
+    fn column_color(&self, column: usize) -> u8 {
+        SERVER_COLORS[self.column_servers[column] % SERVER_COLORS.len()]
+    }
+
+    fn colorize(&self, text: &str, ansi_code: u8) -> String {
+        if self.style.use_color && !text.is_empty() {
+            format!("\x1b[{ansi_code}m{text}\x1b[0m")
         } else {
             text.to_string()
         }
     }
 }
 
-/// The text of a line without a "server 2: " at its beginning, behind its level: its column names the server already.
-fn without_name(text: &str, server: usize) -> String {
+/// Returns one line of output, with `time` in the time column and `text` after it.
+fn format_row(time: &str, text: &str) -> String {
+    format!("{time:>TIME_COLUMN_WIDTH$}{COLUMN_SEPARATOR}{text}\n")
+}
+
+/// Removes a prefix such as "server 2:" from a message, because the column already identifies the
+/// server. A log level in front of the prefix is kept.
+fn strip_server_prefix(message: &str, server: usize) -> String {
     let name = format!("server {server}");
-    let rest = |level: &&str| {
-        text.strip_prefix(level)?
-            .strip_prefix(&name)?
-            .strip_prefix([':', ','])
-    };
-    let levels = ["", "WARN: ", "ERROR: "].into_iter();
-    let shortened = levels
-        .filter_map(|level| Some(format!("{level}{}", rest(&level)?.trim_start())))
-        .next();
-    shortened.unwrap_or(text.to_string())
+    for level in ["", "WARN: ", "ERROR: "] {
+        if let Some(rest) = message.strip_prefix(level)
+            && let Some(rest) = rest.strip_prefix(&name)
+            && let Some(rest) = rest.strip_prefix([':', ','])
+        {
+            return format!("{level}{}", rest.trim_start());
+        }
+    }
+    message.to_string()
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn shown(style: Style, servers: &[usize], columns: usize, log: &str) -> String {
-        let mut view = View::new(style, servers, columns);
+    /// Renders `log` without color, showing all servers and starting with `server_count` columns.
+    fn render_log(width: usize, server_count: usize, log: &str) -> String {
+        let style = OutputStyle {
+            width,
+            use_color: false,
+        };
+        let mut view = ColumnView::new(style, &[], server_count);
         log.lines()
-            .map(|line| view.show(&Line::parse(line)))
+            .map(|line| view.render(&InputLine::parse(line)))
             .collect()
     }
 
-    const PLAIN: Style = Style {
-        width: 75,
-        colours: false,
-    };
-
-    const LOG: &str = "\
+    const SAMPLE_LOG: &str = "\
 Test (2A): initial election ...
    317.426 S1  F0   RequestVote    server 1, term 1: votes for 0
-   322.401 S0  L1   ticker         server 0, term 1: leader of all the others that there are
-             | and of more
-   323.000 C   -    client         asks
+   322.401 S0  L1   ticker         server 0, term 1: elected leader with the votes of a majority
+             | second line
+   323.000 C   -    client         sends a get
 ";
 
     #[test]
-    fn a_server_has_a_column() {
+    fn each_server_has_its_own_column() {
         assert_eq!(
-            shown(PLAIN, &[], 3, LOG),
+            render_log(75, 3, SAMPLE_LOG),
             "\
 Test (2A): initial election ...
          ms server 0             server 1             server 2
     317.426                      F0 RequestVote: term
                                  1: votes for 0
     322.401 L1 ticker: term 1:
-            leader of all the
-            others that there
-            are
-            and of more
-    323.000 C - client: asks
+            elected leader with
+            the votes of a
+            majority
+            second line
+    323.000 C - client: sends a get
 "
         );
     }
 
     #[test]
-    fn columns_grow_while_nobody_knows_how_many_there_are() {
-        let text = shown(PLAIN, &[], 1, LOG);
-        assert_eq!(text.matches("server 0").count(), 1, "{text}");
-        let late = "     1.000 S0  -    a b\n     2.000 S4  -    a b\n";
-        let text = shown(
-            Style {
-                width: 120,
-                ..PLAIN
-            },
-            &[],
-            1,
-            late,
-        );
-        assert_eq!(text.matches("server 0").count(), 2, "{text}");
-        assert!(text.contains("server 4"), "{text}");
-        let next = "     1.000 S0  -    a b\n     2.000 S1  -    a b\n";
-        assert!(shown(PLAIN, &[], 1, next).contains("server 1"));
+    fn columns_are_added_as_new_servers_appear() {
+        let output = render_log(75, 1, SAMPLE_LOG);
+        assert_eq!(output.matches("server 0").count(), 1, "{output}");
+
+        // The header is repeated when a column is added.
+        let output = render_log(120, 1, "     1.000 S0  -    a b\n     2.000 S4  -    a b\n");
+        assert_eq!(output.matches("server 0").count(), 2, "{output}");
+        assert!(output.contains("server 4"), "{output}");
+
+        let output = render_log(75, 1, "     1.000 S0  -    a b\n     2.000 S1  -    a b\n");
+        assert!(output.contains("server 1"), "{output}");
     }
 
     #[test]
-    fn a_server_that_cannot_be_gets_no_column() {
+    fn an_implausible_server_number_gets_no_column() {
         let log = "     1.000 S4000000000  -    a b\n     2.000 S1  -    a b\n";
-        let text = shown(PLAIN, &[], 1, log);
+        let output = render_log(75, 1, log);
         assert!(
-            text.starts_with("     1.000 S4000000000  -    a b\n") && text.contains("server 1"),
-            "{text}"
+            output.starts_with("     1.000 S4000000000  -    a b\n"),
+            "{output}"
         );
+        assert!(output.contains("server 1"), "{output}");
     }
 
     #[test]
-    fn many_servers_share_a_column_in_a_narrow_terminal() {
+    fn servers_share_one_column_in_a_narrow_terminal() {
         let log = "\
-     1.500 S6  F0   RequestVote    server 6, term 1: votes for server 0, which has all that this server has
-     2.000 S0  L1   ticker         leads
+     1.500 S6  F0   RequestVote    server 6, term 1: votes for server 0, whose log is \
+     at least as up-to-date
+     2.000 S0  L1   ticker         elected
 ";
-        let text = shown(
-            Style {
-                width: 80,
-                colours: false,
-            },
-            &[],
-            7,
-            log,
-        );
-        let rows = [
+        let expected_rows = [
             "         ms 0123456",
-            "      1.500       6 F0 RequestVote: term 1: votes for server 0, which has all",
-            "                  6 that this server has",
-            "      2.000 0       L1 ticker: leads",
+            "      1.500       6 F0 RequestVote: term 1: votes for server 0, whose log is at",
+            "                  6 least as up-to-date",
+            "      2.000 0       L1 ticker: elected",
         ];
-        assert_eq!(text.lines().collect::<Vec<_>>(), rows);
+        let output = render_log(80, 7, log);
+        assert_eq!(output.lines().collect::<Vec<_>>(), expected_rows);
     }
 }

@@ -1,21 +1,21 @@
-//! The program as it is called: with a file, or with a pipe that goes on.
+//! End-to-end tests that run the logview binary on a file or on a live pipe.
 
 #![allow(
     clippy::unwrap_used,
-    reason = "clippy.toml allows it in tests; this is for their helpers"
+    reason = "clippy.toml allows this in test functions, but not in the functions that they call"
 )]
 
 use std::io::{BufRead, BufReader, Write};
 use std::process::{Command, Stdio};
 
-const LOG: &str = "\
+const SAMPLE_LOG: &str = "\
 # Test: sample (passes)
      1.000 S0  F0   RequestVote    votes for 1
      2.000 S1  L1   AppendEntries  appends
-     3.000 S4  F1   AppendEntries  takes
+     3.000 S4  F1   AppendEntries  accepts
 ";
 
-fn logview(arguments: &[&str]) -> Command {
+fn logview_command(arguments: &[&str]) -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_logview"));
     command
         .args(arguments)
@@ -24,86 +24,90 @@ fn logview(arguments: &[&str]) -> Command {
     command
 }
 
-/// Runs it on a file with the log.
+/// Runs logview on a file that contains [`SAMPLE_LOG`], and returns its output.
 #[track_caller]
-fn of_file(arguments: &[&str]) -> String {
-    of_bytes(LOG.as_bytes(), arguments)
+fn view_sample_log(arguments: &[&str]) -> String {
+    view_log_file(SAMPLE_LOG.as_bytes(), arguments)
 }
 
+/// Runs logview on a file with the given contents, and returns its output.
 #[track_caller]
-fn of_bytes(log: &[u8], arguments: &[&str]) -> String {
+fn view_log_file(contents: &[u8], arguments: &[&str]) -> String {
     let mut file = tempfile::NamedTempFile::new().unwrap();
-    file.write_all(log).unwrap();
-    let output = logview(arguments).arg(file.path()).output().unwrap();
+    file.write_all(contents).unwrap();
+    let output = logview_command(arguments)
+        .arg(file.path())
+        .output()
+        .unwrap();
     assert!(output.status.success());
     String::from_utf8(output.stdout).unwrap()
 }
 
 #[test]
-fn a_saved_log_has_as_many_columns_as_servers() {
-    let text = of_file(&[]);
+fn a_saved_log_gets_one_column_per_server() {
+    let text = view_sample_log(&[]);
+    assert!(text.starts_with("# Test: sample (passes)\n"), "{text}");
     assert!(
-        text.contains("server 0") && text.contains("server 4") && !text.contains("server 5"),
+        text.contains("server 0") && text.contains("server 4"),
         "{text}"
     );
+    assert!(!text.contains("server 5"), "{text}");
+    assert!(text.contains("L1 AppendEntries: appends"), "{text}");
     assert!(
-        text.starts_with("# Test: sample (passes)\n") && text.contains("L1 AppendEntries: appends"),
-        "{text}"
+        !text.contains('\x1b'),
+        "piped output must not be colored: {text}"
     );
-    assert!(!text.contains('\x1b'), "no colours into a file: {text}");
 }
 
 #[test]
-fn topics_are_chosen_by_parts_of_their_names() {
-    let text = of_file(&["--topics", "vote"]);
+fn lines_can_be_filtered_by_topic_and_server() {
+    let text = view_sample_log(&["--topics", "vote"]);
     assert!(
         text.contains("votes for 1") && !text.contains("AppendEntries"),
         "{text}"
     );
-    let text = of_file(&["--without", "vote,heartbeat"]);
+    let text = view_sample_log(&["--without", "vote,heartbeat"]);
     assert!(
         text.contains("appends") && !text.contains("votes for 1"),
         "{text}"
     );
     assert_eq!(
-        of_file(&["--list"]),
+        view_sample_log(&["--list"]),
         "       2 AppendEntries\n       1 RequestVote\n"
     );
-    let text = of_file(&["--color", "--servers", "1"]);
+    let text = view_sample_log(&["--color", "--servers", "1"]);
     assert!(
-        text.contains("\x1b[33mL1 AppendEntries") && !text.contains("takes"),
+        text.contains("\x1b[33mL1 AppendEntries") && !text.contains("accepts"),
         "{text}"
     );
 }
 
-/// As PowerShell's `>` writes it.
+/// PowerShell's `>` operator writes UTF-16.
 #[test]
-fn a_log_may_be_in_utf_16() {
-    // The two bytes of this letter include a line end.
-    let log = format!("\u{feff}# Ċ\n{LOG}");
-    for bytes in [u16::to_le_bytes, u16::to_be_bytes] {
-        let utf16: Vec<u8> = log.encode_utf16().flat_map(bytes).collect();
-        assert_eq!(of_bytes(&utf16, &[]), format!("# Ċ\n{}", of_file(&[])));
+fn utf16_logs_are_decoded() {
+    // In UTF-16, one of the two bytes of 'Ċ' (U+010A) has the same value as a newline.
+    let log = format!("\u{feff}# Ċ\n{SAMPLE_LOG}");
+    let expected = format!("# Ċ\n{}", view_sample_log(&[]));
+    for unit_to_bytes in [u16::to_le_bytes, u16::to_be_bytes] {
+        let utf16: Vec<u8> = log.encode_utf16().flat_map(unit_to_bytes).collect();
+        assert_eq!(view_log_file(&utf16, &[]), expected);
     }
-    assert_eq!(
-        of_bytes(log.as_bytes(), &[]),
-        format!("# Ċ\n{}", of_file(&[]))
-    );
+    assert_eq!(view_log_file(log.as_bytes(), &[]), expected);
 }
 
 #[test]
-fn a_time_range_is_chosen() {
-    let text = of_file(&["--from", "2", "--to", "2.5"]);
+fn lines_can_be_filtered_by_time() {
+    let text = view_sample_log(&["--from", "2", "--to", "2.5"]);
+    assert!(text.contains("appends"), "{text}");
     assert!(
-        text.contains("appends") && !text.contains("votes for 1") && !text.contains("takes"),
+        !text.contains("votes for 1") && !text.contains("accepts"),
         "{text}"
     );
 }
 
-/// A line is shown when it comes, not when the test ends.
 #[test]
-fn a_live_log_is_shown_line_by_line() {
-    let mut child = logview(&[])
+fn piped_lines_are_shown_as_they_arrive() {
+    let mut child = logview_command(&[])
         .stdin(Stdio::piped())
         .stdout(Stdio::piped())
         .spawn()
@@ -122,17 +126,19 @@ fn a_live_log_is_shown_line_by_line() {
 }
 
 #[test]
-fn a_file_that_is_not_there_is_named() {
-    let output = logview(&["no/such.log"]).output().unwrap();
+fn the_error_for_a_missing_file_includes_its_path() {
+    let output = logview_command(&["no/such.log"]).output().unwrap();
     assert_eq!(output.status.code(), Some(1));
+    let stderr = String::from_utf8_lossy(&output.stderr);
     assert!(
-        String::from_utf8_lossy(&output.stderr).starts_with("logview: no/such.log: No such file")
+        stderr.starts_with("logview: no/such.log: No such file"),
+        "{stderr}"
     );
 }
 
 #[test]
-fn without_a_log_it_says_how_to_name_one() {
-    let output = logview(&[]).stdin(Stdio::null()).output().unwrap();
+fn the_error_for_empty_stdin_explains_how_to_view_a_file() {
+    let output = logview_command(&[]).stdin(Stdio::null()).output().unwrap();
     assert_eq!(output.status.code(), Some(1));
     assert!(String::from_utf8_lossy(&output.stderr).contains("make logview LOG="));
 }
