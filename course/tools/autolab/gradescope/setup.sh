@@ -1,24 +1,27 @@
 #!/usr/bin/env bash
-# Gradescope runs this as root, once, while it makes the image of the autograder: installs what the grader needs and builds it.
+# Installs the grader's prerequisites and builds the grader. Gradescope runs this once, as root,
+# when it builds the autograder's image.
 #
-# The variables are for tests of this script; Gradescope sets none of them.
-#   AUTOGRADER    the folder in which Gradescope has unpacked the zip, in its folder source
-#   READY         the folder for the grader and a build of everything that is not handed in
+# These variables exist for testing the script. Gradescope does not set them.
+#   AUTOGRADER  Gradescope's directory. The zip is unpacked in its subdirectory `source`.
+#   READY       The directory in which to install the grader and its build cache.
 set -euo pipefail
 autograder=${AUTOGRADER:-/autograder}
 ready=${READY:-/opt/lab3}
 
 if ! command -v make >/dev/null || ! command -v cc >/dev/null || ! command -v curl >/dev/null; then
   apt-get update
-  DEBIAN_FRONTEND=noninteractive apt-get install -y --no-install-recommends ca-certificates curl gcc libc6-dev make procps
+  DEBIAN_FRONTEND=noninteractive apt-get install -y --no-install-recommends \
+    ca-certificates curl gcc libc6-dev make procps
 fi
 if ! command -v cargo >/dev/null; then
-  # Links to cargo and rustc themselves: the programs of these names that rustup installs need the user's own home.
   export RUSTUP_HOME=/opt/rustup CARGO_HOME=/opt/cargo
-  curl -sSf -o /tmp/rustup-init "https://static.rust-lang.org/rustup/dist/$(uname -m)-unknown-linux-gnu/rustup-init"
+  curl -sSf -o /tmp/rustup-init \
+    "https://static.rust-lang.org/rustup/dist/$(uname -m)-unknown-linux-gnu/rustup-init"
   chmod 755 /tmp/rustup-init
   /tmp/rustup-init -y --quiet --profile minimal --no-modify-path
   rm /tmp/rustup-init
+  # Link to the real cargo and rustc, because rustup's proxies depend on the user's home directory.
   bin=$(/opt/cargo/bin/rustc --print sysroot)/bin
   ln -s "$bin/cargo" "$bin/rustc" /usr/local/bin
 fi

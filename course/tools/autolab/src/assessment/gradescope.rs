@@ -1,45 +1,50 @@
-//! The zip that an instructor uploads to Gradescope: its two scripts, the options of the grader, autograde.tar, and the Makefile that builds
-//! the grader.
+//! Writes the autograder zip that an instructor uploads to Gradescope.
 
-use crate::{Options, job, read};
+use crate::files::read_bytes;
+use crate::job;
+use crate::options::Options;
 use anyhow::{Context, Result};
 use std::fs::File;
 use std::io::Write;
 use zip::write::{SimpleFileOptions, ZipWriter};
 
-/// The folder of the scripts in the workspace.
-const SCRIPTS: &str = "course/tools/autolab/gradescope";
+/// The directory of the scripts that Gradescope runs, relative to the workspace.
+const SCRIPTS_DIR: &str = "course/tools/autolab/gradescope";
 
-pub fn write(options: &Options) -> Result<()> {
-    let Options {
-        out,
-        grading,
-        as_given,
-        ..
-    } = options;
-    let workspace = &grading.workspace;
-    let scripts = workspace.join(SCRIPTS);
-    let cannot_write = || format!("cannot write {}", out.display());
-    let mut zip = ZipWriter::new(File::create(out).with_context(cannot_write)?);
-    for (name, content, mode) in [
-        ("setup.sh", read(&scripts.join("setup.sh"))?, 0o755),
-        (
-            "run_autograder",
-            read(&scripts.join("run_autograder"))?,
-            0o755,
-        ),
-        ("options", as_given.clone().into_bytes(), 0o644),
-        (
-            "autograde-Makefile",
-            job::makefile(options, options.job())?.into_bytes(),
-            0o644,
-        ),
-        ("autograde.tar", job::autograde_tar(workspace)?, 0o644),
-    ] {
-        zip.start_file(name, SimpleFileOptions::default().unix_permissions(mode))
-            .with_context(cannot_write)?;
-        zip.write_all(&content).with_context(cannot_write)?;
+const EXECUTABLE_FILE_MODE: u32 = 0o755;
+const REGULAR_FILE_MODE: u32 = 0o644;
+
+/// Writes the zip to `options.out`. It consists of Gradescope's two scripts, the grader's options,
+/// and the same two files that an Autolab job gets.
+pub fn write_autograder_zip(options: &Options) -> Result<()> {
+    let write_error = || format!("cannot write {}", options.out.display());
+    let mut zip = ZipWriter::new(File::create(&options.out).with_context(write_error)?);
+    let mut add_file = |name: &str, contents: &[u8], mode: u32| {
+        let file_options = SimpleFileOptions::default().unix_permissions(mode);
+        zip.start_file(name, file_options)
+            .with_context(write_error)?;
+        zip.write_all(contents).with_context(write_error)
+    };
+
+    let workspace = &options.grading.workspace;
+    for script in ["setup.sh", "run_autograder"] {
+        let contents = read_bytes(&workspace.join(SCRIPTS_DIR).join(script))?;
+        add_file(script, &contents, EXECUTABLE_FILE_MODE)?;
     }
-    zip.finish().with_context(cannot_write)?;
+    add_file(
+        "options",
+        options.forwarded_args.as_bytes(),
+        REGULAR_FILE_MODE,
+    )?;
+    // `run_autograder` reads the timeout from the Makefile and subtracts its own margin.
+    let makefile = job::render_makefile(options, options.job_timeout_secs())?;
+    add_file("autograde-Makefile", makefile.as_bytes(), REGULAR_FILE_MODE)?;
+    add_file(
+        "autograde.tar",
+        &job::build_autograde_tar(workspace)?,
+        REGULAR_FILE_MODE,
+    )?;
+
+    zip.finish().with_context(write_error)?;
     Ok(())
 }

@@ -1,13 +1,13 @@
-//! The files that Autolab copies into each job, beside the hand-in: the job's Makefile, and autograde.tar with the
-//! workspace, the grader and the sources of all dependencies.
+//! Builds the two files that a grading job gets in addition to the submission: its Makefile, and
+//! `autograde.tar`, which contains the workspace and the source code of all dependencies.
 
-use crate::Options;
+use crate::options::Options;
 use anyhow::{Context, Result, ensure};
 use cargo_metadata::MetadataCommand;
 use flate2::Compression;
 use flate2::write::GzEncoder;
 use grade::workspace;
-use handin::ustar::{Archive, TIME};
+use handin::tar_writer::{FIXED_MTIME, TarWriter};
 use serde_json::{Map, Value};
 use signal_hook::consts::{SIGINT, SIGTERM};
 use signal_hook::iterator::Signals;
@@ -17,167 +17,183 @@ use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
-/// The path of the job's Makefile in the workspace.
-const MAKEFILE: &str = "course/tools/autolab/autograde-Makefile";
+/// The path of the template for the job's Makefile, relative to the workspace.
+const MAKEFILE_TEMPLATE_PATH: &str = "course/tools/autolab/autograde-Makefile";
 
-/// The systems that a job may run on.
-const TARGETS: [&str; 2] = ["x86_64-unknown-linux-gnu", "aarch64-unknown-linux-gnu"];
+/// The platforms on which a grading job may run.
+const JOB_TARGET_TRIPLES: [&str; 2] = ["x86_64-unknown-linux-gnu", "aarch64-unknown-linux-gnu"];
 
-/// The job's Makefile, behind the options that the instructor has given. The grader prints the scores so many seconds after its start.
-pub fn makefile(
-    Options {
-        grading, as_given, ..
-    }: &Options,
-    seconds: u64,
-) -> Result<String> {
-    let path = grading.workspace.join(MAKEFILE);
-    let text = fs::read_to_string(&path);
-    let text = text.with_context(|| format!("cannot read {} (--workspace)", path.display()))?;
-    let handin = grading.part.handin();
+/// Returns the job's Makefile, which is the template preceded by the instructor's settings.
+/// `deadline_secs` is the time from the start of the job until the scores must have been printed.
+pub fn render_makefile(options: &Options, deadline_secs: u64) -> Result<String> {
+    let path = options.grading.workspace.join(MAKEFILE_TEMPLATE_PATH);
+    let template = fs::read_to_string(&path)
+        .with_context(|| format!("cannot read {} (check --workspace)", path.display()))?;
+    let submission = options.grading.part.submission_file_name();
+    let grader_args = &options.forwarded_args;
     Ok(format!(
-        "HANDIN = {handin}\nSECONDS = {seconds}\nOPTIONS = {as_given}\n\n{text}"
+        "HANDIN = {submission}\nSECONDS = {deadline_secs}\nOPTIONS = {grader_args}\n\n{template}"
     ))
 }
 
-/// autograde.tar. It holds one file, lab.tar.gz, which holds the workspace without the four files. Autolab wants a plain
-/// tar and copies it for every hand-in; its content is compressed to keep it small. The same workspace always gives the same
-/// bytes: an image that was made from an archive fits each archive that is made later.
-pub fn autograde_tar(workspace: &Path) -> Result<Vec<u8>> {
-    let folder = tempfile::Builder::new().prefix("assessment-").tempdir();
-    let folder = folder.context("cannot make a temporary folder; set TMPDIR")?;
-    let lab = folder.path();
-    remove_when_stopped(lab.to_path_buf())?;
-    workspace::copy(workspace, lab)?;
-    vendor(lab)?;
-    thin_out(lab).context("cannot leave out the dependencies for other systems")?;
-    let packed = || -> io::Result<Vec<u8>> {
-        let mut tree = Archive::begin();
-        tree.files_below(lab)?;
-        let mut gzip = GzEncoder::new(Vec::new(), Compression::best());
-        gzip.write_all(&tree.finish()?)?;
-        let mut tar = Archive::begin();
-        tar.file(Path::new("lab.tar.gz"), &gzip.finish()?, TIME)?;
-        tar.finish()
-    };
-    packed().with_context(|| format!("cannot pack {}", lab.display()))
+/// Returns the contents of `autograde.tar`, which holds the workspace without the files that
+/// students submit.
+///
+/// The same workspace always produces the same bytes, so a Docker image that was built from one
+/// archive remains valid for archives that are generated later.
+pub fn build_autograde_tar(workspace: &Path) -> Result<Vec<u8>> {
+    let temp_dir = tempfile::Builder::new()
+        .prefix("assessment-")
+        .tempdir()
+        .context("cannot create a temporary directory; set TMPDIR to a writable directory")?;
+    let staging = temp_dir.path();
+    remove_on_interrupt(staging.to_path_buf())?;
+    workspace::copy(workspace, staging)?;
+    vendor_dependencies(staging)?;
+    stub_out_non_linux_dependencies(staging)
+        .context("cannot remove the dependencies for other platforms")?;
+    pack_directory(staging).with_context(|| format!("cannot pack {}", staging.display()))
 }
 
-/// Leaves no folder behind when somebody presses Ctrl-C.
-fn remove_when_stopped(folder: PathBuf) -> Result<()> {
-    let mut signals = Signals::new([SIGINT, SIGTERM]).context("cannot watch for signals")?;
+/// Returns a tar archive whose only entry, `lab.tar.gz`, holds the contents of `directory`.
+///
+/// The archives are nested because Autolab requires an uncompressed tar, but copies it for every
+/// submission, so it should be small.
+fn pack_directory(directory: &Path) -> io::Result<Vec<u8>> {
+    let mut inner = TarWriter::new();
+    inner.add_tree(directory)?;
+    let mut gzip = GzEncoder::new(Vec::new(), Compression::best());
+    gzip.write_all(&inner.finish()?)?;
+    let mut outer = TarWriter::new();
+    outer.add_file(Path::new("lab.tar.gz"), &gzip.finish()?, FIXED_MTIME)?;
+    outer.finish()
+}
+
+/// Arranges for SIGINT and SIGTERM to delete `directory` before they end the process.
+fn remove_on_interrupt(directory: PathBuf) -> Result<()> {
+    let mut signals = Signals::new([SIGINT, SIGTERM]).context("cannot install a signal handler")?;
     std::thread::spawn(move || {
         if let Some(signal) = signals.forever().next() {
-            grade::remove(&folder);
+            grade::force_remove_dir(&directory);
             std::process::exit(128 + signal)
         }
     });
     Ok(())
 }
 
-/// Copies the sources of all dependencies into `vendor`, where cargo will look for them.
-fn vendor(lab: &Path) -> Result<()> {
+/// Copies the source code of all dependencies to `vendor/`, and configures cargo to use it.
+fn vendor_dependencies(workspace: &Path) -> Result<()> {
     let cargo = std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into());
     let status = Command::new(cargo)
         .args(["vendor", "--quiet", "vendor"])
-        .current_dir(lab)
+        .current_dir(workspace)
         .stdin(Stdio::null())
         .stdout(Stdio::null())
         .status()
         .context("cannot start cargo; install Rust with rustup")?;
     ensure!(
         status.success(),
-        "cargo vendor failed (see above); it needs the network"
+        "cargo vendor failed (see above); it needs network access"
     );
-    workspace::use_vendored_sources(lab, Path::new("vendor"))
+    workspace::use_vendored_sources(workspace, Path::new("vendor"))
 }
 
-/// Empties the dependencies that no build on Linux uses, which are most of the size. Cargo needs only their manifests.
-fn thin_out(lab: &Path) -> Result<()> {
-    let needed = needed_on_linux(lab)?;
-    for dependency in fs::read_dir(lab.join("vendor"))? {
-        let dependency = dependency?.path();
-        if !needed.contains(&dependency) {
-            empty(&dependency).with_context(|| format!("cannot empty {}", dependency.display()))?;
+/// Replaces each vendored crate that Linux builds do not use with a stub. These crates make up most
+/// of the size, and cargo needs only their manifests.
+fn stub_out_non_linux_dependencies(workspace: &Path) -> Result<()> {
+    let needed = linux_dependency_dirs(workspace)?;
+    for entry in fs::read_dir(workspace.join("vendor"))? {
+        let crate_dir = entry?.path();
+        if !needed.contains(&crate_dir) {
+            replace_with_stub(&crate_dir)
+                .with_context(|| format!("cannot replace {} with a stub", crate_dir.display()))?;
         }
     }
     Ok(())
 }
 
-/// Leaves the manifest and an empty library.
-fn empty(dependency: &Path) -> Result<()> {
-    let [manifest, checksums] =
-        ["Cargo.toml", ".cargo-checksum.json"].map(|name| dependency.join(name));
-    let text = fs::read(&manifest)?;
-    let mut sums: Value = serde_json::from_slice(&fs::read(&checksums)?)?;
-    sums["files"] = Value::Object(Map::new());
-    fs::remove_dir_all(dependency)?;
-    fs::create_dir_all(dependency.join("src"))?;
-    fs::write(dependency.join("src/lib.rs"), "")?;
-    fs::write(checksums, sums.to_string())?;
-    Ok(fs::write(manifest, text)?)
+/// Reduces a vendored crate to its manifest, its package checksum and an empty library.
+fn replace_with_stub(crate_dir: &Path) -> Result<()> {
+    let manifest_path = crate_dir.join("Cargo.toml");
+    let checksums_path = crate_dir.join(".cargo-checksum.json");
+    let manifest = fs::read(&manifest_path)?;
+    let mut checksums: Value = serde_json::from_slice(&fs::read(&checksums_path)?)?;
+    checksums["files"] = Value::Object(Map::new());
+    fs::remove_dir_all(crate_dir)?;
+    fs::create_dir_all(crate_dir.join("src"))?;
+    fs::write(crate_dir.join("src/lib.rs"), "")?;
+    fs::write(checksums_path, checksums.to_string())?;
+    fs::write(manifest_path, manifest)?;
+    Ok(())
 }
 
-/// The folders of the dependencies that a build on Linux uses.
-fn needed_on_linux(lab: &Path) -> Result<BTreeSet<PathBuf>> {
-    let mut needed = BTreeSet::new();
-    for target in TARGETS {
-        let options = ["--offline", "--filter-platform", target].map(str::to_string);
+/// Returns the directories of all packages that a build on Linux uses.
+fn linux_dependency_dirs(workspace: &Path) -> Result<BTreeSet<PathBuf>> {
+    let mut directories = BTreeSet::new();
+    for target in JOB_TARGET_TRIPLES {
+        let args = ["--offline", "--filter-platform", target].map(str::to_string);
         let metadata = MetadataCommand::new()
-            .current_dir(lab)
-            .other_options(options)
+            .current_dir(workspace)
+            .other_options(args)
             .exec()?;
-        // The graph has only what this target needs; the list of packages has all.
+        // The platform filter applies to the dependency graph, but not to the list of packages.
         let graph = metadata
             .resolve
             .as_ref()
-            .context("cargo metadata gives no graph")?;
+            .context("cargo metadata returned no dependency graph")?;
         for node in &graph.nodes {
-            needed.extend(metadata[&node.id].manifest_path.parent().map(PathBuf::from));
+            if let Some(directory) = metadata[&node.id].manifest_path.parent() {
+                directories.insert(PathBuf::from(directory));
+            }
         }
     }
-    Ok(needed)
+    Ok(directories)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::tests::options;
+    use crate::options::parse_test_options;
 
     #[test]
-    fn a_job_has_the_options_that_the_instructor_has_given() {
-        let words = "--part 2A --points 7,2.5 --time simulated --zone Europe/Berlin --hunt-points=1 --hunt 60 --cost --cache x";
-        let makefile = makefile(&options(words), 500).unwrap();
-        let given = "HANDIN = lab2a-handin.tar\nSECONDS = 500\n\
-            OPTIONS = --part=2A --points=7,2.5 --time=simulated --hunt=60 --hunt-points=1 --cost\n";
-        assert!(makefile.starts_with(given), "{makefile}");
+    fn the_makefile_forwards_only_machine_independent_grader_options() {
+        let options = parse_test_options(
+            "--part 2A --points 7,2.5 --time simulated --zone Europe/Berlin --hunt-points=1 \
+             --hunt 60 --cost --cache x",
+        );
+        let makefile = render_makefile(&options, 500).unwrap();
+        let expected_start = "\
+HANDIN = lab2a-handin.tar
+SECONDS = 500
+OPTIONS = --part=2A --points=7,2.5 --time=simulated --hunt=60 --hunt-points=1 --cost
+";
+        assert!(makefile.starts_with(expected_start), "{makefile}");
     }
 
     #[test]
-    fn an_emptied_dependency_keeps_its_manifest() {
-        let folder = tempfile::tempdir().unwrap();
-        let dependency = folder.path();
-        fs::create_dir(dependency.join("src")).unwrap();
-        for (name, text) in [
+    fn a_stubbed_crate_keeps_only_its_manifest_and_package_checksum() {
+        let temp_dir = tempfile::tempdir().unwrap();
+        let crate_dir = temp_dir.path();
+        fs::create_dir(crate_dir.join("src")).unwrap();
+        for (name, contents) in [
             ("Cargo.toml", "[package]"),
             (
                 ".cargo-checksum.json",
                 r#"{"files":{"src/lib.rs":"1"},"package":"2"}"#,
             ),
             ("src/lib.rs", "fn f() {}"),
-            ("README.md", "much"),
+            ("README.md", "text"),
         ] {
-            fs::write(dependency.join(name), text).unwrap();
+            fs::write(crate_dir.join(name), contents).unwrap();
         }
-        empty(dependency).unwrap();
-        let read = |name: &str| fs::read_to_string(dependency.join(name)).unwrap_or_default();
+        replace_with_stub(crate_dir).unwrap();
+        let read = |name: &str| fs::read_to_string(crate_dir.join(name)).unwrap();
         assert_eq!(read("Cargo.toml"), "[package]");
         assert_eq!(
             read(".cargo-checksum.json"),
             r#"{"files":{},"package":"2"}"#
         );
-        assert_eq!(
-            (read("src/lib.rs"), dependency.join("README.md").exists()),
-            (String::new(), false)
-        );
+        assert_eq!(read("src/lib.rs"), "");
+        assert!(!crate_dir.join("README.md").exists());
     }
 }

@@ -1,61 +1,60 @@
-//! The assessment's settings, as Autolab imports them (`lab3.yml`).
+//! Generates the two files that configure an assessment in Autolab, such as `lab3.yml` and
+//! `lab3.rb`.
 //!
-//! The text is written without a YAML library: serde's is not maintained any more, and the only values that vary are a name
-//! that was checked, words of ours, numbers and dates.
+//! The YAML is written without a library, because `serde_yaml` is unmaintained and no value needs
+//! escaping. The only values that vary are validated names, our own strings, numbers and dates.
 
-use crate::{Options, writeup};
+use crate::options::Options;
+use crate::writeup;
 use anyhow::{Context, Result};
 use grade::lab::Part;
-use grade::{Extra, LATE};
+use grade::{LATE_PENALTY_PERCENT_PER_DAY, MAX_LATE_DAYS};
 use jiff::civil::time;
 use jiff::{ToSpan, ZonedDateTime};
 
-/// How many days after its start an assessment is due, unless the instructor edits the dates.
-const DAYS: i32 = 21;
+/// The number of days from an assessment's start to its due date. The instructor can edit the dates
+/// in Autolab.
+const DAYS_UNTIL_DUE: i32 = 21;
 
-/// The settings of an assessment that is made at this time, with the file that students download. The dates are those of the time's zone: a
-/// hand-in is due at the end of a day there.
-pub fn yml(options: &Options, now: &ZonedDateTime, handout: Option<&str>) -> Result<String> {
-    let (name, timeout, part) = (options.name(), options.job(), options.grading.part);
-    let mut problems = String::new();
-    for (test, points) in options.grading.tests()? {
-        // A test that is only a gate has no points, and is no problem of Autolab.
-        if !test.is_extra() || options.grading.extra != Some(Extra::Gate) {
-            problems += &format!(
-                "- name: {:?}\n  description: ''\n  max_score: {points:?}\n  optional: false\n",
-                test.problem
-            );
-        }
-    }
-    let title = match part {
-        Part::Lab2A => "Lab 2A: elections",
-        Part::Lab2B => "Lab 2B: the log",
-        Part::Lab2C => "Lab 2C: persistence",
-        Part::Lab2 => "Lab 2: Raft",
-        Part::Lab3A | Part::Lab3 => "Lab 3: a fault-tolerant key/value service",
-        Part::Lab3B => "Lab 3B: log compaction",
-    };
-    let description = writeup::full_marks(&options.grading)?;
-    let start = now.start_of_day().context("the start date")?;
-    let (late_percent, late_days) = LATE;
+/// Returns the YAML settings for an assessment that starts on the day of `now`.
+///
+/// Submissions are due at 23:59 in the time zone of `now`. `handout` is the name of the file that
+/// students download, if there is one.
+pub fn render_yaml(
+    options: &Options,
+    now: &ZonedDateTime,
+    handout: Option<&str>,
+) -> Result<String> {
+    let name = options.assessment_name();
+    let title = display_name(options.grading.part);
+    let description = writeup::describe_full_marks(&options.grading)?;
+    let submission = options.grading.part.submission_file_name();
+    let handout = handout.unwrap_or("''");
+    let writeup = options.writeup_file_name();
+    let problems = render_problem_list(options)?;
+    let timeout = options.job_timeout_secs();
+
+    let start = now
+        .start_of_day()
+        .context("cannot compute the start date")?;
     let due = now
-        .checked_add(DAYS.days())
-        .and_then(|day| day.with().time(time(23, 59, 0, 0)).build());
-    let due = due.context("the due date")?;
+        .checked_add(DAYS_UNTIL_DUE.days())
+        .and_then(|day| day.with().time(time(23, 59, 0, 0)).build())
+        .context("cannot compute the due date")?;
     let end = due
-        .checked_add(i64::from(late_days).days())
-        .context("the end date")?;
-    // As "2026-03-01 23:59:00 +0100": the offset says which instant is meant, whatever zone Autolab's server has.
-    let [start, due, end] =
-        [start, due, end].map(|time| time.strftime("%Y-%m-%d %H:%M:%S %z").to_string());
-    let (handin, writeup, handout) = (part.handin(), options.writeup(), handout.unwrap_or("''"));
+        .checked_add(i64::from(MAX_LATE_DAYS).days())
+        .context("cannot compute the end date")?;
+    let start = format_date(&start);
+    let due = format_date(&due);
+    let end = format_date(&end);
+
     Ok(format!(
         "---
 general:
   name: {name}
   display_name: '{title}'
   description: '{description}'
-  handin_filename: {handin}
+  handin_filename: {submission}
   handin_directory: handin
   max_grace_days: 0
   handout: {handout}
@@ -74,7 +73,7 @@ problems:
   release_score: true
 late_penalty:
   kind: percent
-  value: {late_percent:?}
+  value: {LATE_PENALTY_PERCENT_PER_DAY:?}
 dates:
   start_at: '{start}'
   due_at: '{due}'
@@ -83,17 +82,48 @@ dates:
     ))
 }
 
-/// The assessment's Ruby module (`lab3.rb`). It says how many points are full marks. Without it, Autolab shows the sum of all points, those
-/// of extra credit too.
-pub fn config(name: &str, full: f64) -> String {
-    // Rails makes the module's name of the assessment's: lab_3a is Lab3a.
-    let module: String = name
-        .split('_')
-        .map(|word| {
-            let (first, rest) = word.split_at_checked(1).unwrap_or_default();
-            first.to_ascii_uppercase() + rest
-        })
-        .collect();
+/// Returns the assessment's title in Autolab.
+fn display_name(part: Part) -> &'static str {
+    match part {
+        Part::Lab2A => "Lab 2A: elections",
+        Part::Lab2B => "Lab 2B: the log",
+        Part::Lab2C => "Lab 2C: persistence",
+        Part::Lab2 => "Lab 2: Raft",
+        Part::Lab3A | Part::Lab3 => "Lab 3: a fault-tolerant key/value service",
+        Part::Lab3B => "Lab 3B: log compaction",
+    }
+}
+
+/// Returns the YAML list of Autolab "problems", with one for each test that can earn points.
+fn render_problem_list(options: &Options) -> Result<String> {
+    let mut problems = String::new();
+    for (test, points) in options.grading.selected_tests()? {
+        if !options.is_gate(test) {
+            problems += &format!(
+                "- name: {:?}\n  description: ''\n  max_score: {points:?}\n  optional: false\n",
+                test.problem
+            );
+        }
+    }
+    Ok(problems)
+}
+
+/// Formats a time as in "2026-03-01 23:59:00 +0100". The explicit offset makes it independent of
+/// the Autolab server's time zone.
+fn format_date(time: &ZonedDateTime) -> String {
+    time.strftime("%Y-%m-%d %H:%M:%S %z").to_string()
+}
+
+/// Returns the assessment's Ruby module, which sets the maximum score to `full_marks`. Without it,
+/// Autolab would show the sum of all points as the maximum, including extra credit.
+pub fn render_ruby_module(name: &str, full_marks: f64) -> String {
+    // Rails derives the module's name from the assessment's name, so `lab_3a` becomes `Lab3a`.
+    let mut module = String::new();
+    for word in name.split('_') {
+        let (first, rest) = word.split_at_checked(1).unwrap_or_default();
+        module += &first.to_ascii_uppercase();
+        module += rest;
+    }
     format!(
         "require \"AssessmentBase.rb\"
 
@@ -106,7 +136,7 @@ module {module}
   end
 
   def max_score
-    {full:?}
+    {full_marks:?}
   end
 end
 "
@@ -116,49 +146,50 @@ end
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::tests::options;
+    use crate::options::parse_test_options;
     use jiff::civil::date;
     use jiff::tz::TimeZone;
 
-    /// Summer time begins between the first day and the due date.
-    fn settings(words: &str) -> String {
+    /// Renders the settings for a start date that is shortly before daylight saving time begins, so
+    /// that the due date has a different UTC offset.
+    fn render_sample_yaml(options: &Options) -> String {
         let zone = TimeZone::posix("CET-1CEST,M3.5.0,M10.5.0/3").unwrap();
         let now = date(2026, 3, 10)
             .at(12, 30, 0, 0)
             .to_zoned_datetime(zone)
             .unwrap();
-        yml(&options(words), &now, Some("lab.tar")).unwrap()
+        render_yaml(options, &now, Some("lab.tar")).unwrap()
     }
 
     #[test]
-    fn the_settings_have_the_late_rule_and_dates_of_the_courses_zone() {
-        let text = settings("--name lab --timeout 600");
-        for lines in [
+    fn the_yaml_has_the_late_policy_and_dates_in_the_course_time_zone() {
+        let yaml = render_sample_yaml(&parse_test_options("--name lab --timeout 600"));
+        for expected in [
             "  handin_filename: lab3-handin.tar\n",
             "  handout: lab.tar\n  writeup: lab3.html\n",
             "  autograde_image: lab\n  autograde_timeout: 600\n",
             "late_penalty:\n  kind: percent\n  value: 10.0\n",
-            // 21 days, and three more.
-            "  start_at: '2026-03-10 00:00:00 +0100'\n  due_at: '2026-03-31 23:59:00 +0200'\n  end_at: '2026-04-03 23:59:00 +0200'\n",
+            // The lab is due after 21 days, and late submissions are accepted for 3 more.
+            "  start_at: '2026-03-10 00:00:00 +0100'\n",
+            "  due_at: '2026-03-31 23:59:00 +0200'\n",
+            "  end_at: '2026-04-03 23:59:00 +0200'\n",
         ] {
-            assert!(text.contains(lines), "{lines}\n{text}");
+            assert!(yaml.contains(expected), "{expected}\n{yaml}");
         }
     }
 
     #[test]
-    fn the_module_has_the_name_of_the_assessment_and_its_full_marks() {
-        for (name, module) in [("lab_3a", "module Lab3a\n"), ("lab2", "module Lab2\n")] {
-            let text = config(name, 34.5);
-            assert!(
-                text.contains(module) && text.contains("  def max_score\n    34.5\n"),
-                "{text}"
-            );
+    fn the_ruby_module_is_named_after_the_assessment_and_sets_the_maximum_score() {
+        for (name, declaration) in [("lab_3a", "module Lab3a\n"), ("lab2", "module Lab2\n")] {
+            let ruby = render_ruby_module(name, 34.5);
+            assert!(ruby.contains(declaration), "{ruby}");
+            assert!(ruby.contains("  def max_score\n    34.5\n"), "{ruby}");
         }
     }
 
     #[test]
-    fn the_settings_have_the_tests_and_points_of_the_part() {
-        for (words, title, problem) in [
+    fn the_yaml_lists_the_tests_and_points_of_the_graded_part() {
+        for (args, title, problem) in [
             (
                 "--part 2 --extra 1.5",
                 "Lab 2: Raft",
@@ -170,17 +201,16 @@ mod tests {
                 "01 initial election\"\n  description: ''\n  max_score: 7.0",
             ),
         ] {
-            let (text, options) = (settings(words), options(words));
-            for line in [
+            let options = parse_test_options(args);
+            let yaml = render_sample_yaml(&options);
+            for expected in [
                 format!("  display_name: '{title}'\n"),
                 format!("- name: \"{problem}\n"),
             ] {
-                assert!(text.contains(&line), "{line}\n{text}");
+                assert!(yaml.contains(&expected), "{expected}\n{yaml}");
             }
-            assert_eq!(
-                text.matches("- name: \"").count(),
-                options.grading.tests().unwrap().len()
-            );
+            let test_count = options.grading.selected_tests().unwrap().len();
+            assert_eq!(yaml.matches("- name: \"").count(), test_count);
         }
     }
 }

@@ -1,10 +1,13 @@
-//! The assignment as a page, which Autolab shows: it sends Markdown as a download.
+//! Renders the assignment as the HTML page that Autolab shows to students. Autolab would serve a
+//! Markdown file only as a download.
 
+use crate::files::read_text;
+use crate::options::Options;
 use anyhow::{Context, Result};
-use grade::Extra;
-use pulldown_cmark::{Event, Options, Parser, Tag, TagEnd, html};
+use pulldown_cmark::{Event, HeadingLevel, Parser, Tag, TagEnd, html};
 
-const HEAD: &str = "<!doctype html>
+/// The start of the page, up to the content.
+const HTML_HEAD: &str = "<!doctype html>
 <html lang=en>
 <meta charset=utf-8>
 <style>
@@ -15,112 +18,162 @@ const HEAD: &str = "<!doctype html>
 </style>
 ";
 
-/// The section of an assignment that says what its tests are worth.
-const POINTS: &str = "\n## Points\n";
+/// The heading of the assignment's section that lists the points for each test.
+const POINTS_HEADING: &str = "\n## Points\n";
 
-/// Says what full marks are.
-pub fn full_marks(grading: &grade::Options) -> Result<String> {
-    let full = grading.full_marks()?;
-    let more = grading
-        .tests()?
-        .iter()
-        .map(|(_, points)| points)
-        .sum::<f64>()
-        - full;
-    let extra = if more > 0.0 {
-        format!("; {more} more are extra credit")
-    } else {
-        String::new()
-    };
-    Ok(format!("{full} points are full marks{extra}."))
+/// Returns the assignment page, with the points that the instructor has configured.
+///
+/// Autolab shows only this one page, so the submission instructions, which the assignment links to,
+/// are appended as its last section.
+pub fn render_page(options: &Options) -> Result<String> {
+    let assignment = read_manual_page(options, &options.lab_name())?;
+    let assignment = replace_points_section(&assignment, options)?;
+    let submitting = read_manual_page(options, "submitting")?;
+    let mut page = HTML_HEAD.to_string();
+    html::push_html(&mut page, parse_without_relative_links(&assignment));
+    html::push_html(
+        &mut page,
+        parse_without_relative_links(&submitting).map(demote_heading),
+    );
+    Ok(page)
 }
 
-/// The assignment with the points that its tests have in this grading.
-pub fn with_points(markdown: &str, grading: &grade::Options) -> Result<String> {
+/// Reads `docs/NAME.md` from the workspace.
+fn read_manual_page(options: &Options, name: &str) -> Result<String> {
+    read_text(&options.grading.workspace.join(format!("docs/{name}.md")))
+}
+
+/// Returns a sentence that states the points for full marks, and any extra credit.
+pub fn describe_full_marks(grading: &grade::Options) -> Result<String> {
+    let full_marks = grading.max_regular_points()?;
+    let total: f64 = grading
+        .selected_tests()?
+        .iter()
+        .map(|(_, points)| points)
+        .sum();
+    let extra_credit = total - full_marks;
+    if extra_credit > 0.0 {
+        Ok(format!(
+            "This lab is worth {full_marks} points, plus {extra_credit} of extra credit."
+        ))
+    } else {
+        Ok(format!("This lab is worth {full_marks} points."))
+    }
+}
+
+/// Replaces the default points in the assignment's "Points" section with the configured ones.
+fn replace_points_section(markdown: &str, options: &Options) -> Result<String> {
     let (before, rest) = markdown
-        .split_once(POINTS)
-        .context("the assignment has no section \"Points\"")?;
-    let after = rest.find("\n## ").map_or("", |at| &rest[at..]);
-    let tests = grading.tests()?;
-    let rows = tests.iter().map(|(test, points)| {
-        let points = if test.is_extra() && grading.extra == Some(Extra::Gate) {
-            "none, but no test counts if this one fails".to_string()
+        .split_once(POINTS_HEADING)
+        .context("the assignment has no \"Points\" section")?;
+    let later_sections = rest.find("\n## ").map_or("", |start| &rest[start..]);
+    let summary = describe_full_marks(&options.grading)?;
+    let mut table = "| Test | Points |\n| --- | --- |\n".to_string();
+    for (test, points) in options.grading.selected_tests()? {
+        let points = if options.is_gate(test) {
+            "none, but you score 0 if this test fails".to_string()
         } else {
             points.to_string()
         };
-        format!("| {} | {points} |\n", test.problem)
-    });
-    let rows: String = rows.collect();
+        table += &format!("| {} | {points} |\n", test.problem);
+    }
     Ok(format!(
-        "{before}{POINTS}\nA test gives all its points or none. {}\n\n\
-         | test | points |\n| --- | --- |\n{rows}{after}",
-        full_marks(grading)?
+        "{before}{POINTS_HEADING}\nEach test earns either all of its points or none. {summary}\n\n\
+         {table}{later_sections}"
     ))
 }
 
-/// Links to other files of the workspace become plain text: Autolab does not have these files.
-pub fn html(markdown: &str) -> String {
-    let mut is_kept = true;
-    let events = Parser::new_ext(markdown, Options::ENABLE_TABLES).filter(|event| match event {
-        Event::Start(Tag::Link { dest_url, .. }) => {
-            is_kept = dest_url.starts_with("http");
-            is_kept
+/// Parses Markdown, turning links to other files in the workspace into plain text, because Autolab
+/// does not have those files.
+fn parse_without_relative_links(markdown: &str) -> impl Iterator<Item = Event<'_>> {
+    let mut events = Vec::new();
+    let mut is_in_relative_link = false;
+    for event in Parser::new_ext(markdown, pulldown_cmark::Options::ENABLE_TABLES) {
+        match &event {
+            Event::Start(Tag::Link { dest_url, .. }) if !dest_url.starts_with("http") => {
+                is_in_relative_link = true;
+            }
+            Event::End(TagEnd::Link) if is_in_relative_link => is_in_relative_link = false,
+            _ => events.push(event),
         }
-        Event::End(TagEnd::Link) => is_kept,
-        _ => true,
-    });
-    let mut page = HEAD.to_string();
-    html::push_html(&mut page, events);
-    page
+    }
+    events.into_iter()
+}
+
+/// Moves a heading down one level, so that a whole page can become a section of another page. Other
+/// events are returned unchanged.
+fn demote_heading(mut event: Event<'_>) -> Event<'_> {
+    if let Event::Start(Tag::Heading { level, .. }) | Event::End(TagEnd::Heading(level)) =
+        &mut event
+    {
+        *level = HeadingLevel::try_from(*level as usize + 1).unwrap_or(HeadingLevel::H6);
+    }
+    event
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::tests::options;
+    use crate::options::parse_test_options;
 
     #[test]
-    fn the_assignments_say_in_one_section_what_tests_are_worth_and_the_page_has_the_real_points() {
-        let [lab2, lab3] = [
-            include_str!("../../../../../docs/lab2.md"),
-            include_str!("../../../../../docs/lab3.md"),
-        ];
-        for (page, words, says) in [
+    fn the_assignment_mentions_only_the_configured_points() {
+        for (args, expected) in [
             (
-                lab3,
                 "--points 1,1,1,1,1,1,1,1,1,0.5,0,0,0,0,0",
-                "9 points are full marks; 0.5 more are extra credit.",
+                "This lab is worth 9 points, plus 0.5 of extra credit.",
             ),
             (
-                lab3,
                 "--part 3B --extra gate",
-                "| x4 crash after any save | none, but no test counts if this one fails |",
+                "| x4 crash after any save | none, but you score 0 if this test fails |",
             ),
             (
-                lab2,
                 "--part 2A --points 7,2.5",
                 "| 02 election after network failure | 2.5 |",
             ),
         ] {
-            let page = with_points(page, &options(words).grading).unwrap();
-            assert!(
-                page.contains(says) && !page.contains("Unless your course"),
-                "{page}"
-            );
-            let (before, rest) = page.split_once(POINTS).unwrap();
+            let options = parse_test_options(args);
+            let original = read_manual_page(&options, &options.lab_name()).unwrap();
+            let assignment = replace_points_section(&original, &options).unwrap();
+            assert!(assignment.contains(expected), "{assignment}");
+            assert!(!assignment.contains("Unless your course"), "{assignment}");
+
+            // A number of points anywhere else could contradict the configured ones.
+            let (before, rest) = assignment.split_once(POINTS_HEADING).unwrap();
             let after = rest.split_once("\n## ").map_or("", |(_, after)| after);
-            for place in [before, after] {
-                let number = place
-                    .split("points")
-                    .find(|text| text.trim_end().ends_with(|c: char| c.is_ascii_digit()));
-                assert_eq!(number, None, "points stand outside of their section");
+            for text in [before, after] {
+                let ends_with_digit =
+                    |piece: &&str| piece.trim_end().ends_with(|c: char| c.is_ascii_digit());
+                let mention = text.split("points").find(ends_with_digit);
+                assert_eq!(
+                    mention, None,
+                    "points are mentioned outside the Points section"
+                );
             }
         }
     }
 
     #[test]
-    fn a_page_has_tables_and_links_that_lead_somewhere() {
-        let page = html("# A\n\n| b |\n| --- |\n| [c](lab2.md), [d](https://e.org) |\n");
+    fn both_assignments_end_with_the_submission_instructions() {
+        for args in ["--part 2", "--part 3A"] {
+            let page = render_page(&parse_test_options(args)).unwrap();
+            let (_, after_points) = page.split_once("<h2>Points</h2>").unwrap();
+            assert!(
+                after_points.contains("<h2>Submitting</h2>"),
+                "{after_points}"
+            );
+            assert!(
+                after_points.contains("<h3>Rules for submissions</h3>"),
+                "{after_points}"
+            );
+        }
+    }
+
+    #[test]
+    fn tables_and_absolute_links_are_rendered_but_relative_links_are_not() {
+        let markdown = "# A\n\n| b |\n| --- |\n| [c](lab2.md), [d](https://e.org) |\n";
+        let mut page = String::new();
+        html::push_html(&mut page, parse_without_relative_links(markdown));
         assert!(
             page.contains("<td>c, <a href=\"https://e.org\">d</a></td>"),
             "{page}"

@@ -1,0 +1,277 @@
+//! The command-line options and their validation.
+
+use anyhow::{Context, Result, ensure};
+use clap::{CommandFactory, FromArgMatches, Parser};
+use grade::lab::GradedTest;
+use grade::{Clock, ExtraTestPolicy};
+use jiff::tz::TimeZone;
+use std::path::PathBuf;
+
+/// The time that a grading job may need for its setup, before the grader starts.
+const JOB_STARTUP_SECS: u64 = 30;
+
+/// The grader prints the scores at least this long before Autolab stops the job.
+pub const SCORE_MARGIN_SECS: u64 = 30;
+
+/// The shortest allowed job timeout, which leaves time for one build and one test.
+const MIN_JOB_TIMEOUT_SECS: u64 = 180;
+
+/// The longest job timeout that Autolab allows. This is also our default for Autolab.
+const MAX_AUTOLAB_TIMEOUT_SECS: u64 = 900;
+
+/// The longest job timeout that Gradescope allows.
+const MAX_GRADESCOPE_TIMEOUT_SECS: u64 = 2400;
+
+/// Gradescope stops a job after this long unless the instructor changes the setting there.
+const DEFAULT_GRADESCOPE_TIMEOUT_SECS: u64 = 600;
+
+/// The maximum length of a Docker image name on Autolab.
+const MAX_IMAGE_NAME_CHARS: usize = 64;
+
+/// Writes the assessment tar for Autolab, or the autograder zip for Gradescope.
+///
+/// If an option is given twice, the last value is used.
+#[derive(Parser)]
+#[command(name = "assessment", args_override_self = true)]
+pub struct Options {
+    /// The file to write, such as lab3-assessment.tar or lab3-gradescope.zip
+    pub out: PathBuf,
+    /// The name of the assessment in Autolab's URLs, and of its Docker image [default: lab2 or
+    /// lab3]
+    #[arg(long)]
+    name: Option<String>,
+    /// The time limit for a grading job. The grader prints the scores shortly before it [default:
+    /// 900 on Autolab, 600 on Gradescope]
+    #[arg(
+        long,
+        value_name = "SECONDS",
+        value_parser =
+            clap::value_parser!(u64).range(MIN_JOB_TIMEOUT_SECS..=MAX_GRADESCOPE_TIMEOUT_SECS)
+    )]
+    timeout: Option<u64>,
+    /// The course's time zone, such as Europe/Berlin [default: this machine's time zone]
+    #[arg(long, value_name = "ZONE")]
+    zone: Option<String>,
+    /// The handout that students download from the assessment, such as lab3.tar
+    #[arg(long, value_name = "FILE")]
+    pub handout: Option<PathBuf>,
+    /// Write the zip for Gradescope instead of the tar for Autolab
+    #[arg(long)]
+    pub gradescope: bool,
+    /// The options for the grader in each job.
+    #[command(flatten)]
+    pub grading: grade::Options,
+    /// The grader options that the instructor gave explicitly, formatted as command-line
+    /// arguments.
+    #[arg(skip)]
+    pub forwarded_args: String,
+}
+
+impl Options {
+    /// Parses a command line, whose first element is the program name.
+    pub fn parse_args(args: impl IntoIterator<Item = String>) -> Result<Options, clap::Error> {
+        let matches = Options::command().try_get_matches_from(args)?;
+        Ok(Options {
+            forwarded_args: grade::forwarded_args(&matches),
+            ..Options::from_arg_matches(&matches)?
+        })
+    }
+
+    /// Returns "lab2" or "lab3", depending on which part is graded.
+    pub fn lab_name(&self) -> String {
+        format!("lab{}", self.grading.part.lab().number())
+    }
+
+    /// Returns the name that identifies the assessment and its Docker image on Autolab.
+    pub fn assessment_name(&self) -> String {
+        self.name.clone().unwrap_or_else(|| self.lab_name())
+    }
+
+    /// Returns the file name of the assignment page in the assessment, such as "lab3.html".
+    pub fn writeup_file_name(&self) -> String {
+        format!("{}.html", self.lab_name())
+    }
+
+    /// Returns the time after which Autolab or Gradescope stops a grading job.
+    pub fn job_timeout_secs(&self) -> u64 {
+        match self.timeout {
+            Some(timeout) => timeout,
+            None if self.gradescope => DEFAULT_GRADESCOPE_TIMEOUT_SECS,
+            None => MAX_AUTOLAB_TIMEOUT_SECS,
+        }
+    }
+
+    /// Returns the course's time zone.
+    pub fn time_zone(&self) -> Result<TimeZone> {
+        match &self.zone {
+            None => Ok(TimeZone::system()),
+            Some(name) => TimeZone::get(name).with_context(|| {
+                format!("--zone {name}: expected a time zone such as Europe/Berlin")
+            }),
+        }
+    }
+
+    /// Returns whether `test` is a gate: it earns no points, but failing it makes the score zero.
+    pub fn is_gate(&self, test: &GradedTest) -> bool {
+        test.is_extra() && self.grading.extra == Some(ExtraTestPolicy::Gate)
+    }
+
+    /// Checks that the options are valid, and that a job has enough time for the grading that they
+    /// describe.
+    pub fn validate(&self) -> Result<()> {
+        validate_assessment_name(&self.assessment_name())?;
+        self.time_zone()?;
+        validate_forwarded_args(&self.forwarded_args)?;
+        self.validate_job_timeout()
+    }
+
+    fn validate_job_timeout(&self) -> Result<()> {
+        let timeout = self.job_timeout_secs();
+        ensure!(
+            self.gradescope || timeout <= MAX_AUTOLAB_TIMEOUT_SECS,
+            "--timeout {timeout}: Autolab allows at most {MAX_AUTOLAB_TIMEOUT_SECS} s"
+        );
+        let grading_secs = timeout - SCORE_MARGIN_SECS - JOB_STARTUP_SECS;
+        self.grading
+            .with_deadline(grading_secs)
+            .validate()
+            .with_context(|| format!("with a job timeout of {timeout} s"))?;
+        let tests = self.grading.selected_tests()?;
+        let real_time_secs: f64 = tests.iter().map(|(test, _)| test.seconds).sum();
+        ensure!(
+            self.grading.time == Clock::Simulated || real_time_secs < grading_secs as f64,
+            "these tests cannot finish in real time within {timeout} s; use --time simulated"
+        );
+        Ok(())
+    }
+}
+
+/// Checks that the grader's arguments can be pasted into a Makefile or a shell command without
+/// quoting.
+fn validate_forwarded_args(args: &str) -> Result<()> {
+    let is_safe_char = |c: char| c.is_ascii_alphanumeric() || "-=.,_".contains(c);
+    let is_safe_arg = |arg: &str| arg.starts_with("--") && arg.chars().all(is_safe_char);
+    ensure!(
+        args.split_whitespace().all(is_safe_arg),
+        "grader options may contain only letters, digits and \"-=.,_\", but these do not: {args}"
+    );
+    Ok(())
+}
+
+/// Checks that `name` also works as the name of the Docker image. Docker rejects uppercase letters,
+/// and Tango, Autolab's job runner, truncates the name at the first `-`.
+fn validate_assessment_name(name: &str) -> Result<()> {
+    let sanitized: String = name
+        .chars()
+        .map(|c| {
+            if c.is_ascii_alphanumeric() {
+                c.to_ascii_lowercase()
+            } else {
+                '_'
+            }
+        })
+        .skip_while(|c| !c.is_ascii_alphabetic())
+        .take(MAX_IMAGE_NAME_CHARS)
+        .collect();
+    let sanitized = sanitized.trim_end_matches('_');
+    let suggestion = if sanitized.is_empty() {
+        "lab3"
+    } else {
+        sanitized
+    };
+    ensure!(
+        name == suggestion,
+        "--name {name:?} cannot be used as the name of a Docker image.\n\
+         Use at most {MAX_IMAGE_NAME_CHARS} lowercase letters, digits and underscores, starting \
+         with a letter.\n\
+         Try --name {suggestion}"
+    );
+    Ok(())
+}
+
+/// Parses whitespace-separated options, with a placeholder for the output file.
+#[cfg(test)]
+pub fn parse_test_options(args: &str) -> Options {
+    let args = ["assessment", "lab.tar"]
+        .into_iter()
+        .chain(args.split_whitespace());
+    Options::parse_args(args.map(str::to_string)).unwrap()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_invalid_name_is_rejected_with_a_suggestion() {
+        for (name, suggestion) in [
+            ("", "lab3"),
+            ("3lab", "lab"),
+            ("a b", "a_b"),
+            ("../x", "x"),
+            ("Lab-3B", "lab_3b"),
+            (&"a".repeat(65), &"a".repeat(64)),
+        ] {
+            let error = validate_assessment_name(name).unwrap_err().to_string();
+            assert!(
+                error.ends_with(&format!("Try --name {suggestion}")),
+                "{error}"
+            );
+        }
+        assert!(validate_assessment_name("lab_3b").is_ok());
+    }
+
+    #[test]
+    fn options_that_a_job_cannot_run_are_rejected() {
+        for (args, expected_prefix) in [
+            (
+                "--seeds 1000 --part both",
+                "with a job timeout of 900 s: --seeds 1000",
+            ),
+            (
+                "--seeds 3 --timeout 180",
+                "with a job timeout of 180 s: --seeds 3",
+            ),
+            ("--hunt 1000", "with a job timeout of 900 s: --hunt 1000"),
+            ("--zone Nowhere/Town", "--zone Nowhere/Town: "),
+            (
+                "--timeout 2400",
+                "--timeout 2400: Autolab allows at most 900 s",
+            ),
+            (
+                "--tests one,$HOME",
+                "grader options may contain only letters",
+            ),
+            (
+                "--part both --timeout 300",
+                "these tests cannot finish in real time within 300 s",
+            ),
+        ] {
+            let error = format!("{:#}", parse_test_options(args).validate().unwrap_err());
+            assert!(error.starts_with(expected_prefix), "{error}");
+        }
+    }
+
+    #[test]
+    fn options_that_fit_the_job_timeout_are_accepted() {
+        for args in [
+            "--seeds 3 --hunt 60",
+            "--part both --hunt 30",
+            "--time simulated --timeout 420 --long-seeds 3",
+            "--part 2 --extra gate",
+            "--part both --time simulated --gradescope",
+            "--gradescope",
+            "--part both --runs 3 --gradescope --timeout 2400",
+        ] {
+            parse_test_options(args).validate().unwrap();
+        }
+    }
+
+    #[test]
+    fn the_assessment_name_defaults_to_the_lab_name() {
+        let name = |args| parse_test_options(args).assessment_name();
+        assert_eq!(name(""), "lab3");
+        assert_eq!(name("--part 3B"), "lab3");
+        assert_eq!(name("--part 2A --name raft"), "raft");
+    }
+}
