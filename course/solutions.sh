@@ -170,7 +170,7 @@ acquire_scratch_folder() {
   fi
   # A run that was killed may have left its copy behind.
   (leave_solution_copy)
-  find "$work" -mindepth 1 ! -name lock -delete
+  find "$work" -mindepth 1 ! -path "$work/lock" -delete
   trap leave_solution_copy EXIT
 }
 
