@@ -1,17 +1,19 @@
-//! Checks what a key holds after clients have appended to it.
+//! Checks a key's value after clients have appended to it.
 
-/// The text of a client's append number `j`. Numbers start from 0.
-pub fn nth(client: usize, j: usize) -> String {
-    format!("x {client} {j} y")
+/// Returns the text that `client` appends in its append number `seq`, counting from 0.
+pub fn nth(client: usize, seq: usize) -> String {
+    format!("x {client} {seq} y")
 }
 
-/// Checks that `value` consists of the clients' appends: each append exactly once, and the appends of each client in
-/// order. Client `c` has made `counts[c]` appends. The time that this takes is proportional to the length of the
-/// value. (Go: `checkClntAppends` and `checkConcurrentAppends`, which search the whole value for each append, and
-/// accept other text between the appends.)
+/// Checks that `value` consists of the clients' appends, each exactly once and each client's in
+/// order. Client `c` made `counts[c]` appends.
+///
+/// This takes time proportional to the length of the value. The Go lab's `checkClntAppends` and
+/// `checkConcurrentAppends` instead search the whole value for each append, and accept other text
+/// between the appends.
 ///
 /// # Panics
-/// When `value` is anything else. The message says which append is wrong.
+/// If `value` is anything else. The message names the append that is wrong.
 #[track_caller]
 pub fn check_appends(value: &str, counts: &[usize]) {
     if let Some(fault) = fault(value, counts) {
@@ -19,54 +21,58 @@ pub fn check_appends(value: &str, counts: &[usize]) {
     }
 }
 
-/// What is wrong with a value that [`check_appends`] refuses.
+/// Describes the first error that [`check_appends`] would report for `value`, or returns `None` if
+/// the value is correct.
 pub fn fault(value: &str, counts: &[usize]) -> Option<String> {
     let mut next = vec![0; counts.len()];
     let mut rest = value;
     while !rest.is_empty() {
-        let at = value.len() - rest.len();
-        let Some((client, j, tail)) = parse(rest) else {
+        let offset = value.len() - rest.len();
+        let Some((client, seq, tail)) = parse_append(rest) else {
             return Some(format!(
-                "nobody appended what the value has at byte {at}: {}",
+                "no client appended the text at byte {offset}: {}",
                 harness::excerpt(rest)
             ));
         };
-        let append = nth(client, j);
-        if client >= counts.len() || j >= counts[client] {
-            return Some(format!("nobody appended {append:?} (byte {at})"));
+        let append = nth(client, seq);
+        if client >= counts.len() || seq >= counts[client] {
+            return Some(format!("no client appended {append:?} (byte {offset})"));
         }
-        if j < next[client] {
-            harness::record::about_repeated(&append);
+        if seq < next[client] {
+            harness::record::focus_on_repeated_text(&append);
             return Some(format!(
-                "duplicate element {append:?} in Append result (byte {at})"
+                "duplicate element {append:?} in Append result (byte {offset})"
             ));
         }
-        if j > next[client] {
-            let missing = missing(client, next[client]);
+        if seq > next[client] {
+            let missing = report_missing(client, next[client]);
             return Some(format!(
-                "{missing}, or wrong order: {append:?} comes before it (byte {at})"
+                "{missing}, or wrong order: {append:?} comes before it (byte {offset})"
             ));
         }
         next[client] += 1;
         rest = tail;
     }
     let client = (0..counts.len()).find(|client| next[*client] != counts[*client])?;
-    Some(missing(client, next[client]))
+    Some(report_missing(client, next[client]))
 }
 
-fn missing(client: usize, j: usize) -> String {
-    let append = nth(client, j);
-    harness::record::about_text(&append);
+/// Points the failure report at a missing append, and returns the error message.
+fn report_missing(client: usize, seq: usize) -> String {
+    let append = nth(client, seq);
+    harness::record::focus_on_text(&append);
     format!("missing element {append:?} in Append result")
 }
 
-/// Splits one append, "x client j y", off the value: the client, `j` and the rest.
-fn parse(value: &str) -> Option<(usize, usize, &str)> {
+/// Parses one append, "x CLIENT SEQ y", from the start of `value`. Returns the client, the sequence
+/// number and the remaining text.
+fn parse_append(value: &str) -> Option<(usize, usize, &str)> {
     let (client, rest) = value.strip_prefix("x ")?.split_once(' ')?;
-    let (j, rest) = rest.split_once(" y")?;
-    let (client_number, j_number) = (client.parse().ok()?, j.parse().ok()?);
-    // Accept only what `nth` writes: no plus sign, no leading zero.
+    let (seq, rest) = rest.split_once(" y")?;
+    let client = client.parse().ok()?;
+    let seq = seq.parse().ok()?;
+    // Accept only the exact text that `nth` produces, with no plus sign or leading zero.
     value
-        .starts_with(&nth(client_number, j_number))
-        .then_some((client_number, j_number, rest))
+        .starts_with(&nth(client, seq))
+        .then_some((client, seq, rest))
 }

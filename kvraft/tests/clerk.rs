@@ -1,23 +1,25 @@
-//! Runs a clerk's operations, and records them.
+//! Runs a clerk's operations and adds them to the test's recording.
 
 use harness::record::{self, OpKind};
 use kvraft::Clerk;
 use linearizability::{KvInput, KvOp};
 
-/// Runs an operation of client `who`. Returns a get's value, and the operation's id in the record.
-pub fn run(clerk: &mut Clerk, who: String, KvInput { op, key, value }: &KvInput) -> (String, u64) {
-    let deed = match op {
+/// Runs an operation on `clerk` and records it under `client_name`. Returns its output, which is
+/// empty except for a get, and its ID in the recording.
+pub fn run(clerk: &mut Clerk, client_name: String, input: &KvInput) -> (String, u64) {
+    let KvInput { op, key, value } = input;
+    let kind = match op {
         KvOp::Get => OpKind::Get(key.clone()),
         KvOp::Put => OpKind::Put(key.clone(), value.clone()),
         KvOp::Append => OpKind::Append(key.clone(), value.clone()),
     };
-    let operation = record::operation(who, deed);
+    let operation = record::begin_operation(client_name, kind);
     let id = operation.id();
     match op {
         KvOp::Get => {
-            let got = clerk.get(key);
-            operation.returned(&got);
-            return (got, id);
+            let output = clerk.get(key);
+            operation.returned(&output);
+            return (output, id);
         }
         KvOp::Put => clerk.put(key, value),
         KvOp::Append => clerk.append(key, value),

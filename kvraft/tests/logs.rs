@@ -1,7 +1,8 @@
-//! Checks that the servers of Lab 3B trim their logs (Go: the comparisons with `LogSize`).
+//! Checks that servers trim their logs in Lab 3B (Go: the comparisons with `LogSize`).
 //!
-//! A log is too large when Raft's state is larger than twice `maxraftstate`. A log may be too large for a moment,
-//! because a service need not look at its size after each entry. It must not stay too large.
+//! A log is too large if Raft's state exceeds twice `maxraftstate`. That is allowed for a moment,
+//! because a service does not have to check the size after every entry, but the log must not stay
+//! too large.
 
 use crate::config::Config;
 use std::thread::sleep;
@@ -9,25 +10,29 @@ use std::time::{Duration, Instant};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(1);
 
-/// How many polls in a row (one each millisecond) may find a log over its limit and unchanged. This counts polls instead of
-/// seconds: a test that the system has held up has not polled meanwhile. (The Go test looks once.)
-const POLLS: usize = 2000;
+/// How many consecutive polls may find an oversized log that makes no progress. Counting polls
+/// instead of seconds means that time during which the test was descheduled does not count. (The Go
+/// lab checks only once.)
+const MAX_POLLS_WITHOUT_PROGRESS: usize = 2000;
 
-/// How many polls may find a log over its limit that still changes.
-const MOST_POLLS: usize = 10 * POLLS;
+/// How many polls may find an oversized log that is still changing.
+const MAX_TOTAL_POLLS: usize = 10 * MAX_POLLS_WITHOUT_PROGRESS;
 
-/// Checks that each server has trimmed its log, or trims it soon. The leader must have executed all requests. A right solution
-/// passes, even if it takes snapshots on another thread or looks at the size now and then: it has two seconds.
+/// Checks that every server has trimmed its log, or does so soon. The leader must have applied all
+/// requests.
 ///
-/// A server that lags may have much to do still: in the seconds of a round, clients here send many times the requests that
-/// they send in Go. So a server has more time as long as its log or its snapshot changes.
+/// A server gets two seconds, so a correct solution passes even if it takes snapshots on another
+/// thread or checks the size only occasionally. It gets longer while its log or snapshot is still
+/// changing. A lagging server can have a large backlog, because clients here send many times more
+/// requests per round than in the Go lab.
 ///
 /// # Panics
-/// When the log of a server stays too large.
+/// If a server's log stays too large.
 #[track_caller]
 pub fn check_logs_are_trimmed(cfg: &Config) {
     let Some(max) = cfg.maxraftstate else { return };
-    let (mut unchanged, mut before) = (0, Vec::new());
+    let mut unchanged = 0;
+    let mut previous_sizes = Vec::new();
     for polls in 1.. {
         let largest = cfg
             .raft_state_sizes()
@@ -37,76 +42,82 @@ pub fn check_logs_are_trimmed(cfg: &Config) {
         let Some((server, size)) = largest.filter(|(_, size)| *size > 2 * max) else {
             return;
         };
-        let now = [cfg.raft_state_sizes(), cfg.snapshot_sizes()].concat();
-        unchanged = if now == before { unchanged + 1 } else { 0 };
-        before = now;
-        if unchanged == POLLS || polls == MOST_POLLS {
-            harness::record::about_server(server);
-            let seconds = if unchanged == POLLS {
-                POLLS
-            } else {
-                MOST_POLLS
-            } / 1000;
-            let how = if unchanged == POLLS {
+        let sizes = [cfg.raft_state_sizes(), cfg.snapshot_sizes()].concat();
+        unchanged = if sizes == previous_sizes {
+            unchanged + 1
+        } else {
+            0
+        };
+        previous_sizes = sizes;
+        if unchanged == MAX_POLLS_WITHOUT_PROGRESS || polls == MAX_TOTAL_POLLS {
+            harness::record::focus_on_server(server);
+            let is_unchanged = unchanged == MAX_POLLS_WITHOUT_PROGRESS;
+            let condition = if is_unchanged {
                 "unchanged"
             } else {
-                "too large"
+                "still too large"
             };
+            let polls_waited = if is_unchanged { unchanged } else { polls };
+            let seconds = polls_waited / 1000;
             panic!(
-                "logs were not trimmed ({size} > 2*{max}): server {server}'s is {how} after {seconds} s without \
-                 requests{}",
-                sizes(cfg)
+                "logs were not trimmed ({size} > 2*{max}): server {server}'s log is {condition} \
+                 after {seconds} s without requests{}",
+                describe_sizes(cfg)
             );
         }
         sleep(POLL_INTERVAL);
     }
 }
 
-/// The sizes of each server, as lines.
-fn sizes(cfg: &Config) -> String {
-    let both = cfg
-        .raft_state_sizes()
-        .into_iter()
-        .zip(cfg.snapshot_sizes())
-        .enumerate();
-    let line = |(i, (state, snapshot))| {
-        format!("\n  server {i}: Raft's state {state} bytes, snapshot {snapshot} bytes")
-    };
-    both.map(line).collect()
+/// Lists the size of each server's Raft state and snapshot, one server per line.
+fn describe_sizes(cfg: &Config) -> String {
+    let snapshot_sizes = cfg.snapshot_sizes();
+    let mut text = String::new();
+    for (i, state) in cfg.raft_state_sizes().into_iter().enumerate() {
+        let snapshot = snapshot_sizes[i];
+        text += &format!("\n  server {i}: Raft's state {state} bytes, snapshot {snapshot} bytes");
+    }
+    text
 }
 
-/// Sleeps while clients work, and checks that some server trims its log meanwhile. The servers must be able to commit
-/// entries. One trimmed log is enough: the leader executes entries as soon as they are committed, but a server that
-/// catches up may have a long log. (The Go test does not check this.)
+/// Sleeps for `duration` while clients work, and checks that some server keeps trimming its log.
+/// The servers must be able to commit entries. (The Go lab has no such check.)
 ///
-/// A right solution passes, even if its clients fill the log while it takes a snapshot on another thread: the log becomes shorter then,
-/// if not short.
+/// One trimmed log is enough, because the leader applies entries as soon as they are committed,
+/// whereas a server that is catching up may have a long log. A correct solution passes even if
+/// clients refill the log while it takes a snapshot on another thread, because the log still
+/// shrinks.
 ///
 /// # Panics
-/// When the logs of all servers stay too large while the clients work, and none becomes shorter.
+/// If every server's log stays too large and none of them shrinks.
 #[track_caller]
 pub fn sleep_watching_logs(cfg: &Config, duration: Duration) {
-    let begun = Instant::now();
+    let start_time = Instant::now();
     let Some(max) = cfg.maxraftstate else {
         return sleep(duration);
     };
-    let (mut polls, mut before) = (0, Vec::new());
-    while begun.elapsed() < duration {
-        let now = cfg.raft_state_sizes();
-        let is_trimmed = now.iter().any(|size| *size <= 2 * max);
-        let was_trimmed = now.iter().zip(&before).any(|(now, before)| now < before);
-        polls = if is_trimmed || was_trimmed {
+    let mut polls = 0;
+    let mut previous_sizes = Vec::new();
+    while start_time.elapsed() < duration {
+        let sizes = cfg.raft_state_sizes();
+        let is_trimmed = sizes.iter().any(|size| *size <= 2 * max);
+        let has_shrunk = sizes
+            .iter()
+            .zip(&previous_sizes)
+            .any(|(size, previous)| size < previous);
+        polls = if is_trimmed || has_shrunk {
             0
         } else {
             polls + 1
         };
         assert!(
-            polls < POLLS,
-            "logs were not trimmed: while clients work, all are larger than 2*{max} bytes, and none has become shorter for {} s{}",
-            POLLS / 1000,
-            sizes(cfg)
+            polls < MAX_POLLS_WITHOUT_PROGRESS,
+            "logs were not trimmed: while clients were working, every log stayed above 2*{max} \
+             bytes and none shrank for {} s{}",
+            MAX_POLLS_WITHOUT_PROGRESS / 1000,
+            describe_sizes(cfg)
         );
-        before = now;
+        previous_sizes = sizes;
         sleep(POLL_INTERVAL);
     }
 }

@@ -1,5 +1,6 @@
-//! `make play LAB=3A` (3B: with snapshots): key/value servers that run in peace until somebody crashes one, cuts one off or lets a client do
-//! something. The history of the clients' operations must be linearizable all the time.
+//! The tests behind `make play LAB=3A` and, with snapshots, `LAB=3B`. Key/value servers run
+//! undisturbed until the user crashes one, disconnects one or runs a client operation. The history
+//! of operations must stay linearizable throughout.
 
 mod clerk;
 mod servers;
@@ -20,40 +21,41 @@ fn main() -> ExitCode {
         &[],
         &[
             ("play_3a", || play(None)),
-            ("play_3b", || play(Some(SNAPSHOTS_AT))),
+            ("play_3b", || play(Some(SNAPSHOT_THRESHOLD_BYTES))),
         ],
     )
 }
 
-/// The size of Raft's state, in bytes, at which a server takes a snapshot: after a few operations.
-const SNAPSHOTS_AT: usize = 100;
+/// The servers' `maxraftstate` in 3B. It is small enough to force a snapshot every few operations.
+const SNAPSHOT_THRESHOLD_BYTES: usize = 100;
 
 fn play(maxraftstate: Option<usize>) {
     let run = Run::played(KvServers { maxraftstate }, "Play: key/value service");
     let history = Arc::new(History::new());
-    // What is left for each client to do.
+    // Each client's queue of operations.
     let clients: Mutex<Vec<Sender<KvInput>>> = Mutex::default();
-    harness::perform(run.cluster.n, {
+    harness::set_step_handler(run.cluster.n, {
         let cluster = Arc::downgrade(&run.cluster);
-        move |act| {
+        move |action| {
             let Some(cluster) = cluster.upgrade() else {
                 return true;
             };
             let clients = &mut *clients.lock();
-            if let Action::Operate(client, ..) | Action::CutClient(client, _) = act {
-                // In the order of their numbers: these are the cluster's too.
-                clients
-                    .extend((clients.len()..=*client).map(|i| start_client(i, &cluster, &history)));
+            if let Action::Operate(client, ..) | Action::CutClient(client, _) = action {
+                // Start any missing clients in order, so that their numbers match the cluster's.
+                for number in clients.len()..=*client {
+                    clients.push(start_client(number, &cluster, &history));
+                }
             }
-            let Action::Operate(client, verb, key, value) = act else {
-                return cluster.perform(act);
+            let Action::Operate(client, verb, key, value) = action else {
+                return cluster.perform(action);
             };
             let op = match verb {
                 Verb::Put => KvOp::Put,
                 Verb::Append => KvOp::Append,
                 Verb::Get => KvOp::Get,
             };
-            // Ignore the error: the client has ended, because the run has.
+            // An error only means that the run is over and the client has exited.
             let _ = clients[*client].send(KvInput {
                 op,
                 key: key.clone(),
@@ -66,22 +68,21 @@ fn play(maxraftstate: Option<usize>) {
     run.end();
 }
 
-/// Starts a client, which does what the channel says, one thing after the other. After each, the history is judged.
+/// Starts a client thread, and returns the channel from which it takes operations. The client runs
+/// them one at a time, and checks the history for linearizability after each.
 fn start_client(number: usize, cluster: &Cluster, history: &Arc<History>) -> Sender<KvInput> {
     let (sender, inputs) = unbounded::<KvInput>();
-    let (own, ends) = cluster.make_client();
-    cluster.link_client(own, 0..cluster.n, true);
-    let (mut clerk, history, name) = (
-        make_clerk(ends),
-        history.clone(),
-        format!("client {number}"),
-    );
+    let (cluster_number, ends) = cluster.make_client();
+    cluster.set_client_links(cluster_number, 0..cluster.n, true);
+    let mut clerk = make_clerk(ends);
+    let history = history.clone();
+    let name = format!("client {number}");
     harness::spawn_client(name.clone(), move || {
         for input in inputs {
             history.record_pending(number, input, |input| {
                 clerk::run(&mut clerk, name.clone(), input)
             });
-            history.judge("");
+            history.assert_linearizable("");
         }
     });
     sender

@@ -1,17 +1,18 @@
-//! How key/value servers are started and killed.
+//! Tells a test cluster how to start and kill key/value servers.
 
-use cluster::{Host, Life};
+use cluster::{Incarnation, NodeDriver};
 use kvraft::{KVServer, start_kv_server};
 use labrpc::{ClientEnd, Server, make_service};
 use raft::Persister;
 use std::sync::Arc;
 
-/// Starts key/value servers.
+/// The [`NodeDriver`] for key/value servers.
 pub struct KvServers {
+    /// The size of Raft's state, in bytes, at which servers should take a snapshot.
     pub maxraftstate: Option<usize>,
 }
 
-impl Host for KvServers {
+impl NodeDriver for KvServers {
     type Disk = Persister;
     type Server = Arc<KVServer>;
 
@@ -33,7 +34,7 @@ impl Host for KvServers {
         i: usize,
         ends: Vec<ClientEnd>,
         disk: Arc<Persister>,
-        _life: Life,
+        _incarnation: Incarnation,
     ) -> Arc<KVServer> {
         start_kv_server(ends, i, disk, self.maxraftstate)
     }

@@ -1,44 +1,51 @@
-//! Compares the messages between servers with what consensus needs.
+//! Warns if servers exchange fewer RPCs than consensus requires, which suggests that they share
+//! state in some other way.
 
-/// What is odd about the messages between `servers` servers: a sentence for each thing. `lone_writes`: how many puts and appends there were
-/// while no other operation was under way; `sent`: how many requests a server has sent to another one.
+/// Returns a warning for each suspicious pattern in the RPCs between `servers` servers.
 ///
-/// A server executes a write when a majority has it, so half of the other servers at least have got it in a message. Two
-/// writes of which one ended before the other began were not in the same message. Every server gets the leader's requests, or
-/// leads, and then it may get none.
-pub fn remarks(
+/// `lone_writes` is the number of puts and appends that overlapped no other operation.
+/// `sent(from, to)` returns how many requests one server sent to another.
+///
+/// A write is applied only once a majority has it, so at least half of the other servers received
+/// it in an RPC. Two writes that did not overlap cannot have shared an RPC. Also, every server
+/// either receives requests from the leader or is the leader and sends them.
+pub fn traffic_warnings(
     servers: usize,
     lone_writes: usize,
     sent: impl Fn(usize, usize) -> usize,
 ) -> Vec<String> {
     let others = |i: usize| (0..servers).filter(move |j| *j != i);
-    let is_alone = |i: &usize| others(*i).all(|j| sent(*i, j) + sent(j, *i) == 0);
-    let alone: Vec<String> = (0..servers)
-        .filter(is_alone)
+    let is_silent = |i: &usize| others(*i).all(|j| sent(*i, j) + sent(j, *i) == 0);
+    let silent: Vec<String> = (0..servers)
+        .filter(is_silent)
         .map(|i| i.to_string())
         .collect();
-    let mut remarks = Vec::new();
-    if !alone.is_empty() {
-        let (noun, verb) = if alone.len() == 1 {
-            ("server", "has")
+    // The grader searches for the last phrase of each warning to flag a submission for review.
+    let mut warnings = Vec::new();
+    if !silent.is_empty() {
+        let noun = if silent.len() == 1 {
+            "server"
         } else {
-            ("servers", "have")
+            "servers"
         };
-        remarks.push(format!(
-            "{noun} {} {verb} exchanged no message with another server: look at how the servers communicate",
-            alone.join(", ")
+        warnings.push(format!(
+            "{noun} {} exchanged no message with another server: \
+             look at how the servers communicate",
+            silent.join(", ")
         ));
     }
     let needed = lone_writes * (servers / 2);
-    let sent = (0..servers)
-        .flat_map(|i| others(i).map(move |j| (i, j)))
-        .map(|(i, j)| sent(i, j))
-        .sum::<usize>();
-    if sent < needed {
-        remarks.push(format!(
-            "{sent} messages between servers, and {lone_writes} writes of a lone client need at least {needed}: look at \
-             how the servers communicate"
+    let mut total = 0;
+    for from in 0..servers {
+        for to in others(from) {
+            total += sent(from, to);
+        }
+    }
+    if total < needed {
+        warnings.push(format!(
+            "the servers exchanged {total} messages, but {lone_writes} sequential writes need at \
+             least {needed}: look at how the servers communicate"
         ));
     }
-    remarks
+    warnings
 }

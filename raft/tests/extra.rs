@@ -1,104 +1,117 @@
-//! Tests for bugs that the Go lab's tests of Lab 2 do not find.
+//! Extra tests for Lab 2, which find bugs that the Go lab's tests miss.
 
-use super::{RAFT_ELECTION_TIMEOUT, percent, random, random_ms, rounds};
+use super::{
+    RAFT_ELECTION_TIMEOUT, random_command, random_millis, time_limited_rounds, with_percent_chance,
+};
 use crate::config::Config;
 use harness::record;
 use labrpc::Latency;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
-/// Shorter than election timeouts.
-const HEAD_START: Duration = Duration::from_millis(100);
+/// How much earlier a server is started to make it likely to time out first. This is shorter than
+/// an election timeout.
+const ELECTION_HEAD_START: Duration = Duration::from_millis(100);
 
-/// Votes must survive a crash, and so must a candidate's own term and vote. Two of five servers stay behind by a term. The
-/// other three elect a leader. The leader and one of its voters restart, and meet the two that were behind. Neither may
-/// vote in that term again.
+/// Votes must survive a crash, including a candidate's own term and its vote for itself.
 ///
-/// A right solution may need several terms to elect a leader. It must not have two leaders in one of them.
+/// Two of five servers stay one term behind while the other three elect a leader. The leader and
+/// one of its voters then restart and are connected to the two lagging servers. Neither may vote in
+/// that term again.
+///
+/// A correct solution may need several terms to elect a leader, but must never have two leaders in
+/// one term.
 #[cfg_attr(rust_analyzer, test)]
 pub fn test_one_vote_per_term_extra() {
-    const ROUNDS: usize = 12;
+    const MAX_ROUNDS: usize = 12;
     let n = 5;
     let cfg = Config::new(n, false);
     cfg.begin("Test (extra): one vote per term, across crashes");
 
-    // Repeat this, because a server that was behind is not always the first to ask for votes.
-    for _ in rounds(ROUNDS) {
-        let leader = settle(&cfg, &[0, 1, 2, 3, 4]);
-        let [one, two, three, four] = [1, 2, 3, 4].map(|k| (leader + k) % n);
-        cfg.crash1(three);
-        cfg.crash1(four);
+    // Repeat, because a lagging server is not always the first to request votes.
+    for _ in time_limited_rounds(MAX_ROUNDS) {
+        let leader = wait_for_stable_leader(&cfg, &[0, 1, 2, 3, 4]);
+        let [a, b, lagging1, lagging2] = [1, 2, 3, 4].map(|k| (leader + k) % n);
+        cfg.crash1(lagging1);
+        cfg.crash1(lagging2);
         cfg.start1(leader);
         cfg.connect(leader);
-        let elected = first_leader(&cfg, &[leader, one, two]);
-        let [voter, other] = without(elected, [leader, one, two]);
+        let elected = wait_for_leader(&cfg, &[leader, a, b]);
+        let [voter, other] = other_two(elected, [leader, a, b]);
 
-        [elected, voter, other]
-            .into_iter()
-            .for_each(|i| cfg.crash1(i));
-        [three, four]
-            .into_iter()
-            .for_each(|i| start_and_connect(&cfg, i));
-        sleep(HEAD_START);
-        [elected, voter]
-            .into_iter()
-            .for_each(|i| start_and_connect(&cfg, i));
-        first_leader(&cfg, &[elected, voter, three, four]);
+        for i in [elected, voter, other] {
+            cfg.crash1(i);
+        }
+        for i in [lagging1, lagging2] {
+            start_and_connect(&cfg, i);
+        }
+        sleep(ELECTION_HEAD_START);
+        for i in [elected, voter] {
+            start_and_connect(&cfg, i);
+        }
+        wait_for_leader(&cfg, &[elected, voter, lagging1, lagging2]);
         start_and_connect(&cfg, other);
     }
 
     cfg.end();
 }
 
-/// A vote must survive a crash even if the voter knew the term before. First a server whose log is too short asks two others for
-/// their votes: they learn the new term from it, and do not vote. Then two candidates, one after the other, ask both for their
-/// votes in this term. Between them, the voters restart.
+/// A vote must survive a crash even if the voter already knew the term.
 ///
-/// A right solution may keep the voters in their term as long as nobody can win (Pre-Vote); then a round shows nothing. A server must
-/// not vote twice in a term.
+/// First, a server whose log is too short requests votes from two others, which learn the new term
+/// from it but deny their votes. Then two candidates, one after the other, request votes from both
+/// in that same term. The voters restart between the two candidates.
+///
+/// A correct solution with Pre-Vote keeps the voters in their old term while no server can win, and
+/// then a round proves nothing. In any case, a server must not vote twice in a term.
 #[cfg_attr(rust_analyzer, test)]
 pub fn test_vote_in_a_known_term_extra() {
-    const ROUNDS: usize = 20;
+    const MAX_ROUNDS: usize = 20;
     let n = 5;
     let cfg = Config::new(n, false);
     cfg.begin("Test (extra): one vote per term, in a term that the voter knows");
 
-    // Repeat this, because the server with the head start is not always the first to ask for votes.
-    for _ in rounds(ROUNDS) {
-        let leader = settle(&cfg, &[0, 1, 2, 3, 4]);
-        let [short, voter, other, second] = [1, 2, 3, 4].map(|k| (leader + k) % n);
+    // Repeat, because the server with the head start is not always the first to request votes.
+    for _ in time_limited_rounds(MAX_ROUNDS) {
+        let leader = wait_for_stable_leader(&cfg, &[0, 1, 2, 3, 4]);
+        let [short_log, voter, other, second_candidate] = [1, 2, 3, 4].map(|k| (leader + k) % n);
         let voters = [voter, other];
-        cfg.crash1(short);
-        cfg.one(random(), n - 1, true);
+        cfg.crash1(short_log);
+        cfg.one(random_command(), n - 1, true);
         let (term, _) = cfg.state(leader);
-        [leader, second, voter, other]
-            .into_iter()
-            .for_each(|i| cfg.crash1(i));
-
-        for candidate in [short, leader, second] {
-            start_and_connect(&cfg, candidate);
-            sleep(HEAD_START);
-            voters.into_iter().for_each(|i| start_and_connect(&cfg, i));
-            if candidate == short {
-                soon(|| voters.into_iter().all(|i| cfg.term(i) > term));
-            } else {
-                first_leader(&cfg, &[candidate, voter, other]);
-            }
-            [candidate, voter, other]
-                .into_iter()
-                .for_each(|i| cfg.crash1(i));
+        for i in [leader, second_candidate, voter, other] {
+            cfg.crash1(i);
         }
-        (0..n).for_each(|i| start_and_connect(&cfg, i));
+
+        for candidate in [short_log, leader, second_candidate] {
+            start_and_connect(&cfg, candidate);
+            sleep(ELECTION_HEAD_START);
+            for i in voters {
+                start_and_connect(&cfg, i);
+            }
+            if candidate == short_log {
+                wait_until(|| voters.into_iter().all(|i| cfg.term(i) > term));
+            } else {
+                wait_for_leader(&cfg, &[candidate, voter, other]);
+            }
+            for i in [candidate, voter, other] {
+                cfg.crash1(i);
+            }
+        }
+        for i in 0..n {
+            start_and_connect(&cfg, i);
+        }
     }
 
     cfg.end();
 }
 
-/// The two others of three servers.
-fn without(one: usize, [a, b, c]: [usize; 3]) -> [usize; 2] {
-    if one == a {
+/// Returns the two of `servers` that are not `excluded`.
+fn other_two(excluded: usize, servers: [usize; 3]) -> [usize; 2] {
+    let [a, b, c] = servers;
+    if excluded == a {
         [b, c]
-    } else if one == b {
+    } else if excluded == b {
         [a, c]
     } else {
         [a, b]
@@ -110,17 +123,18 @@ fn start_and_connect(cfg: &Config, i: usize) {
     cfg.connect(i);
 }
 
-/// Connects server `i` with the servers in `others`, in both directions, and with no others.
-fn link(cfg: &Config, i: usize, others: &[usize]) {
+/// Connects server `i` to the servers in `others`, in both directions, and disconnects it from the
+/// rest.
+fn connect_only_to(cfg: &Config, i: usize, others: &[usize]) {
     cfg.cluster
-        .link(|from, to, is_linked| match (from == i, to == i) {
+        .set_links(|from, to, is_linked| match (from == i, to == i) {
             (true, false) => others.contains(&to),
             (false, true) => others.contains(&from),
             _ => is_linked,
         });
 }
 
-/// Sets how long each message is under way. None: the usual time.
+/// Gives every message this fixed latency, or restores the default if `latency` is `None`.
 fn set_latency(cfg: &Config, latency: Option<Duration>) {
     let latency = latency.map(|latency| Latency {
         usual: Some(latency..=latency),
@@ -131,19 +145,22 @@ fn set_latency(cfg: &Config, latency: Option<Duration>) {
         .latency(latency.unwrap_or_else(harness::latency));
 }
 
-/// How many requests server `i` has sent since it started, lost ones included. A follower sends none before its election timeout is
-/// over (section 5.1 of the paper). Then it asks for votes, or first, with Pre-Vote, who would vote for it.
+/// Returns how many requests server `i` has sent since it started, including lost ones.
+///
+/// A follower sends none until its election timeout elapses (section 5.1 of the paper). Then it
+/// sends RequestVote or Pre-Vote requests.
 fn requests_sent(cfg: &Config, i: usize) -> usize {
     cfg.cluster
-        .ends(i)
+        .endpoint_names(i)
         .iter()
         .map(|end| cfg.cluster.net.get_sent_count(end))
         .sum()
 }
 
-/// Waits until one of the servers leads in the newest term, and all of them are in this term. Returns the leader.
-fn settle(cfg: &Config, servers: &[usize]) -> usize {
-    let settled = within(10 * RAFT_ELECTION_TIMEOUT, || {
+/// Waits until all of `servers` are in the same term and one of them is the leader. Returns the
+/// leader.
+fn wait_for_stable_leader(cfg: &Config, servers: &[usize]) -> usize {
+    let settled = poll_for(10 * RAFT_ELECTION_TIMEOUT, || {
         let states: Vec<(u64, bool)> = servers.iter().map(|i| cfg.state(*i)).collect();
         let leader = states.iter().position(|(_, is_leader)| *is_leader)?;
         states
@@ -151,28 +168,29 @@ fn settle(cfg: &Config, servers: &[usize]) -> usize {
             .all(|(term, _)| *term == states[0].0)
             .then_some(servers[leader])
     });
-    settled.unwrap_or_else(|| panic!("servers {servers:?} have not agreed on a leader in 10 s"))
+    settled.unwrap_or_else(|| panic!("servers {servers:?} did not agree on a leader in 10 s"))
 }
 
-/// Waits until one of the servers leads, and returns that server.
-fn first_leader(cfg: &Config, servers: &[usize]) -> usize {
+/// Waits until one of `servers` claims to be the leader, and returns it.
+fn wait_for_leader(cfg: &Config, servers: &[usize]) -> usize {
     let since = harness::elapsed();
-    let leader = within(10 * RAFT_ELECTION_TIMEOUT, || {
+    let leader = poll_for(10 * RAFT_ELECTION_TIMEOUT, || {
         servers.iter().copied().find(|i| cfg.state(*i).1)
     });
     leader.unwrap_or_else(|| {
         panic!(
             "servers {servers:?} elected no leader in 10 s{}",
-            record::votes_asked_since(since)
+            record::describe_vote_requests_since(since)
         )
     })
 }
 
-/// Asks `it` again and again, for `limit` at most, until it returns something.
-fn within<T>(limit: Duration, mut it: impl FnMut() -> Option<T>) -> Option<T> {
-    let begun = Instant::now();
-    while begun.elapsed() < limit {
-        let found = it();
+/// Calls `poll` every millisecond until it returns a value. Returns `None` if `limit` elapses
+/// first.
+fn poll_for<T>(limit: Duration, mut poll: impl FnMut() -> Option<T>) -> Option<T> {
+    let start_time = Instant::now();
+    while start_time.elapsed() < limit {
+        let found = poll();
         if found.is_some() {
             return found;
         }
@@ -181,25 +199,32 @@ fn within<T>(limit: Duration, mut it: impl FnMut() -> Option<T>) -> Option<T> {
     None
 }
 
-/// Elections on a slow network, where a second candidate often asks for votes before it hears of the first. At most one
-/// candidate may lead in a term.
+/// Runs elections on a slow network, where a second candidate often requests votes before it hears
+/// from the first.
 ///
-/// A right solution may elect nobody for a while. It must not have two leaders in one term.
+/// A correct solution may go without a leader for a while, but must never have two leaders in one
+/// term.
 #[cfg_attr(rust_analyzer, test)]
 pub fn test_many_candidates_extra() {
     let n = 5;
     let cfg = Config::new(n, true);
     cfg.begin("Test (extra): many candidates, one leader per term");
 
-    for _ in rounds(15) {
-        let leader = first_leader(&cfg, &[0, 1, 2, 3, 4]);
-        // Restart all servers, so that all election timeouts begin at the same time. Leave the old leader
+    for _ in time_limited_rounds(15) {
+        let leader = wait_for_leader(&cfg, &[0, 1, 2, 3, 4]);
+        // Restart all servers, so that their election timers start together. Leave the old leader
         // disconnected, so that another server wins.
-        (0..n).for_each(|i| cfg.start1(i));
-        (0..n).filter(|i| *i != leader).for_each(|i| cfg.connect(i));
-        // Ask all servers again and again whether they lead: `state` checks Election Safety.
-        within(2 * RAFT_ELECTION_TIMEOUT / 3, || {
-            (0..n).for_each(|i| _ = cfg.state(i));
+        for i in 0..n {
+            cfg.start1(i);
+        }
+        for i in (0..n).filter(|i| *i != leader) {
+            cfg.connect(i);
+        }
+        // Keep polling every server, because `state` checks Election Safety.
+        poll_for(2 * RAFT_ELECTION_TIMEOUT / 3, || {
+            for i in 0..n {
+                cfg.state(i);
+            }
             None::<()>
         });
         cfg.connect(leader);
@@ -208,61 +233,69 @@ pub fn test_many_candidates_extra() {
     cfg.end();
 }
 
-/// A candidate is cut off from all others while replies with votes are still on their way to it. Nobody can vote for it in the
-/// terms that it begins then: a vote counts only in the term in which it was given (section 5.2).
+/// A vote counts only in the term in which it was granted (section 5.2).
 ///
-/// A right candidate may ask again in its term, and win this term with a late vote. It must not win a term that it has begun
-/// alone.
+/// A candidate is isolated while replies that grant it votes are still in flight. No other server
+/// can vote for it in the terms that it starts after that.
+///
+/// A correct candidate may retry within its term and win that term with a late vote. It must not
+/// win a term that it started while isolated.
 #[cfg_attr(rust_analyzer, test)]
 pub fn test_late_votes_extra() {
     let cfg = Config::new(3, false);
     cfg.begin("Test (extra): votes of an earlier term do not count");
 
-    for _ in rounds(15) {
-        let leader = first_leader(&cfg, &[0, 1, 2]);
+    for _ in time_limited_rounds(15) {
+        let leader = wait_for_leader(&cfg, &[0, 1, 2]);
         let (term, _) = cfg.state(leader);
         let others = [(leader + 1) % 3, (leader + 2) % 3];
-        // Of the two others, one soon asks the other for its vote. Long reordering holds two replies in three back, for up to 2.2 s.
+        // One of the two followers soon requests the other's vote. Long reordering delays two out
+        // of three replies, by up to 2.2 s.
         cfg.set_long_reordering(true);
         cfg.disconnect(leader);
-        let candidate = within(10 * RAFT_ELECTION_TIMEOUT, || {
+        let candidate = poll_for(10 * RAFT_ELECTION_TIMEOUT, || {
             others.iter().find(|i| cfg.state(**i).0 > term)
         });
         assert!(
             candidate.is_some(),
-            "servers {others:?} hear from no leader, and begin no election"
+            "servers {others:?} lost their leader but did not start an election"
         );
         sleep(Duration::from_millis(5));
-        others.iter().for_each(|i| cfg.disconnect(*i));
+        for i in others {
+            cfg.disconnect(i);
+        }
         let terms = others.map(|i| (i, cfg.state(i).0));
 
-        let wrong = within(3 * RAFT_ELECTION_TIMEOUT, || {
-            let states = terms
-                .iter()
-                .map(|(i, cut_off_in)| (*i, *cut_off_in, cfg.state(*i)));
-            states
-                .into_iter()
-                .find(|(_, cut_off_in, (term, leads))| *leads && term > cut_off_in)
+        let illegal_leader = poll_for(3 * RAFT_ELECTION_TIMEOUT, || {
+            for (i, isolated_term) in terms {
+                let (term, is_leader) = cfg.state(i);
+                if is_leader && term > isolated_term {
+                    return Some((i, isolated_term, term));
+                }
+            }
+            None
         });
-        if let Some((i, cut_off_in, (term, _))) = wrong {
-            record::about_server(i);
+        if let Some((i, isolated_term, term)) = illegal_leader {
+            record::focus_on_server(i);
             panic!(
-                "server {i} was cut off from all others in term {cut_off_in}, and leads in term {term}, for which nobody else \
-                 can have voted"
+                "server {i} was isolated in term {isolated_term}, but became the leader in term \
+                 {term}, in which no other server can have voted for it"
             );
         }
         cfg.set_long_reordering(false);
-        (0..3).for_each(|i| cfg.connect(i));
+        for i in 0..3 {
+            cfg.connect(i);
+        }
     }
 
     cfg.end();
 }
 
-/// Figure 8 of the paper, step by step, with the paper's letters: an entry of an older term is not committed yet, even
-/// if a majority has it. Random failures seldom lead to this situation.
+/// Follows Figure 8 of the paper step by step, using its labels. An entry from an older term is not
+/// committed just because a majority has it. Random failures rarely produce this situation.
 ///
-/// A right leader may commit the first entry together with one of its own term, such as the blank entry of section 8. It must not
-/// commit the first entry alone.
+/// A correct leader may commit the first entry together with one from its own term, such as the
+/// blank entry of section 8. It must not commit the first entry alone.
 #[cfg_attr(rust_analyzer, test)]
 pub fn test_figure8_step_by_step_extra() {
     let n = 5;
@@ -270,38 +303,46 @@ pub fn test_figure8_step_by_step_extra() {
     cfg.begin("Test (extra): Figure 8, step by step");
     cfg.one(1, n, true);
 
-    // (a) S1 leads, and replicates an entry on S2 only.
+    // (a) S1 is the leader, and replicates an entry to S2 only.
     let s1 = cfg.check_one_leader();
     let s2 = (s1 + 1) % n;
     let others = [(s1 + 2) % n, (s1 + 3) % n, (s1 + 4) % n];
-    others.iter().for_each(|i| cfg.disconnect(*i));
+    for i in others {
+        cfg.disconnect(i);
+    }
     cfg.start(s1, 2);
     sleep(RAFT_ELECTION_TIMEOUT);
 
-    // (b) S3 and S4 elect S5, which adds another entry to its log and replicates it on no other server.
+    // (b) S3 and S4 elect S5, which adds a different entry to its log but cannot replicate it.
     cfg.disconnect(s1);
     cfg.disconnect(s2);
-    others.iter().for_each(|i| cfg.connect(*i));
+    for i in others {
+        cfg.connect(i);
+    }
     let s5 = cfg.check_one_leader();
-    let [s3, s4] = without(s5, others);
+    let [s3, s4] = other_two(s5, others);
     cfg.disconnect(s3);
     cfg.disconnect(s4);
     cfg.start(s5, 3);
 
-    // (c) S5 disconnects. S1 or S2 is elected and replicates the first entry on S3: a majority has it.
+    // (c) S5 is disconnected. S1 or S2 is elected and replicates the first entry to S3, so a
+    // majority has it.
     cfg.disconnect(s5);
-    [s1, s2, s3].into_iter().for_each(|i| cfg.connect(i));
+    for i in [s1, s2, s3] {
+        cfg.connect(i);
+    }
     cfg.check_one_leader();
     sleep(RAFT_ELECTION_TIMEOUT);
 
-    // (d) S3 and S4 elect S5, whose last entry is of a later term. S5 overwrites the first entry with its own.
+    // (d) S3 and S4 elect S5, whose last entry is from a later term. S5 overwrites the first entry
+    // with its own.
     cfg.disconnect(s1);
     cfg.disconnect(s2);
     cfg.connect(s4);
     cfg.connect(s5);
     cfg.one(4, 3, true);
 
-    // A server that has applied the first entry makes the test fail here at the latest.
+    // If any server applied the first entry, the test fails here at the latest.
     cfg.connect(s1);
     cfg.connect(s2);
     cfg.one(5, n, true);
@@ -309,455 +350,537 @@ pub fn test_figure8_step_by_step_extra() {
     cfg.end();
 }
 
-/// AppendEntries RPCs overtake each other. An RPC that arrives after later ones contains nothing new. A follower that
-/// cuts its log where such an RPC's entries end loses entries that it has acknowledged, and the leader never sends
-/// them again.
+/// Reorders AppendEntries RPCs. One that arrives after later ones contains nothing new. If a
+/// follower truncates its log after that RPC's entries, it loses entries that it already
+/// acknowledged, and the leader never sends them again.
 ///
-/// A right leader may send entries one by one or all at once, and a follower may apply them late. It must not lose an entry that it
-/// has acknowledged.
+/// A correct leader may send entries one by one or in batches, and a follower may apply them late.
+/// A follower must never lose an entry that it acknowledged.
 #[cfg_attr(rust_analyzer, test)]
 pub fn test_late_appends_extra() {
-    const ROUNDS: usize = 400;
+    const ROUND_COUNT: usize = 400;
     let n = 5;
     let cfg = Config::new(n, false);
     cfg.begin("Test (extra): appends that arrive late change nothing");
-    cfg.one(random(), n, true);
+    cfg.one(random_command(), n, true);
 
     cfg.set_stragglers(true);
-    for _ in 0..ROUNDS {
-        (0..n).for_each(|i| _ = cfg.start(i, random()));
-        sleep(random_ms(40));
+    for _ in 0..ROUND_COUNT {
+        for i in 0..n {
+            cfg.start(i, random_command());
+        }
+        sleep(random_millis(40));
     }
     cfg.set_stragglers(false);
-    cfg.one(random(), n, true);
+    cfg.one(random_command(), n, true);
 
     cfg.end();
 }
 
-/// A leader of an earlier term leads again, and only now gets the replies to RPCs of the earlier term. They are about
-/// entries that have been overwritten since. A leader that counts these replies commits entries that no majority has.
+/// A former leader is elected again, and only then receives replies to RPCs from its earlier term.
+/// They acknowledge entries that have since been overwritten. A leader that counts these replies
+/// commits entries that no majority has.
 ///
-/// In a right solution the old leader may lose any of these elections, or step down before; then a round shows nothing. A leader must
-/// not commit what no majority has.
+/// In a correct solution, the old leader may lose any of these elections or step down early, and
+/// then a round proves nothing. In any case, a leader must not commit an entry that no majority
+/// has.
 #[cfg_attr(rust_analyzer, test)]
 pub fn test_stale_replies_extra() {
-    // Repeat this five times, because a reply does not always come at the right moment.
-    disturb(
+    // Repeat five times, because a reply does not always arrive at the right moment.
+    repeat_scenario(
         "Test (extra): replies from an earlier term count nothing",
         5,
-        lead_twice,
+        reelect_with_stale_replies,
     );
 }
 
-/// Disturbs five servers again and again, as far as that works; all must agree before and after each time.
-fn disturb(title: &str, times: usize, disturbance: fn(&Config) -> Option<()>) {
+/// Runs a whole test that plays `scenario` up to `times` times on five servers. A scenario may give
+/// up partway by returning `None`. All servers must reach agreement before and after each round.
+fn repeat_scenario(title: &str, times: usize, scenario: fn(&Config) -> Option<()>) {
     let cfg = Config::new(5, false);
     cfg.begin(title);
-    for _ in rounds(times) {
-        cfg.one(random(), cfg.n, true);
-        disturbance(&cfg);
+    for _ in time_limited_rounds(times) {
+        cfg.one(random_command(), cfg.n, true);
+        scenario(&cfg);
         cfg.cluster.heal();
     }
-    cfg.one(random(), cfg.n, true);
+    cfg.one(random_command(), cfg.n, true);
     cfg.end();
 }
 
-/// One round of the test above. None: an election takes too long.
-fn lead_twice(cfg: &Config) -> Option<()> {
-    let leader = first_leader(cfg, &[0, 1, 2, 3, 4]);
+/// Plays one round of [`test_stale_replies_extra`]. Returns `None` if a step times out.
+fn reelect_with_stale_replies(cfg: &Config) -> Option<()> {
+    let leader = wait_for_leader(cfg, &[0, 1, 2, 3, 4]);
     let [a, b, c, d] = [1, 2, 3, 4].map(|k| (leader + k) % cfg.n);
 
-    // The leader replicates ten entries in a minority. Long reordering holds back the replies to this leader.
+    // The leader replicates ten entries to a minority. Long reordering delays the replies.
     cfg.cluster.partition(&[&[leader, a], &[b, c, d]]);
     cfg.set_long_reordering(true);
-    start_many(cfg, leader, 10);
+    start_commands(cfg, leader, 10);
     sleep(Duration::from_millis(250));
     cfg.set_long_reordering(false);
 
-    // The majority agrees on an entry, and the old leader gets it.
-    let between = first_leader(cfg, &[b, c, d]);
-    let index = start_many(cfg, between, 1);
-    soon(|| cfg.n_committed(index).0 == 3)?;
-    link(cfg, leader, &[b, c, d]);
-    soon(|| cfg.n_committed(index).0 == 4)?;
+    // The majority commits an entry, and the old leader receives it.
+    let interim_leader = wait_for_leader(cfg, &[b, c, d]);
+    let index = start_commands(cfg, interim_leader, 1);
+    wait_until(|| cfg.n_committed(index).0 == 3)?;
+    connect_only_to(cfg, leader, &[b, c, d]);
+    wait_until(|| cfg.n_committed(index).0 == 4)?;
 
-    // Only the old leader is cut off from the new leader. The old leader becomes a candidate again, and wins.
-    let [e, f] = without(between, [b, c, d]);
-    link(cfg, leader, &[e, f]);
-    soon(|| cfg.state(leader).1)?;
+    // The old leader loses contact with the new leader, becomes a candidate again, and wins.
+    let [e, f] = other_two(interim_leader, [b, c, d]);
+    connect_only_to(cfg, leader, &[e, f]);
+    wait_until(|| cfg.state(leader).1)?;
 
-    // Again a minority has entries, and a majority agrees on others. Now the late replies come.
-    cfg.cluster.partition(&[&[leader, e], &[between, f, a]]);
-    start_many(cfg, leader, 12);
-    let other = first_leader(cfg, &[between, f, a]);
-    let index = start_many(cfg, other, 14);
-    soon(|| cfg.n_committed(index).0 == 3)?;
-    sleep(random_ms(400));
+    // Once more it replicates entries to a minority while the majority commits different ones. Now
+    // the delayed replies arrive.
+    cfg.cluster
+        .partition(&[&[leader, e], &[interim_leader, f, a]]);
+    start_commands(cfg, leader, 12);
+    let other = wait_for_leader(cfg, &[interim_leader, f, a]);
+    let index = start_commands(cfg, other, 14);
+    wait_until(|| cfg.n_committed(index).0 == 3)?;
+    sleep(random_millis(400));
     Some(())
 }
 
-/// Starts `count` commands on a server, and returns the index of the last.
-fn start_many(cfg: &Config, server: usize, count: usize) -> usize {
-    (0..count).fold(0, |_, _| cfg.start(server, random()).0)
+/// Starts `count` random commands on a server, and returns the index of the last one.
+fn start_commands(cfg: &Config, server: usize, count: usize) -> usize {
+    let mut last_index = 0;
+    for _ in 0..count {
+        last_index = cfg.start(server, random_command()).0;
+    }
+    last_index
 }
 
-/// Waits until `it` returns true, but not longer than two elections may take. None: the time is over.
-fn soon(mut it: impl FnMut() -> bool) -> Option<()> {
-    within(2 * RAFT_ELECTION_TIMEOUT, || it().then_some(()))
+/// Waits until `condition` holds. Returns `None` if that takes longer than two elections.
+fn wait_until(mut condition: impl FnMut() -> bool) -> Option<()> {
+    poll_for(2 * RAFT_ELECTION_TIMEOUT, || condition().then_some(()))
 }
 
-/// A leader's thread loses the processor between two appends, or before one is encoded. Meanwhile the server becomes a
-/// follower of another leader and takes over its log. The thread must not send an append with the new term or from the
-/// new log.
+/// A leader's thread stalls between two AppendEntries RPCs, or before it encodes one. Meanwhile the
+/// server becomes a follower of another leader and adopts that leader's log. When the thread
+/// resumes, it must not send the new term or entries from the new log.
 ///
-/// A right leader may step down at any time, and may send each entry from any thread; a round that comes to nothing is no failure.
-/// What it sends must belong to the term in which it led.
+/// A correct leader may step down at any time and may send from any thread, so a round that proves
+/// nothing is not a failure. Whatever a server sends must belong to the term in which it was the
+/// leader.
 #[cfg_attr(rust_analyzer, test)]
 pub fn test_stalled_leader_extra() {
-    // Repeat this ten times, because the thread does not always stall at the right moment.
-    disturb(
+    // Repeat ten times, because the thread does not always stall at the right moment.
+    repeat_scenario(
         "Test (extra): a leader is overtaken while it sends",
         10,
-        overtake,
+        depose_stalled_leader,
     );
 }
 
-/// One round of the test above. None: an election takes too long.
-fn overtake(cfg: &Config) -> Option<()> {
-    let leader = first_leader(cfg, &[0, 1, 2, 3, 4]);
+/// Plays one round of [`test_stalled_leader_extra`]. Returns `None` if a step times out.
+fn depose_stalled_leader(cfg: &Config) -> Option<()> {
+    let leader = wait_for_leader(cfg, &[0, 1, 2, 3, 4]);
     let [a, b, c, d] = [1, 2, 3, 4].map(|k| (leader + k) % cfg.n);
 
-    // The minority's leader gets one command after the other; the majority's leader gets many at once.
+    // The minority's leader gets commands one at a time. The majority's leader gets many at once.
     cfg.cluster.partition(&[&[leader, a], &[b, c, d]]);
-    let start_until = |it: &mut dyn FnMut() -> bool| {
-        soon(|| {
-            cfg.start(leader, random());
-            sleep(random_ms(20));
-            it()
+    let start_until = |condition: &mut dyn FnMut() -> bool| {
+        wait_until(|| {
+            cfg.start(leader, random_command());
+            sleep(random_millis(20));
+            condition()
         })
     };
     start_until(&mut || [b, c, d].iter().any(|i| cfg.state(*i).1))?;
-    let between = first_leader(cfg, &[b, c, d]);
-    let index = start_many(cfg, between, 60);
+    let interim_leader = wait_for_leader(cfg, &[b, c, d]);
+    let index = start_commands(cfg, interim_leader, 60);
     start_until(&mut || cfg.n_committed(index).0 == 3)?;
 
-    // The old leader stalls in the middle of a round of appends, and meanwhile the new leader reaches it. In half of the
-    // rounds, the old leader's follower does not hear from the new leader.
+    // The old leader stalls partway through a round of AppendEntries, and meanwhile the new leader
+    // reaches it. In half of the rounds, the old leader's follower does not hear from the new
+    // leader.
     cfg.set_long_reordering(true);
-    let next = if percent(50) { a } else { between };
-    cfg.cluster
-        .net
-        .stall(&cfg.cluster.ends(leader)[next], Duration::from_millis(300));
-    let (begun, mut last) = (Instant::now(), (0, Instant::now()));
+    let stalled_peer = if with_percent_chance(50) {
+        a
+    } else {
+        interim_leader
+    };
+    cfg.cluster.net.stall(
+        &cfg.cluster.endpoint_names(leader)[stalled_peer],
+        Duration::from_millis(300),
+    );
+    let start_time = Instant::now();
+    let mut last_count = 0;
+    let mut last_rpc_time = Instant::now();
+    // Wait until the follower misses a heartbeat, which suggests that the leader has stalled.
     start_until(&mut || {
         let count = cfg.cluster.net.get_count(a);
-        if last.0 != count {
-            last = (count, Instant::now());
+        if count != last_count {
+            last_count = count;
+            last_rpc_time = Instant::now();
         }
-        last.1.elapsed() > Duration::from_millis(110) || begun.elapsed() > RAFT_ELECTION_TIMEOUT / 2
+        last_rpc_time.elapsed() > Duration::from_millis(110)
+            || start_time.elapsed() > RAFT_ELECTION_TIMEOUT / 2
     });
-    if percent(50) {
+    if with_percent_chance(50) {
         cfg.cluster.heal();
     } else {
-        link(cfg, leader, &[a, b, c, d]);
+        connect_only_to(cfg, leader, &[a, b, c, d]);
     }
-    soon(|| cfg.n_committed(index).0 >= 4);
-    sleep(random_ms(500));
+    wait_until(|| cfg.n_committed(index).0 >= 4);
+    sleep(random_millis(500));
 
-    // Another server is elected and commits. A server whose log mixes the two logs makes the test fail when it applies
-    // them.
+    // Another server is elected and commits an entry. If any server has a mix of the two logs, the
+    // test fails when that server applies its entries.
     cfg.set_long_reordering(false);
     let rest = [leader, a, b, c, d]
         .into_iter()
-        .filter(|i| *i != between)
+        .filter(|i| *i != interim_leader)
         .collect::<Vec<_>>();
-    cfg.cluster.partition(&[&[between], &rest]);
-    let next = first_leader(cfg, &rest);
-    let index = start_many(cfg, next, 1);
-    soon(|| cfg.n_committed(index).0 >= 4)
+    cfg.cluster.partition(&[&[interim_leader], &rest]);
+    let next = wait_for_leader(cfg, &rest);
+    let index = start_commands(cfg, next, 1);
+    wait_until(|| cfg.n_committed(index).0 >= 4)
 }
 
-/// The mean of some durations.
+/// Returns the mean of `durations`, or zero if there are none.
 fn mean(durations: &[Duration]) -> Duration {
     durations.iter().sum::<Duration>() / durations.len().max(1) as u32
 }
 
-/// The leader fails, again and again. Lab 2 wants a new leader within five seconds, even if an election or two fail: three
-/// elections must fit into five seconds.
+/// Crashes the leader repeatedly and measures how long it takes to replace.
 ///
-/// A right solution may have timeouts of any length with which three elections fit into five seconds.
+/// Lab 2 requires a new leader within five seconds even if an election or two fail. A correct
+/// solution may use any timeouts that fit three elections into five seconds.
 #[cfg_attr(rust_analyzer, test)]
 pub fn test_slow_elections_extra() {
-    const ELECTIONS: usize = 25;
-    const LIMIT: Duration = Duration::from_millis(5000 / 3);
+    const ELECTION_COUNT: usize = 25;
+    const MAX_MEAN_ELECTION_TIME: Duration = Duration::from_millis(5000 / 3);
     let n = 3;
     let cfg = Config::new(n, false);
     cfg.begin("Test (extra): elections are not slow");
 
     let mut times = Vec::new();
-    for _ in rounds(ELECTIONS) {
-        let leader = settle(&cfg, &[0, 1, 2]);
+    for _ in time_limited_rounds(ELECTION_COUNT) {
+        let leader = wait_for_stable_leader(&cfg, &[0, 1, 2]);
         cfg.crash1(leader);
         let crashed = Instant::now();
-        first_leader(&cfg, &[(leader + 1) % n, (leader + 2) % n]);
+        wait_for_leader(&cfg, &[(leader + 1) % n, (leader + 2) % n]);
         times.push(crashed.elapsed());
         start_and_connect(&cfg, leader);
     }
     let mean = mean(&times);
     assert!(
-        mean <= LIMIT,
-        "slow elections: it took {mean:.2?} on average until a new leader was elected; three elections must fit into 5 s, \
-         so one may take {LIMIT:.2?}"
+        mean <= MAX_MEAN_ELECTION_TIME,
+        "slow elections: electing a new leader took {mean:.2?} on average. Three elections must \
+         fit into 5 s, so one may take {MAX_MEAN_ELECTION_TIME:.2?}"
     );
 
     cfg.end();
 }
 
-/// Restarts the servers alone, each without a connection, and measures for each of them how long it takes until the server
-/// asks the others for their votes: its election timeout.
-fn election_timeouts(cfg: &Config, servers: &[usize]) -> Vec<Duration> {
-    servers.iter().for_each(|i| cfg.start1(*i));
-    let begun = Instant::now();
+/// Restarts each of `servers` in isolation, and returns how long each one takes to start requesting
+/// votes.
+fn measure_election_timeouts(cfg: &Config, servers: &[usize]) -> Vec<Duration> {
+    for &i in servers {
+        cfg.start1(i);
+    }
+    let start_time = Instant::now();
     let mut timeouts = vec![None; servers.len()];
     while timeouts.contains(&None) {
         sleep(Duration::from_millis(1));
-        for (i, timeout) in servers
-            .iter()
-            .zip(&mut timeouts)
-            .filter(|(_, timeout)| timeout.is_none())
-        {
-            *timeout = (requests_sent(cfg, *i) > 0).then(|| begun.elapsed());
-            assert_asks_in_time(*i, begun);
+        for (i, timeout) in servers.iter().zip(&mut timeouts) {
+            if timeout.is_some() {
+                continue;
+            }
+            if requests_sent(cfg, *i) > 0 {
+                *timeout = Some(start_time.elapsed());
+            }
+            assert_election_not_overdue(*i, start_time);
         }
     }
     timeouts.into_iter().flatten().collect()
 }
 
-/// Fails if server `i`, which hears from nobody and has been silent since `since`, has been silent for too long.
+/// Panics if the isolated server `i`, which has sent nothing since `since`, should have requested
+/// votes by now.
 #[track_caller]
-fn assert_asks_in_time(i: usize, since: Instant) {
+fn assert_election_not_overdue(i: usize, since: Instant) {
     if since.elapsed() > 10 * RAFT_ELECTION_TIMEOUT {
-        record::about_server(i);
-        panic!(
-            "server {i} is cut off from all others, and has not asked one of them for its vote in 10 s"
-        );
+        record::focus_on_server(i);
+        panic!("server {i} has been isolated for 10 s, but has not requested any votes");
     }
 }
 
-/// A follower that grants its vote resets its election timer (Figure 2, Followers, rule 2). Messages are slow here. The
-/// followers are cut off as soon as they have voted. From then on they must be silent for a whole election timeout, not
-/// for the rest of the timeout that was running when the candidate asked.
+/// A follower that grants its vote must reset its election timer (Figure 2, Followers, rule 2).
 ///
-/// A right solution may ask who would vote before it begins a term, and its log may have entries without a command. It must not
-/// ask for votes soon after it has voted.
+/// Messages are slow in this test, and each follower is isolated as soon as it votes. It must then
+/// stay silent for a whole election timeout, not just for the rest of the timeout that was running
+/// when it voted.
+///
+/// A correct solution may use Pre-Vote, and its log may contain entries without a command. It must
+/// not request votes soon after granting one.
 #[cfg_attr(rust_analyzer, test)]
 pub fn test_timer_after_granted_vote_extra() {
-    const ROUNDS: usize = 15;
-    const LATENCY: Duration = Duration::from_millis(20);
+    const MAX_ROUNDS: usize = 15;
+    const MESSAGE_LATENCY: Duration = Duration::from_millis(20);
     let all = [0, 1, 2];
     let cfg = Config::new(all.len(), false);
     cfg.begin("Test (extra): a granted vote resets the election timer");
 
-    let (mut timeouts, mut after_vote) = (Vec::new(), Vec::new());
-    for _ in rounds(ROUNDS) {
-        timeouts.extend(election_timeouts(&cfg, &all));
-        all.into_iter().for_each(|i| cfg.connect(i));
-        // With equal logs, each server can vote for each other one. A leader may save its entries later than the others do.
-        cfg.one(random(), all.len(), true);
+    let mut timeouts = Vec::new();
+    let mut timeouts_after_vote = Vec::new();
+    for _ in time_limited_rounds(MAX_ROUNDS) {
+        timeouts.extend(measure_election_timeouts(&cfg, &all));
+        for i in all {
+            cfg.connect(i);
+        }
+        // Make the logs equal, so that any server can vote for any other. Then wait, because a
+        // leader may persist its entries later than its followers do.
+        cfg.one(random_command(), all.len(), true);
         sleep(RAFT_ELECTION_TIMEOUT / 2);
-        let term = cfg.term(settle(&cfg, &all));
-        set_latency(&cfg, Some(LATENCY));
-        all.into_iter().for_each(|i| cfg.start1(i));
-        all.into_iter()
-            .for_each(|i| assert_term_was_saved(&cfg, i, term));
-        all.into_iter().for_each(|i| cfg.connect(i));
-        after_vote.extend(silence_of_voters(&cfg, &all, term, LATENCY));
+        let term = cfg.term(wait_for_stable_leader(&cfg, &all));
+        set_latency(&cfg, Some(MESSAGE_LATENCY));
+        for i in all {
+            cfg.start1(i);
+        }
+        for i in all {
+            assert_term_was_persisted(&cfg, i, term);
+        }
+        for i in all {
+            cfg.connect(i);
+        }
+        timeouts_after_vote.extend(measure_timeouts_after_voting(
+            &cfg,
+            &all,
+            term,
+            MESSAGE_LATENCY,
+        ));
         set_latency(&cfg, None);
     }
-    let [usual, silence] = [mean(&timeouts), mean(&after_vote)];
-    // Both are the mean of the same election timeouts. Without the reset, `silence` would be the difference between two
-    // election timeouts, which is about a quarter of one.
+    let mean_timeout = mean(&timeouts);
+    let mean_after_vote = mean(&timeouts_after_vote);
+    // Both means sample the same election timeouts. Without the reset, `mean_after_vote` would be
+    // the difference between two timeouts, which is about a quarter of one.
     assert!(
-        after_vote.is_empty() || silence >= usual / 2,
-        "followers that had granted a vote began an election after {silence:.2?} on average, much earlier than after an \
-         election timeout, which is {usual:.2?} on average: reset the election timer when you grant a vote"
+        timeouts_after_vote.is_empty() || mean_after_vote >= mean_timeout / 2,
+        "followers started an election {mean_after_vote:.2?} after granting a vote, on average, \
+         but their average election timeout is {mean_timeout:.2?}. Reset the election timer when \
+         you grant a vote"
     );
 
     cfg.end();
 }
 
-/// Fails if server `i`, which was in `term` and has just restarted, is in an earlier term.
+/// Panics if server `i`, which was in `term` before it just restarted, is now in an earlier term.
 #[track_caller]
-fn assert_term_was_saved(cfg: &Config, i: usize, term: u64) {
-    let now = cfg.term(i);
-    if now < term {
-        record::about_server(i);
+fn assert_term_was_persisted(cfg: &Config, i: usize, term: u64) {
+    let restored_term = cfg.term(i);
+    if restored_term < term {
+        record::focus_on_server(i);
         panic!(
-            "server {i} was in term {term} before it restarted, and get_state() says term {now} now: `make` restores current_term before it \
-             returns"
+            "server {i} was in term {term} before it restarted, but get_state() now returns term \
+             {restored_term}. Restore current_term before `make` returns"
         );
     }
 }
 
-/// Waits for an election in which messages take `latency`, and cuts each server off as soon as it has voted for another
-/// one. Returns how long it then takes until these servers ask for votes themselves. `term` is the servers' term at
-/// the beginning.
-fn silence_of_voters(
+/// Waits for an election and isolates each server as soon as it votes for another. Returns how long
+/// each of those voters then takes to request votes itself.
+///
+/// `term` is the servers' current term, and `latency` is how long each message takes.
+fn measure_timeouts_after_voting(
     cfg: &Config,
     servers: &[usize],
     term: u64,
     latency: Duration,
 ) -> Vec<Duration> {
-    let begun = Instant::now();
-    let mut candidacy = None;
+    let start_time = Instant::now();
+    let mut election_start = None;
+    let mut in_old_term = servers.to_vec();
     let mut voters = Vec::new();
-    let mut waiting = servers.to_vec();
-    let mut silences = Vec::new();
-    while !waiting.is_empty() || !voters.is_empty() {
+    let mut timeouts = Vec::new();
+    while !in_old_term.is_empty() || !voters.is_empty() {
         sleep(Duration::from_millis(1));
-        waiting.retain(|i| {
+        in_old_term.retain(|&server| {
             let now = Instant::now();
-            let new = cfg.term(*i);
-            if new == term {
+            let new_term = cfg.term(server);
+            if new_term == term {
                 return true;
             }
-            // The first server whose term changes is a candidate. A server whose term changes before a request can reach
-            // it is a candidate too. The others have granted their vote: their logs are equal, and they have not voted.
-            if now >= *candidacy.get_or_insert(now) + latency && new == term + 1 {
-                cfg.disconnect(*i);
-                voters.push((*i, now, requests_sent(cfg, *i)));
+            // The first server whose term changes is a candidate. So is any server whose term
+            // changes before a request could have reached it. The others granted their votes,
+            // because the logs are equal and they had not voted yet.
+            let earliest_vote = *election_start.get_or_insert(now) + latency;
+            if now >= earliest_vote && new_term == term + 1 {
+                cfg.disconnect(server);
+                voters.push(IsolatedVoter {
+                    server,
+                    voted_at: now,
+                    requests_sent: requests_sent(cfg, server),
+                });
             }
             false
         });
-        voters.retain(|(i, voted, sent)| {
-            let is_silent = requests_sent(cfg, *i) == *sent;
+        voters.retain(|voter| {
+            let is_silent = requests_sent(cfg, voter.server) == voter.requests_sent;
             if is_silent {
-                assert_asks_in_time(*i, *voted);
+                assert_election_not_overdue(voter.server, voter.voted_at);
             } else {
-                silences.push(voted.elapsed());
+                timeouts.push(voter.voted_at.elapsed());
             }
             is_silent
         });
-        if begun.elapsed() > 10 * RAFT_ELECTION_TIMEOUT && voters.is_empty() {
+        if start_time.elapsed() > 10 * RAFT_ELECTION_TIMEOUT && voters.is_empty() {
             assert!(
-                candidacy.is_some(),
-                "servers {servers:?} have no leader, and began no election in 10 s"
+                election_start.is_some(),
+                "servers {servers:?} have no leader, but started no election in 10 s"
             );
-            // A server without a majority need not begin a term.
+            // With Pre-Vote, a server that cannot reach a majority never leaves the old term.
             break;
         }
     }
-    silences
+    timeouts
 }
 
-/// A server that denies its vote does not reset its election timer. Four of seven servers are alive, so all four votes are
-/// needed. One of the four has an entry that the others lack: only this server can win. It must be elected when its own
-/// election timer has run out, however often the others ask it for its vote before.
+/// A server that was isolated right after it granted its vote.
+struct IsolatedVoter {
+    server: usize,
+    voted_at: Instant,
+    /// How many requests it had sent when it voted.
+    requests_sent: usize,
+}
+
+/// A server that denies its vote must not reset its election timer.
 ///
-/// A right solution may ask who would vote before it begins a term. The only server that can win must not be made to wait by the
-/// others.
+/// Four of seven servers are up, so a candidate needs all four votes. One of the four has an entry
+/// that the others lack, so only that server can win. It must be elected when its own election
+/// timer expires, however often the others request its vote first.
+///
+/// A correct solution may use Pre-Vote. The other candidates must not delay the only server that
+/// can win.
 #[cfg_attr(rust_analyzer, test)]
 pub fn test_timer_after_denied_vote_extra() {
-    const ROUNDS: usize = 30;
+    const MAX_ROUNDS: usize = 30;
     let n = 7;
     let alive = [0, 1, 2, 3];
     let cfg = Config::new(n, false);
     cfg.begin("Test (extra): a denied vote does not reset the election timer");
-    (alive.len()..n).for_each(|i| cfg.crash1(i));
+    for i in alive.len()..n {
+        cfg.crash1(i);
+    }
 
-    let (mut timeouts, mut elections) = (Vec::new(), Vec::new());
-    for _ in rounds(ROUNDS) {
-        timeouts.extend(election_timeouts(&cfg, &alive));
-        alive.into_iter().for_each(|i| cfg.connect(i));
-        cfg.one(random(), alive.len(), true);
-        let leader = settle(&cfg, &alive);
-        alive
-            .into_iter()
-            .filter(|i| *i != leader)
-            .for_each(|i| cfg.crash1(i));
+    let mut timeouts = Vec::new();
+    let mut elections = Vec::new();
+    for _ in time_limited_rounds(MAX_ROUNDS) {
+        timeouts.extend(measure_election_timeouts(&cfg, &alive));
+        for i in alive {
+            cfg.connect(i);
+        }
+        cfg.one(random_command(), alive.len(), true);
+        let leader = wait_for_stable_leader(&cfg, &alive);
+        for i in alive {
+            if i != leader {
+                cfg.crash1(i);
+            }
+        }
         let before = cfg.cluster.disk(leader).raft_state_size();
-        cfg.start(leader, random());
-        soon(|| cfg.cluster.disk(leader).raft_state_size() > before);
+        cfg.start(leader, random_command());
+        wait_until(|| cfg.cluster.disk(leader).raft_state_size() > before);
 
-        alive.into_iter().for_each(|i| cfg.start1(i));
-        alive.into_iter().for_each(|i| cfg.connect(i));
-        let begun = Instant::now();
-        if first_leader(&cfg, &alive) == leader {
-            elections.push(begun.elapsed());
+        for i in alive {
+            cfg.start1(i);
+        }
+        for i in alive {
+            cfg.connect(i);
+        }
+        let start_time = Instant::now();
+        if wait_for_leader(&cfg, &alive) == leader {
+            elections.push(start_time.elapsed());
         }
     }
-    let [usual, election] = [mean(&timeouts), mean(&elections)];
-    // If the server resets its timer when it denies a vote, it must be the first of four, which takes four rounds on
-    // average.
+    let mean_timeout = mean(&timeouts);
+    let mean_election = mean(&elections);
+    // A server that resets its timer when it denies a vote wins only if it is the first of the four
+    // to time out, which takes four rounds on average.
     assert!(
-        election <= usual * 9 / 5,
-        "only one server could win the elections. It took {election:.2?} on average until it was elected; its election \
-         timeout is {usual:.2?} on average: do not reset the election timer when you deny a vote"
+        mean_election <= mean_timeout * 9 / 5,
+        "the only server that could win took {mean_election:.2?} on average to be elected, but \
+         its average election timeout is {mean_timeout:.2?}. Do not reset the election timer when \
+         you deny a vote"
     );
 
     cfg.end();
 }
 
-/// An AppendEntries of an older term does not reset the election timer. A follower has been cut off and is in a newer term
-/// than the leader. Then the leader's requests reach it again, but messages take so long that the leader hears only much
-/// later that its term is over. Meanwhile the follower must go on to begin elections.
+/// An AppendEntries from an older term must not reset the election timer.
 ///
-/// A right follower may stay in its term while it is cut off (Pre-Vote), and a right leader may step down meanwhile; then a round shows
-/// nothing. A follower in a newer term must not wait for a leader of an older one.
+/// An isolated follower moves to a newer term than the leader's. Then the leader's requests start
+/// reaching it again, but messages are so slow that the leader does not learn of the newer term
+/// until much later. In the meantime, the follower must keep starting elections.
+///
+/// A correct follower with Pre-Vote stays in its term while isolated, and a correct leader may step
+/// down. In those cases a round proves nothing. A follower in a newer term must never wait for a
+/// leader from an older one.
 #[cfg_attr(rust_analyzer, test)]
 pub fn test_timer_after_stale_append_extra() {
-    const ROUNDS: usize = 8;
-    const LATENCY: Duration = Duration::from_secs(1);
-    const STEP: Duration = Duration::from_millis(5);
+    const MAX_ROUNDS: usize = 8;
+    const MESSAGE_LATENCY: Duration = Duration::from_secs(1);
+    const LATENCY_INCREMENT: Duration = Duration::from_millis(5);
     let n = 5;
     let cfg = Config::new(n, false);
     cfg.begin("Test (extra): a stale append does not reset the election timer");
 
-    let (mut calm, mut stale) = (0, 0);
-    for _ in rounds(ROUNDS) {
-        let leader = settle(&cfg, &[0, 1, 2, 3, 4]);
+    let mut elections_in_silence = 0;
+    let mut elections_with_stale_leader = 0;
+    for _ in time_limited_rounds(MAX_ROUNDS) {
+        let leader = wait_for_stable_leader(&cfg, &[0, 1, 2, 3, 4]);
         let term = cfg.term(leader);
         let follower = (leader + 1) % n;
         cfg.disconnect(follower);
-        // Little by little: if heartbeats were suddenly late, another server would begin an election.
-        for step in 1..=(LATENCY.as_millis() / STEP.as_millis()) as u32 {
-            set_latency(&cfg, Some(step * STEP));
-            sleep(2 * STEP);
+        // Raise the latency gradually. If heartbeats were suddenly late, another server would start
+        // an election.
+        for step in 1..=(MESSAGE_LATENCY.as_millis() / LATENCY_INCREMENT.as_millis()) as u32 {
+            set_latency(&cfg, Some(step * LATENCY_INCREMENT));
+            sleep(2 * LATENCY_INCREMENT);
         }
-        // The leader's requests arrive from now + LATENCY on. Its first reply arrives at now + 2 * LATENCY, and its last
-        // request at now + 3 * LATENCY.
+        // The leader's requests start arriving one latency from now. The first reply reaches it
+        // after two, and its last request arrives after three.
         if cfg.state(leader) == (term, true) && cfg.term(follower) > term {
             cfg.cluster
-                .link(|from, to, is_linked| is_linked || (from, to) == (leader, follower));
-            let before = count_terms(&cfg, follower, LATENCY);
-            let during = count_terms(&cfg, follower, LATENCY);
+                .set_links(|from, to, is_linked| is_linked || (from, to) == (leader, follower));
+            let before = count_term_changes(&cfg, follower, MESSAGE_LATENCY);
+            let during = count_term_changes(&cfg, follower, MESSAGE_LATENCY);
             if cfg.state(leader) == (term, true) {
-                (calm, stale) = (calm + before, stale + during);
+                elections_in_silence += before;
+                elections_with_stale_leader += during;
             }
-            sleep(LATENCY);
+            sleep(MESSAGE_LATENCY);
         }
         set_latency(&cfg, None);
         cfg.connect(follower);
     }
-    // An election or two may fall into the time before the first stale append of a round.
+    // Allow for an election or two before the first stale AppendEntries of a round arrives.
     assert!(
-        2 * (stale + 1) >= calm,
-        "a follower that was cut off began {calm} elections while it heard nothing, and only {stale} in the same time while \
-         it heard from a leader of an older term: do not reset the election timer for such a leader"
+        2 * (elections_with_stale_leader + 1) >= elections_in_silence,
+        "an isolated follower started {elections_in_silence} elections while it heard nothing, \
+         but only {elections_with_stale_leader} in the same time while it heard from a leader of \
+         an older term. Do not reset the election timer for such a leader"
     );
 
     cfg.end();
 }
 
-/// How often the term of a server changes in this time.
-fn count_terms(cfg: &Config, server: usize, duration: Duration) -> usize {
-    let begun = Instant::now();
-    let (mut term, mut changes) = (cfg.term(server), 0);
-    while begun.elapsed() < duration {
+/// Watches a server for `duration`, and returns how many times its term changed.
+fn count_term_changes(cfg: &Config, server: usize, duration: Duration) -> usize {
+    let start_time = Instant::now();
+    let mut term = cfg.term(server);
+    let mut changes = 0;
+    while start_time.elapsed() < duration {
         sleep(Duration::from_millis(1));
-        let now = cfg.term(server);
-        changes += usize::from(now != term);
-        term = now;
+        let new_term = cfg.term(server);
+        if new_term != term {
+            changes += 1;
+        }
+        term = new_term;
     }
     changes
 }

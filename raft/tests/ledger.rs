@@ -1,8 +1,9 @@
-//! What Raft servers have applied and what clients were told, with the checks of both: State Machine Safety, Leader Completeness, and
-//! the order in which a server applies. `make hunt` and `make play` use it.
+//! Tracks which commands Raft servers applied and which were acknowledged to clients. It checks
+//! State Machine Safety, Leader Completeness, and that each server applies entries in order.
+//! `make hunt` and `make play` use it.
 
 use crate::servers::{Rafts, Service};
-use cluster::Life;
+use cluster::Incarnation;
 use harness::record::{self, on_server};
 use hunt::Cluster;
 use parking_lot::Mutex;
@@ -10,193 +11,233 @@ use raft::ApplyMsg;
 use std::collections::HashSet;
 use std::sync::Arc;
 
-/// How many indexes in a row, at most, a server may pass over.
-const MOST_BLANKS: usize = 1000;
+/// How many consecutive indexes a server may skip, as it does for blank entries.
+const MAX_SKIPPED_INDEXES: usize = 1000;
 
-/// The commands are numbers.
+/// The command type that the servers replicate.
 pub type Command = i64;
 
-/// What the servers have applied, and what clients were told.
+/// The record of applied and acknowledged commands, against which Raft's safety is checked.
 #[derive(Default)]
-pub struct Ledger(Mutex<Entries>);
+pub struct Ledger(Mutex<LedgerState>);
 
 #[derive(Default)]
-struct Entries {
-    /// The command at each index from 1 on, and the server that applied it first. None: this server has passed over the index, as it may
-    /// with an entry that has no command.
-    first: Vec<(Option<Command>, usize)>,
-    /// For each server that was started, the last index that it has applied since its start.
-    last: Vec<usize>,
+struct LedgerState {
+    /// The agreed log. The entry with index `i` is at position `i - 1`.
+    log: Vec<DecidedEntry>,
+    /// For each server, the last index that it applied since it last started.
+    last_applied: Vec<usize>,
+    /// Every command that a client may have passed to `start`.
     started: HashSet<Command>,
-    /// The highest index that a client was told is committed, and the highest term at which that may have happened.
-    told: Option<(usize, u64)>,
+    /// The acknowledged entry with the highest index.
+    last_acknowledged: Option<Acknowledgment>,
 }
 
-impl Entries {
+/// A log entry, as applied by the first server to reach its index.
+#[derive(Clone, Copy)]
+struct DecidedEntry {
+    /// `None` if the server skipped the index, which it may do for an entry without a command.
+    command: Option<Command>,
+    server: usize,
+}
+
+/// An entry that a client was told is committed.
+#[derive(Clone, Copy)]
+struct Acknowledgment {
+    index: usize,
+    /// The entry was committed in this term or an earlier one.
+    term: u64,
+}
+
+impl LedgerState {
     /// See [`Ledger::decided`].
     fn decided(&self, index: usize) -> Option<Option<Command>> {
-        self.first
+        self.log
             .get(index.checked_sub(1)?)
-            .map(|(command, _)| *command)
+            .map(|entry| entry.command)
     }
 
-    /// Notes that a server has applied a command at `index`, or has passed over the index. Every server must do the same there: a right
-    /// solution does, because it applies only what is committed. All earlier indexes of this server were noted.
-    fn agree(&mut self, server: usize, index: usize, command: Option<Command>) {
-        let Some(&(first, by)) = self.first.get(index - 1) else {
-            return self.first.push((command, server));
+    /// Records that a server applied `command` at `index`, or skipped the index if it is `None`,
+    /// and checks that every other server did the same. A correct solution passes because it
+    /// applies only committed entries. All earlier indexes must already be recorded.
+    fn check_agreement(&mut self, server: usize, index: usize, command: Option<Command>) {
+        let entry = DecidedEntry { command, server };
+        let Some(&first) = self.log.get(index - 1) else {
+            self.log.push(entry);
+            return;
         };
-        if first != command {
-            let (at_fault, other) = if first.is_none() {
-                (by, server)
-            } else {
-                (server, by)
-            };
-            let message = if let Some((first, command)) = first.zip(command) {
-                format!(
-                    "State Machine Safety: server {server} applies {command} at index {index}, and server {by} has applied {first} there"
-                )
-            } else {
-                let command = first.or(command).unwrap_or_default();
-                format!(
-                    "Order: server {at_fault} passes over index {index}, where server {other} applies {command}"
-                )
-            };
-            fail(at_fault, index, &message);
+        match (first.command, command) {
+            (Some(expected), Some(command)) if expected != command => {
+                let message = format!(
+                    "State Machine Safety: server {server} applied {command} at index {index}, \
+                     but server {} applied {expected} there",
+                    first.server
+                );
+                fail_at_index(server, index, &message);
+            }
+            (Some(command), None) => fail_for_skipping(server, index, first.server, command),
+            (None, Some(command)) => fail_for_skipping(first.server, index, server, command),
+            _ => {}
         }
     }
 }
 
-/// Fails because of what a server did. The story tells what happened at `index`.
-fn fail(server: usize, index: usize, message: &str) -> ! {
-    record::about_index(server, index);
+/// Fails the test because `server` skipped an index at which `other` applied `command`.
+fn fail_for_skipping(server: usize, index: usize, other: usize, command: Command) -> ! {
+    let message = format!(
+        "Order: server {server} skipped index {index}, where server {other} applied {command}"
+    );
+    fail_at_index(server, index, &message)
+}
+
+/// Fails the test, and focuses the failure report on this server and log index.
+fn fail_at_index(server: usize, index: usize, message: &str) -> ! {
+    record::focus_on_index(server, index);
     harness::fail(message)
 }
 
 impl Ledger {
-    /// Notes that a server starts: it applies all commands anew. Returns what receives them.
-    pub fn begin(self: &Arc<Ledger>, server: usize, life: Life) -> Service {
-        let last = &mut self.0.lock().last;
+    /// Records that a server is starting, and will therefore apply all commands again. Returns the
+    /// service that checks its applied messages.
+    pub fn begin(self: &Arc<Ledger>, server: usize, incarnation: Incarnation) -> Service {
+        let last = &mut self.0.lock().last_applied;
         last.resize(last.len().max(server + 1), 0);
         last[server] = 0;
         let ledger = self.clone();
-        Box::new(move |msg| ledger.apply(server, &life, msg))
+        Box::new(move |msg| ledger.check_applied(server, &incarnation, msg))
     }
 
-    /// Notes what a server applies. As in Lab 2's tests, nothing is expected at index 0, and nothing forbidden.
-    fn apply(&self, server: usize, life: &Life, msg: &ApplyMsg) {
-        let entries = &mut *self.0.lock();
-        if !life.goes_on() || !msg.command_valid || msg.command_index == 0 {
+    /// Checks and records a message from a server's apply channel. As in Lab 2's tests, anything at
+    /// index 0 is ignored.
+    fn check_applied(&self, server: usize, incarnation: &Incarnation, msg: &ApplyMsg) {
+        let state = &mut *self.0.lock();
+        if !incarnation.is_alive() || !msg.command_valid || msg.command_index == 0 {
             return;
         }
         let index = msg.command_index;
         let command: Command = labgob::decode(&msg.command).unwrap_or_else(|e| {
             let message = format!(
-                "Validity: server {server} applies at index {index} what is no command: {e}"
+                "Validity: server {server} applied an undecodable command at index {index}: {e}"
             );
-            fail(server, index, &message)
+            fail_at_index(server, index, &message)
         });
-        record::applied(server, index, command);
-        // A right solution passes: a leader's blank entry, and all else that is no command, has `command_valid` false or no message.
-        if entries.decided(index) != Some(Some(command)) && !entries.started.contains(&command) {
+        record::command_applied(server, index, command);
+        // A correct solution passes, because for a blank entry or anything else that is not a
+        // command, it either sends no message or sets `command_valid` to false.
+        if state.decided(index) != Some(Some(command)) && !state.started.contains(&command) {
             let message = format!(
-                "Validity: server {server} applies at index {index} the command {command}, which nobody started"
+                "Validity: server {server} applied {command} at index {index}, but no client \
+                 started that command"
             );
-            fail(server, index, &message);
+            fail_at_index(server, index, &message);
         }
-        // A right solution passes, even if blank entries have indexes of their own, which the service never sees.
-        let last = std::mem::replace(&mut entries.last[server], index);
-        if !(last + 1..=last + 1 + MOST_BLANKS).contains(&index) {
+        // Gaps are allowed, because blank entries may take up indexes that the service never sees.
+        let last = std::mem::replace(&mut state.last_applied[server], index);
+        if !(last + 1..=last + 1 + MAX_SKIPPED_INDEXES).contains(&index) {
             let message =
-                format!("Order: server {server} applies index {index} after index {last}");
-            fail(server, index, &message);
+                format!("Order: server {server} applied index {index} after index {last}");
+            fail_at_index(server, index, &message);
         }
-        (last + 1..index).for_each(|blank| entries.agree(server, blank, None));
-        entries.agree(server, index, Some(command));
+        for skipped in last + 1..index {
+            state.check_agreement(server, skipped, None);
+        }
+        state.check_agreement(server, index, Some(command));
     }
 
-    /// The command that a server has applied at `index` in this life.
-    pub fn applied(&self, server: usize, life: &Life, index: usize) -> Option<Command> {
-        let entries = self.0.lock();
-        let is_applied = life.goes_on() && *entries.last.get(server)? >= index;
-        entries.decided(index).filter(|_| is_applied).flatten()
+    /// Returns the command that this incarnation of a server applied at `index`. Returns `None` if
+    /// it has not applied one there, or has crashed.
+    pub fn applied(
+        &self,
+        server: usize,
+        incarnation: &Incarnation,
+        index: usize,
+    ) -> Option<Command> {
+        let state = self.0.lock();
+        let is_applied = incarnation.is_alive() && *state.last_applied.get(server)? >= index;
+        state.decided(index).filter(|_| is_applied).flatten()
     }
 
-    /// The command at an index, which a server has applied first. Some(None): it has passed over the index. None: nobody has come so far.
+    /// Returns the command that was first applied at `index`. The result is `Some(None)` if the
+    /// index was skipped, and `None` if no server has reached it.
     pub fn decided(&self, index: usize) -> Option<Option<Command>> {
         self.0.lock().decided(index)
     }
 
-    /// The last index that a server has applied since its start.
+    /// Returns the last index that a server applied since it last started.
     pub fn last(&self, server: usize) -> usize {
-        self.0.lock().last.get(server).copied().unwrap_or(0)
+        self.0.lock().last_applied.get(server).copied().unwrap_or(0)
     }
 
-    /// Notes that a client may start this command.
+    /// Records that a client is about to start `command`, which makes it legal to apply.
     pub fn expect(&self, command: Command) {
         self.0.lock().started.insert(command);
     }
 
-    /// Notes that a leader has put a command at `index`. Checks that a leader's log holds all committed entries. A right solution passes,
-    /// whether its indexes count blank entries or not: both counts only grow along the log.
-    fn start(&self, server: usize, index: usize, term: u64) {
-        let entries = &mut *self.0.lock();
-        if let Some((committed, by)) = entries.told
-            && term > by
-            && index <= committed
+    /// Checks that a leader that added a command at `index` has all committed entries.
+    ///
+    /// A correct solution passes whether or not its indexes count blank entries, because indexes
+    /// increase along the log either way.
+    fn check_leader_completeness(&self, server: usize, index: usize, term: u64) {
+        let state = &mut *self.0.lock();
+        if let Some(committed) = state.last_acknowledged
+            && term > committed.term
+            && index <= committed.index
         {
             let message = format!(
-                "Leader Completeness: the entry at index {committed} was committed by term {by}, and server {server}, \
-                 leader of term {term}, puts a new entry at index {index}"
+                "Leader Completeness: the entry at index {} was committed by term {}, but server \
+                 {server}, the leader of term {term}, added a new entry at index {index}",
+                committed.index, committed.term
             );
-            fail(server, committed, &message);
+            fail_at_index(server, committed.index, &message);
         }
     }
 
-    /// Notes that a client was told that its command at `index` is committed. `term`: the term, after that, of the server
-    /// that has applied the command.
-    fn tell(&self, index: usize, term: u64) {
-        let told = &mut self.0.lock().told;
-        if told.is_none_or(|(highest, _)| index > highest) {
-            *told = Some((index, term));
+    /// Records that a client was told that its command at `index` is committed. `term` is the term
+    /// of the server that applied the command, read after it did so.
+    fn record_acknowledgment(&self, index: usize, term: u64) {
+        let last_acknowledged = &mut self.0.lock().last_acknowledged;
+        if last_acknowledged.is_none_or(|last| index > last.index) {
+            *last_acknowledged = Some(Acknowledgment { index, term });
         }
     }
 
-    /// Starts a command on a server. None: it is down, or does not lead.
+    /// Starts a command on a server. Returns `None` if the server is down or is not the leader.
     pub fn start_on(&self, cluster: &Cluster, server: usize, command: Command) -> Option<Started> {
-        let (instance, life) = cluster.living::<Rafts>(server)?;
-        let (index, term, is_leader) = on_server(server, || instance.raft.start(&command));
-        if !is_leader || !life.goes_on() {
+        let (running, incarnation) = cluster.running_server::<Rafts>(server)?;
+        let (index, term, is_leader) = on_server(server, || running.raft.start(&command));
+        if !is_leader || !incarnation.is_alive() {
             return None;
         }
-        record::started(server, index, term, command);
+        record::command_started(server, index, term, command);
         cluster.note_leader(server, term);
-        self.start(server, index, term);
+        self.check_leader_completeness(server, index, term);
         Some(Started {
             server,
-            life,
+            life: incarnation,
             index,
             term,
             command,
         })
     }
 
-    /// The command that the server has applied where it accepted one. If it is that one, the client hears that it is committed.
+    /// Returns the command that the accepting server applied at the started command's index, if it
+    /// has got that far. If it is the same command, this counts as acknowledging it to the client.
     pub fn hear(&self, cluster: &Cluster, started: &Started) -> Option<Command> {
         let applied = self.applied(started.server, &started.life, started.index)?;
         if applied == started.command
             && let Some((term, _)) = cluster.state(started.server)
         {
-            self.tell(started.index, term);
+            self.record_acknowledgment(started.index, term);
         }
         Some(applied)
     }
 }
 
-/// A command that a leader has accepted.
+/// A command that a leader accepted, with the index and term that `start` returned.
 pub struct Started {
     pub server: usize,
-    pub life: Life,
+    /// The incarnation of the server that accepted the command.
+    pub life: Incarnation,
     pub index: usize,
     pub term: u64,
     pub command: Command,

@@ -1,5 +1,5 @@
-//! `make play LAB=2`: Raft servers that run in peace until somebody crashes one, cuts one off or starts a command. The checks of `make hunt`
-//! hold all the time.
+//! The test behind `make play LAB=2`. Raft servers run undisturbed until the user crashes one,
+//! disconnects one or starts a command. The safety checks of `make hunt` run throughout.
 
 mod ledger;
 mod servers;
@@ -22,39 +22,42 @@ fn play() {
     let run = Run::played(
         Rafts::new({
             let ledger = ledger.clone();
-            move |server, life| ledger.begin(server, life)
+            move |server, incarnation| ledger.begin(server, incarnation)
         }),
         "Play: Raft",
     );
-    // The commands that leaders have accepted, and whose fate is not known yet.
-    let open: Arc<Mutex<Vec<Started>>> = Arc::default();
-    harness::perform(run.cluster.n, {
-        let (cluster, ledger, open) = (Arc::downgrade(&run.cluster), ledger.clone(), open.clone());
-        move |act| {
+    // The commands that a leader accepted and whose outcome is not known yet.
+    let pending: Arc<Mutex<Vec<Started>>> = Arc::default();
+    harness::set_step_handler(run.cluster.n, {
+        let cluster = Arc::downgrade(&run.cluster);
+        let ledger = ledger.clone();
+        let pending = pending.clone();
+        move |action| {
             let Some(cluster) = cluster.upgrade() else {
                 return true;
             };
-            let Action::Start(server, command) = *act else {
-                return cluster.perform(act);
+            let Action::Start(server, command) = *action else {
+                return cluster.perform(action);
             };
             ledger.expect(command);
             match ledger.start_on(&cluster, server, command) {
-                Some(started) => open.lock().push(started),
-                None => on_server(server, || log::info!("refuses {command}: it does not lead")),
+                Some(started) => pending.lock().push(started),
+                None => on_server(server, || log::info!("rejects {command}: not the leader")),
             }
             true
         }
     });
     while run.is_played() {
-        let mut started = std::mem::take(&mut *open.lock());
-        started.retain(|started| is_open(&run, &ledger, started));
-        open.lock().extend(started);
+        let mut started = std::mem::take(&mut *pending.lock());
+        started.retain(|started| update_pending(&run, &ledger, started));
+        pending.lock().extend(started);
     }
     run.end();
 }
 
-/// Whether nobody knows yet what became of a command. Tells if it is lost.
-fn is_open(run: &Run, ledger: &Ledger, started: &Started) -> bool {
+/// Checks on a pending command, and logs a line if it was overwritten. Returns whether it is still
+/// pending.
+fn update_pending(run: &Run, ledger: &Ledger, started: &Started) -> bool {
     ledger.hear(&run.cluster, started);
     let Started {
         server,
@@ -68,11 +71,17 @@ fn is_open(run: &Run, ledger: &Ledger, started: &Started) -> bool {
         let other = other.map_or("no command".to_string(), |other| other.to_string());
         on_server(server, || {
             log::info!(
-                "{command} of term {term} is lost, which Raft allows: nobody was told that it was committed. Index {index} has {other}"
+                "{command} of term {term} is lost, which Raft allows because no client was told \
+                 that it was committed. Index {index} has {other}"
             );
         });
     }
-    // Its leader may still hear of it, and tell the client.
-    decided.is_none()
-        || decided == Some(Some(command)) && started.life.goes_on() && ledger.last(server) < index
+    match decided {
+        None => true,
+        // A committed command stays pending until its leader applies it or crashes, because the
+        // leader may still acknowledge it.
+        Some(decided) => {
+            decided == Some(command) && started.life.is_alive() && ledger.last(server) < index
+        }
+    }
 }

@@ -1,43 +1,50 @@
-//! How Raft servers are started and killed, and who receives what they apply.
+//! Tells a test cluster how to start and kill Raft servers, and how to read their apply channels.
 
-use cluster::{Host, Life};
+use cluster::{Incarnation, NodeDriver};
 use crossbeam_channel::{Receiver, Select, Sender, bounded, select, unbounded};
 use labrpc::{ClientEnd, Server, make_service};
 use raft::{ApplyMsg, Persister, Raft};
 use std::sync::Arc;
 
-/// Receives what one instance of a server sends into its apply channel, also after the instance was killed.
+/// A callback that plays the service for one incarnation of a server. It receives every message
+/// from the apply channel, even after the server was killed.
 pub type Service = Box<dyn FnMut(&ApplyMsg) + Send>;
 
-/// An apply channel, and who receives from it.
-type Applied = (Receiver<ApplyMsg>, Service);
+/// The receiving side of an apply channel, with the service that consumes its messages.
+struct ApplyChannel {
+    receiver: Receiver<ApplyMsg>,
+    service: Service,
+}
 
-/// Starts Raft servers, each with a service of its own.
+/// The [`NodeDriver`] for Raft servers. It gives each incarnation its own [`Service`].
 pub struct Rafts {
-    /// Makes the service for a new instance of the server of this number.
-    make_service: Box<dyn Fn(usize, Life) -> Service + Send + Sync>,
-    /// Takes the apply channels of servers that were killed.
-    killed: Sender<Applied>,
-    /// How many messages an apply channel holds. Usually none, as in Go: a server that sends while it holds its lock blocks with it until the
-    /// reader receives.
+    /// Creates the service for a new incarnation of the server with this index.
+    make_service: Box<dyn Fn(usize, Incarnation) -> Service + Send + Sync>,
+    /// Passes the apply channels of killed servers to [`drain_killed_servers`].
+    killed: Sender<ApplyChannel>,
+    /// The capacity of each apply channel. The default is 0, as in the Go lab, so a server that
+    /// sends while holding its lock keeps the lock until the service receives.
     pub buffer: usize,
 }
 
-/// A running server.
+/// A running Raft server, with the channels that control its apply reader thread.
 #[derive(Clone)]
 pub struct Running {
     pub raft: Arc<Raft>,
-    /// Stops the thread that reads the apply channel.
+    /// Tells the apply reader to stop.
     stop: Sender<()>,
-    /// Receives the apply channel when the thread has stopped.
-    stopped: Receiver<Applied>,
+    /// Receives the apply channel back from the reader once it has stopped.
+    stopped: Receiver<ApplyChannel>,
 }
 
 impl Rafts {
-    pub fn new(make_service: impl Fn(usize, Life) -> Service + Send + Sync + 'static) -> Rafts {
+    /// Creates the driver. `make_service` is called each time a server starts.
+    pub fn new(
+        make_service: impl Fn(usize, Incarnation) -> Service + Send + Sync + 'static,
+    ) -> Rafts {
         let (killed, channels) = unbounded();
         labrpc::go("apply reader of killed servers", move || {
-            read_killed(&channels)
+            drain_killed_servers(&channels)
         });
         Rafts {
             make_service: Box::new(make_service),
@@ -47,7 +54,7 @@ impl Rafts {
     }
 }
 
-impl Host for Rafts {
+impl NodeDriver for Rafts {
     type Disk = Persister;
     type Server = Running;
 
@@ -64,24 +71,33 @@ impl Host for Rafts {
         disk.after_save(after);
     }
 
-    fn start(&self, i: usize, ends: Vec<ClientEnd>, disk: Arc<Persister>, life: Life) -> Running {
+    fn start(
+        &self,
+        i: usize,
+        ends: Vec<ClientEnd>,
+        disk: Arc<Persister>,
+        incarnation: Incarnation,
+    ) -> Running {
         let (apply_ch, applied) = bounded(self.buffer);
-        let (stop, stops) = bounded(1);
-        let (end, stopped) = bounded(1);
-        let mut service = (self.make_service)(i, life);
+        let (stop, stop_requests) = bounded(1);
+        let (hand_back, stopped) = bounded(1);
+        let mut service = (self.make_service)(i, incarnation);
         labrpc::go(format!("server {i}: apply reader"), move || {
             loop {
                 select! {
                     recv(applied) -> msg => match msg {
                         Ok(msg) => service(&msg),
-                        // The server's threads have ended.
+                        // The server has dropped its sender.
                         Err(_) => return,
                     },
-                    recv(stops) -> _ => break,
+                    recv(stop_requests) -> _ => break,
                 }
             }
-            // Ignore the error: at the end of a test nobody asks.
-            let _ = end.send((applied, service));
+            // An error only means that the test is over.
+            let _ = hand_back.send(ApplyChannel {
+                receiver: applied,
+                service,
+            });
         });
         Running {
             raft: Raft::make(ends, i, disk, apply_ch),
@@ -102,32 +118,32 @@ impl Host for Rafts {
 
     fn kill(&self, server: &Running) {
         server.raft.kill();
-        // Errors mean that the reader, or the thread that receives from killed servers, has ended.
+        // An error only means that the apply reader or the draining thread has already exited.
         let _ = server.stop.send(());
-        let _ = server
-            .stopped
-            .recv()
-            .map(|applied| self.killed.send(applied));
+        if let Ok(channel) = server.stopped.recv() {
+            let _ = self.killed.send(channel);
+        }
     }
 }
 
-/// Receives what killed servers still send into their apply channels: in Go, too, somebody receives from the channel of a killed
-/// server. One thread does it for all of them, however many there are. Ends when nobody can kill a server any more.
-fn read_killed(channels: &Receiver<Applied>) {
-    let mut open: Vec<Applied> = Vec::new();
+/// Keeps receiving from the apply channels of killed servers, as the Go lab does. One thread serves
+/// all of them, however many there are. It returns when the [`Rafts`] is dropped.
+fn drain_killed_servers(channels: &Receiver<ApplyChannel>) {
+    let mut open: Vec<ApplyChannel> = Vec::new();
     loop {
         let mut select = Select::new();
         select.recv(channels);
-        open.iter()
-            .for_each(|(channel, _)| _ = select.recv(channel));
+        for channel in &open {
+            select.recv(&channel.receiver);
+        }
         let ready = select.select();
         match ready.index().checked_sub(1) {
             None => match ready.recv(channels) {
                 Ok(killed) => open.push(killed),
                 Err(_) => return,
             },
-            Some(i) => match ready.recv(&open[i].0) {
-                Ok(msg) => (open[i].1)(&msg),
+            Some(i) => match ready.recv(&open[i].receiver) {
+                Ok(msg) => (open[i].service)(&msg),
                 Err(_) => _ = open.swap_remove(i),
             },
         }

@@ -1,2 +1,3 @@
-//! Tests alone: of the reference solution, and of what the tests of kvraft share.
+//! This package contains only tests. They cover the reference solution, the persister and the
+//! helpers in kvraft/tests.
 #![forbid(unsafe_code)]

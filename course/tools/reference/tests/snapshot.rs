@@ -1,8 +1,9 @@
-//! Snapshots (Figure 13), step by step: how one server reacts to its leader, its followers and its service when their
-//! messages come in an order that random failures seldom produce.
+//! Step-by-step tests of the reference solution's snapshots (Figure 13). They check how one server
+//! reacts to its leader, its followers and its service when messages arrive in orders that random
+//! failures rarely produce.
 //!
-//! These tests need what the crate `raft` keeps to itself, such as its messages, and what students need not have. Therefore they compile
-//! its sources as modules of their own.
+//! The tests need private items of the `raft` crate, such as its RPC types, which a student's
+//! solution may not have. They therefore compile its sources as modules of their own.
 
 #[path = "../../../../raft/src"]
 #[allow(dead_code, reason = "other crates use the rest")]
@@ -27,46 +28,28 @@ use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 fn main() -> ExitCode {
-    harness::run(&[
-        ("stale_snapshots_are_ignored", stale_snapshots_are_ignored),
-        (
-            "appends_from_before_the_snapshot_are_taken",
-            appends_from_before_the_snapshot_are_taken,
-        ),
-        (
-            "entries_and_snapshots_are_applied_in_order",
-            entries_and_snapshots_are_applied_in_order,
-        ),
-        (
-            "a_services_snapshot_takes_nothing_back",
-            a_services_snapshot_takes_nothing_back,
-        ),
-        (
-            "a_crash_finds_log_and_snapshot_together",
-            a_crash_finds_log_and_snapshot_together,
-        ),
-        (
-            "the_size_is_that_of_the_log_that_is_left",
-            the_size_is_that_of_the_log_that_is_left,
-        ),
-        ("a_long_log_is_added_to", a_long_log_is_added_to),
-        ("a_leader_needs_a_majority", a_leader_needs_a_majority),
-        (
-            "one_snapshot_at_a_time_and_none_for_the_dead",
-            one_snapshot_at_a_time_and_none_for_the_dead,
-        ),
-        (
-            "a_large_snapshot_stops_nobody",
-            a_large_snapshot_stops_nobody,
-        ),
-    ])
+    harness::run(TESTS)
 }
 
-/// How long a test waits for what must happen: longer than it can take.
-const PATIENCE: Duration = Duration::from_secs(30);
+const TESTS: &[harness::Test] = &harness::tests! {
+    stale_snapshots_are_ignored
+    appends_that_overlap_the_snapshot_are_accepted
+    entries_and_snapshots_are_applied_in_order
+    taking_a_snapshot_does_not_reapply_entries
+    log_and_snapshot_are_consistent_after_any_crash
+    persisted_size_tracks_the_remaining_log
+    long_log_is_appended_to_instead_of_rewritten
+    leader_needs_a_majority_to_win_and_to_stay
+    snapshots_go_one_at_a_time_to_live_followers_only
+    a_large_snapshot_does_not_block_agreement
+};
 
-/// The times of a server that is elected soon, and leads to the end. Its heartbeats are frequent, because a test waits for several.
-fn leads() -> Timing {
+/// How long a test waits for an expected event. This is far longer than any should take.
+const WAIT_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// Timing for a server that is elected quickly and never steps down. Its heartbeats are frequent,
+/// because a test waits for several.
+fn leader_timing() -> Timing {
     let ms = Duration::from_millis;
     Timing {
         heartbeat: ms(20),
@@ -76,19 +59,19 @@ fn leads() -> Timing {
     }
 }
 
-/// The times of a server that never stands for election.
-fn follows() -> Timing {
+/// Timing for a server that never starts an election.
+fn follower_timing() -> Timing {
     let secs = Duration::from_secs;
     Timing {
-        heartbeat: PATIENCE,
+        heartbeat: WAIT_TIMEOUT,
         election_timeout: secs(1000)..secs(2000),
         quorum_timeout: secs(1000),
         ..Timing::default()
     }
 }
 
-/// Connected ends to the servers 0 to `servers - 1`. `name` is the sender's.
-fn ends(net: &Network, name: &str, servers: usize) -> Vec<ClientEnd> {
+/// Creates connected endpoints from the sender `name` to servers `0..servers`.
+fn make_endpoints(net: &Network, name: &str, servers: usize) -> Vec<ClientEnd> {
     let end = |j: usize| {
         let name = format!("{name} to {j}");
         let end = net.make_end(&name);
@@ -100,74 +83,87 @@ fn ends(net: &Network, name: &str, servers: usize) -> Vec<ClientEnd> {
 }
 
 /// Adds server `i` to the network.
-fn serve(net: &Network, i: usize, receiver: Arc<impl labrpc::Receiver>) {
+fn add_server(net: &Network, i: usize, receiver: Arc<impl labrpc::Receiver>) {
     let mut server = Server::new();
     server.add_service(make_service(receiver));
     net.add_server(i, server);
 }
 
-fn wait_until_it_leads(rf: &Raft) {
+fn wait_until_leader(rf: &Raft) {
     while !rf.get_state().1 {
         sleep(Duration::from_millis(1));
     }
 }
 
-/// The term in which the test leads.
-const TERM: u64 = 100;
+/// The term in which the test acts as the leader.
+const LEADER_TERM: u64 = 100;
 
-/// A message to the service. The command of an entry is its index, and a snapshot holds the index of its last entry.
+/// A summary of an [`ApplyMsg`]. In these tests, an entry's command is its own index, and a
+/// snapshot's content is its last included index.
 #[derive(Debug, PartialEq)]
 enum Applied {
     Entry(usize),
     Snapshot(usize),
 }
 
-use Applied::{Entry as E, Snapshot as S};
-
-/// Server 0. The test is its leader and its service.
+/// A Raft server for which the test acts as both the leader and the service.
 struct Follower {
     net: Network,
     rf: Arc<Raft>,
-    saved: Arc<Persister>,
+    persister: Arc<Persister>,
     applied: Receiver<ApplyMsg>,
     leader: ClientEnd,
 }
 
 impl Follower {
-    fn start(saved: Persister) -> Follower {
-        let (net, saved) = (Network::new(), Arc::new(saved));
+    fn start(persister: Persister) -> Follower {
+        let net = Network::new();
+        let persister = Arc::new(persister);
         let (apply_ch, applied) = bounded(0);
-        let rf = Raft::make_with_timing(follows(), ends(&net, "0", 3), 0, saved.clone(), apply_ch);
-        serve(&net, 0, rf.clone());
-        let leader = ends(&net, "leader", 1).remove(0);
+        let rf = Raft::make_with_timing(
+            follower_timing(),
+            make_endpoints(&net, "0", 3),
+            0,
+            persister.clone(),
+            apply_ch,
+        );
+        add_server(&net, 0, rf.clone());
+        let leader = make_endpoints(&net, "leader", 1).remove(0);
         Follower {
             net,
             rf,
-            saved,
+            persister,
             applied,
             leader,
         }
     }
 
-    /// Sends the entries with these indexes, all of them committed. Returns whether they are accepted.
+    /// Sends the entries `first..=last` as committed. Returns whether the server accepts them.
     fn append(&self, first: usize, last: usize) -> bool {
-        let prev_log_term = if first == 1 { 0 } else { TERM };
-        self.append_in(TERM, (first - 1, prev_log_term), last, last)
+        let prev_log_term = if first == 1 { 0 } else { LEADER_TERM };
+        self.append_in_term(LEADER_TERM, (first - 1, prev_log_term), last, last)
     }
 
-    /// Sends these entries, and receives them as the service.
-    fn apply(&self, first: usize, last: usize) {
+    /// Sends the entries `first..=last`, and checks that the server applies them.
+    fn append_and_expect(&self, first: usize, last: usize) {
         assert!(self.append(first, last));
-        self.expect((first..=last).map(E));
+        self.expect_applied((first..=last).map(Applied::Entry));
     }
 
-    /// Sends the entries after `prev`, an index and its term, up to `last`, as the leader of `term`. Returns whether they are
-    /// accepted.
-    fn append_in(&self, term: u64, prev: (usize, u64), last: usize, leader_commit: usize) -> bool {
+    /// Sends an AppendEntries as the leader of `term`, with the entries after `prev` up to index
+    /// `last`. `prev` is the previous entry's index and term. Returns whether the server accepts
+    /// them.
+    fn append_in_term(
+        &self,
+        term: u64,
+        prev: (usize, u64),
+        last: usize,
+        leader_commit: usize,
+    ) -> bool {
         let (prev_log_index, prev_log_term) = prev;
         let entry = |i: usize| Entry {
             term,
-            command: command(i),
+            command: encode_index(i),
         };
         let entries = (prev_log_index + 1..=last).map(entry).collect();
         let args = AppendEntriesArgs {
@@ -186,31 +182,31 @@ impl Follower {
         reply.success
     }
 
-    /// Sends a snapshot up to this index, as the leader of `term`.
-    fn install(&self, term: u64, index: usize) {
+    /// Sends a snapshot that ends at `index`, as the leader of `term`.
+    fn install_snapshot(&self, term: u64, index: usize) {
         let args = InstallSnapshotArgs {
             term,
             leader_id: 1,
             last_included_index: index,
-            last_included_term: TERM,
-            data: command(index),
+            last_included_term: LEADER_TERM,
+            data: encode_index(index),
         };
         let reply = self
             .leader
             .go::<_, InstallSnapshotReply>("Raft.InstallSnapshot", &args);
         let reply = reply
-            .recv_timeout(PATIENCE)
+            .recv_timeout(WAIT_TIMEOUT)
             .expect("a handler never waits for the service");
-        assert_eq!(reply.expect("no reply to a snapshot").term, TERM);
+        assert_eq!(reply.expect("no reply to a snapshot").term, LEADER_TERM);
     }
 
-    /// Asks for a vote for a candidate with a longer log. Returns whether it is granted.
-    fn ask_vote(&self, candidate_id: usize, term: u64) -> bool {
+    /// Requests a vote for a candidate with a longer log. Returns whether the server grants it.
+    fn request_vote(&self, candidate_id: usize, term: u64) -> bool {
         let args = RequestVoteArgs {
             term,
             candidate_id,
             last_log_index: 100_000,
-            last_log_term: TERM,
+            last_log_term: LEADER_TERM,
         };
         let mut reply = RequestVoteReply::default();
         assert!(
@@ -220,37 +216,43 @@ impl Follower {
         reply.vote_granted
     }
 
+    /// Checks that the next messages on the apply channel are `wanted`.
     #[track_caller]
-    fn expect(&self, wanted: impl IntoIterator<Item = Applied>) {
+    fn expect_applied(&self, wanted: impl IntoIterator<Item = Applied>) {
         for wanted in wanted {
-            let msg = self.applied.recv_timeout(PATIENCE);
+            let msg = self.applied.recv_timeout(WAIT_TIMEOUT);
             let msg =
-                msg.unwrap_or_else(|_| panic!("expected {wanted:?}, and nothing was applied"));
+                msg.unwrap_or_else(|_| panic!("expected {wanted:?}, but nothing was applied"));
             let got = match (msg.command_valid, msg.snapshot_valid) {
-                (true, false) => E(msg.command_index),
-                (false, true) => S(msg.snapshot_index),
-                _ => panic!("a message is an entry or a snapshot: {msg:?}"),
+                (true, false) => Applied::Entry(msg.command_index),
+                (false, true) => Applied::Snapshot(msg.snapshot_index),
+                _ => panic!("expected either an entry or a snapshot: {msg:?}"),
             };
             assert_eq!(got, wanted);
-            let (E(index) | S(index)) = got;
+            let (Applied::Entry(index) | Applied::Snapshot(index)) = got;
             let content = if msg.command_valid {
                 &msg.command
             } else {
                 &msg.snapshot
             };
-            assert_eq!(*content, command(index), "{got:?} holds something else");
+            assert_eq!(
+                *content,
+                encode_index(index),
+                "{got:?} has the wrong content"
+            );
         }
     }
 
     fn stop(self) {
         self.rf.kill();
-        // Whatever it is sending finds nobody.
+        // Dropping the receiver unblocks the applier if it is in the middle of a send.
         drop(self.applied);
         self.net.cleanup();
     }
 }
 
-fn command(index: usize) -> Bytes {
+/// Encodes an index, for use as a command or a snapshot.
+fn encode_index(index: usize) -> Bytes {
     labgob::encode(&index)
         .expect("a number can be encoded")
         .into()
@@ -258,13 +260,13 @@ fn command(index: usize) -> Bytes {
 
 fn stale_snapshots_are_ignored() {
     let server = Follower::start(Persister::new());
-    server.apply(1, 10);
+    server.append_and_expect(1, 10);
 
-    // All of their entries are committed on this server.
-    server.install(TERM, 5);
-    server.install(TERM, 10);
+    // These snapshots cover only entries that the server has already committed.
+    server.install_snapshot(LEADER_TERM, 5);
+    server.install_snapshot(LEADER_TERM, 10);
     assert_eq!(
-        server.saved.snapshot_size(),
+        server.persister.snapshot_size(),
         0,
         "a stale snapshot was saved"
     );
@@ -272,248 +274,266 @@ fn stale_snapshots_are_ignored() {
         server.append(6, 11),
         "the log has lost entry 5 or a later one"
     );
-    server.expect([E(11)]);
+    server.expect_applied([Applied::Entry(11)]);
 
-    server.install(TERM, 20);
-    server.expect([S(20)]);
-    // An older snapshot arrives later, and one from a deposed leader.
-    server.install(TERM, 15);
-    server.install(TERM - 1, 30);
+    server.install_snapshot(LEADER_TERM, 20);
+    server.expect_applied([Applied::Snapshot(20)]);
+    // An older snapshot arrives late, followed by one from a deposed leader.
+    server.install_snapshot(LEADER_TERM, 15);
+    server.install_snapshot(LEADER_TERM - 1, 30);
     assert_eq!(
-        server.saved.read_snapshot(),
-        command(20),
+        server.persister.read_snapshot(),
+        encode_index(20),
         "a stale snapshot was saved"
     );
-    server.apply(21, 21);
+    server.append_and_expect(21, 21);
     server.stop();
 }
 
-fn appends_from_before_the_snapshot_are_taken() {
+fn appends_that_overlap_the_snapshot_are_accepted() {
     let server = Follower::start(Persister::new());
     server.append(1, 3);
-    // Once the service has the first entry, the other two are on their way and will come before the snapshot.
-    server.expect([E(1)]);
-    server.install(TERM, 20);
-    // These appends were sent before the snapshot; one also has entries that follow the snapshot.
+    // Once the service receives the first entry, the applier has already taken the other two, so
+    // they will arrive before the snapshot.
+    server.expect_applied([Applied::Entry(1)]);
+    server.install_snapshot(LEADER_TERM, 20);
+    // These requests were sent before the snapshot. The second also has entries that follow it.
     assert!(
         server.append(4, 10),
-        "an append whose entries are all in the snapshot is refused"
+        "an append whose entries are all in the snapshot was rejected"
     );
     assert!(
         server.append(11, 25),
-        "an append that begins in the snapshot is refused"
+        "an append that begins in the snapshot was rejected"
     );
-    assert!(!server.append(28, 30), "an append after a gap is accepted");
-    server.expect([E(2), E(3), S(20)]);
-    server.expect((21..=25).map(E));
+    assert!(!server.append(28, 30), "an append after a gap was accepted");
+    server.expect_applied([Applied::Entry(2), Applied::Entry(3), Applied::Snapshot(20)]);
+    server.expect_applied((21..=25).map(Applied::Entry));
     server.stop();
 }
 
 fn entries_and_snapshots_are_applied_in_order() {
     let server = Follower::start(Persister::new());
     server.append(1, 3);
-    // Once the service has the first entry, the other two are on their way. The service is slow.
-    server.expect([E(1)]);
-    server.install(TERM, 10);
+    // Once the service receives the first entry, the applier has already taken the other two. The
+    // service is slow to receive them.
+    server.expect_applied([Applied::Entry(1)]);
+    server.install_snapshot(LEADER_TERM, 10);
     server.append(11, 12);
-    server.install(TERM, 20);
+    server.install_snapshot(LEADER_TERM, 20);
     server.append(21, 22);
-    // The entries on their way come first. Of the two snapshots, only the newer one is needed.
-    server.expect([E(2), E(3), S(20), E(21), E(22)]);
+    // Those two entries arrive first. Only the newer of the two snapshots is needed.
+    server.expect_applied([
+        Applied::Entry(2),
+        Applied::Entry(3),
+        Applied::Snapshot(20),
+        Applied::Entry(21),
+        Applied::Entry(22),
+    ]);
     server.stop();
 }
 
-fn a_services_snapshot_takes_nothing_back() {
+fn taking_a_snapshot_does_not_reapply_entries() {
     let server = Follower::start(Persister::new());
-    server.apply(1, 10);
-    server.rf.snapshot(6, command(6));
-    // An older snapshot: the service was slow, or the leader's snapshot was faster.
-    server.rf.snapshot(4, command(4));
+    server.append_and_expect(1, 10);
+    server.rf.snapshot(6, encode_index(6));
+    // The service can offer an outdated snapshot if it is slow, or if the leader's arrived first.
+    server.rf.snapshot(4, encode_index(4));
     assert_eq!(
-        server.saved.read_snapshot(),
-        command(6),
+        server.persister.read_snapshot(),
+        encode_index(6),
         "an older snapshot was saved"
     );
     // No entry is applied twice, and no entry after the snapshot is lost.
-    server.apply(11, 11);
-    server.rf.snapshot(11, command(11));
-    server.apply(12, 12);
+    server.append_and_expect(11, 11);
+    server.rf.snapshot(11, encode_index(11));
+    server.append_and_expect(12, 12);
     server.stop();
 }
 
-/// The server crashes after each single save. The log and the snapshot must then fit each other.
-fn a_crash_finds_log_and_snapshot_together() {
+/// Restarts a server from the persister's contents after every single save. The log and the
+/// snapshot must always be consistent with each other.
+fn log_and_snapshot_are_consistent_after_any_crash() {
     let server = Follower::start(Persister::new());
     let (saves, copies) = unbounded();
-    let saved = Arc::downgrade(&server.saved);
-    server.saved.after_save(move || {
-        let copy = saved.upgrade().map(|saved| saved.copy());
+    let persister = Arc::downgrade(&server.persister);
+    server.persister.after_save(move || {
+        let copy = persister.upgrade().map(|persister| persister.copy());
         saves
             .send(copy.expect("the persister exists while it is in use"))
             .expect("the test receives");
     });
-    server.apply(1, 5);
-    server.rf.snapshot(3, command(3));
-    server.install(TERM, 9);
-    server.expect([S(9)]);
-    server.rf.snapshot(9, command(9));
-    server.apply(10, 12);
-    server.rf.snapshot(11, command(11));
+    server.append_and_expect(1, 5);
+    server.rf.snapshot(3, encode_index(3));
+    server.install_snapshot(LEADER_TERM, 9);
+    server.expect_applied([Applied::Snapshot(9)]);
+    server.rf.snapshot(9, encode_index(9));
+    server.append_and_expect(10, 12);
+    server.rf.snapshot(11, encode_index(11));
     server.stop();
 
     let copies: Vec<Persister> = copies.try_iter().collect();
     assert!(copies.len() >= 5, "{} saves", copies.len());
     for copy in copies {
-        let begins = copy.read_snapshot();
+        let snapshot = copy.read_snapshot();
         let server = Follower::start(copy);
-        let first = if begins.is_empty() {
+        let first = if snapshot.is_empty() {
             0
         } else {
-            labgob::decode(&begins).expect("a snapshot is an index")
+            labgob::decode(&snapshot).expect("a snapshot is an index")
         };
         if first > 0 {
-            server.expect([S(first)]);
+            server.expect_applied([Applied::Snapshot(first)]);
         }
-        // A leader that has all entries sends the rest; none is missing or applied twice.
-        server.install(TERM, 9);
+        // A leader that has all entries sends the rest. None may be skipped or applied twice.
+        server.install_snapshot(LEADER_TERM, 9);
         server.append(10, 13);
-        server.expect((first < 9).then_some(S(9)));
-        server.expect((first.max(9) + 1..=13).map(E));
+        server.expect_applied((first < 9).then_some(Applied::Snapshot(9)));
+        server.expect_applied((first.max(9) + 1..=13).map(Applied::Entry));
         server.stop();
     }
 }
 
-fn the_size_is_that_of_the_log_that_is_left() {
-    // An entry's length, its Some, its term and its command's length take a byte each, and its command two: a length and a number.
-    const ENTRY: usize = 1 + 5;
+fn persisted_size_tracks_the_remaining_log() {
+    // An entry's length, its `Some` tag, its term and its command's length take one byte each. The
+    // command takes two, a length and a number.
+    const ENTRY_BYTES: usize = 1 + 5;
     let server = Follower::start(Persister::new());
-    let size = || server.saved.raft_state_size();
+    let size = || server.persister.raft_state_size();
     server.append(1, 1);
-    let one = size();
+    let size_with_one = size();
     server.append(2, 50);
-    assert_eq!(size(), one + 49 * ENTRY);
+    assert_eq!(size(), size_with_one + 49 * ENTRY_BYTES);
     server.append(51, 100);
     assert_eq!(
         size(),
-        one + 99 * ENTRY,
+        size_with_one + 99 * ENTRY_BYTES,
         "the size depends on how the entries were sent"
     );
-    server.expect((1..=100).map(E));
-    server.rf.snapshot(90, command(90));
+    server.expect_applied((1..=100).map(Applied::Entry));
+    server.rf.snapshot(90, encode_index(90));
     assert!(
-        size() < one + 10 * ENTRY,
+        size() < size_with_one + 10 * ENTRY_BYTES,
         "{} bytes for ten entries",
         size()
     );
-    let ten = size();
+    let size_with_ten = size();
 
     // A new vote and term replace the old ones.
-    (TERM + 1..TERM + 101).for_each(|term| assert!(server.ask_vote(2, term)));
+    for term in LEADER_TERM + 1..LEADER_TERM + 101 {
+        assert!(server.request_vote(2, term));
+    }
     assert!(
-        size() <= ten + 1,
-        "{} bytes after a hundred votes, {ten} before",
+        size() <= size_with_ten + 1,
+        "{} bytes after a hundred votes, {size_with_ten} before",
         size()
     );
     server.stop();
 }
 
-/// A vote adds the same number of bytes however long the log is, and a restart reads all of them.
-fn a_long_log_is_added_to() {
+/// With a long log, a vote appends only a few bytes to the persisted state, and a restart reads
+/// back every appended change.
+fn long_log_is_appended_to_instead_of_rewritten() {
     let server = Follower::start(Persister::new());
-    server.apply(1, 10);
-    assert!(server.append_in(TERM, (10, TERM), 5000, 10));
-    let size = server.saved.raft_state_size();
-    assert!(server.ask_vote(2, TERM + 1));
+    server.append_and_expect(1, 10);
+    assert!(server.append_in_term(LEADER_TERM, (10, LEADER_TERM), 5000, 10));
+    let size = server.persister.raft_state_size();
+    assert!(server.request_vote(2, LEADER_TERM + 1));
     // The new leader's log conflicts with most of this log.
-    assert!(server.append_in(TERM + 1, (3000, TERM), 3001, 10));
-    let added = server.saved.raft_state_size() - size;
+    assert!(server.append_in_term(LEADER_TERM + 1, (3000, LEADER_TERM), 3001, 10));
+    let added = server.persister.raft_state_size() - size;
     assert!(added < 60, "a vote and an entry take {added} bytes");
-    let saved = server.saved.copy();
+    let persister = server.persister.copy();
     server.stop();
 
-    let server = Follower::start(saved);
+    let server = Follower::start(persister);
     assert!(
-        !server.ask_vote(1, TERM + 1),
-        "the server has voted for 2 in this term"
+        !server.request_vote(1, LEADER_TERM + 1),
+        "the server already voted for server 2 in this term"
     );
     assert!(
-        !server.append_in(TERM + 1, (3002, TERM), 3002, 10),
+        !server.append_in_term(LEADER_TERM + 1, (3002, LEADER_TERM), 3002, 10),
         "a deleted entry is back"
     );
     assert!(
-        server.append_in(TERM + 1, (3001, TERM + 1), 3002, 3002),
+        server.append_in_term(LEADER_TERM + 1, (3001, LEADER_TERM + 1), 3002, 3002),
         "the last entry is lost"
     );
-    server.expect((1..=3002).map(E));
+    server.expect_applied((1..=3002).map(Applied::Entry));
     server.stop();
 }
 
-/// Server 0 of five, without threads. The test plays the clock, the network and the other servers.
-struct Stepped {
+/// Server 0 of five, running without threads. The test simulates the clock, the network and the
+/// other servers.
+struct SteppedServer {
     rf: Raft,
-    /// The requests without an answer, each with its receiver.
-    open: Vec<(usize, Request)>,
+    /// The requests that have no reply yet, each with the index of its receiver.
+    pending: Vec<(usize, Request)>,
 }
 
 thread_local! {
-    static CLOCK: Cell<Instant> = Cell::new(Instant::now());
+    static FAKE_NOW: Cell<Instant> = Cell::new(Instant::now());
 }
 
-impl Stepped {
-    fn new() -> Stepped {
-        let (net, timing) = (
-            Network::new(),
-            Timing {
-                clock: || CLOCK.get(),
-                ..Timing::default()
-            },
-        );
+impl SteppedServer {
+    fn new() -> SteppedServer {
+        let net = Network::new();
+        let timing = Timing {
+            clock: || FAKE_NOW.get(),
+            ..Timing::default()
+        };
         let rf = Raft::new(
             timing,
-            ends(&net, "0", 5),
+            make_endpoints(&net, "0", 5),
             0,
             Arc::new(Persister::new()),
             unbounded().0,
         );
-        Stepped {
+        SteppedServer {
             rf,
-            open: Vec::new(),
+            pending: Vec::new(),
         }
     }
 
-    /// Lets this time pass, and then the server do what is due. Returns what it sends to whom.
-    fn pass(&mut self, ms: u64) -> Vec<(usize, &'static str)> {
-        CLOCK.set(CLOCK.get() + Duration::from_millis(ms));
-        self.answer([], None)
+    /// Advances the clock by `ms` milliseconds and steps the server. Returns the receiver and kind
+    /// of each request that it sends.
+    fn advance_clock(&mut self, ms: u64) -> Vec<(usize, &'static str)> {
+        FAKE_NOW.set(FAKE_NOW.get() + Duration::from_millis(ms));
+        self.reply_from([], None)
     }
 
-    /// Answers the last request to each of these servers. None: the requests are lost. Returns what the server sends then.
-    fn answer<const N: usize>(
+    /// Replies to the latest request to each of `peers`, and steps the server. Returns the receiver
+    /// and kind of each request that it sends.
+    ///
+    /// `is_accepted` says whether the peers accept or reject the requests. `None` means that the
+    /// requests were lost.
+    fn reply_from<const N: usize>(
         &mut self,
         peers: [usize; N],
-        yes: Option<bool>,
+        is_accepted: Option<bool>,
     ) -> Vec<(usize, &'static str)> {
-        let lacks_all = AppendEntriesReply {
+        let empty_log_reply = AppendEntriesReply {
             conflict_index: 1,
             ..AppendEntriesReply::default()
         };
         let events = peers.map(|peer| {
             let last = self
-                .open
+                .pending
                 .iter()
                 .rposition(|(to, _)| *to == peer)
-                .expect("a request to it is open");
-            match self.open.remove(last).1 {
+                .expect("the peer has a pending request");
+            match self.pending.remove(last).1 {
                 Request::Vote(RequestVoteArgs { term, .. }) => {
-                    let reply = yes.map(|vote_granted| RequestVoteReply { term, vote_granted });
+                    let reply =
+                        is_accepted.map(|vote_granted| RequestVoteReply { term, vote_granted });
                     Event::Vote { peer, term, reply }
                 }
                 Request::Append(AppendEntriesArgs { term, .. }, sent)
                 | Request::Snapshot(InstallSnapshotArgs { term, .. }, sent) => {
-                    let reply = yes.map(|success| AppendEntriesReply {
+                    let reply = is_accepted.map(|success| AppendEntriesReply {
                         term,
                         success,
-                        ..lacks_all.clone()
+                        ..empty_log_reply.clone()
                     });
                     Event::Append { peer, sent, reply }
                 }
@@ -521,120 +541,134 @@ impl Stepped {
         });
         let (requests, _) = self.rf.step(events.into_iter());
         self.rf.persist_new_entries();
-        let what = |(peer, request): &(usize, Request)| match request {
+        let summarize = |(peer, request): &(usize, Request)| match request {
             Request::Vote(_) => (*peer, "vote"),
             Request::Append(args, _) if args.entries.is_empty() => (*peer, "heartbeat"),
             Request::Append(..) => (*peer, "append"),
             Request::Snapshot(..) => (*peer, "snapshot"),
         };
-        let sent = requests.iter().map(what).collect();
-        self.open.extend(requests);
+        let sent = requests.iter().map(summarize).collect();
+        self.pending.extend(requests);
         sent
     }
 }
 
-fn a_leader_needs_a_majority() {
-    let mut server = Stepped::new();
+fn leader_needs_a_majority_to_win_and_to_stay() {
+    let mut server = SteppedServer::new();
     assert_eq!(
-        server.pass(299),
+        server.advance_clock(299),
         [],
-        "an election before the election timeout"
+        "an election started before the election timeout"
     );
-    assert_eq!(server.pass(301), [1, 2, 3, 4].map(|peer| (peer, "vote")));
+    assert_eq!(
+        server.advance_clock(301),
+        [1, 2, 3, 4].map(|peer| (peer, "vote"))
+    );
     for (peer, vote) in [(1, Some(true)), (2, Some(false)), (3, None)] {
         assert_eq!(
-            server.answer([peer], vote),
+            server.reply_from([peer], vote),
             [],
-            "two votes of five are no majority"
+            "two votes of five are not a majority"
         );
     }
     assert_eq!(
-        server.answer([4], Some(true)),
+        server.reply_from([4], Some(true)),
         [1, 2, 3, 4].map(|peer| (peer, "heartbeat"))
     );
-    server.pass(599);
+    server.advance_clock(599);
     assert_eq!(server.rf.get_state(), (1, true));
-    server.pass(1);
+    server.advance_clock(1);
     assert_eq!(
         server.rf.get_state(),
         (1, false),
-        "it has heard from nobody"
+        "a leader that hears from no follower must step down"
     );
 }
 
-fn one_snapshot_at_a_time_and_none_for_the_dead() {
-    let mut server = Stepped::new();
-    server.pass(600);
-    server.answer([1, 2], Some(true));
+fn snapshots_go_one_at_a_time_to_live_followers_only() {
+    let mut server = SteppedServer::new();
+    server.advance_clock(600);
+    server.reply_from([1, 2], Some(true));
     // Servers 3 and 4 are down.
-    server.answer([1, 2], Some(true));
-    server.answer([3, 4], None);
+    server.reply_from([1, 2], Some(true));
+    server.reply_from([3, 4], None);
     server.rf.start(&1_usize);
-    assert_eq!(server.pass(0), [1, 2].map(|peer| (peer, "append")));
+    assert_eq!(server.advance_clock(0), [1, 2].map(|peer| (peer, "append")));
     assert_eq!(
-        server.pass(20),
+        server.advance_clock(20),
         [3, 4].map(|peer| (peer, "append")),
-        "what was lost is repeated a little later"
+        "a lost request must be retried after a short delay"
     );
-    server.answer([1, 2], Some(true));
+    server.reply_from([1, 2], Some(true));
     assert_eq!(server.rf.take_committed().len(), 1);
-    server.rf.snapshot(1, command(1));
-    server.answer([3, 4], None);
+    server.rf.snapshot(1, encode_index(1));
+    server.reply_from([3, 4], None);
     assert_eq!(
-        server.pass(100)[2..],
+        server.advance_clock(100)[2..],
         [3, 4].map(|peer| (peer, "heartbeat")),
-        "a snapshot for the dead"
+        "unreachable followers must get only heartbeats"
     );
 
     // Server 3 is back, and lacks entry 1.
-    assert_eq!(server.answer([3], Some(false)), [(3, "snapshot")]);
+    assert_eq!(server.reply_from([3], Some(false)), [(3, "snapshot")]);
     for _ in 0..10 {
         assert!(
-            server.pass(100).contains(&(3, "heartbeat")),
-            "heartbeats go on"
+            server.advance_clock(100).contains(&(3, "heartbeat")),
+            "heartbeats must continue while the snapshot is in flight"
         );
         assert_eq!(
-            server.answer([1, 2, 3], Some(false)),
+            server.reply_from([1, 2, 3], Some(false)),
             [],
-            "a second snapshot"
+            "only one snapshot may be in flight"
         );
     }
-    server.answer([3], Some(true));
+    server.reply_from([3], Some(true));
     server.rf.start(&2_usize);
-    assert!(server.pass(0).contains(&(3, "append")));
+    assert!(server.advance_clock(0).contains(&(3, "append")));
 }
 
-/// A member of a cluster of three. Its service keeps the messages.
-struct Member {
+/// One server in a cluster of three. Its applied messages queue up until the test reads them.
+struct ClusterMember {
     rf: Arc<Raft>,
-    saved: Arc<Persister>,
+    persister: Arc<Persister>,
     applied: Receiver<ApplyMsg>,
 }
 
-impl Member {
-    fn start(net: &Network, i: usize, timing: Timing) -> Member {
-        let saved = Arc::new(Persister::new());
+impl ClusterMember {
+    fn start(net: &Network, i: usize, timing: Timing) -> ClusterMember {
+        let persister = Arc::new(Persister::new());
         let (apply_ch, applied) = unbounded();
         let rf = Raft::make_with_timing(
             timing,
-            ends(net, &i.to_string(), 3),
+            make_endpoints(net, &i.to_string(), 3),
             i,
-            saved.clone(),
+            persister.clone(),
             apply_ch,
         );
-        serve(net, i, rf.clone());
-        Member { rf, saved, applied }
+        add_server(net, i, rf.clone());
+        ClusterMember {
+            rf,
+            persister,
+            applied,
+        }
     }
 
-    fn next(&self) -> ApplyMsg {
+    fn next_applied(&self) -> ApplyMsg {
         self.applied
-            .recv_timeout(PATIENCE)
-            .expect("something is applied")
+            .recv_timeout(WAIT_TIMEOUT)
+            .expect("nothing was applied in time")
     }
 }
 
-/// The memory of this process in MiB: now, and its peak since `forget_peak`. None if the system does not tell.
-fn memory() -> Option<[usize; 2]> {
+/// The resident memory of this process.
+struct MemoryUsage {
+    current_mib: usize,
+    /// The peak since [`reset_peak_memory`] was called.
+    peak_mib: usize,
+}
+
+/// Returns `None` on systems without Linux's /proc.
+fn read_memory_usage() -> Option<MemoryUsage> {
     let status = std::fs::read_to_string("/proc/self/status").ok()?;
     let field = |name: &str| {
         let line = status
@@ -642,74 +676,94 @@ fn memory() -> Option<[usize; 2]> {
             .find_map(|line| line.strip_prefix(name)?.strip_prefix(':'))?;
         line.split_whitespace().next()?.parse::<usize>().ok()
     };
-    Some([field("VmRSS")? >> 10, field("VmHWM")? >> 10])
+    Some(MemoryUsage {
+        current_mib: field("VmRSS")? / 1024,
+        peak_mib: field("VmHWM")? / 1024,
+    })
 }
 
-fn forget_peak() -> Option<()> {
-    std::fs::write("/proc/self/clear_refs", "5").ok()
+/// Resets the kernel's record of this process's peak memory, on systems that support it.
+fn reset_peak_memory() {
+    let _ = std::fs::write("/proc/self/clear_refs", "5");
 }
 
-/// A new server catches up with a snapshot of 100 MiB. The others do not wait for it, even while its service is busy with
-/// the snapshot. Beside the snapshot itself, only the encoded request and what is decoded from it are in memory.
-fn a_large_snapshot_stops_nobody() {
-    const MIB: usize = 100;
-    const COMMANDS: usize = 200;
+/// A new server catches up from a 100 MiB snapshot. The other two must not wait for it, even while
+/// its service is busy with the snapshot. Apart from the snapshot itself, only the encoded request
+/// and its decoded copy may be in memory.
+fn a_large_snapshot_does_not_block_agreement() {
+    const SNAPSHOT_MIB: usize = 100;
+    const MIN_AGREEMENTS: usize = 200;
     let net = Network::new();
     let members = [
-        Member::start(&net, 0, leads()),
-        Member::start(&net, 1, follows()),
+        ClusterMember::start(&net, 0, leader_timing()),
+        ClusterMember::start(&net, 1, follower_timing()),
     ];
-    wait_until_it_leads(&members[0].rf);
+    wait_until_leader(&members[0].rf);
     let agree = || {
         let (index, _, is_leader) = members[0].rf.start(&0_usize);
         assert!(is_leader, "the leader has changed");
-        members
-            .iter()
-            .for_each(|member| assert_eq!(member.next().command_index, index));
+        for member in &members {
+            assert_eq!(member.next_applied().command_index, index);
+        }
         index
     };
     let index = agree();
-    let snapshot: Bytes = vec![7; MIB << 20].into();
-    members
-        .iter()
-        .for_each(|member| member.rf.snapshot(index, snapshot.clone()));
+    let snapshot: Bytes = vec![7; SNAPSHOT_MIB << 20].into();
+    for member in &members {
+        member.rf.snapshot(index, snapshot.clone());
+    }
     drop(snapshot);
-    forget_peak();
-    let before = memory();
+    reset_peak_memory();
+    let before = read_memory_usage();
 
-    let begun = Instant::now();
-    let new = Member::start(&net, 2, follows());
-    let (mut slowest, mut during, mut took) = (Duration::ZERO, 0, None);
-    while during < COMMANDS || took.is_none() {
-        let asked = Instant::now();
+    let start_time = Instant::now();
+    let newcomer = ClusterMember::start(&net, 2, follower_timing());
+    let mut slowest = Duration::ZERO;
+    let mut agreements = 0;
+    // The milliseconds and the number of agreements until the snapshot was installed.
+    let mut installed_after = None;
+    while agreements < MIN_AGREEMENTS || installed_after.is_none() {
+        let agreement_start = Instant::now();
         agree();
-        slowest = slowest.max(asked.elapsed());
-        during += 1;
-        if took.is_none() && new.saved.snapshot_size() > 0 {
-            took = Some((begun.elapsed().as_millis(), during));
+        slowest = slowest.max(agreement_start.elapsed());
+        agreements += 1;
+        if installed_after.is_none() && newcomer.persister.snapshot_size() > 0 {
+            installed_after = Some((start_time.elapsed().as_millis(), agreements));
         }
         assert!(
-            begun.elapsed() < PATIENCE || took.is_some(),
-            "the snapshot is not installed"
+            start_time.elapsed() < WAIT_TIMEOUT || installed_after.is_some(),
+            "the snapshot was not installed in time"
         );
     }
-    let msg = new.next();
-    assert!(msg.snapshot_valid && msg.snapshot_index == index && msg.snapshot.len() == MIB << 20);
-    (1..=during).for_each(|i| assert_eq!(new.next().command_index, index + i));
-    if let (Some([before, _]), Some([now, peak])) = (before, memory()) {
+    let msg = newcomer.next_applied();
+    assert!(
+        msg.snapshot_valid
+            && msg.snapshot_index == index
+            && msg.snapshot.len() == SNAPSHOT_MIB << 20
+    );
+    for i in 1..=agreements {
+        assert_eq!(newcomer.next_applied().command_index, index + i);
+    }
+    if let Some(before) = before
+        && let Some(after) = read_memory_usage()
+    {
+        let before = before.current_mib;
+        let peak = after.peak_mib;
+        let now = after.current_mib;
         println!(
-            "info: {MIB} MiB: {before} MiB in memory before, {peak} at most, {now} after; (ms, agreements) until it was \
-             installed: {took:?}; the slowest agreement took {} ms",
+            "info: {SNAPSHOT_MIB} MiB: {before} MiB in memory before, {peak} at most, {now} \
+             after; (ms, agreements) until it was installed: {installed_after:?}; the slowest \
+             agreement took {} ms",
             slowest.as_millis()
         );
         assert!(
-            peak - before < 5 * MIB / 2,
-            "more is in memory than the request and what is decoded from it"
+            peak - before < 5 * SNAPSHOT_MIB / 2,
+            "memory grew by more than the request and its decoded copy"
         );
     }
-    members
-        .iter()
-        .chain([&new])
-        .for_each(|member| member.rf.kill());
+    for member in &members {
+        member.rf.kill();
+    }
+    newcomer.rf.kill();
     net.cleanup();
 }

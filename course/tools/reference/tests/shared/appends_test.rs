@@ -1,15 +1,16 @@
-//! Tests of `check_appends`: it accepts every right value and no wrong one.
+//! Tests that `check_appends` accepts every correct value and rejects every wrong one.
 
 use super::appends::{check_appends, fault, nth};
 
+/// Asserts that `value` is rejected with an error that contains `message`.
 #[track_caller]
-fn wrong(value: &str, counts: &[usize], message: &str) {
+fn assert_rejected(value: &str, counts: &[usize], message: &str) {
     let fault = fault(value, counts).unwrap_or_else(|| panic!("{value:?} passed"));
     assert!(fault.contains(message), "{value:?}: {fault}");
 }
 
 #[test]
-fn every_interleaving_of_clients_in_their_order_is_right() {
+fn accepts_any_interleaving_that_keeps_each_clients_order() {
     check_appends("", &[]);
     check_appends("", &[0, 0]);
     check_appends("x 0 0 yx 0 1 y", &[2]);
@@ -19,22 +20,22 @@ fn every_interleaving_of_clients_in_their_order_is_right() {
 }
 
 #[test]
-fn a_missing_append_is_named() {
-    wrong("", &[1], "missing element \"x 0 0 y\"");
-    wrong("x 0 0 y", &[2], "missing element \"x 0 1 y\"");
-    wrong("x 0 1 y", &[2], "missing element \"x 0 0 y\"");
-    wrong(
+fn reports_a_missing_append() {
+    assert_rejected("", &[1], "missing element \"x 0 0 y\"");
+    assert_rejected("x 0 0 y", &[2], "missing element \"x 0 1 y\"");
+    assert_rejected("x 0 1 y", &[2], "missing element \"x 0 0 y\"");
+    assert_rejected(
         "x 0 0 yx 0 2 yx 1 0 y",
         &[3, 1],
         "missing element \"x 0 1 y\"",
     );
-    wrong("x 0 0 y", &[1, 1], "missing element \"x 1 0 y\"");
+    assert_rejected("x 0 0 y", &[1, 1], "missing element \"x 1 0 y\"");
 }
 
 #[test]
-fn a_doubled_append_is_named() {
-    wrong("x 0 0 yx 0 0 y", &[1], "duplicate element \"x 0 0 y\"");
-    wrong(
+fn reports_a_duplicate_append() {
+    assert_rejected("x 0 0 yx 0 0 y", &[1], "duplicate element \"x 0 0 y\"");
+    assert_rejected(
         "x 0 0 yx 1 0 yx 0 1 yx 1 0 y",
         &[2, 1],
         "duplicate element \"x 1 0 y\"",
@@ -42,8 +43,8 @@ fn a_doubled_append_is_named() {
 }
 
 #[test]
-fn a_wrong_order_is_named() {
-    wrong(
+fn reports_appends_in_the_wrong_order() {
+    assert_rejected(
         "x 0 1 yx 0 0 y",
         &[2],
         "wrong order: \"x 0 1 y\" comes before it",
@@ -51,13 +52,13 @@ fn a_wrong_order_is_named() {
 }
 
 #[test]
-fn what_nobody_appended_is_named() {
-    wrong("x 1 0 y", &[1], "nobody appended \"x 1 0 y\"");
-    wrong("x 0 1 y", &[1], "nobody appended \"x 0 1 y\"");
-    wrong(
+fn reports_text_that_no_client_appended() {
+    assert_rejected("x 1 0 y", &[1], "no client appended \"x 1 0 y\"");
+    assert_rejected("x 0 1 y", &[1], "no client appended \"x 0 1 y\"");
+    assert_rejected(
         "x 0 0 y ",
         &[1],
-        "nobody appended what the value has at byte 7: \" \"",
+        "no client appended the text at byte 7: \" \"",
     );
     for value in [
         "x",
@@ -71,12 +72,12 @@ fn what_nobody_appended_is_named() {
         "é",
         "x é 0 y",
     ] {
-        wrong(value, &[1], "nobody appended what the value has at byte 0");
+        assert_rejected(value, &[1], "no client appended the text at byte 0");
     }
-    // Only the beginning of a long value is shown, whatever its letters.
-    let shown = fault(&"é".repeat(1000), &[1]).expect("nobody appends such");
+    // A long value is truncated in the message, even if it has multibyte characters.
+    let message = fault(&"é".repeat(1000), &[1]).expect("no client appends this");
     assert!(
-        shown.len() < 300 && shown.contains("(2000 bytes)"),
-        "{shown}"
+        message.len() < 300 && message.contains("(2000 bytes)"),
+        "{message}"
     );
 }

@@ -1,5 +1,7 @@
-//! Tests of the persister, and of what the tests of kvraft share. They are here because `cargo test -p kvraft 3a` names each test program
-//! of kvraft, even if no test in it matches.
+//! Unit tests for the persister and for the helpers in kvraft/tests.
+//!
+//! They live here because `cargo test -p kvraft 3a` lists every test binary in kvraft, even one in
+//! which no test matches, and that would clutter the output for students.
 
 #[path = "../../../../../kvraft/tests/appends.rs"]
 mod appends;

@@ -1,33 +1,31 @@
-//! Tests of `remarks`: it remarks on too few messages, and on nothing that consensus allows.
+//! Tests that `traffic_warnings` flags too few messages, but no traffic that consensus allows.
 
-use super::traffic::remarks;
+use super::traffic::traffic_warnings;
 
 #[test]
-fn a_server_without_a_message_is_named() {
-    let remarks = |messages: &[(usize, usize)]| {
-        remarks(3, 0, |from, to| usize::from(messages.contains(&(from, to))))
+fn warns_about_servers_that_exchange_no_messages() {
+    let warnings = |messages: &[(usize, usize)]| {
+        traffic_warnings(3, 0, |from, to| usize::from(messages.contains(&(from, to))))
     };
     assert_eq!(
-        remarks(&[]),
-        [
-            "servers 0, 1, 2 have exchanged no message with another server: look at how the servers communicate"
-        ]
+        warnings(&[]),
+        ["servers 0, 1, 2 exchanged no message with another server: \
+             look at how the servers communicate"]
     );
-    // A message to oneself is none from another server.
+    // A message from a server to itself does not count.
     assert_eq!(
-        remarks(&[(0, 1), (2, 2)]),
-        [
-            "server 2 has exchanged no message with another server: look at how the servers communicate"
-        ]
+        warnings(&[(0, 1), (2, 2)]),
+        ["server 2 exchanged no message with another server: \
+             look at how the servers communicate"]
     );
-    // Server 0 leads all the time: nobody sends it a request.
-    assert!(remarks(&[(0, 1), (0, 2)]).is_empty());
+    // Server 0 is always the leader, so it receives no requests.
+    assert!(warnings(&[(0, 1), (0, 2)]).is_empty());
 }
 
 #[test]
-fn each_lone_write_costs_half_of_the_others_a_message() {
-    let remarks = |sent: usize| {
-        remarks(5, 3, |from, to| {
+fn warns_if_there_are_too_few_messages_for_the_writes() {
+    let warnings = |sent: usize| {
+        traffic_warnings(5, 3, |from, to| {
             if (from, to) == (0, 1) {
                 sent
             } else {
@@ -36,10 +34,11 @@ fn each_lone_write_costs_half_of_the_others_a_message() {
         })
     };
     assert_eq!(
-        remarks(2),
+        warnings(2),
         [
-            "5 messages between servers, and 3 writes of a lone client need at least 6: look at how the servers communicate"
+            "the servers exchanged 5 messages, but 3 sequential writes need at least 6: \
+             look at how the servers communicate"
         ]
     );
-    assert!(remarks(3).is_empty());
+    assert!(warnings(3).is_empty());
 }

@@ -167,7 +167,7 @@ fn exercises_in_the_manual_elect_the_intended_leaders() {
                 .unwrap();
             let text = combined_output(&output);
             let has_wrong_leader =
-                text.contains("was not elected") || text.contains("does not lead");
+                text.contains("was not elected") || text.contains("not the leader");
             assert!(
                 output.status.success() && !has_wrong_leader,
                 "seed {seed}, {steps}: {text}"
