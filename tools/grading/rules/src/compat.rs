@@ -7,9 +7,9 @@ use crate::violation::Violation;
 #[doc(hidden)]
 pub use crate::checks::UnsearchableExpansion as NotSearched;
 
+// This is a re-export, because variants cannot be imported through a type alias.
 #[doc(hidden)]
-#[deprecated(note = "renamed to `EncodingError`")]
-pub type NotText = EncodingError;
+pub use crate::encoding::EncodingError as NotText;
 
 #[doc(hidden)]
 #[deprecated(note = "renamed to `check_source`")]

@@ -3,9 +3,9 @@
 use crate::anomaly::{KvOperation, ReadAnomaly, find_read_anomaly};
 use crate::recorder::History;
 
+// This is a re-export, because variants cannot be imported through a type alias.
 #[doc(hidden)]
-#[deprecated(note = "renamed to `ReadAnomaly`")]
-pub type Reason<'a> = ReadAnomaly<'a>;
+pub use crate::anomaly::ReadAnomaly as Reason;
 
 #[doc(hidden)]
 #[deprecated(note = "renamed to `find_read_anomaly`")]

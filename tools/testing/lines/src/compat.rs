@@ -1,10 +1,10 @@
 //! Deprecated aliases for the names that earlier releases exported.
 
-use crate::log_line::{LogSource, ServerState, strip_continuation_prefix};
+use crate::log_line::{ServerState, strip_continuation_prefix};
 
+// This is a re-export, because variants cannot be imported through a type alias.
 #[doc(hidden)]
-#[deprecated(note = "renamed to `LogSource`")]
-pub type Who = LogSource;
+pub use crate::log_line::LogSource as Who;
 
 #[doc(hidden)]
 #[deprecated(note = "renamed to `ServerState`")]
