@@ -1,19 +1,29 @@
-//! Measures what a solution costs, in simulation, and compares it with right solutions: `make cost`.
+//! `make cost`: measures a solution's speed and resource use in simulation, and compares them with
+//! those of correct solutions.
 //!
-//! | modules | task |
+//! | module | job |
 //! | --- | --- |
-//! | `command` | the command line: makes the runs, and prints the table |
-//! | `figures` | the figures, and the ranges of the right solutions |
-//! | `run` | one run, in a process of its own: the servers, and the clients that work with them |
-//! | `tally` | counts what the threads of a run do, and notes where |
+//! | `cli` | parses the command line |
+//! | `comparison` | starts a short and a long run, and compares the results with correct solutions |
+//! | `table` | prints the results |
+//! | `metrics` | defines the metrics and their reference ranges |
+//! | `workload` | runs the servers and clients, in a child process |
+//! | `profiler` | counts and samples the activity of the simulated threads |
+//! | `hotspots` | turns the samples into explanations |
 //!
-//! A program that measures has a test, which calls [`measure`], and gives it to [`main`].
+//! A binary defines a test that calls [`measure`], and passes that test to [`main`].
 #![forbid(unsafe_code)]
 
-mod command;
-mod figures;
-mod run;
-mod tally;
+mod cli;
+mod comparison;
+mod compat;
+mod hotspots;
+mod metrics;
+mod profiler;
+mod table;
+mod workload;
 
-pub use command::{main, wastes};
-pub use run::{Client, measure, takes_snapshots};
+pub use cli::main;
+pub use comparison::find_inefficiencies;
+pub use compat::*;
+pub use workload::{Client, measure, takes_snapshots};

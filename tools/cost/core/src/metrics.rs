@@ -1,0 +1,164 @@
+//! The metrics, and the range of values that correct solutions have for each.
+
+use serde::{Deserialize, Serialize};
+use std::fmt;
+
+/// The reference ranges, which are generated from the correct solutions.
+///
+/// Each line has a configuration name, the run's scale, a [`Metric::key`], a minimum and a maximum.
+const REFERENCE_RANGES: &str = include_str!("../ranges");
+
+/// A value counts as much worse if it is worse than every correct solution by this factor.
+const MUCH_WORSE_FACTOR: f64 = 2.0;
+
+/// Replaces [`MUCH_WORSE_FACTOR`] for the speedup, which varies little among correct solutions.
+const MUCH_WORSE_SPEEDUP_FACTOR: f64 = 1.5;
+
+/// The bytes per operation that may seem to be retained by chance, because the log can be longer at
+/// the end of a run than at its start.
+const RETAINED_BYTES_TOLERANCE: f64 = 10.0;
+
+/// A quantity that `make cost` measures. The serialized names equal [`Metric::key`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum Metric {
+    #[serde(rename = "Operations")]
+    Throughput,
+    #[serde(rename = "AtOnce")]
+    ConcurrencySpeedup,
+    #[serde(rename = "Requests")]
+    RpcsPerOperation,
+    #[serde(rename = "Bytes")]
+    BytesPerOperation,
+    #[serde(rename = "Entries")]
+    EntriesPerCommit,
+    #[serde(rename = "Idle")]
+    IdleBandwidth,
+    #[serde(rename = "Steps")]
+    SchedulerStepsPerOperation,
+    #[serde(rename = "Threads")]
+    PeakThreads,
+    #[serde(rename = "Memory")]
+    RetainedBytesPerOperation,
+    #[serde(rename = "CatchUp")]
+    CatchUpMillis,
+}
+
+/// The value of one metric in one run.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct Measurement {
+    #[serde(rename = "figure")]
+    pub(crate) metric: Metric,
+    pub(crate) value: f64,
+    /// A sentence that names the thread and source line that contributed most to the value.
+    #[serde(rename = "why")]
+    pub(crate) explanation: String,
+    /// Whether `explanation` gives the proven cause, rather than just the largest contributor.
+    #[serde(rename = "is_known")]
+    pub(crate) is_cause_certain: bool,
+}
+
+impl Measurement {
+    pub(crate) fn new(metric: Metric, value: f64, explanation: String) -> Measurement {
+        Measurement {
+            metric,
+            value,
+            explanation,
+            is_cause_certain: false,
+        }
+    }
+}
+
+/// The lowest and the highest value of a metric among the correct solutions.
+#[derive(Clone, Copy)]
+pub(crate) struct ReferenceRange {
+    min: f64,
+    max: f64,
+}
+
+impl fmt::Display for ReferenceRange {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} to {}", format_number(self.min), format_number(self.max))
+    }
+}
+
+impl Metric {
+    /// The metric's name in the `ranges` file and in the output of `--lines`.
+    pub(crate) fn key(self) -> &'static str {
+        match self {
+            Metric::Throughput => "Operations",
+            Metric::ConcurrencySpeedup => "AtOnce",
+            Metric::RpcsPerOperation => "Requests",
+            Metric::BytesPerOperation => "Bytes",
+            Metric::EntriesPerCommit => "Entries",
+            Metric::IdleBandwidth => "Idle",
+            Metric::SchedulerStepsPerOperation => "Steps",
+            Metric::PeakThreads => "Threads",
+            Metric::RetainedBytesPerOperation => "Memory",
+            Metric::CatchUpMillis => "CatchUp",
+        }
+    }
+
+    /// The metric's row heading in the table.
+    pub(crate) fn label(self) -> &'static str {
+        match self {
+            Metric::Throughput => "operations per second, 5 clients",
+            Metric::ConcurrencySpeedup => "speedup over 1 client",
+            Metric::RpcsPerOperation => "RPCs per operation",
+            Metric::BytesPerOperation => "bytes sent per operation",
+            Metric::EntriesPerCommit => "entries sent per committed entry",
+            Metric::IdleBandwidth => "bytes sent per idle second",
+            Metric::SchedulerStepsPerOperation => "scheduler steps per operation",
+            Metric::PeakThreads => "peak threads",
+            Metric::RetainedBytesPerOperation => "bytes retained per operation",
+            Metric::CatchUpMillis => "follower catch-up time (ms)",
+        }
+    }
+
+    /// Whether `value` is worse than that of every correct solution.
+    pub(crate) fn is_worse(self, value: f64, range: ReferenceRange) -> bool {
+        match self {
+            Metric::Throughput | Metric::ConcurrencySpeedup => value < range.min,
+            _ => value > range.max,
+        }
+    }
+
+    /// Whether `value` is worse than that of every correct solution by a wide margin.
+    pub(crate) fn is_much_worse(self, value: f64, range: ReferenceRange) -> bool {
+        match self {
+            Metric::Throughput => value * MUCH_WORSE_FACTOR < range.min,
+            Metric::ConcurrencySpeedup => value * MUCH_WORSE_SPEEDUP_FACTOR < range.min,
+            Metric::RetainedBytesPerOperation => {
+                value > range.max * MUCH_WORSE_FACTOR + RETAINED_BYTES_TOLERANCE
+            }
+            _ => value > range.max * MUCH_WORSE_FACTOR,
+        }
+    }
+}
+
+/// Returns the range of `metric` among correct solutions, or `None` if it was never measured for this
+/// configuration and scale.
+pub(crate) fn reference_range(
+    configuration: &str,
+    scale: usize,
+    metric: Metric,
+) -> Option<ReferenceRange> {
+    let prefix = format!("{configuration} {scale} {} ", metric.key());
+    let (min, max) = REFERENCE_RANGES
+        .lines()
+        .find_map(|line| line.strip_prefix(&prefix))?
+        .split_once(' ')?;
+    Some(ReferenceRange {
+        min: min.parse().ok()?,
+        max: max.parse().ok()?,
+    })
+}
+
+/// Formats a number with about three significant digits. Integers are printed exactly.
+pub(crate) fn format_number(number: f64) -> String {
+    match number {
+        _ if number.fract() == 0.0 => number.to_string(),
+        100.0.. => (number.round() as u64).to_string(),
+        10.0.. => format!("{number:.1}"),
+        _ => format!("{number:.2}"),
+    }
+}

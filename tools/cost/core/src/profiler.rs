@@ -1,0 +1,348 @@
+//! A sampling profiler for simulated runs.
+//!
+//! It keeps exact totals of scheduler steps, RPCs and allocations. For a random sample of these
+//! events, it also records the thread and the backtrace, so that costs can be traced to source lines.
+
+use backtrace::Backtrace;
+use harness::SolutionLocation;
+use labrpc::{Contents, Fields, Observer, Request, Step, TaskName};
+use std::collections::HashMap;
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
+use std::sync::{LazyLock, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+// The average intervals between two samples.
+const STEPS_PER_SAMPLE: usize = 32;
+const REQUESTS_PER_SAMPLE: usize = 8;
+const ALLOCATED_BYTES_PER_SAMPLE: usize = 4096;
+
+static PROFILER: LazyLock<Profiler> = LazyLock::new(Profiler::default);
+
+/// A cost that the profiler attributes to call sites.
+#[derive(Clone, Copy)]
+pub(crate) enum Resource {
+    SchedulerSteps,
+    WaitNanos,
+    Requests,
+    BytesSent,
+    EntriesSent,
+    /// Bytes that were allocated and have not been freed.
+    RetainedBytes,
+}
+
+const RESOURCE_COUNT: usize = Resource::RetainedBytes as usize + 1;
+
+/// The profiler's global state.
+///
+/// Simulated threads run one at a time, and are never preempted inside the profiler. The counters
+/// can therefore be updated with a plain load and store, and the lock is never contended.
+#[derive(Default)]
+struct Profiler {
+    is_sampling: AtomicBool,
+    scheduler_steps: AtomicUsize,
+    steps_until_sample: AtomicUsize,
+    profile: Mutex<Profile>,
+}
+
+/// The counters and samples collected so far.
+#[derive(Default)]
+struct Profile {
+    counters: Counters,
+    requests_until_sample: usize,
+    bytes_until_sample: usize,
+    /// The state of the generator for sampling intervals. It is separate from the simulation's.
+    rng_state: usize,
+    /// The decoder for the arguments of each RPC method.
+    field_decoders: HashMap<String, Fields>,
+    call_sites: Vec<CallSite>,
+    /// Maps a thread's name and return addresses to an index into `call_sites`.
+    call_site_indexes: HashMap<(String, Vec<usize>), usize>,
+    /// The sampled allocations that have not been freed, by address.
+    live_allocations: HashMap<usize, SampledAllocation>,
+}
+
+/// Exact totals over all threads.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct Counters {
+    pub(crate) scheduler_steps: usize,
+    pub(crate) requests: usize,
+    /// The size of all RPC arguments and replies.
+    pub(crate) bytes_sent: usize,
+    pub(crate) entries_sent: usize,
+    /// The highest index of any log entry that was sent.
+    pub(crate) highest_index: usize,
+    /// The bytes that are currently allocated.
+    pub(crate) live_bytes: usize,
+}
+
+/// A thread and backtrace at which samples were taken.
+struct CallSite {
+    task: TaskName,
+    return_addresses: Vec<usize>,
+    /// The estimated use of each [`Resource`] at this site.
+    usage: [usize; RESOURCE_COUNT],
+}
+
+struct SampledAllocation {
+    call_site: usize,
+    /// The number of allocated bytes that this sample represents.
+    weight: usize,
+}
+
+/// The line of the solution that used the most of some resource.
+pub(crate) struct Hotspot {
+    /// The task that used the most at this line.
+    pub(crate) task: TaskName,
+    pub(crate) location: SolutionLocation,
+    /// The estimated use by all matching tasks at this line.
+    pub(crate) amount: usize,
+}
+
+/// Starts counting. Call this before starting any server, so that its RPCs can be decoded.
+pub(crate) fn install() {
+    sim::unsimulated(|| LazyLock::force(&PROFILER));
+    labrpc::set_observer(&*PROFILER);
+    sim::set_profiler(&*PROFILER);
+}
+
+/// Discards all samples and starts taking new ones. The [`Counters`] are not reset.
+pub(crate) fn restart_sampling() {
+    sim::unsimulated(|| {
+        let mut profile = PROFILER.lock_profile();
+        profile.live_allocations.clear();
+        for site in &mut profile.call_sites {
+            site.usage = [0; RESOURCE_COUNT];
+        }
+        PROFILER.is_sampling.store(true, Relaxed);
+    });
+}
+
+/// Returns the totals since [`install`].
+pub(crate) fn counters() -> Counters {
+    sim::unsimulated(|| Counters {
+        scheduler_steps: PROFILER.scheduler_steps.load(Relaxed),
+        ..PROFILER.lock_profile().counters
+    })
+}
+
+/// Returns the line of the solution at which the tasks that `is_included` selects have used the most
+/// of `resource` since [`restart_sampling`].
+pub(crate) fn find_hotspot(
+    resource: Resource,
+    is_included: fn(&TaskName) -> bool,
+) -> Option<Hotspot> {
+    sim::unsimulated(|| {
+        let profile = PROFILER.lock_profile();
+        let mut symbol_cache = HashMap::new();
+        let mut lines: Vec<LineUsage<'_>> = Vec::new();
+        for site in &profile.call_sites {
+            let amount = site.usage[resource as usize];
+            if amount == 0 || !is_included(&site.task) {
+                continue;
+            }
+            let frames = symbolize_cached(&site.return_addresses, &mut symbol_cache);
+            let Some(location) = harness::solution_location(&frames) else {
+                continue;
+            };
+            let index = lines.iter().position(|line| line.is_at(&location));
+            let index = index.unwrap_or_else(|| {
+                let by_task = Vec::new();
+                lines.push(LineUsage { location, by_task });
+                lines.len() - 1
+            });
+            lines[index].add(&site.task, amount);
+        }
+        lines
+            .into_iter()
+            .max_by_key(|line| (line.total(), line.location.source_line.clone()))?
+            .into_hotspot()
+    })
+}
+
+/// Resolves return addresses to frames. Symbolizing is slow, so each address is looked up only once.
+fn symbolize_cached(
+    addresses: &[usize],
+    cache: &mut HashMap<usize, Vec<sim::Frame>>,
+) -> Vec<sim::Frame> {
+    let mut frames = Vec::new();
+    for address in addresses {
+        let resolved = cache
+            .entry(*address)
+            .or_insert_with(|| sim::symbolize(std::iter::once(*address)));
+        frames.extend_from_slice(resolved);
+    }
+    frames
+}
+
+/// The use of one resource at one line of the solution, broken down by task.
+struct LineUsage<'a> {
+    location: SolutionLocation,
+    by_task: Vec<(&'a TaskName, usize)>,
+}
+
+impl<'a> LineUsage<'a> {
+    fn is_at(&self, location: &SolutionLocation) -> bool {
+        self.location.source_line == location.source_line
+            && self.location.wait_reason == location.wait_reason
+    }
+
+    fn add(&mut self, task: &'a TaskName, amount: usize) {
+        match self.by_task.iter_mut().find(|(other, _)| *other == task) {
+            Some((_, total)) => *total += amount,
+            None => self.by_task.push((task, amount)),
+        }
+    }
+
+    fn total(&self) -> usize {
+        self.by_task.iter().map(|(_, amount)| amount).sum()
+    }
+
+    fn into_hotspot(self) -> Option<Hotspot> {
+        let (task, _) = self
+            .by_task
+            .iter()
+            .max_by_key(|(task, amount)| (*amount, task.to_string()))?;
+        Some(Hotspot {
+            task: TaskName::clone(task),
+            amount: self.total(),
+            location: self.location,
+        })
+    }
+}
+
+impl Profiler {
+    fn lock_profile(&self) -> MutexGuard<'_, Profile> {
+        self.profile.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl Profile {
+    /// Returns a random positive interval whose expected value is `mean`.
+    fn random_interval(&mut self, mean: usize) -> usize {
+        // A linear congruential generator, with the constants from Knuth's MMIX.
+        self.rng_state = self
+            .rng_state
+            .wrapping_mul(6_364_136_223_846_793_005)
+            .wrapping_add(1_442_695_040_888_963_407);
+        1 + (self.rng_state >> 33) % (2 * mean - 1)
+    }
+
+    /// Returns the index of the calling thread's call site, adding the site if it is new.
+    fn current_call_site(&mut self) -> usize {
+        let task = labrpc::current_task()
+            .unwrap_or_else(|| std::thread::current().name().unwrap_or_default().into());
+        let return_addresses: Vec<usize> = Backtrace::new_unresolved()
+            .frames()
+            .iter()
+            .map(|frame| frame.ip() as usize)
+            .collect();
+        let key = (task.to_string(), return_addresses.clone());
+        *self.call_site_indexes.entry(key).or_insert_with(|| {
+            self.call_sites.push(CallSite {
+                task,
+                return_addresses,
+                usage: [0; RESOURCE_COUNT],
+            });
+            self.call_sites.len() - 1
+        })
+    }
+
+    fn add_usage(&mut self, call_site: usize, resource: Resource, amount: usize) {
+        self.call_sites[call_site].usage[resource as usize] += amount;
+    }
+}
+
+impl sim::Profiler for Profiler {
+    fn step(&self) -> Option<usize> {
+        let steps = self.scheduler_steps.load(Relaxed);
+        self.scheduler_steps.store(steps + 1, Relaxed);
+        let remaining = self.steps_until_sample.load(Relaxed);
+        if remaining > 0 || !self.is_sampling.load(Relaxed) {
+            self.steps_until_sample.store(remaining.saturating_sub(1), Relaxed);
+            return None;
+        }
+        let mut profile = self.lock_profile();
+        let interval = profile.random_interval(STEPS_PER_SAMPLE);
+        self.steps_until_sample.store(interval - 1, Relaxed);
+        let site = profile.current_call_site();
+        profile.add_usage(site, Resource::SchedulerSteps, STEPS_PER_SAMPLE);
+        Some(site)
+    }
+
+    fn waited(&self, site: usize, time: Duration) {
+        let estimate = time.as_nanos() as usize * STEPS_PER_SAMPLE;
+        self.lock_profile().add_usage(site, Resource::WaitNanos, estimate);
+    }
+
+    fn allocated(&self, address: usize, size: usize) {
+        let mut profile = self.lock_profile();
+        profile.counters.live_bytes += size;
+        if !self.is_sampling.load(Relaxed) {
+            return;
+        }
+        if size < profile.bytes_until_sample {
+            profile.bytes_until_sample -= size;
+            return;
+        }
+        profile.bytes_until_sample = profile.random_interval(ALLOCATED_BYTES_PER_SAMPLE);
+        let call_site = profile.current_call_site();
+        let weight = size.max(ALLOCATED_BYTES_PER_SAMPLE);
+        profile.add_usage(call_site, Resource::RetainedBytes, weight);
+        let sample = SampledAllocation { call_site, weight };
+        profile.live_allocations.insert(address, sample);
+    }
+
+    fn freed(&self, address: usize, size: usize) {
+        let mut profile = self.lock_profile();
+        profile.counters.live_bytes = profile.counters.live_bytes.saturating_sub(size);
+        if let Some(sample) = profile.live_allocations.remove(&address) {
+            let usage = &mut profile.call_sites[sample.call_site].usage;
+            usage[Resource::RetainedBytes as usize] -= sample.weight;
+        }
+    }
+}
+
+impl Observer for Profiler {
+    fn offers(&self, _svc_meth: &str, _contents: Contents) {}
+
+    fn offers_fields(&self, svc_meth: &str, fields: Fields) {
+        sim::unsimulated(|| {
+            let mut profile = self.lock_profile();
+            profile.field_decoders.insert(svc_meth.to_string(), fields);
+        });
+    }
+
+    fn sends(&self, Request { svc_meth, args, .. }: Request<'_>) -> u64 {
+        sim::unsimulated(|| {
+            let mut profile = self.lock_profile();
+            let fields = match profile.field_decoders.get(svc_meth) {
+                Some(decoder) => (decoder.args)(args),
+                None => Vec::new(),
+            };
+            let (entries, last_index) = harness::appended_entries(svc_meth, fields);
+            let counters = &mut profile.counters;
+            counters.requests += 1;
+            counters.bytes_sent += args.len();
+            counters.entries_sent += entries;
+            counters.highest_index = counters.highest_index.max(last_index);
+
+            if profile.requests_until_sample > 0 || !self.is_sampling.load(Relaxed) {
+                profile.requests_until_sample = profile.requests_until_sample.saturating_sub(1);
+                return;
+            }
+            profile.requests_until_sample = profile.random_interval(REQUESTS_PER_SAMPLE) - 1;
+            let site = profile.current_call_site();
+            profile.add_usage(site, Resource::Requests, REQUESTS_PER_SAMPLE);
+            profile.add_usage(site, Resource::BytesSent, REQUESTS_PER_SAMPLE * args.len());
+            profile.add_usage(site, Resource::EntriesSent, REQUESTS_PER_SAMPLE * entries);
+        });
+        // The profiler does not follow individual RPCs, so they all get the same ID.
+        0
+    }
+
+    fn happens(&self, _rpc: u64, step: Step<'_>) {
+        if let Step::Answers(reply) = step {
+            sim::unsimulated(|| self.lock_profile().counters.bytes_sent += reply.len());
+        }
+    }
+}
