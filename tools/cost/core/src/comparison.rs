@@ -58,8 +58,8 @@ pub(crate) fn measure_both_runs(
     Ok([short?, long?])
 }
 
-/// Returns a note for each metric that is much worse than in correct solutions. Only the long run is
-/// considered, because its results depend less on chance.
+/// Returns a note for each metric that is much worse than in correct solutions. Only the long run
+/// is considered, because its results depend less on chance.
 pub(crate) fn describe_inefficiencies(configuration: &str, results: &RunResults) -> Vec<String> {
     let [_, long_run] = results;
     let mut notes = Vec::new();

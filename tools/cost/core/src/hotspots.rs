@@ -1,7 +1,7 @@
 //! Explains each measurement by naming the thread and source line that contributed most to it.
 //!
-//! Each function returns a sentence without its final period, or an empty string if the profiler has
-//! no suitable samples.
+//! Each function returns a sentence without its final period, or an empty string if the profiler
+//! has no suitable samples.
 
 use crate::profiler::{Hotspot, Resource, find_hotspot};
 use harness::WaitReason;
@@ -13,7 +13,10 @@ use labrpc::TaskName;
 /// that line. Otherwise they are waiting for Raft, so names the line that sends the log entries.
 pub(crate) fn explain_latency() -> String {
     if let Some(hotspot) = find_hotspot(Resource::WaitNanos, is_client_request_handler)
-        && matches!(hotspot.location.wait_reason, WaitReason::Sleep | WaitReason::Lock)
+        && matches!(
+            hotspot.location.wait_reason,
+            WaitReason::Sleep | WaitReason::Lock
+        )
     {
         return format!(
             "{} {} at {}; these waits took {:.1} s in total",
@@ -51,7 +54,9 @@ pub(crate) fn explain_thread_count() -> String {
         .map(|task| task_purpose(&task.name))
         .collect();
     purposes.sort();
-    let largest_group = purposes.chunk_by(|a, b| a == b).max_by_key(|group| group.len());
+    let largest_group = purposes
+        .chunk_by(|a, b| a == b)
+        .max_by_key(|group| group.len());
     match largest_group {
         Some(group) => format!("{} of them are named \"{}\"", group.len(), group[0]),
         None => String::new(),

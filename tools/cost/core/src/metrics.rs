@@ -77,7 +77,12 @@ pub(crate) struct ReferenceRange {
 
 impl fmt::Display for ReferenceRange {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} to {}", format_number(self.min), format_number(self.max))
+        write!(
+            f,
+            "{} to {}",
+            format_number(self.min),
+            format_number(self.max)
+        )
     }
 }
 
@@ -135,8 +140,8 @@ impl Metric {
     }
 }
 
-/// Returns the range of `metric` among correct solutions, or `None` if it was never measured for this
-/// configuration and scale.
+/// Returns the range of `metric` among correct solutions, or `None` if it was never measured for
+/// this configuration and scale.
 pub(crate) fn reference_range(
     configuration: &str,
     scale: usize,

@@ -1,7 +1,8 @@
 //! A sampling profiler for simulated runs.
 //!
 //! It keeps exact totals of scheduler steps, RPCs and allocations. For a random sample of these
-//! events, it also records the thread and the backtrace, so that costs can be traced to source lines.
+//! events, it also records the thread and the backtrace, so that costs can be traced to source
+//! lines.
 
 use backtrace::Backtrace;
 use harness::SolutionLocation;
@@ -125,8 +126,8 @@ pub(crate) fn counters() -> Counters {
     })
 }
 
-/// Returns the line of the solution at which the tasks that `is_included` selects have used the most
-/// of `resource` since [`restart_sampling`].
+/// Returns the line of the solution at which the tasks that `is_included` selects have used the
+/// most of `resource` since [`restart_sampling`].
 pub(crate) fn find_hotspot(
     resource: Resource,
     is_included: fn(&TaskName) -> bool,
@@ -159,7 +160,8 @@ pub(crate) fn find_hotspot(
     })
 }
 
-/// Resolves return addresses to frames. Symbolizing is slow, so each address is looked up only once.
+/// Resolves return addresses to frames. Symbolizing is slow, so each address is looked up only
+/// once.
 fn symbolize_cached(
     addresses: &[usize],
     cache: &mut HashMap<usize, Vec<sim::Frame>>,
@@ -258,7 +260,8 @@ impl sim::Profiler for Profiler {
         self.scheduler_steps.store(steps + 1, Relaxed);
         let remaining = self.steps_until_sample.load(Relaxed);
         if remaining > 0 || !self.is_sampling.load(Relaxed) {
-            self.steps_until_sample.store(remaining.saturating_sub(1), Relaxed);
+            self.steps_until_sample
+                .store(remaining.saturating_sub(1), Relaxed);
             return None;
         }
         let mut profile = self.lock_profile();
@@ -271,7 +274,8 @@ impl sim::Profiler for Profiler {
 
     fn waited(&self, site: usize, time: Duration) {
         let estimate = time.as_nanos() as usize * STEPS_PER_SAMPLE;
-        self.lock_profile().add_usage(site, Resource::WaitNanos, estimate);
+        self.lock_profile()
+            .add_usage(site, Resource::WaitNanos, estimate);
     }
 
     fn allocated(&self, address: usize, size: usize) {

@@ -1,4 +1,5 @@
-//! Prints the measurements, next to the reference ranges and the results of the previous invocation.
+//! Prints the measurements, next to the reference ranges and the results of the previous
+//! invocation.
 
 use crate::comparison::{RUN_SCALES, RunResults, describe_inefficiencies};
 use crate::metrics::{Measurement, Metric, format_number, reference_range};

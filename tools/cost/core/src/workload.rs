@@ -36,11 +36,12 @@ const MISSED_OPERATIONS: usize = 60;
 /// The number of times that the catch-up time is measured.
 const CATCH_UP_ROUNDS: usize = 5;
 
-/// A client of the workload. Each call performs one operation and returns when it has completed. The
-/// argument counts the operations, so that the client can vary them.
+/// A client of the workload. Each call performs one operation and returns when it has completed.
+/// The argument counts the operations, so that the client can vary them.
 pub type Client = Box<dyn FnMut(usize) + Send>;
 
-/// The parameters that the parent process passes to the workload, in the simulation's scenario field.
+/// The parameters that the parent process passes to the workload, in the simulation's scenario
+/// field.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct WorkloadOptions {
     /// The factor by which to multiply the numbers of operations.
@@ -121,7 +122,10 @@ fn measure_under_load(clients: &mut [Client], scale: usize) -> Vec<Measurement> 
 
     let mut measurements = vec![
         speed(Metric::Throughput, concurrent_rate),
-        speed(Metric::ConcurrencySpeedup, concurrent_rate / sequential_rate),
+        speed(
+            Metric::ConcurrencySpeedup,
+            concurrent_rate / sequential_rate,
+        ),
         Measurement::new(
             Metric::RpcsPerOperation,
             per_operation(|counters| counters.requests),

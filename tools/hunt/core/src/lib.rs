@@ -1,30 +1,52 @@
-//! Hunts for bugs: makes many short runs in simulation, each with a few kinds of faults that are drawn from its seed (swarm
-//! testing), and checks the properties of Figure 3 of the Raft paper. `make hunt` runs it; docs/hunt.md explains it.
+//! Randomized fault search, which `make hunt` runs and docs/hunt.md explains.
 //!
-//! | modules | task |
+//! A hunt consists of many short simulations, called trials. Each trial injects a few kinds of
+//! faults that are chosen from its seed (swarm testing), and checks the properties in Figure 3 of
+//! the Raft paper. When a trial fails, the hunt shrinks it to a simpler one that fails in the same
+//! way. Messages for users call a trial a "run".
+//!
+//! | modules | job |
 //! | --- | --- |
-//! | `scenario` | what one run is like |
-//! | `search` | looks for a run that fails, and for the smallest one |
-//! | `nest` | starts runs quickly |
-//! | `command` | the command line of a hunting program |
-//! | `run`, `servers`, `adversary` | one run, in a process of its own: the servers, and what happens to them |
+//! | `fault`, `scenario*` | describe, generate, print and parse the configuration of a trial |
+//! | `trial` | the input and the outcome of a trial |
+//! | `search`, `shrink`, `batch`, `signature` | find a failing trial and shrink it |
+//! | `cli`, `commands`, `survey` | the command line and its output |
+//! | `runner`, `fork_server` | start each trial in a process of its own |
+//! | `trial_run`, `checked_cluster`, `nemesis` | inside that process: the servers, faults and checks |
 //!
-//! A program that hunts has a [`Prey`]: the test that makes one run. The test starts servers with [`Run::begin`], lets
-//! clients work while [`Run::disturb`] disturbs the servers, and checks what the servers and the clients say. A check that
-//! fails calls `harness::fail`.
+//! A hunt binary passes a [`HuntTarget`] to [`main`]. The target's test performs one trial. It
+//! starts the servers with [`TrialRun::start`], keeps clients busy during
+//! [`TrialRun::inject_faults`], and then checks the results. A failed check calls `harness::fail`.
 #![forbid(unsafe_code)]
 
-mod adversary;
-mod command;
-mod nest;
-mod run;
+mod batch;
+mod checked_cluster;
+mod cli;
+mod commands;
+mod compat;
+mod fault;
+mod fork_server;
+mod nemesis;
+mod runner;
 mod scenario;
+mod scenario_generator;
+mod scenario_syntax;
 mod search;
-mod servers;
+mod shrink;
+mod signature;
+mod survey;
+mod trial;
+mod trial_run;
 
-pub use cluster::{Host, Life};
-pub use command::{Prey, main};
-pub use run::{Run, nap, scenario};
-pub use scenario::{Fault, NotAScenario, Scenario};
-pub use search::{Failure, Found, Outcome, Progress, Search, Trial};
-pub use servers::{Cluster, Demand};
+pub use checked_cluster::{CheckedCluster, WorkloadMode};
+pub use cli::main;
+pub use cluster::{Incarnation, NodeDriver};
+pub use compat::*;
+pub use fault::Fault;
+pub use runner::HuntTarget;
+pub use scenario::Scenario;
+pub use scenario_syntax::ParseScenarioError;
+pub use search::{Search, SearchProgress, SearchResult};
+pub use shrink::Failure;
+pub use trial::{Trial, TrialOutcome};
+pub use trial_run::{TrialRun, current_scenario, poll_backoff};

@@ -1,23 +1,23 @@
-//! The pages for students name every fault and every step.
+//! Checks that the manual and the `make play` page cover every fault and every step.
 
-use cluster::FORMS;
+use cluster::STEP_SYNTAX;
 use hunt::Fault;
-use std::path::Path;
 
-/// Steps that one can only type: the page of `make play` has no button for them.
-const WITHOUT_BUTTON: [&str; 6] = ["block", "pause", "stall", "slow", "servers", "join client"];
+/// The steps that can only be typed, because the `make play` page has no button for them.
+const STEPS_WITHOUT_BUTTON: [&str; 6] =
+    ["block", "pause", "stall", "slow", "servers", "join client"];
 
-fn read(file: &str) -> String {
-    let file = Path::new(env!("CARGO_MANIFEST_DIR"))
-        .join("../../..")
+fn read_workspace_file(file: &str) -> String {
+    let file = lab::workspace_root()
+        .expect("tests run in the workspace")
         .join(file);
     std::fs::read_to_string(&file).unwrap_or_else(|e| panic!("{}: {e}", file.display()))
 }
 
 #[test]
-fn hunt_md_has_a_row_for_each_fault() {
-    let page = read("docs/hunt.md");
-    let row = |fault: Fault| format!("| `{}` | {} |", fault.name(), fault.meaning());
+fn hunt_manual_describes_every_fault() {
+    let page = read_workspace_file("docs/hunt.md");
+    let row = |fault: Fault| format!("| `{}` | {} |", fault.name(), fault.description());
     let missing: Vec<String> = Fault::ALL
         .into_iter()
         .map(row)
@@ -31,9 +31,9 @@ fn hunt_md_has_a_row_for_each_fault() {
 }
 
 #[test]
-fn play_md_has_each_step() {
-    let page = read("docs/play.md");
-    let missing: Vec<&str> = FORMS
+fn play_manual_lists_every_step() {
+    let page = read_workspace_file("docs/play.md");
+    let missing: Vec<&str> = STEP_SYNTAX
         .into_iter()
         .filter(|form| !page.contains(&format!("`{}`", form.replace('|', "\\|"))))
         .collect();
@@ -44,18 +44,18 @@ fn play_md_has_each_step() {
 }
 
 #[test]
-fn each_step_has_a_button_in_play() {
-    let script = read("tools/debugging/play/src/page.js");
+fn play_page_has_a_button_for_every_step() {
+    let script = read_workspace_file("tools/debugging/play/src/page.js");
     let has_button = |verb: &str| {
         ["\"", "`", "\" ", " : \""]
             .iter()
             .any(|quote| script.contains(&format!("{quote}{verb}")))
     };
     let verb = |form: &'static str| form.split(' ').next().unwrap_or(form);
-    let missing: Vec<&str> = FORMS
+    let missing: Vec<&str> = STEP_SYNTAX
         .into_iter()
         .map(verb)
-        .filter(|verb| !WITHOUT_BUTTON.contains(verb) && !has_button(verb))
+        .filter(|verb| !STEPS_WITHOUT_BUTTON.contains(verb) && !has_button(verb))
         .collect();
     assert!(
         missing.is_empty(),

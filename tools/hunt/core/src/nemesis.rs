@@ -1,9 +1,9 @@
-//! Makes the scenario's faults happen, and ends them.
+//! The nemesis, which injects a scenario's faults into the cluster.
 
-use crate::scenario::{Fault, When};
-use crate::servers::{Cluster, Demand};
+use crate::checked_cluster::{CheckedCluster, WorkloadMode};
+use crate::fault::{Fault, FaultTiming};
 use cluster::{Action, CrashPoint, Endpoint};
-use harness::{Held, record};
+use harness::{StallGuard, record};
 use labrpc::Fate;
 use rand::RngExt;
 use rand::seq::{IndexedRandom, SliceRandom};
@@ -13,53 +13,59 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
-/// How often the adversary looks for what is due, and the monitor asks the servers for their roles: of two leaders of one term, one may soon
-/// step down.
-pub(crate) const TICK: Duration = Duration::from_millis(3);
+/// How often the nemesis checks for due work, and the monitor polls the servers' roles. It is short
+/// because one of two leaders in the same term may step down quickly.
+pub(crate) const TICK_INTERVAL: Duration = Duration::from_millis(3);
 
-/// How long it waits for a leader in the middle of a fault.
-const PATIENCE: Duration = Duration::from_millis(1500);
+/// How long the nemesis waits for an election or a message in the middle of a fault.
+const EVENT_WAIT_TIMEOUT: Duration = Duration::from_millis(1500);
 
-/// How long threads stand still at most: who judges a run takes a leader for slow that has heard something a little longer ago.
-const LONGEST_HOLD: Duration = Duration::from_secs(1);
+/// The longest injected stall. It must stay below the checkers' threshold for a slow leader, or
+/// they would blame the solution for our stall.
+const MAX_STALL: Duration = Duration::from_secs(1);
 
-/// How many threads it holds, one after the other, until enough of them have no lock.
-const ATTEMPTS: usize = 12;
+/// How many times the nemesis tries to stall a thread that does not hold its server's lock.
+const MAX_STALL_ATTEMPTS: usize = 12;
 
-/// How many leaders it cuts off until a certain server leads.
-const ELECTIONS: usize = 8;
+/// How many leaders the nemesis deposes, at most, while it waits for a particular server to win.
+const MAX_FORCED_ELECTIONS: usize = 8;
 
-/// With more busy threads than this, no further server crashes. A solution written as in Go may leave the threads of a killed
-/// server running. When hundreds of servers have been killed, theirs would take the processor from those that live.
-const CROWD: usize = 300;
+/// No more crashes are injected while more threads than this are busy. A Go-style solution may
+/// leave a killed server's threads running, and after hundreds of crashes they would starve the
+/// live servers.
+const MAX_THREADS_FOR_CRASH: usize = 300;
 
-/// How many timeouts of a server are measured, and by how many milliseconds those differ that may be equal: the adversary looks every 3 ms.
+/// The number of election timeouts that are measured to see whether they are randomized.
 const TIMED_ELECTIONS: usize = 12;
-const EQUAL: u128 = 7;
 
-/// How long it waits for a client to send a request.
-const PATIENCE_WITH_CLIENT: Duration = Duration::from_millis(100);
+/// Election timeouts that differ by at most this much count as equal, because they are measured
+/// with the resolution of [`TICK_INTERVAL`].
+const TIMEOUT_TOLERANCE_MS: u128 = 7;
 
-/// Asks the servers for their roles, again and again, until `over`: each answer is checked. A server that has sent nothing since it was asked
-/// is not asked: who is elected tells the others.
-pub(crate) fn monitor(cluster: &Cluster, over: &AtomicBool) {
+/// How long the nemesis waits for a client to send a request.
+const CLIENT_REQUEST_TIMEOUT: Duration = Duration::from_millis(100);
+
+/// Polls the servers' roles until `is_finished` is set, so that every leader is checked for
+/// Election Safety. A server is polled only if it has sent a request since the last poll, because a
+/// new leader always sends heartbeats.
+pub(crate) fn monitor_leaders(cluster: &CheckedCluster, is_finished: &AtomicBool) {
     let mut seen = vec![0; cluster.n];
-    while !over.load(Ordering::SeqCst) {
+    while !is_finished.load(Ordering::SeqCst) {
         for (i, seen) in seen.iter_mut().enumerate() {
-            let requests = cluster.requests(i);
+            let requests = cluster.departed_request_count(i);
             if requests != *seen {
                 *seen = requests;
                 cluster.state(i);
             }
         }
-        sleep(TICK);
+        sleep(TICK_INTERVAL);
     }
 }
 
-/// Disturbs the servers for as long as the scenario says.
-pub(crate) fn disturb(cluster: &Arc<Cluster>) {
+/// Performs the scenario's steps and injects its faults, and returns when the fault phase is over.
+pub(crate) fn run_nemesis(cluster: &Arc<CheckedCluster>) {
     let n = cluster.n;
-    let mut adversary = Adversary {
+    let mut nemesis = Nemesis {
         cluster,
         end: Instant::now() + cluster.scenario.duration(),
         restarts: vec![None; n],
@@ -68,43 +74,43 @@ pub(crate) fn disturb(cluster: &Arc<Cluster>) {
         crashed_leader: 0,
         is_over: false,
     };
-    adversary.run();
+    nemesis.run();
 }
 
-/// A thread that stands still until this is dropped.
-struct Still {
-    _held: Held,
+/// Keeps a thread stalled until it is dropped, and then records how long the stall lasted.
+struct RecordedStall {
+    _held: StallGuard,
     since: Duration,
-    /// The step's place in the record.
+    /// The index of the stall's step in the recording.
     place: usize,
 }
 
-impl Drop for Still {
+impl Drop for RecordedStall {
     fn drop(&mut self) {
-        record::lasted(self.place, harness::elapsed() - self.since);
+        record::set_action_duration(self.place, harness::elapsed() - self.since);
     }
 }
 
-struct Adversary<'a> {
-    cluster: &'a Arc<Cluster>,
+struct Nemesis<'a> {
+    cluster: &'a Arc<CheckedCluster>,
     end: Instant,
-    /// When each server that is down is started again.
+    /// For each server that is down, the time at which to restart it.
     restarts: Vec<Option<Instant>>,
-    /// When all links are restored, those of clients too.
+    /// The time at which to restore all links, including those of clients.
     heal_at: Option<Instant>,
-    /// When the threads that are held must go on.
+    /// The time by which the stalled threads must be released.
     let_go_at: Option<Instant>,
-    /// The newest term whose leader may have been crashed for having been elected.
+    /// The highest term whose leader was already considered for [`Fault::CrashElected`].
     crashed_leader: u64,
     is_over: bool,
 }
 
-impl Adversary<'_> {
+impl Nemesis<'_> {
     fn run(&mut self) {
         let scenario = &self.cluster.scenario;
         for step in scenario
             .steps
-            .list()
+            .as_slice()
             .iter()
             .take_while(|step| step.at < scenario.duration())
         {
@@ -115,63 +121,65 @@ impl Adversary<'_> {
         }
         let faults = self.cluster.scenario.faults.iter().copied();
         let sudden: Vec<Fault> = faults
-            .filter(|fault| fault.when() == When::Suddenly)
+            .filter(|fault| fault.timing() == FaultTiming::Episodic)
             .collect();
         while !self.is_over {
-            self.pass(5..150);
+            self.run_for(5..150);
             if self.is_over {
                 break;
             }
             if let Some(fault) = any(&sudden) {
-                self.cause(fault);
+                self.inject(fault);
             }
         }
     }
 
-    /// Lets time pass, and does what is due.
-    fn pass(&mut self, millis: Range<u64>) {
+    /// Lets a random number of milliseconds pass, while performing any restarts and heals that fall
+    /// due.
+    fn run_for(&mut self, millis: Range<u64>) {
         let until = Instant::now() + Duration::from_millis(rand::rng().random_range(millis));
-        self.pass_until(until, |_| false);
+        self.run_until(until, |_| false);
     }
 
-    /// Lets time pass until `until`, or until `is_enough`, or held threads must go on.
-    fn pass_until(&mut self, until: Instant, is_enough: impl Fn(&Cluster) -> bool) {
+    /// Like [`Nemesis::run_for`], but runs until the time `until`. Returns early if `is_enough`
+    /// becomes true, stalled threads must be released, or the fault phase ends.
+    fn run_until(&mut self, until: Instant, is_enough: impl Fn(&CheckedCluster) -> bool) {
         let until = self.let_go_at.map_or(until, |at| at.min(until));
         while Instant::now() < until && !self.is_over && !is_enough(self.cluster) {
-            sleep(TICK);
+            sleep(TICK_INTERVAL);
             self.tick();
         }
     }
 
     fn tick(&mut self) {
         self.is_over = Instant::now() >= self.end;
-        self.cluster.bury();
+        self.cluster.kill_crashed();
         if self.heal_at.is_some_and(|at| Instant::now() >= at) {
             self.heal_at = None;
             self.restore();
         }
-        if self.cluster.scenario.has(Fault::CrashElected)
+        if self.cluster.scenario.has_fault(Fault::CrashElected)
             && let Some((term, leader)) = self.cluster.newest_leader()
             && term > self.crashed_leader
         {
             self.crashed_leader = term;
-            if percent(60) && !is_crowded() {
+            if percent(60) && !has_too_many_threads() {
                 sleep(Duration::from_micros(rand::rng().random_range(0..5000)));
-                self.cluster.crash(leader);
-                self.cluster.bury();
+                self.cluster.inject_crash(leader);
+                self.cluster.kill_crashed();
             }
         }
         self.restart();
     }
 
-    /// Starts the servers that have been down for long enough.
+    /// Restarts the crashed servers whose downtime is over.
     fn restart(&mut self) {
         for i in 0..self.cluster.n {
             if self.cluster.is_up(i) {
                 self.restarts[i] = None;
                 continue;
             }
-            let has_slow_restarts = self.cluster.scenario.has(Fault::SlowRestarts);
+            let has_slow_restarts = self.cluster.scenario.has_fault(Fault::SlowRestarts);
             let at = *self.restarts[i].get_or_insert_with(|| {
                 let millis = if has_slow_restarts { 100..1000 } else { 0..20 };
                 Instant::now() + Duration::from_millis(rand::rng().random_range(millis))
@@ -180,20 +188,23 @@ impl Adversary<'_> {
                 continue;
             }
             self.restarts[i] = None;
-            self.cluster.start(i);
-            while self.cluster.scenario.has(Fault::CrashAtRestart) && percent(50) && !is_crowded() {
+            self.cluster.start_disconnected(i);
+            while self.cluster.scenario.has_fault(Fault::CrashAtRestart)
+                && percent(50)
+                && !has_too_many_threads()
+            {
                 sleep(Duration::from_micros(rand::rng().random_range(0..3000)));
-                self.cluster.crash(i);
-                self.cluster.bury();
-                self.cluster.start(i);
+                self.cluster.inject_crash(i);
+                self.cluster.kill_crashed();
+                self.cluster.start_disconnected(i);
             }
-            self.cluster.attach();
+            self.cluster.reapply_topology();
         }
     }
 
-    /// Makes a fault happen.
-    fn cause(&mut self, fault: Fault) {
-        if (fault.is_a_crash() || fault == Fault::ClientAway) && is_crowded() {
+    /// Injects one episode of a fault. Some faults take several seconds of virtual time.
+    fn inject(&mut self, fault: Fault) {
+        if (fault.is_crash() || fault == Fault::ClientAway) && has_too_many_threads() {
             return;
         }
         let n = self.cluster.n;
@@ -202,7 +213,7 @@ impl Adversary<'_> {
         match fault {
             Fault::OneWayCut => {
                 let from = self.some_server();
-                self.cluster.set_links(Action::Block(vec![(
+                self.cluster.set_topology(Action::Block(vec![(
                     from,
                     (from + rng.random_range(1..n)) % n,
                 )]));
@@ -220,7 +231,7 @@ impl Adversary<'_> {
                 self.heal_within(50..900);
             }
             Fault::LeaderTwice => {
-                // The first leader returns when the second one is cut off.
+                // Isolating the second leader reconnects the first one.
                 if self.depose() {
                     self.depose();
                 }
@@ -228,10 +239,10 @@ impl Adversary<'_> {
             }
             Fault::ClientCut => {
                 let i = self.some_server();
-                // Others go on, if there are any.
+                // Only one client is disconnected, so any others keep working.
                 let cut = rng.random_range(0..self.cluster.scenario.clients);
                 self.cluster
-                    .cut_clients(|client, server| (client, server) == (cut, i));
+                    .disconnect_clients(|client, server| (client, server) == (cut, i));
                 self.heal_within(millis..millis + 1);
             }
             Fault::ClientAway => self.send_client_away(),
@@ -254,18 +265,19 @@ impl Adversary<'_> {
             Fault::Standstill => self.stand_still(),
             Fault::Crash => {
                 let i = self.some_server();
-                // Between what a server learns and what it saves there may be no message.
-                let held = percent(50).then(|| Held::of_server(i, LONGEST_HOLD));
-                self.cluster.crash(i);
+                // Stall a thread first, so that the crash can fall between a change of state and
+                // persisting it, even if no message is sent in between.
+                let held = percent(50).then(|| StallGuard::for_server(i, MAX_STALL));
+                self.cluster.inject_crash(i);
                 drop(held);
-                self.cluster.bury();
+                self.cluster.kill_crashed();
             }
             Fault::CrashAll => self.crash_all(),
             Fault::CrashBeforeSave => self.crash_at(CrashPoint::BeforeSave),
             Fault::CrashAfterSave => self.crash_at(CrashPoint::AfterSave),
             Fault::CrashAfterReply => self.crash_at(CrashPoint::AfterReply),
             Fault::CrashAfterRequest => self.crash_at(CrashPoint::AfterRequest),
-            // The network does these all the time.
+            // These are continuous, so the network was configured for them at the start.
             Fault::Loss
             | Fault::Delays
             | Fault::Reordering
@@ -279,22 +291,22 @@ impl Adversary<'_> {
 
     fn crash_at(&self, moment: CrashPoint) {
         self.cluster
-            .set_trap(self.some_server(), moment, rand::rng().random_range(0..4));
+            .arm_crash_point(self.some_server(), moment, rand::rng().random_range(0..4));
     }
 
-    /// Restores all links after a time.
+    /// Schedules all links to be restored after a random number of milliseconds.
     fn heal_within(&mut self, millis: Range<u64>) {
         self.heal_at =
             Some(Instant::now() + Duration::from_millis(rand::rng().random_range(millis)));
     }
 
-    /// Cuts servers off from the others until somebody restores the links.
+    /// Isolates `group` from the other servers, and cancels any scheduled heal.
     fn cut_off(&mut self, group: &[usize]) {
         self.heal_at = None;
-        self.cluster.separate(group);
+        self.cluster.isolate_group(group);
     }
 
-    /// A server: often the leader.
+    /// Picks a random server, with a bias toward the leader.
     fn some_server(&self) -> usize {
         let any = rand::rng().random_range(0..self.cluster.n);
         if percent(40) {
@@ -304,12 +316,12 @@ impl Adversary<'_> {
         }
     }
 
-    /// The newest leader that was seen. It may have stopped leading.
+    /// Returns the most recently observed leader, which may have stepped down since.
     fn leader(&self) -> Option<usize> {
         self.cluster.newest_leader().map(|(_, leader)| leader)
     }
 
-    /// Cuts off the leader, alone or with other servers, but less than a majority. Returns them.
+    /// Isolates a random minority that includes `leader`, and returns its members.
     fn cut_minority_of(&mut self, leader: usize) -> Vec<usize> {
         let mut others: Vec<usize> = (0..self.cluster.n).filter(|i| *i != leader).collect();
         others.shuffle(&mut rand::rng());
@@ -319,7 +331,8 @@ impl Adversary<'_> {
         group
     }
 
-    /// Stops all servers, or all but the leader and perhaps others, until their election timers are over.
+    /// Pauses servers until their election timers have expired. It affects either all servers or at
+    /// least two followers.
     fn stand_still(&mut self) {
         let n = self.cluster.n;
         let millis = rand::rng().random_range(600..1000);
@@ -330,10 +343,11 @@ impl Adversary<'_> {
             still.truncate(rand::rng().random_range(2..=still.len()));
         }
         if let Some(leader) = leader {
-            // Otherwise its heartbeats, which wait for the servers that stand still, would restart their timers.
+            // Block the leader's heartbeats, which would otherwise reset the paused servers'
+            // timers.
             let others = (0..n).filter(|i| *i != leader);
             self.cluster
-                .set_links(Action::Block(others.map(|i| (leader, i)).collect()));
+                .set_topology(Action::Block(others.map(|i| (leader, i)).collect()));
             self.heal_within(millis..millis + 50);
         }
         let pause = |i: &usize| {
@@ -342,94 +356,99 @@ impl Adversary<'_> {
                 .perform(&Action::Pause(*i, Duration::from_millis(millis)))
         };
         still.iter().for_each(pause);
-        self.pass(millis..millis + 50);
+        self.run_for(millis..millis + 50);
     }
 
-    /// Cuts a client off while one of its operations is under way, and crashes all servers before it is back.
+    /// Disconnects a client in the middle of an operation, and crashes all servers before
+    /// reconnecting it.
     fn send_client_away(&mut self) {
         let away = rand::rng().random_range(0..self.cluster.scenario.clients);
         self.heal_at = None;
-        wait_for_more(|| self.cluster.sent_by_client(away), PATIENCE_WITH_CLIENT);
+        wait_for_more(|| self.cluster.client_request_count(away), CLIENT_REQUEST_TIMEOUT);
         sleep(Duration::from_micros(rand::rng().random_range(0..10_000)));
-        self.cluster.cut_clients(|client, _| client == away);
-        self.pass(200..800);
+        self.cluster.disconnect_clients(|client, _| client == away);
+        self.run_for(200..800);
         self.crash_all();
-        self.pass(0..200);
+        self.run_for(0..200);
         self.restore();
     }
 
-    /// Makes a leader lead again, after its log has grown without a majority and was cut; then does the same to it again.
+    /// Isolates a leader so that it appends entries that are later overwritten, gets the same
+    /// server elected again, and then isolates it a second time.
     fn bring_leader_back(&mut self) {
         let Some((term, first)) = self.cluster.newest_leader() else {
             return;
         };
-        self.maroon(first, term, 10..60);
-        self.cluster.set_demand(Demand::Usual);
-        self.pass(10..100);
-        self.cluster.set_demand(Demand::Quiet);
+        self.isolate_leader_with_load(first, term, 10..60);
+        self.cluster.set_workload_mode(WorkloadMode::Usual);
+        self.run_for(10..100);
+        self.cluster.set_workload_mode(WorkloadMode::Quiet);
         self.restore();
-        self.pass(20..150);
-        // Others may be elected before it.
-        for _ in 0..ELECTIONS {
+        self.run_for(20..150);
+        // Depose other winners until the first leader wins again.
+        for _ in 0..MAX_FORCED_ELECTIONS {
             let Some((term, leader)) = self.cluster.newest_leader().filter(|_| !self.is_over)
             else {
                 break;
             };
             if leader == first {
-                self.pass(0..50);
-                self.maroon(first, term, 1..10);
+                self.run_for(0..50);
+                self.isolate_leader_with_load(first, term, 1..10);
                 break;
             }
             self.cut_off(&[leader]);
             self.wait_for_a_leader_after(term);
             self.restore();
         }
-        self.cluster.set_demand(Demand::Usual);
-        self.pass(10..100);
+        self.cluster.set_workload_mode(WorkloadMode::Usual);
+        self.run_for(10..100);
         self.restore();
     }
 
-    /// Cuts off the leader of `term` with less than a majority, gives it commands, and waits until another server leads.
-    fn maroon(&mut self, leader: usize, term: u64, commands: Range<usize>) {
+    /// Isolates the leader of `term` in a minority, gives it a burst of commands, and waits until
+    /// another server is elected.
+    fn isolate_leader_with_load(&mut self, leader: usize, term: u64, commands: Range<usize>) {
         self.cut_minority_of(leader);
         let commands = rand::rng().random_range(commands);
-        self.cluster.set_demand(Demand::Rush {
+        self.cluster.set_workload_mode(WorkloadMode::Rush {
             server: leader,
             commands,
         });
         self.wait_for_a_leader_after(term);
     }
 
-    /// Waits for a leader with a higher term, but not for long. Returns its term.
+    /// Waits briefly for a leader whose term is higher than `term`, and returns its term.
     fn wait_for_a_leader_after(&mut self, term: u64) -> Option<u64> {
-        let newer = |cluster: &Cluster| {
+        let newer = |cluster: &CheckedCluster| {
             cluster
                 .newest_leader()
                 .map(|(newer, _)| newer)
                 .filter(|newer| *newer > term)
         };
-        self.pass_until(Instant::now() + PATIENCE, |cluster| {
+        self.run_until(Instant::now() + EVENT_WAIT_TIMEOUT, |cluster| {
             newer(cluster).is_some()
         });
         newer(self.cluster)
     }
 
     fn restore(&self) {
-        self.cluster.cut_clients(|_, _| false);
-        self.cluster.set_links(Action::Heal);
+        self.cluster.disconnect_clients(|_, _| false);
+        self.cluster.set_topology(Action::Heal);
     }
 
-    /// Cuts three leaders off, one after the other, each just after a client has asked it. The entry may have reached the next leader already.
+    /// Isolates three leaders in a row, each just after it receives a client's request. The entry
+    /// may already have reached the next leader.
     fn chase_a_request(&mut self) {
         for _ in 0..3 {
             let Some((_, leader)) = self.cluster.newest_leader() else {
                 break;
             };
             let clients = self.cluster.scenario.clients;
-            let asked = |client| self.cluster.sent_by_client_to(client, leader);
-            wait_for_more(|| (0..clients).map(asked).sum(), PATIENCE_WITH_CLIENT);
+            let asked = |client| self.cluster.client_request_count_to(client, leader);
+            wait_for_more(|| (0..clients).map(asked).sum(), CLIENT_REQUEST_TIMEOUT);
             sleep(Duration::from_micros(rand::rng().random_range(0..4000)));
-            self.cluster.cut_clients(|_, server| server == leader);
+            self.cluster
+                .disconnect_clients(|_, server| server == leader);
             if !self.depose() {
                 break;
             }
@@ -437,15 +456,16 @@ impl Adversary<'_> {
         self.restore();
     }
 
-    /// Makes others elect a leader while the first one may think that it still leads, and lets some clients ask only the first one. The others
-    /// write through the second one.
+    /// Gets a new leader elected while the old one may still believe that it is the leader. Some
+    /// clients can reach only the old leader, while the others write through the new one.
     fn split_clients(&mut self) {
         let Some((term, leader)) = self.cluster.newest_leader() else {
             return;
         };
         let mut others: Vec<usize> = (0..self.cluster.n).filter(|i| *i != leader).collect();
         others.shuffle(&mut rand::rng());
-        // Replies of before tell the first leader that all is well: one of each follower that it needs, or many.
+        // Delayed replies make the old leader believe that it still has a majority. Delay either
+        // one reply from each follower that it needs, or many replies.
         match rand::rng().random_range(0..10) {
             0..5 => {
                 for i in &others[..self.cluster.n / 2] {
@@ -457,12 +477,12 @@ impl Adversary<'_> {
                         fate,
                     ));
                 }
-                self.pass(60..200);
+                self.run_for(60..200);
             }
             5..8 => {
                 let late = rand::rng().random_range(20..300);
                 self.slow_down(leader, &others, late);
-                self.pass(0..late + 1);
+                self.run_for(0..late + 1);
             }
             _ => {}
         }
@@ -472,54 +492,60 @@ impl Adversary<'_> {
         } else {
             let next = any(&others).unwrap_or(leader);
             self.cluster
-                .set_links(Action::Block(vec![(leader, next), (next, leader)]));
+                .set_topology(Action::Block(vec![(leader, next), (next, leader)]));
             vec![leader]
         };
         let stay = rand::rng().random_range(1..=self.cluster.scenario.clients);
         let split = |client, server| (client < stay) != side.contains(&server);
-        // A client that stays may be in the middle of a write, which does not end. One that comes back is not.
+        // A client that stays with the old leader may be stuck in a write. One that returns to it
+        // later is free to start a read.
         if percent(50) {
-            self.cluster.cut_clients(split);
+            self.cluster.disconnect_clients(split);
         } else {
-            self.cluster.cut_clients(|_, server| side.contains(&server));
+            self.cluster
+                .disconnect_clients(|_, server| side.contains(&server));
         }
         self.wait_for_a_leader_after(term);
-        self.pass(0..60);
-        self.cluster.cut_clients(split);
-        self.pass(50..400);
+        self.run_for(0..60);
+        self.cluster.disconnect_clients(split);
+        self.run_for(50..400);
         self.slow_down(leader, &others, 0);
         self.restore();
     }
 
-    /// Holds the leader's requests to one follower back until newer ones have arrived: with them, perhaps, a snapshot.
+    /// Delays the leader's requests to one follower, so that newer ones, possibly including a
+    /// snapshot, overtake them.
     fn hold_requests_back(&mut self) {
         let Some(leader) = self.leader() else { return };
         let follower = (leader + rand::rng().random_range(1..self.cluster.n)) % self.cluster.n;
         let longest = rand::rng().random_range(100..1500);
         self.slow_down(leader, &[follower], longest);
-        // The log goes on, and what is late is soon too old to matter; or it ends here.
+        // In half of the cases, stop the clients. Otherwise the log soon grows past the late
+        // requests, and they no longer matter.
         if percent(50) {
-            self.pass(1..30);
-            self.cluster.set_demand(Demand::Quiet);
+            self.run_for(1..30);
+            self.cluster.set_workload_mode(WorkloadMode::Quiet);
         }
-        self.pass(longest / 4..longest);
+        self.run_for(longest / 4..longest);
         self.slow_down(leader, &[follower], 0);
-        self.pass(0..longest);
-        self.cluster.set_demand(Demand::Usual);
+        self.run_for(0..longest);
+        self.cluster.set_workload_mode(WorkloadMode::Usual);
     }
 
-    /// Holds a few messages of one sender to one receiver back, until others have overtaken them, and the servers have, perhaps, another leader.
+    /// Delays a few messages from one sender to one receiver until later ones have overtaken them,
+    /// and possibly until the leader has changed.
     fn hold_messages(&mut self) {
         let mut rng = rand::rng();
         let i = self.some_server();
         let other = (i + rng.random_range(1..self.cluster.n)) % self.cluster.n;
-        // Most messages are heartbeats and new entries. Others are sent in elections, and to a server that has missed something.
+        // Most messages are heartbeats and new entries. To catch other kinds, first cause an
+        // election or make a server fall behind.
         match rng.random_range(0..6) {
             0..2 => {
                 self.cut_leader();
                 wait_for_more(
-                    || (0..self.cluster.n).map(|i| self.cluster.requests(i)).sum(),
-                    PATIENCE,
+                    || (0..self.cluster.n).map(|i| self.cluster.departed_request_count(i)).sum(),
+                    EVENT_WAIT_TIMEOUT,
                 );
             }
             2..4 => self.isolate(i),
@@ -530,11 +556,11 @@ impl Adversary<'_> {
             2..4 => (Endpoint::Server(i), Endpoint::Server(other)),
             _ => (Endpoint::Server(other), Endpoint::Server(i)),
         };
-        // Otherwise what the messages say is soon too old to matter.
+        // Unless the clients are stopped, the delayed messages soon become too old to matter.
         let is_quiet = percent(50);
         let mut until = Instant::now();
         for _ in 0..rng.random_range(1..=3) {
-            // Short times are as frequent as long ones.
+            // The delay is log-uniform, so short delays are as common as long ones.
             let late = Duration::from_millis(1500_f64.powf(rng.random()) as u64);
             until = until.max(Instant::now() + late);
             let is_given_up = from == Endpoint::Client || percent(30);
@@ -544,17 +570,17 @@ impl Adversary<'_> {
                 Fate::Late(late)
             };
             self.cluster.perform(&Action::Decide(from, to, fate));
-            self.pass(0..20);
+            self.run_for(0..20);
             if is_quiet {
-                self.cluster.set_demand(Demand::Quiet);
+                self.cluster.set_workload_mode(WorkloadMode::Quiet);
             }
-            self.pass(0..150);
+            self.run_for(0..150);
         }
         match rng.random_range(0..5) {
-            0 if !is_crowded() => {
-                self.pass(0..50);
-                self.cluster.crash(i);
-                self.cluster.bury();
+            0 if !has_too_many_threads() => {
+                self.run_for(0..50);
+                self.cluster.inject_crash(i);
+                self.cluster.kill_crashed();
             }
             1 => _ = self.depose(),
             2 => {
@@ -566,52 +592,53 @@ impl Adversary<'_> {
             _ => {}
         }
         self.restore();
-        self.pass_until(until, |_| false);
-        self.cluster.set_demand(Demand::Usual);
+        self.run_until(until, |_| false);
+        self.cluster.set_workload_mode(WorkloadMode::Usual);
     }
 
-    /// Cuts several leaders off, one after the other, and holds threads of servers that are asked for their votes, for longer than an election
-    /// takes. These handlers run seldom, and other faults seldom meet them.
+    /// Isolates several leaders in a row. Each time, stalls a thread of a server that is being
+    /// asked for its vote, for longer than an election takes. RequestVote handlers run so rarely
+    /// that other faults hardly ever hit them.
     fn hold_voters(&mut self) {
         let mut held = Vec::new();
         for _ in 0..rand::rng().random_range(2..6) {
             let Some(leader) = self.leader() else { break };
             self.cut_leader();
             let others: Vec<usize> = (0..self.cluster.n).filter(|i| *i != leader).collect();
-            // Who sends now, and does not lead, asks for votes.
+            // Any request from a server other than the leader is a vote request.
             wait_for_more(
-                || others.iter().map(|i| self.cluster.requests(*i)).sum(),
-                PATIENCE,
+                || others.iter().map(|i| self.cluster.departed_request_count(*i)).sum(),
+                EVENT_WAIT_TIMEOUT,
             );
             let voter = any(&others).unwrap_or(leader);
             let pause = Duration::from_millis(rand::rng().random_range(20..800));
             let thread = self.hold_thread(voter);
             held.extend(thread.map(|thread| (Instant::now() + pause, thread)));
-            self.pass(0..300);
+            self.run_for(0..300);
             held.retain(|(until, _)| Instant::now() < *until);
         }
         held.sort_by_key(|(until, _)| *until);
         for (until, thread) in held {
-            self.pass_until(until, |_| false);
+            self.run_until(until, |_| false);
             drop(thread);
         }
         self.restore();
     }
 
-    /// Lets a leader vote for another server, often when it has heard of the new term already, and crash. Then a third server, which has heard
-    /// nothing of this, asks for a vote in the same term.
+    /// Makes the leader vote for another server and then crash, often when it already knows the new
+    /// term. A third server that missed all of this then requests a vote in the same term.
     fn ask_twice_for_a_vote(&mut self) {
         let Some(leader) = self.leader() else { return };
         let next = (leader + rand::rng().random_range(1..self.cluster.n)) % self.cluster.n;
-        // Nobody votes for a server that lacks entries.
-        self.cluster.set_demand(Demand::Quiet);
-        self.pass(5..100);
+        // Stop the clients, because a candidate whose log is behind would get no votes.
+        self.cluster.set_workload_mode(WorkloadMode::Quiet);
+        self.run_for(5..100);
         self.heal_at = None;
         let others = || (0..self.cluster.n).filter(|i| ![leader, next].contains(i));
         let mut blocked: Vec<(usize, usize)> =
             others().flat_map(|i| [(i, next), (next, i)]).collect();
         blocked.push((leader, next));
-        self.cluster.set_links(Action::Block(blocked.clone()));
+        self.cluster.set_topology(Action::Block(blocked.clone()));
         let late = rand::rng().random_range(0..150);
         let fate = Fate::Late(Duration::from_millis(late));
         self.cluster.perform(&Action::Decide(
@@ -619,38 +646,42 @@ impl Adversary<'_> {
             Endpoint::Server(leader),
             fate,
         ));
-        let asked = self.cluster.requests(next);
-        self.pass_until(Instant::now() + PATIENCE, |cluster| {
-            cluster.requests(next) > asked
+        let asked = self.cluster.departed_request_count(next);
+        self.run_until(Instant::now() + EVENT_WAIT_TIMEOUT, |cluster| {
+            cluster.departed_request_count(next) > asked
         });
-        if !is_crowded() {
-            self.cluster.set_trap(
+        if !has_too_many_threads() {
+            self.cluster.arm_crash_point(
                 leader,
                 CrashPoint::AfterReply,
                 rand::rng().random_range(0..2),
             );
         }
         blocked.pop();
-        self.cluster.set_links(Action::Block(blocked));
-        self.pass(late..late + 50);
+        self.cluster.set_topology(Action::Block(blocked));
+        self.run_for(late..late + 50);
         self.cut_off(&[next]);
-        self.pass(100..700);
-        self.cluster.set_demand(Demand::Usual);
+        self.run_for(100..700);
+        self.cluster.set_workload_mode(WorkloadMode::Usual);
         self.restore();
     }
 
-    /// Cuts a server off, and warns if it waits equally long before each of many elections: if two servers wait equally long, they split the
-    /// vote for ever. This is no failure, because a solution may give each server a time of its own. With a Pre-Vote the server stays in its
-    /// term, and nothing is measured.
+    /// Isolates a server and warns if its election timeout is always the same, because two servers
+    /// with equal timeouts can split the vote forever.
+    ///
+    /// This is not a failure, because a solution may give each server its own fixed timeout. With
+    /// Pre-Vote, the server's term never changes, so nothing is measured.
     fn time_elections(&mut self) {
         let i = rand::rng().random_range(0..self.cluster.n);
-        self.cluster.set_demand(Demand::Quiet);
+        self.cluster.set_workload_mode(WorkloadMode::Quiet);
         self.cut_off(&[i]);
-        let term = |cluster: &Cluster| cluster.state(i).map(|(term, _)| term);
+        let term = |cluster: &CheckedCluster| cluster.state(i).map(|(term, _)| term);
         let mut elections = Vec::new();
         while elections.len() <= TIMED_ELECTIONS && !self.is_over {
             let before = term(self.cluster);
-            self.pass_until(Instant::now() + PATIENCE, |cluster| term(cluster) != before);
+            self.run_until(Instant::now() + EVENT_WAIT_TIMEOUT, |cluster| {
+                term(cluster) != before
+            });
             if term(self.cluster) == before {
                 break;
             }
@@ -661,87 +692,88 @@ impl Adversary<'_> {
             .map(|pair| (pair[1] - pair[0]).as_millis());
         if let (Some(shortest), Some(longest)) = (waits.clone().min(), waits.clone().max())
             && waits.len() == TIMED_ELECTIONS
-            && longest - shortest <= EQUAL
+            && longest - shortest <= TIMEOUT_TOLERANCE_MS
         {
-            harness::remark(&format!(
-                "server {i}, which was cut off, waited {shortest} to {longest} ms before each of {TIMED_ELECTIONS} elections. If \
-                 another server waits equally long, they split the vote for ever"
+            harness::warn(&format!(
+                "server {i}'s election timeout does not look random: {shortest} to {longest} ms in \
+                 {TIMED_ELECTIONS} elections. Equal timeouts cause repeated split votes. Pick a \
+                 new one for each election"
             ));
         }
-        self.cluster.set_demand(Demand::Usual);
+        self.cluster.set_workload_mode(WorkloadMode::Usual);
         self.restore();
     }
 
-    /// Leaves the leader only as many followers as it needs, on slow links, when it has just sent them something that the others lack. Later
-    /// it cuts the leader off: what these followers have confirmed must survive, even if all servers crash.
+    /// Leaves the leader with a bare majority on slow links, just after it has sent entries that
+    /// the other servers lack, and later isolates the leader. The entries that those followers
+    /// acknowledged must survive, even if all servers crash.
     fn leave_bare_majority(&mut self) {
         let Some((mut term, mut leader)) = self.cluster.newest_leader() else {
             return;
         };
         self.heal_at = None;
-        // One of these followers may have led before, and have a few entries that the leader replaces.
+        // Sometimes one of these followers is a former leader, with a few entries to be
+        // overwritten.
         let former = percent(30).then_some(leader);
         if former.is_some() {
-            self.maroon(leader, term, 1..4);
+            self.isolate_leader_with_load(leader, term, 1..4);
             self.restore();
-            self.pass(10..100);
+            self.run_for(10..100);
             (term, leader) = self.cluster.newest_leader().unwrap_or((term, leader));
         }
         let mut others: Vec<usize> = (0..self.cluster.n).filter(|i| *i != leader).collect();
         others.shuffle(&mut rand::rng());
         others.sort_by_key(|i| Some(*i) != former);
         let (followers, others) = others.split_at(self.cluster.n / 2);
-        let (shorter, longest) = (
-            rand::rng().random_range(20..120),
-            rand::rng().random_range(10..300),
-        );
+        let shorter = rand::rng().random_range(20..120);
+        let longest = rand::rng().random_range(10..300);
         self.slow_down(leader, followers, longest);
         self.slow_down(leader, others, shorter);
-        self.pass(0..longest + 100);
-        let sent = self.cluster.sent(leader, followers[0]);
-        self.pass_until(Instant::now() + PATIENCE, |cluster| {
-            cluster.sent(leader, followers[0]) > sent
+        self.run_for(0..longest + 100);
+        let sent = self.cluster.server_request_count(leader, followers[0]);
+        self.run_until(Instant::now() + EVENT_WAIT_TIMEOUT, |cluster| {
+            cluster.server_request_count(leader, followers[0]) > sent
         });
-        self.pass(0..2 * shorter);
-        self.cluster.separate(others);
-        self.cluster.set_demand(Demand::Usual);
-        self.pass(0..3 * longest);
+        self.run_for(0..2 * shorter);
+        self.cluster.isolate_group(others);
+        self.cluster.set_workload_mode(WorkloadMode::Usual);
+        self.run_for(0..3 * longest);
         self.cut_off(&[leader]);
-        if percent(40) && !is_crowded() {
+        if percent(40) && !has_too_many_threads() {
             self.crash_all();
         }
         self.wait_for_a_leader_after(term);
-        self.pass(0..100);
+        self.run_for(0..100);
         self.slow_down(leader, followers, 0);
         self.slow_down(leader, others, 0);
         self.restore();
     }
 
-    /// Cuts the leader off until another server leads. Returns whether one does.
+    /// Isolates the leader and waits briefly for a new one. Returns whether one was elected.
     fn depose(&mut self) -> bool {
         let Some(term) = self.cut_leader() else {
             return false;
         };
         let newer = self.wait_for_a_leader_after(term);
-        self.pass(0..100);
+        self.run_for(0..100);
         newer.is_some()
     }
 
-    /// Cuts the leader off, alone or with others, and returns its term.
+    /// Isolates the leader in a random minority, and returns its term.
     fn cut_leader(&mut self) -> Option<u64> {
         let (term, leader) = self.cluster.newest_leader()?;
         self.cut_minority_of(leader);
         Some(term)
     }
 
-    /// Cuts a server off for a time: it misses something, and learns it when it is back.
+    /// Isolates a server for a while, so that it has to catch up afterward.
     fn isolate(&mut self, i: usize) {
         self.cut_off(&[i]);
-        self.pass(100..700);
+        self.run_for(100..700);
         self.restore();
     }
 
-    /// Lets a server and the leader reach only each other. If the server leads, it keeps one follower.
+    /// Isolates server `i` together with the leader, or with one follower if `i` is the leader.
     fn pair_with_leader(&mut self, i: usize) {
         let other = self
             .leader()
@@ -750,30 +782,32 @@ impl Adversary<'_> {
         self.cut_off(&[i, other]);
     }
 
-    /// Holds threads of a server at random places in its code, without its lock, while others go on: what these threads have learned under the
-    /// lock may not be true any more when they act.
+    /// Stalls threads of a server at random points where they do not hold its lock, while its other
+    /// threads keep running. The state that they read under the lock may be stale by the time they
+    /// act on it.
     fn hold_threads(&mut self) {
         let i = self.some_server();
-        // Some code runs only when a server comes back, or when there is an election. And some messages do harm only if others miss them.
+        // Some code runs only when a server rejoins or during an election, and some messages do
+        // harm only if the other servers miss them.
         match rand::rng().random_range(0..8) {
             0..3 => self.isolate(i),
             3..5 => self.pair_with_leader(i),
             5..7 => {
                 self.cut_leader();
-                self.pass(100..400);
+                self.run_for(100..400);
             }
             _ => {}
         }
         let most = rand::rng().random_range(1..=3);
         let mut held = Vec::new();
-        for _ in 0..ATTEMPTS {
+        for _ in 0..MAX_STALL_ATTEMPTS {
             if held.len() == most || self.is_over {
                 break;
             }
             held.extend(self.hold_thread(i));
             self.let_go_at = self
                 .let_go_at
-                .or((!held.is_empty()).then(|| Instant::now() + LONGEST_HOLD));
+                .or((!held.is_empty()).then(|| Instant::now() + MAX_STALL));
             self.tick();
         }
         if held.is_empty() {
@@ -782,25 +816,28 @@ impl Adversary<'_> {
         match rand::rng().random_range(0..5) {
             0..2 => {
                 self.depose();
-                // Otherwise the first leader returns when the second one is cut off.
+                // Without this, the first leader is reconnected only when the second one is
+                // isolated.
                 if percent(50) {
                     self.restore();
                 }
-                self.pass(10..150);
+                self.run_for(10..150);
             }
             2..4 => {
                 self.isolate(i);
-                self.pass(10..300);
+                self.run_for(10..300);
             }
-            _ => self.pass(10..600),
+            _ => self.run_for(10..600),
         }
-        // The next message of a leader mends what the threads do wrong now. Without it, others may come to need this server. With luck, the
-        // leader has heard of what they do.
-        let (before, after) = (percent(40), percent(40));
+        // The leader's next message would repair any damage that the released threads do. Isolate
+        // the leader just before or just after releasing them, so that the others come to depend on
+        // this server. In the latter case, the leader may already have seen the threads' messages.
+        let before = percent(40);
+        let after = percent(40);
         let mut deposed = if before { self.cut_leader() } else { None };
-        // What these threads save may be the last thing that the server saves.
-        if percent(25) && !is_crowded() {
-            self.cluster.set_trap(i, CrashPoint::AfterSave, 0);
+        // Sometimes make the state that these threads persist the last that the server persists.
+        if percent(25) && !has_too_many_threads() {
+            self.cluster.arm_crash_point(i, CrashPoint::AfterSave, 0);
         }
         self.let_go_at = None;
         held.shuffle(&mut rand::rng());
@@ -813,22 +850,23 @@ impl Adversary<'_> {
         }
         if let Some(term) = deposed {
             self.wait_for_a_leader_after(term);
-            self.pass(0..100);
+            self.run_for(0..100);
         }
         self.restore();
     }
 
-    /// Holds a thread of server `i` that does not have the server's lock, if there is one.
-    fn hold_thread(&self, i: usize) -> Option<Still> {
-        let held = self.cluster.hold_thread(i, LONGEST_HOLD)?;
-        Some(Still {
+    /// Tries to stall a thread of server `i` that does not hold the server's lock, and records the
+    /// step.
+    fn hold_thread(&self, i: usize) -> Option<RecordedStall> {
+        let held = self.cluster.stall_thread(i, MAX_STALL)?;
+        Some(RecordedStall {
             _held: held,
             since: harness::elapsed(),
-            place: record::did(Action::Stall(i, LONGEST_HOLD)),
+            place: record::record_action(Action::Stall(i, MAX_STALL)),
         })
     }
 
-    /// Makes messages take up to so many milliseconds more when the leader asks some followers.
+    /// Adds a random delay of up to `millis` to the leader's RPCs to `followers`.
     fn slow_down(&self, leader: usize, followers: &[usize], millis: u64) {
         for i in followers {
             self.cluster
@@ -836,36 +874,40 @@ impl Adversary<'_> {
         }
     }
 
-    /// Crashes all servers at once, and starts them again, in any order.
+    /// Crashes all servers at once, and restarts them in random order.
     fn crash_all(&mut self) {
         let mut servers: Vec<usize> = (0..self.cluster.n).collect();
         servers.shuffle(&mut rand::rng());
-        servers.iter().for_each(|i| self.cluster.crash(*i));
-        self.cluster.bury();
+        servers.iter().for_each(|i| self.cluster.inject_crash(*i));
+        self.cluster.kill_crashed();
         sleep(Duration::from_millis(rand::rng().random_range(0..20)));
-        servers.iter().for_each(|i| self.cluster.start(*i));
-        self.cluster.check_terms_kept();
-        self.cluster.attach();
+        servers
+            .iter()
+            .for_each(|i| self.cluster.start_disconnected(*i));
+        self.cluster.check_majority_persisted_term();
+        self.cluster.reapply_topology();
     }
 }
 
-/// A number of the list.
+/// Picks a random element, or returns `None` if the list is empty.
 fn any<T: Copy>(list: &[T]) -> Option<T> {
     list.choose(&mut rand::rng()).copied()
 }
 
-/// Waits until a count grows, but not for long.
-fn wait_for_more(count: impl Fn() -> usize, patience: Duration) {
-    let (before, until) = (count(), Instant::now() + patience);
+/// Waits until `count` returns a different value, or `timeout` has passed.
+fn wait_for_more(count: impl Fn() -> usize, timeout: Duration) {
+    let before = count();
+    let until = Instant::now() + timeout;
     while Instant::now() < until && count() == before {
         sleep(Duration::from_micros(200));
     }
 }
 
-fn is_crowded() -> bool {
-    harness::busy_threads() > CROWD
+fn has_too_many_threads() -> bool {
+    harness::busy_thread_count() > MAX_THREADS_FOR_CRASH
 }
 
+/// Returns true with the given probability, in percent.
 fn percent(percent: u32) -> bool {
     rand::rng().random_ratio(percent, 100)
 }

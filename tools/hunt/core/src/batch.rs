@@ -1,0 +1,79 @@
+//! Runs trials on several threads until one fails.
+
+use crate::trial::Trial;
+use parking_lot::Mutex;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Instant;
+
+/// A source of the current time. Tests substitute one that they control.
+pub(crate) type Clock<'a> = &'a (dyn Fn() -> Instant + Sync);
+
+/// The limits for a series of trials that run in parallel.
+pub(crate) struct TrialBatch<'a> {
+    pub(crate) workers: usize,
+    pub(crate) max_trials: u64,
+    /// No trial is started after this time.
+    pub(crate) deadline: Instant,
+    pub(crate) clock: Clock<'a>,
+}
+
+/// The result of [`TrialBatch::run_until_failure`].
+pub(crate) struct BatchResult {
+    pub(crate) passed_count: u64,
+    pub(crate) failure: Option<FailedTrial>,
+}
+
+/// A trial and the message with which it failed.
+pub(crate) struct FailedTrial {
+    pub(crate) trial: Trial,
+    pub(crate) message: String,
+}
+
+impl TrialBatch<'_> {
+    /// Runs trials until one fails or a limit is reached.
+    ///
+    /// `make_trial` gets consecutive numbers from 0. `run_trial` returns a message if the trial
+    /// fails. `on_pass` gets the number of trials that have passed so far.
+    pub(crate) fn run_until_failure(
+        &self,
+        make_trial: &(dyn Fn(u64) -> Trial + Sync),
+        run_trial: &(dyn Fn(&Trial) -> Option<String> + Sync),
+        on_pass: &(dyn Fn(u64) + Sync),
+    ) -> BatchResult {
+        let next_number = AtomicU64::new(0);
+        let passed_count = AtomicU64::new(0);
+        let failure = Mutex::new(None);
+        let worker = || {
+            while failure.lock().is_none() && (self.clock)() < self.deadline {
+                let number = next_number.fetch_add(1, Ordering::SeqCst);
+                if number >= self.max_trials {
+                    return;
+                }
+                let trial = make_trial(number);
+                match run_trial(&trial) {
+                    None => on_pass(passed_count.fetch_add(1, Ordering::SeqCst) + 1),
+                    Some(message) => {
+                        failure.lock().get_or_insert(FailedTrial { trial, message });
+                    }
+                }
+            }
+        };
+        std::thread::scope(|scope| {
+            for _ in 0..self.workers {
+                scope.spawn(worker);
+            }
+        });
+        BatchResult {
+            passed_count: passed_count.into_inner(),
+            failure: failure.into_inner(),
+        }
+    }
+}
+
+/// The number of trials to run in parallel on this machine.
+///
+/// A trial spends part of its time waiting for its process to start and exit. Two trials per core
+/// keep every core busy, which gives a third more trials per second than one.
+pub(crate) fn default_worker_count() -> usize {
+    std::thread::available_parallelism().map_or(2, |cores| 2 * cores.get())
+}

@@ -1,0 +1,310 @@
+//! A cluster that checks Raft's invariants whenever it observes or restarts a server. It also
+//! records the nemesis's actions as steps, so that a trial can be turned into a script.
+
+use crate::fault::Fault;
+use crate::scenario::Scenario;
+use cluster::{Action, AnyCluster, NodeDriver};
+use harness::record;
+use labrpc::Latency;
+use parking_lot::Mutex;
+use rand::RngExt;
+use std::collections::BTreeMap;
+use std::ops::Deref;
+use std::sync::Arc;
+use std::time::Duration;
+
+/// The longest extra delay on the link that [`Fault::SlowLink`] affects.
+const SLOW_LINK_MAX_DELAY: Duration = Duration::from_millis(80);
+
+/// The cluster of a trial. It wraps an [`AnyCluster`] and adds checks for Election Safety and for
+/// the persistence of terms. Its methods are thread-safe.
+pub struct CheckedCluster {
+    /// The trial's scenario.
+    pub scenario: Scenario,
+    inner: Arc<AnyCluster>,
+    /// The latest `Split`, `Block` or `Heal` action. It is applied again when a server restarts.
+    topology: Mutex<Action>,
+    /// The servers that each client cannot reach. A client without an entry can reach all of them.
+    unreachable_servers: Mutex<BTreeMap<usize, Vec<usize>>>,
+    workload_mode: Mutex<WorkloadMode>,
+}
+
+impl Deref for CheckedCluster {
+    type Target = AnyCluster;
+
+    fn deref(&self) -> &AnyCluster {
+        &self.inner
+    }
+}
+
+/// The load that the nemesis currently wants from the clients.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum WorkloadMode {
+    /// Each client issues operations at its own pace.
+    #[default]
+    Usual,
+    /// Clients start no new operations.
+    Quiet,
+    /// One client starts a burst of commands. Only the clients of the Raft hunt support this.
+    Rush {
+        /// The server to start the commands on. It believes that it is the leader.
+        server: usize,
+        /// The number of commands.
+        commands: usize,
+    },
+}
+
+/// The latency of a trial's network without faults. It is lower than in the lab's tests, so that
+/// more happens in a short trial.
+fn base_latency() -> Latency {
+    Latency {
+        usual: Some(Duration::from_micros(500)..=Duration::from_micros(1000)),
+        ..Latency::default()
+    }
+}
+
+impl CheckedCluster {
+    /// Starts and connects the scenario's servers, on a network that has its continuous faults.
+    pub fn new(driver: impl NodeDriver, scenario: Scenario) -> Arc<CheckedCluster> {
+        let inner = AnyCluster::new(scenario.servers, base_latency(), driver);
+        CheckedCluster::wrap_and_start(inner, scenario)
+    }
+
+    /// The part of [`CheckedCluster::new`] that is not generic, and is therefore compiled only
+    /// once.
+    fn wrap_and_start(inner: Arc<AnyCluster>, scenario: Scenario) -> Arc<CheckedCluster> {
+        if scenario.snapshots_at.is_none() {
+            record::declare_no_snapshots();
+        }
+        let cluster = Arc::new(CheckedCluster {
+            scenario,
+            inner,
+            topology: Mutex::new(Action::Heal),
+            unreachable_servers: Mutex::default(),
+            workload_mode: Mutex::default(),
+        });
+        cluster.enable_continuous_faults();
+        cluster.watch_departures();
+        cluster.start_state_polling();
+        cluster.enable_interception();
+        for i in 0..cluster.n {
+            cluster.start_disconnected(i);
+        }
+        cluster.reapply_topology();
+        cluster
+    }
+
+    /// Configures the network for the scenario's faults that last for the whole fault phase.
+    fn enable_continuous_faults(&self) {
+        let rng = &mut rand::rng();
+        let has_fault = |fault| self.scenario.has_fault(fault);
+        let mut latency = base_latency();
+        if has_fault(Fault::Delays) {
+            let one_in = rng.random_range(3..30);
+            let max_delay = Duration::from_millis(rng.random_range(20..600));
+            latency.stragglers = Some((one_in, max_delay));
+        }
+        if has_fault(Fault::Stalls) {
+            let one_in = rng.random_range(20..300);
+            let max_stall = Duration::from_millis(rng.random_range(10..800));
+            latency.stalls = Some((one_in, max_stall));
+        }
+        self.net.latency(latency);
+        self.set_unreliable(has_fault(Fault::Loss));
+        self.set_long_reordering(has_fault(Fault::Reordering));
+        self.net.long_delays(has_fault(Fault::Timeouts));
+        if has_fault(Fault::SlowLink) {
+            let i = rng.random_range(0..self.n);
+            let j = (i + rng.random_range(1..self.n)) % self.n;
+            self.slow_link(i, j, SLOW_LINK_MAX_DELAY);
+            self.slow_link(j, i, SLOW_LINK_MAX_DELAY);
+        }
+    }
+
+    /// Ends all faults. Afterward the network is reliable, all servers are running and connected,
+    /// and the scheduler rarely pauses threads.
+    pub(crate) fn quiesce(&self) {
+        harness::limit_pauses();
+        self.net.latency(base_latency());
+        self.set_unreliable(false);
+        self.set_long_reordering(false);
+        self.net.long_delays(false);
+        self.clear_faults();
+        self.disconnect_clients(|_, _| false);
+        self.set_workload_mode(WorkloadMode::Usual);
+        self.kill_crashed();
+        for i in 0..self.n {
+            if !self.is_up(i) {
+                self.start_disconnected(i);
+            }
+        }
+        *self.topology.lock() = Action::Heal;
+        self.heal();
+    }
+
+    /// Returns the mode that the calling client should follow next.
+    ///
+    /// Only one client gets each [`WorkloadMode::Rush`]. The mode then changes to `Quiet`.
+    pub fn next_workload_mode(&self) -> WorkloadMode {
+        let mut mode = self.workload_mode.lock();
+        match *mode {
+            WorkloadMode::Rush { .. } => std::mem::replace(&mut mode, WorkloadMode::Quiet),
+            other => other,
+        }
+    }
+
+    pub(crate) fn set_workload_mode(&self, mode: WorkloadMode) {
+        *self.workload_mode.lock() = mode;
+    }
+
+    /// Disconnects each client from the servers for which `is_disconnected(client, server)` is
+    /// true, and connects it to all others.
+    pub(crate) fn disconnect_clients(&self, is_disconnected: impl Fn(usize, usize) -> bool) {
+        for client in 0..self.client_count() {
+            let unreachable: Vec<usize> = (0..self.n)
+                .filter(|server| is_disconnected(client, *server))
+                .collect();
+            let is_unchanged = match self.unreachable_servers.lock().get(&client) {
+                Some(current) => *current == unreachable,
+                None => unreachable.is_empty(),
+            };
+            if !is_unchanged {
+                self.perform(&Action::CutClient(client, unreachable));
+            }
+        }
+    }
+
+    /// Returns server `i`'s term and whether it believes that it is the leader, or `None` if it is
+    /// down. A leader is checked with [`CheckedCluster::record_leader`].
+    pub fn state(&self, i: usize) -> Option<(u64, bool)> {
+        let (term, is_leader) = self.inner.state(i)?;
+        if is_leader {
+            self.record_leader(i, term);
+        }
+        Some((term, is_leader))
+    }
+
+    /// Records that server `i`, which has not crashed, is the leader in `term`. Fails the trial if
+    /// another server was ever the leader in that term.
+    ///
+    /// A correct solution passes, because a leader needs a majority of the votes, and no server
+    /// votes twice in one term, even after a restart.
+    pub fn record_leader(&self, i: usize, term: u64) {
+        if let Some(first) = self.inner.record_leader(i, term) {
+            record::focus_on_server(i);
+            harness::fail(&format!(
+                "Election Safety: server {first} was the leader in term {term}, and now server {i} \
+                 is the leader in the same term"
+            ));
+        }
+    }
+
+    /// Applies an action, like [`AnyCluster::perform`]. After a restart, also checks that the
+    /// server persisted its term.
+    pub fn perform(&self, action: &Action) -> bool {
+        match action {
+            Action::Split(_) | Action::Block(_) | Action::Heal => {
+                *self.topology.lock() = action.clone();
+            }
+            Action::CutClient(client, servers) => {
+                self.unreachable_servers
+                    .lock()
+                    .insert(*client, servers.clone());
+            }
+            _ => {}
+        }
+        let is_performed = self.inner.perform(action);
+        if let Action::Restart(i) = action {
+            self.check_term_persisted(*i);
+        }
+        is_performed
+    }
+
+    /// Starts a server that is down, without connecting it, and checks that it persisted its term.
+    pub(crate) fn start_disconnected(&self, i: usize) {
+        record::record_action(Action::Restart(i));
+        self.inner.start(i);
+        self.check_term_persisted(i);
+    }
+
+    /// Fails the trial if server `i` restarted with a lower term than one in which it was the
+    /// leader.
+    ///
+    /// A correct solution passes even if it requests votes before persisting its new term, because
+    /// its vote for itself counts only once that vote and the term are persisted.
+    fn check_term_persisted(&self, i: usize) {
+        let leaders = self.leaders_since(0);
+        let last_leadership = leaders.into_iter().rfind(|(_, leader)| *leader == i);
+        let state = self.inner.state(i);
+        if let Some((leader_term, _)) = last_leadership
+            && let Some((term, _)) = state
+            && term < leader_term
+        {
+            record::focus_on_server(i);
+            harness::fail(&format!(
+                "Figure 2, persistent state: server {i} was the leader in term {leader_term}, but \
+                 its term after a restart is {term}"
+            ));
+        }
+    }
+
+    /// Connects newly started servers, as far as the current partition allows.
+    pub(crate) fn reapply_topology(&self) {
+        let topology = self.topology.lock().clone();
+        if topology == Action::Heal {
+            // No step is recorded, because a scripted `restart` connects the server by itself.
+            self.heal();
+        } else {
+            self.perform(&topology);
+        }
+    }
+
+    /// Records a crash step and crashes server `i`. Its threads keep running until
+    /// [`AnyCluster::kill_crashed`] is called.
+    pub(crate) fn inject_crash(&self, i: usize) {
+        record::record_action(Action::Crash(i));
+        self.crash_deferring_kill(i);
+    }
+
+    /// Fails the trial unless a majority of the servers persisted the newest leader's term.
+    ///
+    /// Call this after all servers have restarted, and before any of them can send a message. A
+    /// correct solution passes, because a majority voted in that term, and persisted each vote
+    /// before casting it.
+    pub(crate) fn check_majority_persisted_term(&self) {
+        let Some((leader_term, leader)) = self.newest_leader() else {
+            return;
+        };
+        let terms: Vec<u64> = (0..self.n)
+            .filter_map(|i| self.inner.state(i))
+            .map(|(term, _)| term)
+            .collect();
+        let up_to_date = terms.iter().filter(|term| **term >= leader_term).count();
+        if terms.len() == self.n && up_to_date <= self.n / 2 {
+            harness::fail(&format!(
+                "Figure 2, persistent state: server {leader} was the leader in term {leader_term}, \
+                 so a majority voted in that term, but after all servers restarted their terms are \
+                 {terms:?}"
+            ));
+        }
+    }
+
+    /// Applies a `Split`, `Block` or `Heal` action, unless it is already in effect.
+    pub(crate) fn set_topology(&self, topology: Action) {
+        if *self.topology.lock() != topology {
+            self.perform(&topology);
+        }
+    }
+
+    /// Partitions the servers into `group` and the rest.
+    pub(crate) fn isolate_group(&self, group: &[usize]) {
+        // Server 0's side always comes first, so that equal partitions give equal actions.
+        let (first_side, second_side): (Vec<usize>, Vec<usize>) =
+            (0..self.n).partition(|i| group.contains(i) == group.contains(&0));
+        if second_side.is_empty() {
+            self.set_topology(Action::Heal);
+        } else {
+            self.set_topology(Action::Split(vec![first_side, second_side]));
+        }
+    }
+}

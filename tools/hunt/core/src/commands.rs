@@ -1,0 +1,130 @@
+//! The two commands that students use, hunting and replaying one trial, and their output.
+
+use crate::fault::{Fault, FaultTiming};
+use crate::nemesis::TICK_INTERVAL;
+use crate::runner::TrialRunner;
+use crate::scenario::Scenario;
+use crate::search::{Search, SearchProgress};
+use crate::shrink::Failure;
+use crate::trial::Trial;
+use cluster::Steps;
+use harness::StatusLine;
+use std::process::ExitCode;
+use std::time::{Duration, Instant};
+
+/// Searches for a failing trial, shrinks it, and prints the result.
+pub(crate) fn run_hunt(runner: &TrialRunner, search: &Search) -> ExitCode {
+    let status_line = StatusLine::new(false);
+    let started = Instant::now();
+    let show_progress = |progress| {
+        status_line.show(|| format_progress(progress, started.elapsed(), search.time));
+    };
+    let result = search.run_with_scripting(
+        &|trial| runner.run_trial(trial),
+        &show_progress,
+        &|trial| to_scripted_scenario(runner, trial),
+        &Instant::now,
+    );
+    status_line.clear();
+
+    if let Some(warning) = result.warning {
+        println!("warning: {warning}\n");
+    }
+    let passed = result.runs;
+    let seconds = result.took.as_secs_f64();
+    let Some(failure) = result.failure else {
+        let rate = passed as f64 / seconds;
+        println!("hunt: {passed} runs in {seconds:.1} s ({rate:.0}/s), none failed");
+        return ExitCode::SUCCESS;
+    };
+    print_wrapped(&format!(
+        "hunt: run {} failed; the hunt has taken {seconds:.1} s of real time (all times below are \
+         virtual)",
+        passed + 1
+    ));
+    print_failure(runner, &failure);
+    ExitCode::FAILURE
+}
+
+/// Runs a single trial. If it fails, prints the failure and writes a failure report.
+pub(crate) fn replay_trial(runner: &TrialRunner, trial: &Trial) -> ExitCode {
+    println!("hunt: one run with seed {}: {}", trial.seed, trial.scenario);
+    let (outcome, report_location) = runner.run_with_report(trial);
+    if let Some(warning) = outcome.warning {
+        println!("warning: {warning}");
+    }
+    let Some(message) = outcome.failure else {
+        println!("hunt: the run passed");
+        return ExitCode::SUCCESS;
+    };
+    let report_location = report_location.unwrap_or_default();
+    print_wrapped(&format!("\n{}\n{report_location}", message.trim_end()));
+    ExitCode::FAILURE
+}
+
+/// Reruns a failing trial to record the nemesis's actions, and returns a scenario that has those
+/// actions as scripted steps. Only the continuous faults remain. Returns `None` if there were no
+/// actions.
+fn to_scripted_scenario(runner: &TrialRunner, trial: &Trial) -> Option<Scenario> {
+    // Outside this interval, the only actions are the starts of servers, which every trial
+    // performs.
+    let fault_phase = TICK_INTERVAL..trial.scenario.duration();
+    let steps = runner.run_in_new_process(trial).acts.within(fault_phase);
+    if steps == Steps::NONE {
+        return None;
+    }
+    let mut scenario = trial.scenario.clone();
+    scenario.steps = steps;
+    scenario.faults.retain(is_continuous);
+    Some(scenario)
+}
+
+fn is_continuous(fault: &Fault) -> bool {
+    fault.timing() == FaultTiming::Continuous
+}
+
+/// Reruns the smallest failing trial to write its failure report, and prints the failure along with
+/// the commands that reproduce it.
+fn print_failure(runner: &TrialRunner, failure: &Failure) {
+    let Failure {
+        first, smallest, ..
+    } = failure;
+    let (rerun, report_location) = runner.run_with_report(smallest);
+    let message = rerun.failure.as_ref().unwrap_or(&failure.message);
+    print_wrapped(&format!("\n{}\n", message.trim_end()));
+    print_wrapped(&format!("First failing scenario: {}", first.scenario));
+    if smallest.scenario != first.scenario {
+        print_wrapped(&format!("Shrunk to: {}", smallest.scenario));
+    }
+
+    let simulation = runner.simulated_run(smallest);
+    let make_command = |target| simulation.hunt_make_command(target).unwrap_or_default();
+    println!("To replay it, run:\n  {}", make_command("hunt"));
+    // `make play` can show scripted steps, but not the nemesis's random faults.
+    if smallest.scenario.faults.iter().all(is_continuous) {
+        println!(
+            "To edit its steps in a browser, run:\n  {}",
+            make_command("play")
+        );
+    }
+    match report_location {
+        Some(location) => println!("{location}"),
+        None => println!("  no picture: replaying this seed gave a different run"),
+    }
+}
+
+/// Formats the status line for a search that may run for `time_limit` in total.
+fn format_progress(progress: SearchProgress, elapsed: Duration, time_limit: Duration) -> String {
+    let runs = progress.runs;
+    if progress.is_shrinking {
+        return format!("hunt: a run failed; shrinking it to a simpler one: {runs} runs");
+    }
+    let rate = runs as f64 / elapsed.as_secs_f64();
+    let seconds_left = time_limit.saturating_sub(elapsed).as_secs();
+    format!("hunt: {runs} runs, none failed, {rate:.0}/s, {seconds_left} s left")
+}
+
+/// Prints text, wrapped to the width of the terminal.
+fn print_wrapped(text: &str) {
+    println!("{}", harness::format_for_terminal(text, std::io::stdout()));
+}

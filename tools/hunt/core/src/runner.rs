@@ -1,0 +1,160 @@
+//! Runs each trial in a process of its own, which is either forked or newly started.
+
+use crate::fork_server::{ForkServer, serve_requests};
+use crate::trial::{Trial, TrialOutcome};
+use harness::{Launcher, LeakPolicy, SimulatedRun, DebuggerStop, Test, TestFailure, TestRun, TrustLevel};
+use parking_lot::Mutex;
+use std::io;
+use std::path::PathBuf;
+use std::process::Command;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+/// The real-time limit of a trial. Trials take milliseconds, and the simulator detects hangs by
+/// itself, so this is generous enough for a session in a debugger.
+const TRIAL_REAL_TIME_LIMIT: Duration = Duration::from_secs(3600);
+
+/// The test that a hunt binary runs, and the `make` arguments that select it.
+pub struct HuntTarget {
+    /// The test function that performs one trial.
+    pub test: Test,
+    /// The argument that selects this target in `make hunt`, such as "LAB=2".
+    pub lab: &'static str,
+    /// The argument that selects it with snapshots enabled, or `None` if it does not support them.
+    pub lab_with_snapshots: Option<&'static str>,
+}
+
+/// The settings that are the same for all trials of one invocation.
+pub(crate) struct RunnerConfig {
+    pub(crate) target: &'static HuntTarget,
+    /// The path of the running hunt binary.
+    pub(crate) binary: PathBuf,
+    pub(crate) snapshots: bool,
+    /// The point at which to stop in a debugger.
+    pub(crate) breakpoint: Option<DebuggerStop>,
+    /// The file for the `--sites` option.
+    pub(crate) sites_file: Option<PathBuf>,
+}
+
+/// Runs trials in child processes. Several threads may use it at once.
+pub(crate) struct TrialRunner {
+    config: RunnerConfig,
+    idle_fork_servers: Mutex<Vec<ForkServer>>,
+    /// Whether any trial has produced a warning. From then on, trials skip the check for leaked
+    /// threads. Only the first such warning is shown, and locating the threads takes as long as
+    /// the trial itself.
+    has_warned: AtomicBool,
+}
+
+impl TrialRunner {
+    pub(crate) fn new(config: RunnerConfig) -> TrialRunner {
+        TrialRunner {
+            config,
+            idle_fork_servers: Mutex::default(),
+            has_warned: AtomicBool::new(false),
+        }
+    }
+
+    /// Runs a trial on a fork server, or in a new process if the fork server fails.
+    pub(crate) fn run_trial(&self, trial: &Trial) -> TrialOutcome {
+        self.run_on_fork_server(trial)
+            .unwrap_or_else(|_| self.run_in_new_process(trial))
+    }
+
+    /// Runs a trial on an idle fork server, starting a new one if all are busy.
+    fn run_on_fork_server(&self, trial: &Trial) -> io::Result<TrialOutcome> {
+        let idle_server = self.idle_fork_servers.lock().pop();
+        let mut server = match idle_server {
+            Some(server) => server,
+            None => ForkServer::spawn(&self.config.binary)?,
+        };
+        let check_leaks = !self.has_warned.load(Ordering::Relaxed);
+        let outcome = server.run_trial(trial, check_leaks)?;
+        if outcome.warning.is_some() {
+            self.has_warned.store(true, Ordering::Relaxed);
+        }
+        self.idle_fork_servers.lock().push(server);
+        Ok(outcome)
+    }
+
+    /// Runs a trial in a newly started process, without writing a failure report.
+    pub(crate) fn run_in_new_process(&self, trial: &Trial) -> TrialOutcome {
+        let simulation = self.simulated_run(trial);
+        let (outcome, _) = self.launch(self.new_process(), simulation, LeakPolicy::Warn);
+        outcome
+    }
+
+    /// Runs a trial in a newly started process. If it fails, writes a failure report, and also
+    /// returns the lines that tell the user where the report is.
+    pub(crate) fn run_with_report(&self, trial: &Trial) -> (TrialOutcome, Option<String>) {
+        let simulation = SimulatedRun {
+            is_shown: true,
+            ..self.simulated_run(trial)
+        };
+        self.launch(self.new_process(), simulation, LeakPolicy::Warn)
+    }
+
+    /// Makes this process a fork server for the process that started it.
+    pub(crate) fn act_as_fork_server(&self) -> io::Result<()> {
+        serve_requests(|trial, check_leaks| {
+            let fork = Launcher::Copy(std::slice::from_ref(&self.config.target.test));
+            let leak_policy = if check_leaks {
+                LeakPolicy::Warn
+            } else {
+                LeakPolicy::Ignore
+            };
+            let (outcome, _) = self.launch(fork, self.simulated_run(trial), leak_policy);
+            outcome
+        })
+    }
+
+    /// Returns the harness's settings for a trial of this runner's target.
+    pub(crate) fn simulated_run(&self, trial: &Trial) -> SimulatedRun {
+        let target = self.config.target;
+        let lab_argument = match target.lab_with_snapshots {
+            Some(argument) if self.config.snapshots => argument,
+            _ => target.lab,
+        };
+        trial.to_simulated_run(lab_argument)
+    }
+
+    fn new_process(&self) -> Launcher {
+        Command::new(&self.config.binary).into()
+    }
+
+    /// Starts a trial's process and waits for it. Exits the program if the process cannot be
+    /// started.
+    fn launch(
+        &self,
+        launcher: Launcher,
+        simulation: SimulatedRun,
+        leak_policy: LeakPolicy,
+    ) -> (TrialOutcome, Option<String>) {
+        let run = TestRun {
+            launch: launcher,
+            test: self.config.target.test.0,
+            limit: TRIAL_REAL_TIME_LIMIT,
+            trust: match self.config.breakpoint {
+                Some(_) => TrustLevel::Own,
+                None => TrustLevel::OneOfMany,
+            },
+            workspace: None,
+            simulation: Some(SimulatedRun {
+                stop: self.config.breakpoint,
+                sites: self.config.sites_file.clone(),
+                ..simulation
+            }),
+            left_threads: leak_policy,
+        };
+        let mut output = Vec::new();
+        let result = harness::run_test(run, &mut |text| output.extend_from_slice(text));
+        if let Err(failure @ TestFailure::NotStarted(_)) = &result {
+            eprintln!(
+                "\nhunt: {failure}.\nIf {} was rebuilt during the hunt, start the hunt again.",
+                self.config.binary.display()
+            );
+            std::process::exit(2);
+        }
+        TrialOutcome::from_test_result(result, &output)
+    }
+}

@@ -1,0 +1,306 @@
+//! The phases and liveness checks of one trial, inside the trial's own process.
+
+use crate::checked_cluster::CheckedCluster;
+use crate::nemesis::{TICK_INTERVAL, monitor_leaders, run_nemesis};
+use crate::scenario::Scenario;
+use cluster::{Action, NodeDriver};
+use harness::{LockMonitor, Task, DIAGNOSIS_PREFIX, record};
+use parking_lot::Mutex;
+use rand::RngExt;
+use rand::seq::SliceRandom;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::thread::sleep;
+use std::time::{Duration, Instant};
+
+/// The time allowed for electing a leader after the last fault, and again for each later liveness
+/// check. The assignment requires a leader within five seconds.
+const LIVENESS_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// Extra time for each liveness check, beyond the longest message delay that the faults can cause.
+const LIVENESS_SLACK: Duration = Duration::from_millis(600);
+
+/// The highest allowed median latency on a fault-free network. It is half the heartbeat interval,
+/// given that the assignment allows about ten heartbeats per second.
+const MAX_MEDIAN_LATENCY: Duration = Duration::from_millis(50);
+
+/// The number of operations whose latency the speed check measures.
+const SPEED_CHECK_OPERATIONS: usize = 31;
+
+/// The cluster size in `make play`, unless a step sets another. Five servers are enough to
+/// reproduce Figures 7 and 8 of the Raft paper.
+const DEFAULT_PLAYBACK_SERVERS: usize = 5;
+
+/// A playback lasts at least as long as if its last step happened at this time.
+const MIN_LAST_STEP_TIME: Duration = Duration::from_secs(1);
+
+/// How long a playback continues after its last step. This is enough to elect a new leader.
+const PLAYBACK_TAIL_DURATION: Duration = Duration::from_secs(2);
+
+/// The longest time that the clients keep running once there is a leader after the last fault.
+const MAX_LOAD_AFTER_FAULTS: Duration = Duration::from_millis(400);
+
+/// Sleeps between two polls, for an eighth of the time since `wait_started`, clamped to 1 to 20 ms.
+pub fn poll_backoff(wait_started: Instant) {
+    let delay = wait_started.elapsed() / 8;
+    sleep(delay.clamp(Duration::from_millis(1), Duration::from_millis(20)));
+}
+
+/// Returns the scenario of the trial that this process was started for.
+///
+/// # Panics
+/// Panics if the process was not started by a hunt.
+pub fn current_scenario() -> Scenario {
+    let text = harness::scenario().expect("only `make hunt` can run this test");
+    text.parse().unwrap_or_else(|error| panic!("{error}"))
+}
+
+/// A trial in progress, or a playback of scripted steps for `make play`.
+pub struct TrialRun {
+    /// The servers and their network.
+    pub cluster: Arc<CheckedCluster>,
+    is_finished: Arc<AtomicBool>,
+    leader_monitor: Task<()>,
+    /// [`LIVENESS_TIMEOUT`], extended by the time for which RPCs from the fault phase may stay
+    /// pending.
+    liveness_timeout: Duration,
+    /// The servers that [`TrialRun::with_each_majority`] is currently isolating, formatted as a
+    /// list.
+    isolated_servers: Mutex<Option<String>>,
+}
+
+impl TrialRun {
+    /// Begins a test with the given title, and starts the scenario's servers.
+    pub fn start(driver: impl NodeDriver, scenario: Scenario, title: &str) -> TrialRun {
+        harness::begin_test(&format!("{title}: {scenario}"));
+        TrialRun::from_cluster(CheckedCluster::new(driver, scenario))
+    }
+
+    /// Begins a playback for `make play`, in which the user's scripted steps are the only faults.
+    ///
+    /// A `servers` step determines the cluster size. The caller must install the step handler with
+    /// `harness::set_step_handler`, and then call [`TrialRun::tick_playback`] in a loop.
+    pub fn start_playback(driver: impl NodeDriver, title: &str) -> TrialRun {
+        harness::begin_test(title);
+        let mut steps = harness::steps().as_slice().iter();
+        let requested_servers = steps.find_map(|step| match step.act {
+            Action::Servers(count) => Some(count),
+            _ => None,
+        });
+        let scenario = Scenario {
+            servers: requested_servers.unwrap_or(DEFAULT_PLAYBACK_SERVERS),
+            clients: 0,
+            millis: 0,
+            ..Scenario::default()
+        };
+        TrialRun::from_cluster(CheckedCluster::new(driver, scenario))
+    }
+
+    fn from_cluster(cluster: Arc<CheckedCluster>) -> TrialRun {
+        let liveness_timeout =
+            LIVENESS_TIMEOUT + cluster.scenario.max_message_delay() + LIVENESS_SLACK;
+        let is_finished = Arc::new(AtomicBool::new(false));
+        let leader_monitor = harness::spawn("monitor", {
+            let cluster = cluster.clone();
+            let is_finished = is_finished.clone();
+            move || monitor_leaders(&cluster, &is_finished)
+        });
+        TrialRun {
+            cluster,
+            is_finished,
+            leader_monitor,
+            liveness_timeout,
+            isolated_servers: Mutex::default(),
+        }
+    }
+
+    /// Sleeps for a few milliseconds, and returns whether the playback should continue. It ends a
+    /// little while after the last step.
+    pub fn tick_playback(&self) -> bool {
+        sleep(TICK_INTERVAL);
+        self.cluster.kill_crashed();
+        let last_step = harness::steps().as_slice().last();
+        let last_step_time = last_step.map_or(Duration::ZERO, |step| step.at);
+        if harness::elapsed() < last_step_time.max(MIN_LAST_STEP_TIME) + PLAYBACK_TAIL_DURATION {
+            return true;
+        }
+        for i in 0..self.cluster.n {
+            self.cluster.disarm_crash_point(i);
+        }
+        false
+    }
+
+    /// Injects the scenario's faults for its duration, then ends them and checks that a leader is
+    /// elected. The caller must keep its clients running until this returns.
+    pub fn inject_faults(&self) {
+        let cluster = &self.cluster;
+        run_nemesis(cluster);
+        record::add_history_note("the faults are over: all servers run and are connected");
+        cluster.quiesce();
+        let faults_ended = harness::elapsed();
+
+        // One moment with a leader is enough, so a correct solution passes even if some elections
+        // fail or a leader steps down.
+        let describe_failure = || {
+            let states: Vec<String> = (0..cluster.n)
+                .map(|i| describe_server(cluster, i))
+                .collect();
+            let vote_requests = record::describe_vote_requests_since(faults_ended);
+            format!("there is no leader{vote_requests}: {}", states.join(", "))
+        };
+        self.assert_eventually(|| has_current_leader(cluster), describe_failure);
+
+        // In half of the trials, the clients keep running while lagging servers catch up.
+        if rand::rng().random() {
+            sleep(rand::rng().random_range(Duration::ZERO..MAX_LOAD_AFTER_FAULTS));
+        }
+    }
+
+    /// Polls `condition` until it is true, and fails the trial with a liveness violation if that
+    /// takes more than a few seconds. `describe_failure` says which expected event did not
+    /// happen.
+    ///
+    /// Call this only after the faults have ended.
+    pub fn assert_eventually(
+        &self,
+        mut condition: impl FnMut() -> bool,
+        describe_failure: impl FnOnce() -> String,
+    ) {
+        let started = Instant::now();
+        while !condition() {
+            if started.elapsed() > self.liveness_timeout {
+                let conditions = self.describe_conditions();
+                harness::fail(&format!("Liveness: {conditions}, {}", describe_failure()));
+            }
+            poll_backoff(started);
+        }
+    }
+
+    /// Describes the conditions under which a liveness check has just timed out.
+    fn describe_conditions(&self) -> String {
+        let seconds = self.liveness_timeout.as_secs_f64();
+        match &*self.isolated_servers.lock() {
+            None => format!("after {seconds:.1} s with all servers up and connected"),
+            Some(servers) => format!(
+                "after {seconds:.1} s with all servers up and only {servers} deliberately isolated"
+            ),
+        }
+    }
+
+    /// Calls `check` repeatedly, each time with a different minority of the servers isolated.
+    ///
+    /// The first rounds isolate random followers, and the later ones isolate the current leader.
+    /// This exposes a server whose state is damaged, which otherwise goes unnoticed until it is
+    /// needed for a majority or becomes the leader. A correct solution passes, because a
+    /// majority always remains.
+    pub fn with_each_majority(&self, mut check: impl FnMut()) {
+        let cluster = &self.cluster;
+        let follower_rounds = cluster.n;
+        // With two servers, no majority would remain after isolating the leader.
+        let leader_rounds = if cluster.n > 2 { cluster.n } else { 0 };
+        for round in 0..follower_rounds + leader_rounds {
+            let newest_leader = cluster.newest_leader();
+            let mut isolated = self.random_minority(newest_leader.map(|(_, leader)| leader));
+            let mut deposed_term = None;
+            if round >= follower_rounds
+                && let Some((term, leader)) = newest_leader
+            {
+                isolated = vec![leader];
+                deposed_term = Some(term);
+            }
+
+            cluster.isolate_group(&isolated);
+            // Keep the clients away too, because an isolated leader may never answer them.
+            cluster.disconnect_clients(|_, server| isolated.contains(&server));
+            *self.isolated_servers.lock() = Some(format!("{isolated:?}"));
+            if let Some(term) = deposed_term {
+                self.assert_leader_elected_after(term);
+            }
+            check();
+
+            *self.isolated_servers.lock() = None;
+            cluster.set_topology(Action::Heal);
+            cluster.disconnect_clients(|_, _| false);
+        }
+    }
+
+    /// Returns a sorted, random minority of the largest possible size that does not include
+    /// `leader`.
+    fn random_minority(&self, leader: Option<usize>) -> Vec<usize> {
+        let n = self.cluster.n;
+        let mut minority: Vec<usize> = (0..n).filter(|i| Some(*i) != leader).collect();
+        minority.shuffle(&mut rand::rng());
+        minority.truncate(n.div_ceil(2) - 1);
+        minority.sort_unstable();
+        minority
+    }
+
+    fn assert_leader_elected_after(&self, old_term: u64) {
+        let started = harness::elapsed();
+        let has_new_leader = || {
+            let newest = self.cluster.newest_leader();
+            newest.is_some_and(|(term, _)| term > old_term)
+        };
+        self.assert_eventually(has_new_leader, || {
+            let vote_requests = record::describe_vote_requests_since(started);
+            format!("no new leader was elected{vote_requests}")
+        });
+    }
+
+    /// In some trials, checks that operations on a fault-free network do not wait for heartbeats.
+    /// `timed_operation` must perform one operation and return its latency.
+    ///
+    /// Only the median counts, so a correct solution passes even if it batches commands for a few
+    /// milliseconds or an election intervenes. The check is skipped if the scheduling strategy
+    /// delays threads.
+    pub fn check_speed(&self, timed_operation: impl FnMut() -> Duration) {
+        // A slow solution is slow in most trials, so checking a quarter of them is enough.
+        if !self.cluster.scenario.allows_speed_check() || rand::rng().random_ratio(3, 4) {
+            return;
+        }
+        let lock_monitor = LockMonitor::start();
+        let mut latencies: Vec<Duration> = std::iter::repeat_with(timed_operation)
+            .take(SPEED_CHECK_OPERATIONS)
+            .collect();
+        latencies.sort();
+        let median = latencies[SPEED_CHECK_OPERATIONS / 2];
+        if median <= MAX_MEDIAN_LATENCY {
+            return;
+        }
+        let advice = match lock_monitor.finish() {
+            Some(diagnosis) => format!("\n{DIAGNOSIS_PREFIX}{diagnosis}"),
+            None => ". An operation should not wait for the next heartbeat".to_string(),
+        };
+        harness::fail(&format!(
+            "Speed: the median latency with no faults is {} ms over {SPEED_CHECK_OPERATIONS} \
+             sequential operations; the limit is {} ms{advice}",
+            median.as_millis(),
+            MAX_MEDIAN_LATENCY.as_millis(),
+        ));
+    }
+
+    /// Stops the servers. If the run's RPCs were recorded for checking, first fails the trial if
+    /// they show that a server violated the Raft protocol.
+    pub fn finish(self) {
+        harness::check_raft_rules(judge::has_safety_violation);
+        self.is_finished.store(true, Ordering::SeqCst);
+        self.leader_monitor.wait();
+        self.cluster.cleanup();
+    }
+}
+
+/// Whether one of the servers with the highest term is a leader.
+fn has_current_leader(cluster: &CheckedCluster) -> bool {
+    (0..cluster.n)
+        .filter_map(|i| cluster.state(i))
+        .max()
+        .is_some_and(|(_, is_leader)| is_leader)
+}
+
+fn describe_server(cluster: &CheckedCluster, i: usize) -> String {
+    match cluster.state(i) {
+        Some((term, true)) => format!("server {i} is the leader in term {term}"),
+        Some((term, false)) => format!("server {i} is in term {term}"),
+        None => format!("server {i} is down"),
+    }
+}

@@ -1,0 +1,203 @@
+//! Tests how a trial injects and ends faults, using stub servers that only answer one RPC.
+
+use hunt::{Incarnation, NodeDriver, TrialRun};
+use labrpc::{ClientEnd, Server, Service, make_service};
+use parking_lot::Mutex;
+use std::process::ExitCode;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::time::{Duration, Instant};
+
+fn main() -> ExitCode {
+    harness::run_with_simulated(
+        &[],
+        &[
+            (
+                "crashes_stop_when_too_many_threads_leak",
+                crashes_stop_when_too_many_threads_leak,
+            ),
+            (
+                "links_are_fast_after_the_last_fault",
+                links_are_fast_after_the_last_fault,
+            ),
+            (
+                "crash_after_request_affects_only_the_sender",
+                crash_after_request_affects_only_the_sender,
+            ),
+        ],
+    )
+}
+
+/// A slow link must become fast again even if a server is down when the faults end. In this
+/// scenario, at least one of the two servers is down most of the time.
+fn links_are_fast_after_the_last_fault() {
+    for _ in 0..3 {
+        let scenario = "2 servers, 1 client, 500 ms, uniform: slow link, crash, slow restarts";
+        let run = TrialRun::start(
+            StubDriver::default(),
+            scenario.parse().expect("the scenario is valid"),
+            "Hunt",
+        );
+        run.inject_faults();
+        for (from, to) in [(0, 1), (1, 0)].repeat(10) {
+            let started = Instant::now();
+            let (server, _) = run
+                .cluster
+                .running_server::<StubDriver>(from)
+                .expect("all servers are up");
+            assert!(
+                server.ends[to].call("Stub.Answer", &(), &mut ()),
+                "an RPC failed after the faults had ended"
+            );
+            assert!(
+                started.elapsed() < Duration::from_millis(10),
+                "a call took {:?}",
+                started.elapsed()
+            );
+        }
+        run.finish();
+    }
+}
+
+/// Both servers are armed to crash after a request, but only server 0 sends one. It must crash and
+/// restart, and server 1 must not.
+fn crash_after_request_affects_only_the_sender() {
+    let scenario = "2 servers, 1 client, 500 ms, uniform: 0.1 crash 0 after a request; 0.1 crash 1 \
+                    after a request";
+    let start_count = Arc::new(AtomicUsize::new(0));
+    let driver = StubDriver {
+        start_count: start_count.clone(),
+        ..StubDriver::default()
+    };
+    let run = TrialRun::start(
+        driver,
+        scenario.parse().expect("the scenario is valid"),
+        "Hunt",
+    );
+    let (first, _) = run
+        .cluster
+        .running_server::<StubDriver>(0)
+        .expect("all servers are up");
+    let sends = harness::spawn("server 0 sends", move || {
+        [50, 200, 200].map(|millis| {
+            std::thread::sleep(Duration::from_millis(millis));
+            first.ends[1].call("Stub.Answer", &(), &mut ())
+        })
+    });
+    run.inject_faults();
+    assert_eq!(
+        start_count.load(Ordering::SeqCst),
+        3,
+        "total starts of both servers"
+    );
+    assert_eq!(
+        sends.wait(),
+        [true, false, false],
+        "requests sent after the crash must fail"
+    );
+    run.finish();
+}
+
+const LEAKED_THREADS_PER_SERVER: usize = 10;
+
+/// The scenario crashes and restarts all three servers about thirty times. If killed servers leak
+/// their threads, as Go-style solutions may, the nemesis must stop crashing them at 300 threads.
+fn crashes_stop_when_too_many_threads_leak() {
+    let with_leaks = count_server_starts(LEAKED_THREADS_PER_SERVER);
+    let without_leaks = count_server_starts(0);
+    assert!(without_leaks > 75, "{without_leaks} starts without leaks");
+    assert!(
+        (30..=34).contains(&with_leaks),
+        "{with_leaks} starts with leaks"
+    );
+}
+
+/// Runs a trial in which each server leaks this many threads, and returns the number of server
+/// starts.
+fn count_server_starts(leaked_threads: usize) -> usize {
+    let start_count = Arc::new(AtomicUsize::new(0));
+    let is_finished = Arc::new(AtomicBool::new(false));
+    let scenario = "3 servers, 1 client, 5000 ms, uniform: crash of all"
+        .parse()
+        .expect("the scenario is valid");
+    let run = TrialRun::start(
+        StubDriver {
+            leaked_threads,
+            start_count: start_count.clone(),
+            is_finished: is_finished.clone(),
+        },
+        scenario,
+        "Hunt",
+    );
+    run.inject_faults();
+    is_finished.store(true, Ordering::SeqCst);
+    run.finish();
+    start_count.load(Ordering::SeqCst)
+}
+
+#[derive(Default)]
+struct StubDriver {
+    /// The number of threads that each server starts and never stops when it is killed.
+    leaked_threads: usize,
+    start_count: Arc<AtomicUsize>,
+    is_finished: Arc<AtomicBool>,
+}
+
+/// A server that always reports term 1. Server 0 always claims to be the leader.
+struct StubServer {
+    number: usize,
+    ends: Vec<ClientEnd>,
+}
+
+impl labrpc::Receiver for StubServer {
+    fn service(self: Arc<StubServer>) -> Service {
+        Service::new("Stub").method("Answer", &self, |_: &StubServer, (): &(), (): &mut ()| ())
+    }
+}
+
+impl NodeDriver for StubDriver {
+    type Disk = Mutex<()>;
+    type Server = Arc<StubServer>;
+
+    fn copy(_disk: &Mutex<()>) -> Mutex<()> {
+        Mutex::default()
+    }
+
+    fn on_save(
+        _: &Mutex<()>,
+        _: impl Fn() + Send + Sync + 'static,
+        _: impl Fn() + Send + Sync + 'static,
+    ) {
+    }
+
+    fn start(
+        &self,
+        number: usize,
+        ends: Vec<ClientEnd>,
+        _disk: Arc<Mutex<()>>,
+        _incarnation: Incarnation,
+    ) -> Arc<StubServer> {
+        self.start_count.fetch_add(1, Ordering::SeqCst);
+        for _ in 0..self.leaked_threads {
+            let is_finished = self.is_finished.clone();
+            labrpc::go(format!("server {number}: loop"), move || {
+                while !is_finished.load(Ordering::SeqCst) {
+                    std::thread::sleep(Duration::from_millis(50));
+                }
+            });
+        }
+        Arc::new(StubServer { number, ends })
+    }
+
+    fn services(server: &Arc<StubServer>) -> Server {
+        let mut services = Server::new();
+        services.add_service(make_service(server.clone()));
+        services
+    }
+
+    fn state(server: &Arc<StubServer>) -> (u64, bool) {
+        (1, server.number == 0)
+    }
+
+    fn kill(&self, _: &Arc<StubServer>) {}
+}
