@@ -94,7 +94,7 @@ pub const SUPPORTED: bool = true;
 static SELF_TEST_DONE: AtomicBool = AtomicBool::new(false);
 
 /// Runs the simulator's self-test and preallocates thread stacks, so that the children created by
-/// [`fork`] can skip that work.
+/// [`fork()`] can skip that work.
 ///
 /// The process must have only one thread, and must not run a simulation itself.
 pub fn prepare_fork(hooks: Hooks) {
