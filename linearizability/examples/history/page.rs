@@ -4,7 +4,7 @@
 mod script;
 
 use linearizability::{CheckResult, Explanation, Model, Operation, PartExplanation};
-use script::{PAGE, SCRIPT};
+use script::{HTML_TEMPLATE, PAGE_SCRIPT};
 use serde_json::{Value, json};
 
 /// Renders the report for a history of any model. `clients` has the name of the client that ran
@@ -20,7 +20,9 @@ pub fn render_html<M: Model>(
         .to_string()
         .replace('<', "\\u003c");
     let title = title.replace('&', "&amp;").replace('<', "&lt;");
-    let page = PAGE.replace("@TITLE@", &title).replace("@SCRIPT@", SCRIPT);
+    let page = HTML_TEMPLATE
+        .replace("@TITLE@", &title)
+        .replace("@SCRIPT@", PAGE_SCRIPT);
     page.replace("@MESSAGES@", "[]").replace("@DATA@", &data)
 }
 

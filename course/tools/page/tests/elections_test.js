@@ -190,6 +190,12 @@ function testFindTrigger() {
   );
 }
 
+// The `history` example of the linearizability crate writes a header like this one.
+function testRpcTableWithoutColumns() {
+  const header = { methods: [], outcomes: [], first: 0, contents: [], votes: [] };
+  check("a table without columns is empty", new RpcTable(header, []).count === 0);
+}
+
 runTests(
   testLinksBetweenCauseAndFailure,
   testEventHistory,
@@ -198,4 +204,5 @@ runTests(
   testClientIds,
   testSearchInMessages,
   testFindTrigger,
+  testRpcTableWithoutColumns,
 );

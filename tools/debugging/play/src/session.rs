@@ -84,7 +84,7 @@ impl Session {
         let Some(part) = [Part::Lab2, Part::Lab3].into_iter().find(contains_test) else {
             bail!(
                 "TEST={test}: no test has exactly this name.\n\
-                 To list the tests, run `cargo test -p raft -- --list`, or the same with `-p kvraft`."
+                 To list the tests, run `cargo test -p raft -p kvraft -- --list`."
             );
         };
         let lab_package = part.lab().package();

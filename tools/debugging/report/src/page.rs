@@ -16,7 +16,7 @@ use crate::report_input::ReportInput;
 use lanes::{Lane, build_lanes, to_micros};
 use record::{Counterexample, Focus, LogBuffer};
 use rpc_table::RpcTable;
-use script::{PAGE as HTML_TEMPLATE, SCRIPT as PAGE_SCRIPT};
+use script::{HTML_TEMPLATE, PAGE_SCRIPT};
 use serde_json::{Value, json};
 use std::ops::Range;
 use std::time::Duration;

@@ -240,7 +240,7 @@ pub(super) fn build_lanes<'a>(
 }
 
 /// Returns the lane that gets an item for the failure, or `None` if the focus is already an item.
-/// If the focus is unknown, the failure goes on a lane called "test".
+/// If the focus is unknown, the item is put on a lane called "test".
 fn failure_item_lane(analysis: &Analysis<'_>) -> Option<LaneKey> {
     let cluster = &analysis.servers;
     match analysis.focus {

@@ -12,10 +12,10 @@
 
 /// The report's HTML. Replace `@TITLE@`, `@SCRIPT@`, `@MESSAGES@` and `@DATA@` in this order,
 /// because the data may contain text that looks like a placeholder.
-pub(super) const PAGE: &str = include_str!("page.html");
+pub(super) const HTML_TEMPLATE: &str = include_str!("page.html");
 
 /// The replacement for `@SCRIPT@` in the template.
-pub(super) const SCRIPT: &str = concat!(
+pub(super) const PAGE_SCRIPT: &str = concat!(
     include_str!("js/rpc_table.js"),
     "(() => {\n",
     include_str!("js/utilities.js"),

@@ -24,7 +24,8 @@ pub fn push_log_line_within_budget(make_line: impl FnOnce(Duration) -> LogLine) 
     }
 }
 
-/// Returns a copy of the recorded debug log. In a simulation, call this inside [`sim::unsimulated`].
+/// Returns a copy of the recorded debug log. In a simulation, call this inside
+/// [`sim::unsimulated`].
 pub fn recorded_log() -> LogBuffer {
     lock(&RECORDING.log).clone()
 }

@@ -43,6 +43,7 @@ function prepareLanes() {
     for (const item of lane.items) {
       item.lane = lane;
       item.end ??= item.t;
+      if (item.kind === "operation") item.result ??= "";
       if (item.id !== undefined)
         itemsById[item.kind === "operation" ? "operation" : "mark"].set(item.id, item);
       if (item.kind === "failure") failureItem = item;
