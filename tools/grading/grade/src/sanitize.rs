@@ -54,7 +54,7 @@ pub fn headline(text: &str) -> String {
     });
     let first = lines.next().unwrap_or_default();
     match lines.next() {
-        Some(second) if second.starts_with(harness::WHY) => {
+        Some(second) if second.starts_with(harness::DIAGNOSIS_PREFIX) => {
             format!("{first}\n{second}")
         }
         _ => first,

@@ -9,7 +9,7 @@ const SEED_PORTABILITY_NOTE: &str =
 
 /// Returns indented instructions for rerunning the test `function` with the `seed` that failed.
 pub fn failed_seed_instructions(lab: Lab, function: &str, seed: u64) -> String {
-    let command = harness::replay(lab.package(), GRADED_TEST_TARGET, function, seed);
+    let command = harness::replay_command(lab.package(), GRADED_TEST_TARGET, function, seed);
     indent_lines(&format!(
         "This run was simulated (see docs/simulation.md), so its times are virtual.\n\
          To replay this seed on your own Linux machine, run:\n  {command}\n\
