@@ -1,4 +1,4 @@
-//! `make cost`: what the key/value service costs.
+//! `make cost`: measures the key/value service, with clients that alternate puts and gets.
 
 #[path = "../../../../kvraft/tests/servers.rs"]
 mod servers;
@@ -7,26 +7,28 @@ use kvraft::make_clerk;
 use servers::KvServers;
 use std::process::ExitCode;
 
+/// The size of Raft's state at which servers take a snapshot. It allows logs that are long enough
+/// for the cost of sending a whole log to show.
+const SNAPSHOT_THRESHOLD_BYTES: usize = 10_000;
+
 fn main() -> ExitCode {
     cost::main("kvraft", &("cost_kvraft", cost_kvraft))
 }
 
-/// The size of Raft's state, in bytes, at which servers take snapshots. The logs are long enough to be worth sending as a whole.
-const MAXRAFTSTATE: usize = 10_000;
-
+/// The simulated test that runs the workload on key/value servers.
 fn cost_kvraft() {
-    let maxraftstate = cost::takes_snapshots().then_some(MAXRAFTSTATE);
+    let maxraftstate = cost::takes_snapshots().then_some(SNAPSHOT_THRESHOLD_BYTES);
     cost::measure(KvServers { maxraftstate }, |cluster| {
-        let (number, ends) = cluster.make_client();
-        cluster.link_client(number, 0..cluster.n, true);
-        let mut clerk = make_clerk(ends);
-        let key = number.to_string();
-        // The values do not grow, so what grows is the solution's.
+        let (client, endpoints) = cluster.make_client();
+        cluster.set_client_links(client, 0..cluster.n, true);
+        let mut clerk = make_clerk(endpoints);
+        let key = client.to_string();
+        // Every value has 100 bytes, so any growth in memory use is caused by the solution.
         Box::new(move |i| {
             if i % 2 == 0 {
-                clerk.put(&key, &format!("{i:0100}"))
+                clerk.put(&key, &format!("{i:0100}"));
             } else {
-                _ = clerk.get(&key)
+                clerk.get(&key);
             }
         })
     });

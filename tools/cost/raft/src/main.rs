@@ -1,11 +1,12 @@
-//! `make cost LAB=2`: what Raft alone costs.
+//! `make cost LAB=2`: measures Raft on its own, with clients that submit numbers as commands.
 
 #[path = "../../../../raft/tests/servers.rs"]
 mod servers;
 
-use cluster::{Cluster, Host};
+use cluster::{Cluster, NodeDriver};
 use crossbeam_channel::{Sender, bounded};
 use parking_lot::Mutex;
+use raft::ApplyMsg;
 use servers::Rafts;
 use std::collections::HashMap;
 use std::process::ExitCode;
@@ -13,57 +14,76 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::Duration;
 
+/// How long a client waits for its command to be applied before it retries, in case the leader has
+/// changed.
+const APPLY_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// For each command in flight, the channel that wakes its client.
+type PendingCommands = Mutex<HashMap<i64, Sender<()>>>;
+
 fn main() -> ExitCode {
     cost::main("raft", &("cost_raft", cost_raft))
 }
 
-/// How long a client waits for its command before it starts the command again: the leader may have changed.
-const PATIENCE: Duration = Duration::from_secs(1);
-
-/// Who waits until a command is applied. The commands are numbers.
-type Waiting = Arc<Mutex<HashMap<i64, Sender<()>>>>;
-
+/// The simulated test that runs the workload on Raft servers.
 fn cost_raft() {
-    let waiting = Waiting::default();
-    let host = Rafts::new({
-        let waiting = waiting.clone();
+    let pending = Arc::new(PendingCommands::default());
+    let driver = Rafts::new({
+        let pending = pending.clone();
         move |_, _| {
-            let waiting = waiting.clone();
-            Box::new(move |msg| {
-                let command = if msg.command_valid {
-                    labgob::decode(&msg.command).ok()
-                } else {
-                    None
-                };
-                // Ignore the error: the client has started the command again.
-                _ = command
-                    .and_then(|command: i64| waiting.lock().remove(&command))
-                    .map(|client| client.send(()));
-            })
+            let pending = pending.clone();
+            Box::new(move |message| wake_waiting_client(&pending, message))
         }
     });
-    cost::measure(host, |cluster| {
-        let (cluster, waiting) = (Arc::downgrade(cluster), waiting.clone());
+    cost::measure(driver, |cluster| {
+        let cluster = Arc::downgrade(cluster);
+        let pending = pending.clone();
         Box::new(move |_| {
-            static COMMANDS: AtomicI64 = AtomicI64::new(0);
-            let cluster = cluster.upgrade().expect("clients end before the servers");
-            loop {
-                let command = COMMANDS.fetch_add(1, Ordering::SeqCst);
-                let (done, applied) = bounded(1);
-                waiting.lock().insert(command, done);
-                if start(&cluster, command) && applied.recv_timeout(PATIENCE).is_ok() {
-                    return;
-                }
-                std::thread::sleep(Duration::from_millis(10));
-            }
+            let cluster = cluster.upgrade().expect("the cluster outlives its clients");
+            commit_one_command(&cluster, &pending);
         })
     });
 }
 
-/// Starts a command on the leader. False: no server leads.
-fn start(cluster: &Cluster<Rafts>, command: i64) -> bool {
-    let servers = (0..cluster.n).filter_map(|i| cluster.server(i));
-    servers
-        .filter(|server| Rafts::state(server).1)
-        .any(|server| server.raft.start(&command).2)
+/// Wakes the client whose command was just applied, unless another server has applied it first.
+fn wake_waiting_client(pending: &PendingCommands, message: &ApplyMsg) {
+    if !message.command_valid {
+        return;
+    }
+    let Ok(command) = labgob::decode::<i64>(&message.command) else {
+        return;
+    };
+    let client = pending.lock().remove(&command);
+    if let Some(client) = client {
+        // Sending fails if the client has timed out and moved on to a new command.
+        let _ = client.send(());
+    }
+}
+
+/// Submits new commands until one of them is applied in time.
+fn commit_one_command(cluster: &Cluster<Rafts>, pending: &PendingCommands) {
+    static NEXT_COMMAND: AtomicI64 = AtomicI64::new(0);
+    loop {
+        let command = NEXT_COMMAND.fetch_add(1, Ordering::SeqCst);
+        let (sender, applied) = bounded(1);
+        pending.lock().insert(command, sender);
+        if start_on_leader(cluster, command) && applied.recv_timeout(APPLY_TIMEOUT).is_ok() {
+            return;
+        }
+        std::thread::sleep(Duration::from_millis(10));
+    }
+}
+
+/// Starts a command on the leader. Returns false if there is no leader.
+fn start_on_leader(cluster: &Cluster<Rafts>, command: i64) -> bool {
+    for server in (0..cluster.n).filter_map(|i| cluster.server(i)) {
+        let (_, is_leader) = Rafts::state(&server);
+        if is_leader {
+            let (_, _, is_accepted) = server.raft.start(&command);
+            if is_accepted {
+                return true;
+            }
+        }
+    }
+    false
 }

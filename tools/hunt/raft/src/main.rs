@@ -1,5 +1,7 @@
-//! `make hunt LAB=2`: hunts for bugs of Raft alone. Clients start commands on whoever leads, while servers crash and the
-//! network fails; every command that a server applies is checked.
+//! `make hunt LAB=2`: searches for bugs in Raft on its own.
+//!
+//! Clients start commands on the current leader while the nemesis injects faults. The ledger checks
+//! every command that a server applies.
 
 #[path = "../../../../raft/tests/ledger.rs"]
 mod ledger;
@@ -7,7 +9,7 @@ mod ledger;
 mod servers;
 
 use harness::Task;
-use hunt::{Cluster, Demand, Prey, Run, nap};
+use hunt::{CheckedCluster, HuntTarget, TrialRun, WorkloadMode, poll_backoff};
 use ledger::{Command, Ledger, Started};
 use rand::RngExt;
 use rand::seq::{IndexedRandom, SliceRandom};
@@ -19,221 +21,227 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
+/// The number of times that the servers must agree on a short burst of commands after the faults.
+const FINAL_AGREEMENT_ROUNDS: usize = 10;
+
+/// How many commands the clients of a trial start, and how often.
+struct LoadProfile {
+    /// Ranges for the number of commands that a client starts at once, each with its weight.
+    batch_sizes: &'static [(Range<usize>, u32)],
+    /// The longest time that a client waits between two batches.
+    max_think_time: Duration,
+}
+
+/// A load with occasional large batches, which make a leader's log longer than its successor's.
+const HEAVY_LOAD: LoadProfile = LoadProfile {
+    batch_sizes: &[(1..2, 11), (2..8, 4), (10..60, 1)],
+    max_think_time: Duration::from_millis(30),
+};
+
+/// A load that finds most bugs as often as [`HEAVY_LOAD`], in two thirds of the CPU time.
+const LIGHT_LOAD: LoadProfile = LoadProfile {
+    batch_sizes: &[(1..2, 11), (2..4, 5)],
+    max_think_time: Duration::from_millis(120),
+};
+
+impl LoadProfile {
+    fn random_batch_size(&self) -> usize {
+        let (range, _) = self
+            .batch_sizes
+            .choose_weighted(&mut rand::rng(), |(_, weight)| *weight)
+            .expect("the weights are positive");
+        rand::rng().random_range(range.clone())
+    }
+}
+
 fn main() -> ExitCode {
-    static PREY: Prey = Prey {
+    static HUNT_TARGET: HuntTarget = HuntTarget {
         test: ("hunt_raft", hunt_raft),
         lab: "LAB=2",
         lab_with_snapshots: None,
     };
-    hunt::main(&PREY)
+    hunt::main(&HUNT_TARGET)
 }
 
-/// How many times, after the faults, the servers must agree on a few commands that follow each other closely.
-const LAST_ROUNDS: usize = 10;
-
-/// How much the clients of a run do.
-struct Pace {
-    /// How many commands a client starts at once, each with its share of the times.
-    batches: &'static [(Range<usize>, u32)],
-    /// The longest pause after a batch.
-    pause: Duration,
-}
-
-/// Now and then a leader gets many commands at once: its log becomes longer than the one of its successor.
-const BUSY: Pace = Pace {
-    batches: &[(1..2, 11), (2..8, 4), (10..60, 1)],
-    pause: Duration::from_millis(30),
-};
-
-/// Such a run finds most bugs as often as a busy one, in two thirds of the processor time.
-const CALM: Pace = Pace {
-    batches: &[(1..2, 11), (2..4, 5)],
-    pause: Duration::from_millis(120),
-};
-
+/// The simulated test that performs one trial.
 fn hunt_raft() {
     let ledger = Arc::new(Ledger::default());
-    let mut host = Rafts::new({
+    let mut driver = Rafts::new({
         let ledger = ledger.clone();
-        move |server, life| ledger.begin(server, life)
+        move |server, incarnation| ledger.begin(server, incarnation)
     });
-    // A server that need not wait for the reader of its channel costs half of the time.
-    host.buffer = if rand::rng().random_ratio(3, 4) {
-        100
-    } else {
-        0
+    // Most trials buffer the apply channel. They take half the time, because servers do not have to
+    // wait for the channel's reader.
+    let is_buffered = rand::rng().random_ratio(3, 4);
+    driver.buffer = if is_buffered { 100 } else { 0 };
+    let run = TrialRun::start(driver, hunt::current_scenario(), "Hunt: Raft");
+
+    let client_count = run.cluster.scenario.clients;
+    let new_client = |number| Client {
+        cluster: run.cluster.clone(),
+        ledger: ledger.clone(),
+        number,
+        command_count: 0,
     };
-    let run = Run::begin(host, hunt::scenario(), "Hunt: Raft");
-    let cluster = run.cluster.clone();
-    let over = Arc::new(AtomicBool::new(false));
-    let pace = if rand::rng().random_ratio(1, 6) {
-        &BUSY
-    } else {
-        &CALM
-    };
-    let clients: Vec<Task<()>> = (0..cluster.scenario.clients)
+    let should_stop = Arc::new(AtomicBool::new(false));
+    let is_heavy = rand::rng().random_ratio(1, 6);
+    let load = if is_heavy { &HEAVY_LOAD } else { &LIGHT_LOAD };
+    let client_threads: Vec<Task<()>> = (0..client_count)
         .map(|number| {
-            let (cluster, ledger, over) = (cluster.clone(), ledger.clone(), over.clone());
+            let mut client = new_client(number);
+            let should_stop = should_stop.clone();
             harness::spawn_client(format!("client {number}"), move || {
-                work(
-                    &Client {
-                        cluster: &cluster,
-                        ledger: &ledger,
-                        number,
-                    },
-                    pace,
-                    &over,
-                );
+                client.generate_load(load, &should_stop);
             })
         })
         .collect();
-    run.disturb();
-    over.store(true, Ordering::SeqCst);
-    clients.into_iter().for_each(Task::wait);
-    if cluster.scenario.clients == 0 {
-        // There is only the question whether another server leads when a leader is cut off.
+    run.inject_faults();
+    should_stop.store(true, Ordering::SeqCst);
+    for thread in client_threads {
+        thread.wait();
+    }
+
+    if client_count == 0 {
+        // Without clients, check only that an isolated leader is replaced.
         run.with_each_majority(|| ());
-        run.end();
-        return;
-    }
-
-    let client = Client {
-        cluster: &cluster,
-        ledger: &ledger,
-        number: cluster.scenario.clients,
-    };
-    let mut count = 0;
-    // Starts commands, some of them just before the last one, and waits until all servers have applied the last one.
-    // Returns how long it takes until the leader has applied it.
-    let mut agree = |just_before: usize| {
-        let mut next = || {
-            count += 1;
-            client.command(count)
-        };
-        for _ in 0..just_before {
-            client.start(next(), None);
-            sleep(Duration::from_micros(rand::rng().random_range(0..10_000)));
+    } else {
+        let mut client = new_client(client_count);
+        // A server may miss a wakeup that arrives just before it starts waiting. Only the last
+        // command of a burst reveals that, because no later command wakes the server again.
+        for _ in 0..FINAL_AGREEMENT_ROUNDS {
+            client.start_burst(rand::rng().random_range(0..4));
+            client.assert_agreement(&run);
         }
-        let command = next();
-        let begun = Instant::now();
-        let mut attempt: Option<Started> = None;
-        let mut took = None;
-        let agrees = || {
-            // A leader that has lost its role may have lost the command. Start the command again then.
-            let is_lost =
-                |started: &Started| cluster.state(started.server) != Some((started.term, true));
-            if attempt.as_ref().is_none_or(is_lost) {
-                attempt = client.start(command, None);
-            }
-            let Some(Started {
-                server,
-                ref life,
-                index,
-                ..
-            }) = attempt
-            else {
-                return false;
-            };
-            if ledger.applied(server, life, index).is_some() {
-                took.get_or_insert(begun.elapsed());
-            }
-            is_applied_by_all(&ledger, index, command, cluster.n)
-        };
-        // A right solution passes, even if leaders step down now and then or followers are slow to apply: it has seconds.
-        run.soon(agrees, || {
-            format!(
-                "not all servers apply a new command: {}",
-                describe(&ledger, cluster.n)
-            )
-        });
-        took.unwrap_or_else(|| begun.elapsed())
-    };
-    // A server may miss what comes while it is about to wait, and only the last command of several shows that: nothing comes
-    // after it.
-    for _ in 0..LAST_ROUNDS {
-        agree(rand::rng().random_range(0..4));
+        run.check_speed(|| client.assert_agreement(&run));
     }
-    run.check_speed(|| agree(0));
-    run.end();
+    run.finish();
 }
 
-/// Whether every server has applied this command at `index`.
-fn is_applied_by_all(ledger: &Ledger, index: usize, command: Command, n: usize) -> bool {
-    ledger.decided(index) == Some(Some(command))
-        && (0..n).all(|server| ledger.last(server) >= index)
-}
-
-fn describe(ledger: &Ledger, n: usize) -> String {
-    let server = |i: usize| format!("server {i} has applied {}", ledger.last(i));
-    (0..n).map(server).collect::<Vec<_>>().join(", ")
-}
-
-struct Client<'a> {
-    cluster: &'a Arc<Cluster>,
-    ledger: &'a Ledger,
+/// Starts commands directly on the servers. Every command is a unique number.
+struct Client {
+    cluster: Arc<CheckedCluster>,
+    ledger: Arc<Ledger>,
     number: usize,
+    command_count: usize,
 }
 
-impl Client<'_> {
-    /// This client's command number `n`.
-    fn command(&self, n: usize) -> Command {
-        (self.number as i64 + 1) * 10_000 + n as i64
+impl Client {
+    fn next_command(&mut self) -> Command {
+        self.command_count += 1;
+        (self.number as i64 + 1) * 10_000 + self.command_count as i64
     }
 
-    /// Starts a command on a server that says that it leads: on `first` if it does.
-    fn start(&self, command: Command, first: Option<usize>) -> Option<Started> {
+    /// Offers a command to the servers until one accepts it. It tries the `preferred` server first,
+    /// and then the others in random order.
+    fn start_command(&self, command: Command, preferred: Option<usize>) -> Option<Started> {
         self.ledger.expect(command);
         let mut servers: Vec<usize> = (0..self.cluster.n).collect();
         servers.shuffle(&mut rand::rng());
-        servers.sort_by_key(|server| first != Some(*server));
+        servers.sort_by_key(|server| preferred != Some(*server));
         servers
             .into_iter()
-            .find_map(|server| self.ledger.start_on(self.cluster, server, command))
+            .find_map(|server| self.ledger.start_on(&self.cluster, server, command))
     }
 
-    /// Waits until the leader has applied a command, but not for long.
-    fn wait(&self, started: &Started) {
-        let limit = Duration::from_millis(rand::rng().random_range(1..300));
-        let begun = Instant::now();
-        while begun.elapsed() < limit
-            && started.life.goes_on()
-            && self.ledger.hear(self.cluster, started).is_none()
-        {
-            nap(begun);
+    /// Starts batches of commands until `should_stop` is set.
+    fn generate_load(&mut self, load: &LoadProfile, should_stop: &AtomicBool) {
+        while !should_stop.load(Ordering::SeqCst) {
+            let last_started = match self.cluster.next_workload_mode() {
+                WorkloadMode::Quiet => {
+                    sleep(Duration::from_millis(3));
+                    continue;
+                }
+                WorkloadMode::Rush { server, commands } => self.start_batch(commands, Some(server)),
+                WorkloadMode::Usual => self.start_batch(load.random_batch_size(), None),
+            };
+            match last_started {
+                Some(started) => self.wait_until_applied(&started),
+                None => sleep(Duration::from_millis(10)),
+            }
+            sleep(rand::rng().random_range(Duration::ZERO..load.max_think_time));
         }
     }
-}
 
-/// Starts commands, one or a few at a time, until `over`.
-fn work(client: &Client<'_>, pace: &Pace, over: &AtomicBool) {
-    let mut count = 0;
-    while !over.load(Ordering::SeqCst) {
-        let (on, batch) = match client.cluster.demand() {
-            Demand::Quiet => {
-                sleep(Duration::from_millis(3));
-                continue;
-            }
-            Demand::Rush { server, commands } => (Some(server), commands),
-            Demand::Usual => {
-                let batch = pace
-                    .batches
-                    .choose_weighted(&mut rand::rng(), |(_, share)| *share);
-                (
-                    None,
-                    rand::rng().random_range(batch.expect("there are shares").0.clone()),
-                )
-            }
-        };
+    /// Starts `size` commands without pausing, each on the same server as the previous one if
+    /// possible. Returns the last command, if a server accepted it.
+    fn start_batch(&mut self, size: usize, preferred: Option<usize>) -> Option<Started> {
         let mut last: Option<Started> = None;
-        for _ in 0..batch {
-            count += 1;
-            let on = last.as_ref().map(|last| last.server).or(on);
-            last = client.start(client.command(count), on);
+        for _ in 0..size {
+            let command = self.next_command();
+            let previous_server = last.as_ref().map(|started| started.server);
+            last = self.start_command(command, previous_server.or(preferred));
         }
-        match last {
-            Some(started) => client.wait(&started),
-            None => sleep(Duration::from_millis(10)),
+        last
+    }
+
+    /// Waits until the server that accepted a command reaches its index or crashes, but gives up
+    /// after a short random time.
+    fn wait_until_applied(&self, started: &Started) {
+        let timeout = Duration::from_millis(rand::rng().random_range(1..300));
+        let wait_started = Instant::now();
+        while wait_started.elapsed() < timeout
+            && started.life.is_alive()
+            && self.ledger.hear(&self.cluster, started).is_none()
+        {
+            poll_backoff(wait_started);
         }
-        sleep(rand::rng().random_range(Duration::ZERO..pace.pause));
+    }
+
+    /// Starts `count` commands a few milliseconds apart, without waiting for them to be applied.
+    fn start_burst(&mut self, count: usize) {
+        for _ in 0..count {
+            let command = self.next_command();
+            self.start_command(command, None);
+            sleep(Duration::from_micros(rand::rng().random_range(0..10_000)));
+        }
+    }
+
+    /// Starts a command, and fails the trial unless all servers apply it. Returns the time until
+    /// the leader applied it.
+    ///
+    /// The limit is several seconds, so a correct solution passes even if leaders occasionally step
+    /// down or followers are slow to apply.
+    fn assert_agreement(&mut self, run: &TrialRun) -> Duration {
+        let command = self.next_command();
+        let first_attempt_time = Instant::now();
+        let mut attempt: Option<Started> = None;
+        let mut latency = None;
+        let poll_agreement = || {
+            // A leader that has stepped down may have lost the command, so start it again.
+            let is_deposed = |started: &Started| {
+                self.cluster.state(started.server) != Some((started.term, true))
+            };
+            if attempt.as_ref().is_none_or(is_deposed) {
+                attempt = self.start_command(command, None);
+            }
+            let Some(started) = &attempt else {
+                return false;
+            };
+            let on_leader = self
+                .ledger
+                .applied(started.server, &started.life, started.index);
+            if on_leader.is_some() {
+                latency.get_or_insert(first_attempt_time.elapsed());
+            }
+            self.is_applied_by_all(started.index, command)
+        };
+        run.assert_eventually(poll_agreement, || {
+            let progress = self.describe_apply_progress();
+            format!("not all servers have applied a new command: {progress}")
+        });
+        latency.unwrap_or_else(|| first_attempt_time.elapsed())
+    }
+
+    /// Whether every server has applied `command` at `index`.
+    fn is_applied_by_all(&self, index: usize, command: Command) -> bool {
+        self.ledger.decided(index) == Some(Some(command))
+            && (0..self.cluster.n).all(|server| self.ledger.last(server) >= index)
+    }
+
+    fn describe_apply_progress(&self) -> String {
+        let servers: Vec<String> = (0..self.cluster.n)
+            .map(|i| format!("server {i} is at index {}", self.ledger.last(i)))
+            .collect();
+        servers.join(", ")
     }
 }
