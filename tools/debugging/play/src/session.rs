@@ -170,7 +170,7 @@ impl Session {
                     steps,
                     ..scenario.clone()
                 };
-                Trial { seed, scenario }.simulated(lab_argument)
+                Trial { seed, scenario }.to_simulated_run(lab_argument)
             }
             SessionMode::IdleCluster | SessionMode::LabTest => SimulatedRun {
                 seed,
