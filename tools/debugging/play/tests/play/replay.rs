@@ -6,6 +6,12 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 use std::time::Duration;
 
+/// Part of the line that is logged if an `elect` step does not produce a leader.
+const FAILED_ELECTION_LOG: &str = "was not elected";
+
+/// Part of the line that is logged if a `start` step goes to a follower.
+const REJECTED_COMMAND_LOG: &str = ": not the leader";
+
 /// Builds an integration test of a package, and returns the path of its executable.
 fn build_test_binary(package: &str, name: &str) -> PathBuf {
     let output = Command::new(env!("CARGO"))
@@ -145,6 +151,27 @@ fn replay_exits_with_1_for_a_failed_run_and_2_for_an_invalid_step() {
             && stderr.lines().count() == 1,
         "{stderr}"
     );
+}
+
+/// The test of the exercises asserts that these lines are absent, so it relies on their wording.
+#[test]
+fn failed_election_and_rejected_command_are_logged() {
+    let binary = build_test_binary("hunt-raft", "play");
+    for (steps, expected) in [
+        // Server 1 misses a committed entry, so no other server may vote for it.
+        (
+            "0 elect 0; 1 cut 1; 1 start 0 5; 1.1 heal; 1.1 cut 0; 1.1 elect 1; 6 wait",
+            FAILED_ELECTION_LOG,
+        ),
+        ("0 elect 0; 1 start 1 5", REJECTED_COMMAND_LOG),
+    ] {
+        let output = simulation_command(&binary, 7, steps)
+            .env("RUST_LOG", "info")
+            .output()
+            .unwrap();
+        let text = combined_output(&output);
+        assert!(text.contains(expected), "{steps}: {text}");
+    }
 }
 
 #[test]
