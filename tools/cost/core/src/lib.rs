@@ -4,7 +4,7 @@
 //! | module | job |
 //! | --- | --- |
 //! | `cli` | parses the command line |
-//! | `comparison` | starts a short and a long run, and compares the results with correct solutions |
+//! | `comparison` | starts two runs, and compares their results with correct solutions |
 //! | `table` | prints the results |
 //! | `metrics` | defines the metrics and their reference ranges |
 //! | `workload` | runs the servers and clients, in a child process |

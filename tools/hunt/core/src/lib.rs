@@ -12,7 +12,7 @@
 //! | `search`, `shrink`, `batch`, `signature` | find a failing trial and shrink it |
 //! | `cli`, `commands`, `survey` | the command line and its output |
 //! | `runner`, `fork_server` | start each trial in a process of its own |
-//! | `trial_run`, `checked_cluster`, `nemesis` | inside that process: the servers, faults and checks |
+//! | `trial_run`, `checked_cluster`, `nemesis` | the servers, faults and checks of a trial |
 //!
 //! A hunt binary passes a [`HuntTarget`] to [`main`]. The target's test performs one trial. It
 //! starts the servers with [`TrialRun::start`], keeps clients busy during

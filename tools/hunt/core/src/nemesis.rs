@@ -364,7 +364,10 @@ impl Nemesis<'_> {
     fn send_client_away(&mut self) {
         let away = rand::rng().random_range(0..self.cluster.scenario.clients);
         self.heal_at = None;
-        wait_for_more(|| self.cluster.client_request_count(away), CLIENT_REQUEST_TIMEOUT);
+        wait_for_more(
+            || self.cluster.client_request_count(away),
+            CLIENT_REQUEST_TIMEOUT,
+        );
         sleep(Duration::from_micros(rand::rng().random_range(0..10_000)));
         self.cluster.disconnect_clients(|client, _| client == away);
         self.run_for(200..800);
@@ -544,7 +547,11 @@ impl Nemesis<'_> {
             0..2 => {
                 self.cut_leader();
                 wait_for_more(
-                    || (0..self.cluster.n).map(|i| self.cluster.departed_request_count(i)).sum(),
+                    || {
+                        (0..self.cluster.n)
+                            .map(|i| self.cluster.departed_request_count(i))
+                            .sum()
+                    },
                     EVENT_WAIT_TIMEOUT,
                 );
             }
@@ -607,7 +614,12 @@ impl Nemesis<'_> {
             let others: Vec<usize> = (0..self.cluster.n).filter(|i| *i != leader).collect();
             // Any request from a server other than the leader is a vote request.
             wait_for_more(
-                || others.iter().map(|i| self.cluster.departed_request_count(*i)).sum(),
+                || {
+                    others
+                        .iter()
+                        .map(|i| self.cluster.departed_request_count(*i))
+                        .sum()
+                },
                 EVENT_WAIT_TIMEOUT,
             );
             let voter = any(&others).unwrap_or(leader);

@@ -2,7 +2,9 @@
 
 use crate::fork_server::{ForkServer, serve_requests};
 use crate::trial::{Trial, TrialOutcome};
-use harness::{Launcher, LeakPolicy, SimulatedRun, DebuggerStop, Test, TestFailure, TestRun, TrustLevel};
+use harness::{
+    DebuggerStop, Launcher, LeakPolicy, SimulatedRun, Test, TestFailure, TestRun, TrustLevel,
+};
 use parking_lot::Mutex;
 use std::io;
 use std::path::PathBuf;

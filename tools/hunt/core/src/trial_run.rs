@@ -4,7 +4,7 @@ use crate::checked_cluster::CheckedCluster;
 use crate::nemesis::{TICK_INTERVAL, monitor_leaders, run_nemesis};
 use crate::scenario::Scenario;
 use cluster::{Action, NodeDriver};
-use harness::{LockMonitor, Task, DIAGNOSIS_PREFIX, record};
+use harness::{DIAGNOSIS_PREFIX, LockMonitor, Task, record};
 use parking_lot::Mutex;
 use rand::RngExt;
 use rand::seq::SliceRandom;

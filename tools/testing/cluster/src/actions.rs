@@ -137,7 +137,7 @@ impl AnyCluster {
             std::thread::sleep(MAX_FIRST_HEARTBEAT_DELAY);
         } else {
             on_server(i, || {
-                log::info!(target: "play", "was not elected: the other servers did not vote for it");
+                log::info!(target: "play", "was not elected: it got too few votes");
             });
         }
 
