@@ -5,7 +5,7 @@
 use crate::servers::{Rafts, Service};
 use cluster::Incarnation;
 use harness::record::{self, on_server};
-use hunt::Cluster;
+use hunt::CheckedCluster;
 use parking_lot::Mutex;
 use raft::ApplyMsg;
 use std::collections::HashSet;
@@ -99,7 +99,7 @@ fn fail_at_index(server: usize, index: usize, message: &str) -> ! {
 impl Ledger {
     /// Records that a server is starting, and will therefore apply all commands again. Returns the
     /// service that checks its applied messages.
-    pub fn begin(self: &Arc<Ledger>, server: usize, incarnation: Incarnation) -> Service {
+    pub fn start_service(self: &Arc<Ledger>, server: usize, incarnation: Incarnation) -> Service {
         let last = &mut self.0.lock().last_applied;
         last.resize(last.len().max(server + 1), 0);
         last[server] = 0;
@@ -164,12 +164,12 @@ impl Ledger {
     }
 
     /// Returns the last index that a server applied since it last started.
-    pub fn last(&self, server: usize) -> usize {
+    pub fn last_applied(&self, server: usize) -> usize {
         self.0.lock().last_applied.get(server).copied().unwrap_or(0)
     }
 
     /// Records that a client is about to start `command`, which makes it legal to apply.
-    pub fn expect(&self, command: Command) {
+    pub fn register_command(&self, command: Command) {
         self.0.lock().started.insert(command);
     }
 
@@ -202,18 +202,23 @@ impl Ledger {
     }
 
     /// Starts a command on a server. Returns `None` if the server is down or is not the leader.
-    pub fn start_on(&self, cluster: &Cluster, server: usize, command: Command) -> Option<Started> {
+    pub fn start_on(
+        &self,
+        cluster: &CheckedCluster,
+        server: usize,
+        command: Command,
+    ) -> Option<Started> {
         let (running, incarnation) = cluster.running_server::<Rafts>(server)?;
         let (index, term, is_leader) = on_server(server, || running.raft.start(&command));
         if !is_leader || !incarnation.is_alive() {
             return None;
         }
         record::command_started(server, index, term, command);
-        cluster.note_leader(server, term);
+        cluster.record_leader(server, term);
         self.check_leader_completeness(server, index, term);
         Some(Started {
             server,
-            life: incarnation,
+            incarnation,
             index,
             term,
             command,
@@ -222,8 +227,8 @@ impl Ledger {
 
     /// Returns the command that the accepting server applied at the started command's index, if it
     /// has got that far. If it is the same command, this counts as acknowledging it to the client.
-    pub fn hear(&self, cluster: &Cluster, started: &Started) -> Option<Command> {
-        let applied = self.applied(started.server, &started.life, started.index)?;
+    pub fn poll_outcome(&self, cluster: &CheckedCluster, started: &Started) -> Option<Command> {
+        let applied = self.applied(started.server, &started.incarnation, started.index)?;
         if applied == started.command
             && let Some((term, _)) = cluster.state(started.server)
         {
@@ -237,7 +242,7 @@ impl Ledger {
 pub struct Started {
     pub server: usize,
     /// The incarnation of the server that accepted the command.
-    pub life: Incarnation,
+    pub incarnation: Incarnation,
     pub index: usize,
     pub term: u64,
     pub command: Command,

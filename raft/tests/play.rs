@@ -22,7 +22,7 @@ fn play() {
     let run = Run::played(
         Rafts::new({
             let ledger = ledger.clone();
-            move |server, incarnation| ledger.begin(server, incarnation)
+            move |server, incarnation| ledger.start_service(server, incarnation)
         }),
         "Play: Raft",
     );
@@ -39,7 +39,7 @@ fn play() {
             let Action::Start(server, command) = *action else {
                 return cluster.perform(action);
             };
-            ledger.expect(command);
+            ledger.register_command(command);
             match ledger.start_on(&cluster, server, command) {
                 Some(started) => pending.lock().push(started),
                 None => on_server(server, || log::info!("rejects {command}: not the leader")),
@@ -58,7 +58,7 @@ fn play() {
 /// Checks on a pending command, and logs a line if it was overwritten. Returns whether it is still
 /// pending.
 fn update_pending(run: &Run, ledger: &Ledger, started: &Started) -> bool {
-    ledger.hear(&run.cluster, started);
+    ledger.poll_outcome(&run.cluster, started);
     let Started {
         server,
         index,
@@ -81,7 +81,9 @@ fn update_pending(run: &Run, ledger: &Ledger, started: &Started) -> bool {
         // A committed command stays pending until its leader applies it or crashes, because the
         // leader may still acknowledge it.
         Some(decided) => {
-            decided == Some(command) && started.life.is_alive() && ledger.last(server) < index
+            decided == Some(command)
+                && started.incarnation.is_alive()
+                && ledger.last_applied(server) < index
         }
     }
 }

@@ -68,7 +68,7 @@ fn hunt_raft() {
     let ledger = Arc::new(Ledger::default());
     let mut driver = Rafts::new({
         let ledger = ledger.clone();
-        move |server, incarnation| ledger.begin(server, incarnation)
+        move |server, incarnation| ledger.start_service(server, incarnation)
     });
     // Most trials buffer the apply channel. They take half the time, because servers do not have to
     // wait for the channel's reader.
@@ -134,7 +134,7 @@ impl Client {
     /// Offers a command to the servers until one accepts it. It tries the `preferred` server first,
     /// and then the others in random order.
     fn start_command(&self, command: Command, preferred: Option<usize>) -> Option<Started> {
-        self.ledger.expect(command);
+        self.ledger.register_command(command);
         let mut servers: Vec<usize> = (0..self.cluster.n).collect();
         servers.shuffle(&mut rand::rng());
         servers.sort_by_key(|server| preferred != Some(*server));
@@ -180,8 +180,8 @@ impl Client {
         let timeout = Duration::from_millis(rand::rng().random_range(1..300));
         let wait_started = Instant::now();
         while wait_started.elapsed() < timeout
-            && started.life.is_alive()
-            && self.ledger.hear(&self.cluster, started).is_none()
+            && started.incarnation.is_alive()
+            && self.ledger.poll_outcome(&self.cluster, started).is_none()
         {
             poll_backoff(wait_started);
         }
@@ -217,9 +217,9 @@ impl Client {
             let Some(started) = &attempt else {
                 return false;
             };
-            let on_leader = self
-                .ledger
-                .applied(started.server, &started.life, started.index);
+            let on_leader =
+                self.ledger
+                    .applied(started.server, &started.incarnation, started.index);
             if on_leader.is_some() {
                 latency.get_or_insert(first_attempt_time.elapsed());
             }
@@ -235,12 +235,12 @@ impl Client {
     /// Whether every server has applied `command` at `index`.
     fn is_applied_by_all(&self, index: usize, command: Command) -> bool {
         self.ledger.decided(index) == Some(Some(command))
-            && (0..self.cluster.n).all(|server| self.ledger.last(server) >= index)
+            && (0..self.cluster.n).all(|server| self.ledger.last_applied(server) >= index)
     }
 
     fn describe_apply_progress(&self) -> String {
         let servers: Vec<String> = (0..self.cluster.n)
-            .map(|i| format!("server {i} is at index {}", self.ledger.last(i)))
+            .map(|i| format!("server {i} is at index {}", self.ledger.last_applied(i)))
             .collect();
         servers.join(", ")
     }
