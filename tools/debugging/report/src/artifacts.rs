@@ -1,31 +1,32 @@
-//! Where pictures and logs are written, and how many of them are kept.
+//! Writes a test's log file and failure report, and removes old ones.
 
-use super::report_input::ReportInput;
-use super::{log_file, page};
 use crate::analysis::inference::Analysis;
+use crate::log_file::format_log_file;
+use crate::page;
+use crate::report_input::ReportInput;
 use anyhow::{Context, Result};
 use serde::{Deserialize, Serialize};
-use std::fmt;
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::path::{Path, PathBuf};
 use std::time::SystemTime;
+use std::{fmt, fs};
 
-/// How many seeds of a simulated test keep their pictures. Each seed has its own picture.
-const SEEDS_KEPT: usize = 5;
+/// Each seed of a simulated test has its own files. Only those of this many seeds are kept.
+const MAX_SEEDS_PER_TEST: usize = 5;
 
-/// What became of a test's picture.
+/// The paths of a test's log file and failure report, or the reason why they were not written.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Artifacts {
-    /// The picture was drawn.
+    /// Both files were written.
     Drawn {
-        /// The file with the test's log.
+        /// The path of the log file.
         log: String,
-        /// The file with the picture.
+        /// The path of the failure report, which is an HTML file.
         picture: String,
     },
-    /// The picture could not be drawn.
+    /// A file could not be written.
     NotDrawn {
-        /// The reason.
+        /// The error message.
         why: String,
     },
 }
@@ -39,88 +40,90 @@ impl fmt::Display for Artifacts {
     }
 }
 
-/// Writes the log and the picture.
-pub fn write_artifacts(case: &Analysis<'_>, outcome: &ReportInput<'_>) -> Artifacts {
-    save(case, outcome).unwrap_or_else(|e| Artifacts::NotDrawn {
-        why: format!("{e:#}"),
-    })
+/// Writes the log file and the failure report of the current test.
+pub fn write_artifacts(analysis: &Analysis<'_>, input: &ReportInput<'_>) -> Artifacts {
+    match try_write_artifacts(analysis, input) {
+        Ok(artifacts) => artifacts,
+        Err(error) => Artifacts::NotDrawn {
+            why: format!("{error:#}"),
+        },
+    }
 }
 
-fn save(case: &Analysis<'_>, outcome: &ReportInput<'_>) -> Result<Artifacts> {
-    let chosen = outcome.run.and_then(|run| run.folder.clone());
-    let folder = chosen.map_or_else(folder, Ok)?;
-    let mut name = outcome.test.to_string();
-    if let Some(run) = outcome.run {
-        name += "-seed-";
-        let of_test = name.len();
-        name += &run.seed.to_string();
-        // Runs of one seed differ by their scenarios.
+fn try_write_artifacts(analysis: &Analysis<'_>, input: &ReportInput<'_>) -> Result<Artifacts> {
+    let dir = match input.run.and_then(|run| run.folder.clone()) {
+        Some(dir) => dir,
+        None => create_default_output_dir()?,
+    };
+    let mut file_stem = input.test.to_string();
+    if let Some(run) = input.run {
+        let test_prefix = format!("{}-seed-", input.test);
+        file_stem = format!("{test_prefix}{}", run.seed);
+        // Runs with the same seed but different scenarios get different files.
         if let Some(scenario) = &run.scenario {
             let mut hasher = DefaultHasher::new();
             scenario.hash(&mut hasher);
-            name += &format!("-{:04x}", hasher.finish() as u16);
+            file_stem += &format!("-{:04x}", hasher.finish() as u16);
         }
-        remove_oldest(&folder, &name[..of_test], &name);
+        remove_oldest_seeds(&dir, &test_prefix, &file_stem);
     }
-    let save = |ending: &str, text: String| {
-        let path = folder.join(format!("{name}.{ending}"));
-        std::fs::write(&path, text).with_context(|| cannot_write(&path))?;
+    let write = |extension: &str, contents: String| {
+        let path = dir.join(format!("{file_stem}.{extension}"));
+        fs::write(&path, contents).with_context(|| write_error_message(&path))?;
         anyhow::Ok(path.display().to_string())
     };
-    let kept = record::kept();
+    let log = record::recorded_log();
     Ok(Artifacts::Drawn {
-        log: save("log", log_file::text(case, outcome, &kept))?,
-        picture: save("html", page::render_html(case, outcome, &kept))?,
+        log: write("log", format_log_file(analysis, input, &log))?,
+        picture: write("html", page::render_html(analysis, input, &log))?,
     })
 }
 
-fn cannot_write(path: &Path) -> String {
+fn write_error_message(path: &Path) -> String {
     format!("cannot write {}", path.display())
 }
 
-/// `target/pictures`, found from the test binary: cargo marks its target folder with CACHEDIR.TAG.
-fn folder() -> Result<PathBuf> {
-    let program = std::env::current_exe().unwrap_or_default();
-    let marked = program
+/// Creates `target/pictures` and returns its path. The target directory is the closest ancestor of
+/// the test binary that cargo has marked with `CACHEDIR.TAG`.
+fn create_default_output_dir() -> Result<PathBuf> {
+    let binary = std::env::current_exe().unwrap_or_default();
+    let target_dir = binary
         .ancestors()
-        .find(|folder| folder.join("CACHEDIR.TAG").exists());
-    let folder = marked
-        .or(program.parent())
+        .find(|dir| dir.join("CACHEDIR.TAG").exists());
+    let dir = target_dir
+        .or(binary.parent())
         .unwrap_or(Path::new("."))
         .join("pictures");
-    std::fs::create_dir_all(&folder).with_context(|| cannot_write(&folder))?;
-    Ok(folder)
+    fs::create_dir_all(&dir).with_context(|| write_error_message(&dir))?;
+    Ok(dir)
 }
 
-/// Makes room in `folder` for the files called `new`, of one more seed of a test: removes the oldest seeds' pictures and logs. Files that
-/// are written again need no room. Other processes may do the same at the same time; a file that cannot be removed stays.
-fn remove_oldest(folder: &Path, of_test: &str, new: &str) {
-    let written = |entry: std::fs::DirEntry| {
-        let (name, log) = (entry.file_name(), entry.path());
-        let is_one = name.to_string_lossy().starts_with(of_test)
-            && log.extension()? == "log"
-            && log.file_stem()? != new;
-        Some((
-            entry
-                .metadata()
-                .and_then(|metadata| metadata.modified())
-                .ok()?,
-            log,
-        ))
-        .filter(|_| is_one)
+/// Makes room for the files named `new_stem` by removing the oldest files whose names start with
+/// `test_prefix`. Files that are about to be overwritten do not count toward the limit.
+///
+/// Errors are ignored, because other processes may be removing the same files.
+fn remove_oldest_seeds(dir: &Path, test_prefix: &str, new_stem: &str) {
+    let Ok(entries) = fs::read_dir(dir) else {
+        return;
     };
-    // The log is written first: there is no picture without one.
-    let mut logs: Vec<(SystemTime, PathBuf)> = std::fs::read_dir(folder)
-        .into_iter()
-        .flatten()
-        .flatten()
-        .filter_map(written)
-        .collect();
+    // The log file is written first, so every failure report has one.
+    let mut logs: Vec<(SystemTime, PathBuf)> = Vec::new();
+    for entry in entries.flatten() {
+        let path = entry.path();
+        let is_log_of_other_seed = entry.file_name().to_string_lossy().starts_with(test_prefix)
+            && path.extension().is_some_and(|extension| extension == "log")
+            && path.file_stem().is_some_and(|stem| stem != new_stem);
+        if is_log_of_other_seed
+            && let Ok(modified) = entry.metadata().and_then(|metadata| metadata.modified())
+        {
+            logs.push((modified, path));
+        }
+    }
     logs.sort();
-    let surplus = (logs.len() + 1).saturating_sub(SEEDS_KEPT);
-    for (_, log) in logs.into_iter().take(surplus) {
-        let _ = std::fs::remove_file(log.with_extension("html"));
-        let _ = std::fs::remove_file(log);
+    let excess = (logs.len() + 1).saturating_sub(MAX_SEEDS_PER_TEST);
+    for (_, log) in logs.into_iter().take(excess) {
+        let _ = fs::remove_file(log.with_extension("html"));
+        let _ = fs::remove_file(log);
     }
 }
 
@@ -129,15 +132,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_seed_that_is_drawn_again_removes_no_other() {
-        let folder = tempfile::tempdir().unwrap();
-        let count = || std::fs::read_dir(folder.path()).unwrap().count();
-        (0..SEEDS_KEPT).for_each(|seed| {
-            std::fs::write(folder.path().join(format!("a-seed-{seed}.log")), "").unwrap()
-        });
-        remove_oldest(folder.path(), "a-seed-", "a-seed-3");
-        assert_eq!(count(), SEEDS_KEPT);
-        remove_oldest(folder.path(), "a-seed-", "a-seed-9");
-        assert_eq!(count(), SEEDS_KEPT - 1);
+    fn only_a_new_seed_evicts_the_files_of_an_old_one() {
+        let dir = tempfile::tempdir().unwrap();
+        let file_count = || fs::read_dir(dir.path()).unwrap().count();
+        for seed in 0..MAX_SEEDS_PER_TEST {
+            fs::write(dir.path().join(format!("a-seed-{seed}.log")), "").unwrap();
+        }
+        remove_oldest_seeds(dir.path(), "a-seed-", "a-seed-3");
+        assert_eq!(file_count(), MAX_SEEDS_PER_TEST);
+        remove_oldest_seeds(dir.path(), "a-seed-", "a-seed-9");
+        assert_eq!(file_count(), MAX_SEEDS_PER_TEST - 1);
     }
 }

@@ -1,94 +1,91 @@
-//! The log of a test as a file.
+//! Formats a test's debug log as a text file.
 
-use super::partitions::partitions;
-use super::report_input::ReportInput;
 use crate::analysis::inference::Analysis;
-use lines::{LogLine, Who};
-use record::{Call, Life, Log, Seen};
+use crate::partitions::partition_events;
+use crate::report_input::ReportInput;
+use lines::{LogLine, LogSource};
+use record::{Invocation, LogBuffer};
 use std::time::Duration;
 
-/// The log as `RUST_LOG` would have printed it.
-pub(super) fn text(
-    case: &Analysis<'_>,
-    outcome: &ReportInput<'_>,
-    Log {
-        lines,
-        dropped,
-        passed_over,
-        ..
-    }: &Log,
+/// Returns the contents of the log file. It has the lines that `RUST_LOG` would have printed,
+/// merged with the test's operations, crashes and partitions.
+pub(crate) fn format_log_file(
+    analysis: &Analysis<'_>,
+    input: &ReportInput<'_>,
+    log: &LogBuffer,
 ) -> String {
-    let mut text = format!("# {} ({})\n", case.test.title, outcome.test);
-    if let Some(run) = outcome.run {
-        let command = run.replay_command(outcome.test);
+    let mut text = format!("# {} ({})\n", analysis.test.title, input.test);
+    if let Some(run) = input.run {
+        let command = run.replay_command(input.test);
         text += &format!(
             "# simulation, seed {}; this replays it:\n#   {command}\n",
             run.seed
         );
     }
-    let missing = |count: u64, place: &str| match count {
+    text += &dropped_lines_note(log.dropped, "before these");
+
+    let mut test_lines = test_event_lines(analysis).into_iter().peekable();
+    for (line, dropped_before) in &log.lines {
+        while let Some(test_line) = test_lines.next_if(|test_line| test_line.at <= line.at) {
+            text += &format!("{test_line}\n");
+        }
+        text += &dropped_lines_note(*dropped_before, "here");
+        text += &format!("{line}\n");
+    }
+    for test_line in test_lines {
+        text += &format!("{test_line}\n");
+    }
+    text += &dropped_lines_note(log.passed_over, "here");
+
+    let end_millis = analysis.end.as_secs_f64() * 1e3;
+    let result = if input.has_failed { "failed" } else { "passed" };
+    let message = input.message.trim().replace('\n', "\n# ");
+    text + &format!("# {end_millis:.3} {result}: {message}\n")
+}
+
+/// Returns a comment line that says that `count` log lines are missing, or "" if none are.
+fn dropped_lines_note(count: u64, position: &str) -> String {
+    match count {
         0 => String::new(),
-        _ => format!("# {count} lines were not kept {place}; RUST_LOG=debug prints all\n"),
-    };
-    text += &missing(*dropped, "before these");
-    let mut events = events(case).into_iter().peekable();
-    for (line, passed_over) in lines {
-        while let Some(event) = events.next_if(|event| event.at <= line.at) {
-            text += &format!("{event}\n");
-        }
-        text += &format!("{}{line}\n", missing(*passed_over, "here"));
+        _ => format!("# {count} lines were not kept {position}; RUST_LOG=debug prints all\n"),
     }
-    events.for_each(|event| text += &format!("{event}\n"));
-    text += &missing(*passed_over, "here");
-    let (at, message) = (
-        case.end.as_secs_f64() * 1e3,
-        outcome.message.trim().replace('\n', "\n# "),
-    );
-    let how = if outcome.has_failed {
-        "failed"
-    } else {
-        "passed"
-    };
-    text + &format!("# {at:.3} {how}: {message}\n")
 }
 
-/// What the test did, as lines in the order of their times: operations, crashes and partitions.
-fn events(case: &Analysis<'_>) -> Vec<LogLine> {
-    let life = |Life { at, server, is_up }: &Life| {
-        let what = if *is_up { "starts" } else { "crashes" };
-        event(*at, Who::Server(*server), "test", what.to_string())
-    };
-    let groups = partitions(&case.servers).into_iter();
-    let groups = groups.map(|groups| event(groups.at, Who::Other, "network", groups.description));
-    let mut events: Vec<LogLine> = case.servers.lives.iter().map(life).chain(groups).collect();
-    for Seen {
-        call: Call { who, what, at },
-        ret,
-        ..
-    } in &case.operations
-    {
-        let client = || Who::Client(who.clone());
-        events.push(event(
-            *at,
-            client(),
-            "operation",
-            format!("{who} calls {what}"),
+/// Returns log lines for the test's operations, crashes and partitions, in chronological order.
+fn test_event_lines(analysis: &Analysis<'_>) -> Vec<LogLine> {
+    let mut lines = Vec::new();
+    for event in analysis.servers.lives.iter() {
+        let text = if event.is_up { "starts" } else { "crashes" };
+        lines.push(new_log_line(
+            event.at,
+            LogSource::Server(event.server),
+            "test",
+            text.to_string(),
         ));
-        if let Some((result, ret)) = ret {
+    }
+    for event in partition_events(&analysis.servers) {
+        lines.push(new_log_line(
+            event.at,
+            LogSource::Other,
+            "network",
+            event.description,
+        ));
+    }
+    for operation in &analysis.operations {
+        let Invocation { who, what, at } = &operation.call;
+        let client_line =
+            |at, text| new_log_line(at, LogSource::Client(who.clone()), "operation", text);
+        lines.push(client_line(*at, format!("{who} calls {what}")));
+        if let Some((result, returned_at)) = &operation.ret {
             let result = if result.is_empty() { "returns" } else { result };
-            events.push(event(
-                *ret,
-                client(),
-                "operation",
-                format!("{who}: {what} {result}"),
-            ));
+            lines.push(client_line(*returned_at, format!("{who}: {what} {result}")));
         }
     }
-    events.sort_by_key(|event| event.at);
-    events
+    lines.sort_by_key(|line| line.at);
+    lines
 }
 
-fn event(at: Duration, who: Who, topic: &str, text: String) -> LogLine {
+fn new_log_line(at: Duration, who: LogSource, topic: &str, text: String) -> LogLine {
     LogLine {
         at,
         who,

@@ -1,109 +1,115 @@
-//! The network partitions of a test.
+//! Derives the network partitions of a test from the recorded link changes.
 
 use crate::analysis::event::{Anchor, Event};
-use record::{Groups, Servers};
+use record::ClusterEvents;
 use std::cmp::Reverse;
 use std::time::Duration;
 
-/// Changes of links and crashes that follow each other within this time are one event.
-pub(super) const SAME_EVENT_WINDOW: Duration = Duration::from_millis(1);
+/// Link changes or crashes that follow each other within this time are reported as one event.
+pub(crate) const SAME_EVENT_WINDOW: Duration = Duration::from_millis(1);
 
-/// Groups of servers that reach each other, the largest first. Empty: all reach each other.
-type Division = Vec<Vec<usize>>;
+/// The groups of servers that can reach each other, largest first. It is empty if all running
+/// servers are connected.
+pub(crate) type Partition = Vec<Vec<usize>>;
 
-/// Which of the running servers reach each other, an item for each change. Servers that are down reach nobody: that is no news.
-pub(super) fn partition_changes(servers: &Servers) -> Vec<(Duration, Division)> {
-    let is_up = |server: usize, at: Duration| {
-        let last = servers
+/// Returns each change in how the running servers are partitioned, with its time.
+///
+/// Crashed servers are ignored, so a crash or a restart alone is not a change.
+pub(crate) fn partition_changes(servers: &ClusterEvents) -> Vec<(Duration, Partition)> {
+    let is_up = |server: usize, time: Duration| {
+        let last_event = servers
             .lives
             .iter()
-            .rfind(|life| life.server == server && life.at <= at);
-        last.is_some_and(|life| life.is_up)
+            .rfind(|event| event.server == server && event.at <= time);
+        last_event.is_some_and(|event| event.is_up)
     };
-    let mut divisions: Vec<(Duration, Division)> = Vec::new();
-    let later = servers
-        .groups
-        .iter()
-        .skip(1)
-        .map(|next| next.at)
-        .chain([Duration::MAX]);
-    for (Groups { at, lowest }, later) in servers.groups.iter().zip(later) {
-        let up: Vec<usize> = (0..lowest.len())
-            .filter(|server| is_up(*server, *at))
-            .collect();
-        if later <= *at + SAME_EVENT_WINDOW || up.len() < 2 {
+    let mut changes: Vec<(Duration, Partition)> = Vec::new();
+    let mut link_changes = servers.groups.iter().peekable();
+    while let Some(change) = link_changes.next() {
+        // A test changes links one at a time. Skip the intermediate states.
+        if link_changes
+            .peek()
+            .is_some_and(|next| next.at <= change.at + SAME_EVENT_WINDOW)
+        {
             continue;
         }
-        let mut parts = Division::new();
-        for server in &up {
-            match parts
-                .iter_mut()
-                .find(|part| lowest[part[0]] == lowest[*server])
-            {
-                Some(part) => part.push(*server),
-                None => parts.push(vec![*server]),
-            }
+        let running: Vec<usize> = (0..change.lowest.len())
+            .filter(|server| is_up(*server, change.at))
+            .collect();
+        if running.len() < 2 {
+            continue;
         }
-        parts.sort_by_key(|part| (Reverse(part.len()), part[0]));
-        if parts.len() == 1 {
-            parts.clear();
-        }
-        // A server that restarts is connected again: that is no news either.
-        if divisions.last().is_none_or(|(_, before)| *before != parts) {
-            divisions.push((*at, parts));
+        let partition = group_servers(&running, &change.lowest);
+        if changes
+            .last()
+            .is_none_or(|(_, previous)| *previous != partition)
+        {
+            changes.push((change.at, partition));
         }
     }
-    divisions
+    changes
 }
 
-/// The groups in words: "0 1 2 | 3 4".
-pub(super) fn format_partition(groups: &Division) -> String {
-    groups
-        .iter()
-        .map(|group| joined(group))
-        .collect::<Vec<_>>()
-        .join(" | ")
-}
-
-/// The partitions, and their ends.
-pub(super) fn partitions(servers: &Servers) -> Vec<Event> {
-    let divisions = partition_changes(servers);
-    let later = divisions
-        .iter()
-        .skip(1)
-        .map(|next| next.0)
-        .chain([Duration::MAX]);
-    let events = divisions.iter().zip(later).map(|((at, groups), later)| {
-        let (what, until) = match &groups[..] {
-            [] => ("all servers reach each other again".to_string(), *at),
-            [_, alone] if alone.len() == 1 => (
-                format!("server {} is cut off from the others", alone[0]),
-                later,
-            ),
-            _ => (
-                format!("the servers are divided: {}", format_partition(groups)),
-                later,
-            ),
-        };
-        Event {
-            until,
-            ..Event::new(*at, Anchor::Partition, what)
+/// Groups `servers` by their connected component, which is `components[server]`.
+fn group_servers(servers: &[usize], components: &[usize]) -> Partition {
+    let mut groups = Partition::new();
+    for &server in servers {
+        match groups
+            .iter_mut()
+            .find(|group| components[group[0]] == components[server])
+        {
+            Some(group) => group.push(server),
+            None => groups.push(vec![server]),
         }
-    });
-    // That they reach each other at first is no news.
-    events
-        .skip(usize::from(
-            divisions
-                .first()
-                .is_some_and(|(_, groups)| groups.is_empty()),
-        ))
-        .collect()
+    }
+    if groups.len() == 1 {
+        return Partition::new();
+    }
+    groups.sort_by_key(|group| (Reverse(group.len()), group[0]));
+    groups
 }
 
-pub(crate) fn joined(servers: &[usize]) -> String {
+/// Formats a partition, as in "0 1 2 | 3 4".
+pub(crate) fn format_partition(partition: &Partition) -> String {
+    let groups: Vec<String> = partition
+        .iter()
+        .map(|group| format_server_list(group))
+        .collect();
+    groups.join(" | ")
+}
+
+/// Formats server numbers with spaces between them.
+pub(crate) fn format_server_list(servers: &[usize]) -> String {
     servers
         .iter()
         .map(ToString::to_string)
         .collect::<Vec<_>>()
         .join(" ")
+}
+
+/// Returns an event for each time that the network was partitioned or healed.
+pub(crate) fn partition_events(servers: &ClusterEvents) -> Vec<Event> {
+    let changes = partition_changes(servers);
+    let mut events = Vec::new();
+    for (position, (at, partition)) in changes.iter().enumerate() {
+        let event = |description| Event::new(*at, Anchor::Partition, description);
+        let next_change = changes
+            .get(position + 1)
+            .map_or(Duration::MAX, |(next, _)| *next);
+        events.push(match &partition[..] {
+            // A network that starts out fully connected is not worth mentioning.
+            [] if position == 0 => continue,
+            [] => event("all servers reach each other again".to_string()).lasting_until(*at),
+            [_, isolated] if isolated.len() == 1 => {
+                event(format!("server {} is cut off from the others", isolated[0]))
+                    .lasting_until(next_change)
+            }
+            _ => event(format!(
+                "the servers are divided: {}",
+                format_partition(partition)
+            ))
+            .lasting_until(next_change),
+        });
+    }
+    events
 }

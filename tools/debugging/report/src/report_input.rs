@@ -1,31 +1,31 @@
-//! A test, and how it ended.
+//! The result of a test, as input for the log file and the failure report.
 
-use super::event_history::EventHistory;
-use super::simulated_run::SimulatedRun;
+use crate::event_history::EventHistory;
+use crate::simulated_run::SimulatedRun;
 
-/// A test, and how it ended.
+/// The name and result of the test that a log file and a failure report describe.
 pub struct ReportInput<'a> {
-    /// The name of the test's function.
+    /// The name of the test function.
     pub test: &'a str,
-    /// None: the test ran in real time.
+    /// The simulation's settings, or `None` if the test ran in real time.
     pub run: Option<&'a SimulatedRun>,
-    /// Whether it has failed.
+    /// Whether the test failed.
     pub has_failed: bool,
-    /// The failure's message, or the last line of a test that passed.
+    /// The failure message, or the last line of output if the test passed.
     pub message: &'a str,
-    /// What led to the failure.
+    /// The events that led to the failure.
     pub story: &'a EventHistory,
 }
 
 impl<'a> ReportInput<'a> {
-    /// A test that has failed in real time, and of whose page nobody has asked anything.
-    pub fn failed(test: &'a str, message: &'a str, story: &'a EventHistory) -> ReportInput<'a> {
+    /// Describes a test that ran in real time and failed.
+    pub fn failed(test: &'a str, message: &'a str, history: &'a EventHistory) -> ReportInput<'a> {
         ReportInput {
             test,
             run: None,
             has_failed: true,
             message,
-            story,
+            story: history,
         }
     }
 }

@@ -1,4 +1,4 @@
-//! A simulated run, from the command line to the page: what makes it what it is, and the commands that make it again.
+//! The settings of a simulated run, and the shell commands that reproduce it.
 
 use record::actions::Steps;
 use serde::{Deserialize, Serialize};
@@ -6,226 +6,235 @@ use std::path::PathBuf;
 use std::str::FromStr;
 use std::time::Duration;
 
-/// A simulated run of a test. With the same code, another run with the same seed, strategy, scenario and steps goes the same way.
+/// The settings for one simulated run of a test.
+///
+/// For a given binary, the seed, strategy, scenario and steps determine the run completely.
 #[derive(Clone, Default, Serialize, Deserialize)]
 pub struct SimulatedRun {
-    /// The seed.
+    /// The seed for all random choices.
     pub seed: u64,
-    /// The strategy.
-    #[serde(with = "Strategy")]
+    /// The scheduling strategy.
+    #[serde(with = "SerializedStrategy")]
     pub strategy: sim::Strategy,
-    /// What the test reads with `harness::scenario`.
+    /// A string that the test can read with `harness::scenario`, such as the hunt's fault
+    /// schedule.
     pub scenario: Option<String>,
-    /// What is done to the run, beside what the test does.
+    /// Timed actions to inject in addition to those that the test performs itself.
     pub steps: Steps,
-    /// What `make hunt` is told to make the run: "LAB=2". None: it is no run of a hunt.
+    /// For a trial of the hunt, the argument of `make hunt` that selects the lab, such as "LAB=2".
     pub hunted: Option<String>,
-    /// Whether the user sees this very run. It is then recorded at once, a picture of a failure is drawn, and the commands that make it again
-    /// are told.
+    /// Whether the user sees the output of this run. If so, it is recorded from the start, and a
+    /// failure produces a failure report and prints the commands that reproduce it.
     pub is_shown: bool,
-    /// Whether the test can call `harness::check_rules`, for which the run takes twice as long.
+    /// Whether to record RPCs so that the test can run the safety checkers through the harness.
+    /// This doubles the running time.
     pub judged: bool,
-    /// Where a debugger stops.
+    /// Where to stop in a debugger.
     pub stop: Option<DebuggerStop>,
-    /// Whether each simulated thread is a kernel thread, for debuggers.
+    /// Whether to run each simulated thread on its own kernel thread, which debuggers need.
     pub on_kernel_threads: bool,
-    /// The file for the trace.
+    /// The file to which the simulator writes its scheduling trace.
     pub trace: Option<PathBuf>,
-    /// The file with the sites that the run reaches, as in `sim::Options`.
+    /// The file that lists the preemption points that the run reaches. See `sim::Options`.
     pub sites: Option<PathBuf>,
-    /// The folder in which `make play` looks for the run's picture, which is drawn even if the test passes. None: the usual one, for a test that
-    /// fails.
+    /// The directory in which `make play` expects the HTML report, even if the test passes. If
+    /// this is `None`, the report of a failed test goes to `target/pictures`.
     pub folder: Option<PathBuf>,
 }
 
-/// Encodes the simulator's type, which has no encoding.
+/// A mirror of `sim::Strategy` for serde, which the simulator does not depend on.
 #[derive(Serialize, Deserialize)]
 #[serde(remote = "sim::Strategy")]
-enum Strategy {
+enum SerializedStrategy {
     Uniform,
     Priorities,
     Pauses,
     SlowPlaces,
 }
 
-/// The virtual time from which on a debugger stops the threads of a server, or all threads.
+/// A breakpoint in virtual time. The debugger stops when a matching thread runs at or after it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DebuggerStop {
-    /// The time.
+    /// The virtual time since the start of the test.
     pub at: Duration,
-    /// The number of the server. None: all threads.
+    /// The server whose threads match, or `None` for all threads.
     pub server: Option<usize>,
 }
 
 impl FromStr for DebuggerStop {
     type Err = ();
 
-    /// Reads a number of seconds and, behind a space, the number of a server.
+    /// Parses a time in seconds, optionally followed by a space and a server number.
     fn from_str(text: &str) -> Result<DebuggerStop, ()> {
-        let (at, server) = text.split_once(' ').unwrap_or((text, ""));
-        let at = at
-            .parse()
-            .ok()
-            .and_then(|at| Duration::try_from_secs_f64(at).ok())
-            .ok_or(())?;
-        let server = if server.is_empty() {
-            None
-        } else {
-            Some(server.parse().map_err(|_| ())?)
+        let (seconds, server) = text.split_once(' ').unwrap_or((text, ""));
+        let seconds: f64 = seconds.parse().map_err(|_| ())?;
+        let at = Duration::try_from_secs_f64(seconds).map_err(|_| ())?;
+        let server = match server {
+            "" => None,
+            number => Some(number.parse().map_err(|_| ())?),
         };
         Ok(DebuggerStop { at, server })
     }
 }
 
-/// The command that runs one seed of a test again, by the uniform strategy.
+/// Returns the shell command that reruns a test with one seed and the default scheduling strategy.
 pub fn replay_command(package: &str, test_binary: &str, test: &str, seed: u64) -> String {
     format!(
         "LAB_SIM=1 LAB_SEED={seed} cargo test -p {package} --test {test_binary} -- --exact {test}"
     )
 }
 
-/// The package whose test program this is. None: cargo has not started it.
+/// Returns the package that this test binary belongs to, or `None` if cargo did not start it.
 pub fn package_name() -> Option<String> {
-    variable("CARGO_PKG_NAME")
+    non_empty_env_var("CARGO_PKG_NAME")
 }
 
-fn variable(name: &str) -> Option<String> {
-    std::env::var_os(name)
-        .map(|value| value.to_string_lossy().into_owned())
-        .filter(|value| !value.is_empty())
+fn non_empty_env_var(name: &str) -> Option<String> {
+    let value = std::env::var_os(name).filter(|value| !value.is_empty())?;
+    Some(value.to_string_lossy().into_owned())
 }
 
 impl SimulatedRun {
-    /// The command that makes this run of a test of this program again.
+    /// Returns the shell command that reproduces this run of `test`, a test in the current binary.
     pub fn replay_command(&self, test: &str) -> String {
         if let Some(command) = self.hunt_make_command("hunt") {
             return command;
         }
-        let mut words = vec!["LAB_SIM=1".to_string(), format!("LAB_SEED={}", self.seed)];
-        // A page of `make play` begins with what its reader changes.
-        let place = if self.folder.is_some() {
-            0
+        let seed_settings = ["LAB_SIM=1".to_string(), format!("LAB_SEED={}", self.seed)];
+        let other_settings = self
+            .strategy_setting()
+            .into_iter()
+            .chain(self.steps_setting("LAB_STEPS"));
+        // In `make play`, the settings that the user changes come first.
+        let mut words: Vec<String> = if self.folder.is_some() {
+            other_settings.chain(seed_settings).collect()
         } else {
-            words.len()
+            seed_settings.into_iter().chain(other_settings).collect()
         };
-        words.splice(
-            place..place,
-            self.by().into_iter().chain(self.script("LAB_STEPS")),
-        );
-        // The program must be built as this one was.
+        // An instrumented binary must be rebuilt in the same way.
         if sim::is_instrumented() {
-            let build = [
+            for name in [
                 "RUSTC_WRAPPER",
                 "RUSTC_WORKSPACE_WRAPPER",
                 "CARGO_TARGET_DIR",
-            ];
-            words.extend(
-                build
-                    .iter()
-                    .filter_map(|name| Some(format!("{name}={}", quoted(&variable(name)?)))),
-            );
-        }
-        let is_wrapped = sim::is_instrumented() && variable("RUSTC_WRAPPER").is_some();
-        let features = if is_wrapped { " --features races" } else { "" };
-        let program = std::env::current_exe().unwrap_or_default();
-        let file = program
-            .file_name()
-            .unwrap_or_default()
-            .to_string_lossy()
-            .into_owned();
-        // Cargo sets CARGO_PKG_NAME for the tests that it runs, and names the file after the test binary and a hash.
-        let is_hash = |text: &str| text.len() == 16 && text.bytes().all(|b| b.is_ascii_hexdigit());
-        match (
-            package_name(),
-            file.rsplit_once('-').filter(|(_, hash)| is_hash(hash)),
-        ) {
-            (Some(package), Some((binary, _))) => {
-                words.push(format!(
-                    "cargo test -p {package}{features} --test {binary} --"
-                ));
+            ] {
+                if let Some(value) = non_empty_env_var(name) {
+                    words.push(format!("{name}={}", shell_quote(&value)));
+                }
             }
-            _ => words.push(quoted(&program.display().to_string())),
         }
+        words.push(current_binary_command());
         words.push(format!("--exact {test}"));
         words.join(" ")
     }
 
-    /// The beginning of the command that replays it in a debugger; the time and the server are missing. None: the command does not know this
-    /// program.
+    /// Returns the `make debug` command for this run, to which the caller can append `AT=` and
+    /// `SERVER=`. Returns `None` if the run is not shown, or if `make debug` cannot run the test.
     pub fn debug_command(&self, test: &str) -> Option<String> {
-        let of_test = || {
-            let races = if sim::is_instrumented() {
-                "RACES=1 "
-            } else {
-                ""
-            };
-            let by = self.by().map_or(String::new(), |by| by + " ");
-            let steps = self
-                .script("LAB_STEPS")
-                .map_or(String::new(), |steps| steps + " ");
-            let is_known = is_of_the_lab() && !test.starts_with("play_");
-            is_known.then(|| {
-                format!(
-                    "{steps}make debug {by}{races}TEST={test} SEED={}",
-                    self.seed
-                )
-            })
-        };
-        self.hunt_make_command("debug")
-            .or_else(of_test)
-            .filter(|_| self.is_shown)
+        if !self.is_shown {
+            return None;
+        }
+        if let Some(command) = self.hunt_make_command("debug") {
+            return Some(command);
+        }
+        if !is_lab_test_binary() || test.starts_with("play_") {
+            return None;
+        }
+        let mut words = Vec::from_iter(self.steps_setting("LAB_STEPS"));
+        words.push("make debug".to_string());
+        words.extend(self.strategy_setting());
+        if sim::is_instrumented() {
+            words.push("RACES=1".to_string());
+        }
+        words.push(format!("TEST={test} SEED={}", self.seed));
+        Some(words.join(" "))
     }
 
-    /// The command that opens it in a browser, for steps. None: it is open there, or the command does not know this program.
+    /// Returns the `make play` command that opens this run in a browser, where the user can inject
+    /// faults. Returns `None` if the run is already in `make play`, is a trial of the hunt, or is
+    /// one that `make play` cannot reproduce.
     pub fn play_command(&self, test: &str) -> Option<String> {
-        let run = match test.strip_prefix("play_") {
+        let is_play_or_hunt = self.folder.is_some() || self.hunted.is_some();
+        if is_play_or_hunt || !is_lab_test_binary() || sim::is_instrumented() {
+            return None;
+        }
+        let mut words = vec!["make play".to_string()];
+        words.extend(self.strategy_setting());
+        words.push(match test.strip_prefix("play_") {
             Some(lab) => format!("LAB={} LAB_SEED={}", lab.to_uppercase(), self.seed),
             None => format!("TEST={test} SEED={}", self.seed),
-        };
-        let words: Vec<String> = [self.by(), Some(run), self.script("STEPS")]
-            .into_iter()
-            .flatten()
-            .collect();
-        let is_open = self.folder.is_some() || self.hunted.is_some();
-        (is_of_the_lab() && !sim::is_instrumented() && !is_open)
-            .then(|| format!("make play {}", words.join(" ")))
+        });
+        words.extend(self.steps_setting("STEPS"));
+        Some(words.join(" "))
     }
 
-    /// The command by which `make` makes this run of a hunt: its target is "hunt", "play" or "debug". None: it is no run of a hunt.
+    /// If this run is a trial of the hunt, returns the command that reproduces it with the make
+    /// target `target`, which is "hunt", "play" or "debug".
     pub fn hunt_make_command(&self, target: &str) -> Option<String> {
-        let (lab, scenario) = (self.hunted.as_ref()?, self.scenario.as_ref()?);
+        let lab = self.hunted.as_ref()?;
+        let scenario = self.scenario.as_ref()?;
         Some(format!(
             "make {target} {lab} LAB_SEED={} SCENARIO='{scenario}'",
             self.seed
         ))
     }
 
-    /// The steps as a shell's setting of a variable. None: there are none.
-    fn script(&self, variable: &str) -> Option<String> {
-        (!self.steps.list().is_empty())
-            .then(|| format!("{variable}={}", quoted(&self.steps.to_string())))
+    /// Returns a shell assignment of the steps to `variable`, or `None` if there are no steps.
+    fn steps_setting(&self, variable: &str) -> Option<String> {
+        if self.steps.as_slice().is_empty() {
+            return None;
+        }
+        Some(format!(
+            "{variable}={}",
+            shell_quote(&self.steps.to_string())
+        ))
     }
 
-    /// The variable that chooses a strategy other than the usual one.
-    fn by(&self) -> Option<String> {
-        let mut all = sim::Strategy::ALL
+    /// Returns the shell assignment that selects the strategy, or `None` for the default strategy.
+    fn strategy_setting(&self) -> Option<String> {
+        if self.strategy == sim::Strategy::default() {
+            return None;
+        }
+        let (name, _) = sim::Strategy::ALL
             .iter()
-            .filter(|(_, one)| *one != sim::Strategy::default());
-        all.find(|(_, one)| *one == self.strategy)
-            .map(|(name, _)| format!("LAB_STRATEGY={name}"))
+            .find(|(_, strategy)| *strategy == self.strategy)?;
+        Some(format!("LAB_STRATEGY={name}"))
     }
 }
 
-/// Whether this program tests what students write.
-fn is_of_the_lab() -> bool {
+/// Returns a command that runs the current test binary, to which test arguments can be appended. It
+/// uses `cargo test` if cargo started the binary, and the binary's path otherwise.
+fn current_binary_command() -> String {
+    let path = std::env::current_exe().unwrap_or_default();
+    let file_name = path.file_name().unwrap_or_default().to_string_lossy();
+    // Cargo names a test binary after its target, followed by a hyphen and a hash.
+    let is_hash =
+        |text: &str| text.len() == 16 && text.bytes().all(|byte| byte.is_ascii_hexdigit());
+    if let Some(package) = package_name()
+        && let Some((target, hash)) = file_name.rsplit_once('-')
+        && is_hash(hash)
+    {
+        let needs_feature = sim::is_instrumented() && non_empty_env_var("RUSTC_WRAPPER").is_some();
+        let features = if needs_feature {
+            " --features races"
+        } else {
+            ""
+        };
+        return format!("cargo test -p {package}{features} --test {target} --");
+    }
+    shell_quote(&path.display().to_string())
+}
+
+/// Whether the current binary tests the student's `raft` or `kvraft` crate, as opposed to a tool.
+fn is_lab_test_binary() -> bool {
     package_name()
         .is_some_and(|package| ["raft", "kvraft"].contains(&package.trim_start_matches("hunt-")))
 }
 
-/// A text as one word of a shell's command line.
-fn quoted(text: &str) -> String {
-    let is_plain = |c: char| c.is_ascii_alphanumeric() || "-_./:=+,@%".contains(c);
-    if text.chars().all(is_plain) {
+/// Quotes `text` if necessary, so that a shell reads it as a single word.
+fn shell_quote(text: &str) -> String {
+    let is_safe = |c: char| c.is_ascii_alphanumeric() || "-_./:=+,@%".contains(c);
+    if text.chars().all(is_safe) {
         text.to_string()
     } else {
         format!("'{}'", text.replace('\'', r"'\''"))
@@ -238,15 +247,13 @@ mod tests {
     use std::process::Command;
 
     #[test]
-    fn a_shell_reads_a_quoted_text_as_one_word() {
-        assert_eq!(quoted("/home/me/lab/target"), "/home/me/lab/target");
-        assert_eq!(quoted("/a b"), "'/a b'");
+    fn shell_reads_quoted_text_as_one_word() {
+        assert_eq!(shell_quote("/home/me/lab/target"), "/home/me/lab/target");
+        assert_eq!(shell_quote("/a b"), "'/a b'");
         for text in ["/a b/c", "it's", "$HOME `x` \"y\" \\ * ~ # ; é", "''"] {
-            let output = Command::new("sh")
-                .arg("-c")
-                .arg(format!("printf %s {}", quoted(text)))
-                .output();
-            assert_eq!(String::from_utf8_lossy(&output.unwrap().stdout), text);
+            let script = format!("printf %s {}", shell_quote(text));
+            let output = Command::new("sh").arg("-c").arg(script).output().unwrap();
+            assert_eq!(String::from_utf8_lossy(&output.stdout), text);
         }
     }
 }

@@ -1,125 +1,114 @@
-//! What is printed under the message of a failure: the operations of a test that hangs, and what led to the failure.
+//! Formats the parts of a failure message that are printed in the terminal.
 
-use super::event_history::EventHistory;
-use crate::analysis::event::{Event, seconds};
+use crate::analysis::event::format_seconds;
 use crate::analysis::inference::Analysis;
-use record::{Call, Seen};
+use crate::event_history::EventHistory;
+use record::Invocation;
 
-/// How many pending operations are listed.
-const MOST_PENDING: usize = 12;
+/// The start of the line in a failure message that has the diagnosis.
+pub const DIAGNOSIS_PREFIX: &str = "Why: ";
 
-/// The operations that are pending, the oldest first, and the last ones that ended.
+/// The start of the failure message of a test that exceeded its time limit.
+pub const TIMEOUT_MESSAGE_PREFIX: &str = "test took longer than";
+
+/// The number of pending operations that are listed individually.
+const MAX_LISTED_PENDING_OPERATIONS: usize = 12;
+
+/// Lists the current test's pending operations, oldest first, followed by those that completed most
+/// recently. This shows where a hanging test is stuck.
 pub fn format_operations() -> String {
-    record::operations(|operations| {
+    record::with_operations(|operations| {
         let now = record::elapsed();
         let mut text = String::new();
-        for Call { who, what, at } in operations.pending().take(MOST_PENDING) {
+        for Invocation { who, what, at } in operations.pending().take(MAX_LISTED_PENDING_OPERATIONS)
+        {
             let seconds = now.saturating_sub(*at).as_secs_f64();
             text += &format!("  pending for {seconds:.1} s: {who}: {what}\n");
         }
-        let more = operations.pending().count().saturating_sub(MOST_PENDING);
-        if more > 0 {
-            text += &format!("  and {more} other operations are pending\n");
+        let unlisted = operations
+            .pending()
+            .count()
+            .saturating_sub(MAX_LISTED_PENDING_OPERATIONS);
+        if unlisted > 0 {
+            text += &format!("  and {unlisted} other operations are pending\n");
         }
-        for Seen {
-            call:
-                Call {
-                    who,
-                    what,
-                    at: call,
-                },
-            ret,
-            ..
-        } in operations.last_ended()
-        {
-            let Some((_, at)) = ret else { continue };
-            let (ago, took) = (
-                now.saturating_sub(*at).as_secs_f64(),
-                at.saturating_sub(*call).as_secs_f64(),
-            );
-            text += &format!("  ended {ago:.1} s ago, took {took:.3} s: {who}: {what}\n");
+        for operation in operations.recently_ended() {
+            let Some((_, returned_at)) = operation.ret else {
+                continue;
+            };
+            let Invocation { who, what, at } = &operation.call;
+            let age = now.saturating_sub(returned_at).as_secs_f64();
+            let duration = returned_at.saturating_sub(*at).as_secs_f64();
+            text += &format!("  ended {age:.1} s ago, took {duration:.3} s: {who}: {what}\n");
         }
         text
     })
 }
 
-/// What the line begins with that says why a test has failed.
-pub const DIAGNOSIS_PREFIX: &str = "Why: ";
-
-/// A failure's message with the reason for its second line, if the reason is known and the message does not tell it.
-pub fn with_diagnosis(message: &str, EventHistory { why, .. }: &EventHistory) -> String {
-    let (first, rest) = message.split_at(message.find('\n').unwrap_or(message.len()));
-    match why {
-        Some(why) if !rest.starts_with(&format!("\n{DIAGNOSIS_PREFIX}")) => {
-            format!("{first}\n{DIAGNOSIS_PREFIX}{why}{rest}")
+/// Inserts the diagnosis from `history` as the second line of a failure message. The message is
+/// unchanged if there is no diagnosis, or if its second line already is one.
+pub fn with_diagnosis(message: &str, history: &EventHistory) -> String {
+    let (first_line, rest) = message.split_at(message.find('\n').unwrap_or(message.len()));
+    match &history.diagnosis {
+        Some(diagnosis) if !rest.starts_with(&format!("\n{DIAGNOSIS_PREFIX}")) => {
+            format!("{first_line}\n{DIAGNOSIS_PREFIX}{diagnosis}{rest}")
         }
         _ => message.to_string(),
     }
 }
 
-/// What the message of a test that has reached its time limit begins with.
-pub const TIMEOUT_MESSAGE_PREFIX: &str = "test took longer than";
-
-/// The lines of such a message that say what has failed, and why. That it took too long says nothing if the reason is known.
+/// Shortens a failure message to its first line and its diagnosis. For a timeout with a diagnosis,
+/// the first line adds nothing and is dropped too.
 pub fn failure_summary(message: &str) -> String {
     let mut lines = message.lines();
-    let first = lines.next().unwrap_or_default();
+    let first_line = lines.next().unwrap_or_default();
     match lines
         .next()
         .filter(|line| line.starts_with(DIAGNOSIS_PREFIX))
     {
-        Some(why) if first.starts_with(TIMEOUT_MESSAGE_PREFIX) => why.to_string(),
-        Some(why) => format!("{first}\n{why}"),
-        None => first.to_string(),
+        Some(diagnosis) if first_line.starts_with(TIMEOUT_MESSAGE_PREFIX) => diagnosis.to_string(),
+        Some(diagnosis) => format!("{first_line}\n{diagnosis}"),
+        None => first_line.to_string(),
     }
 }
 
-/// What led to the failure, as a numbered list with times. Empty if nothing is known. `debug`: the beginning of the
-/// command that replays the simulation in a debugger, if there is one.
+/// Formats the event history as a numbered list with times, or returns "" if it has no events.
+///
+/// If `debug_command` is the result of `SimulatedRun::debug_command`, the
+/// list is followed by a command that stops in a debugger at the most relevant event.
 pub fn format_event_history(
-    case: &Analysis<'_>,
-    EventHistory {
-        events,
-        omitted_events,
-        lacks_names,
-        ..
-    }: &EventHistory,
-    debug: Option<&str>,
+    analysis: &Analysis<'_>,
+    history: &EventHistory,
+    debug_command: Option<&str>,
 ) -> String {
-    if events.is_empty() {
+    if history.events.is_empty() {
         return String::new();
     }
-    let omitted = if *omitted_events > 0 {
-        format!(" ({omitted_events} earlier events left out)")
-    } else {
-        String::new()
+    let omitted = match history.omitted_events {
+        0 => String::new(),
+        count => format!(" ({count} earlier events left out)"),
     };
     let mut text = format!("\nWhat happened before{omitted}:");
-    for (
-        i,
-        Event {
-            at,
-            description: what,
-            ..
-        },
-    ) in events.iter().enumerate()
-    {
-        text += &format!("\n  {:2}. {:>9} s  {what}", i + 1, seconds(*at));
+    let numbered_events = || (1_usize..).zip(&history.events);
+    for (number, event) in numbered_events() {
+        let time = format_seconds(event.at);
+        text += &format!("\n  {number:2}. {time:>9} s  {}", event.description);
     }
-    if *lacks_names {
-        text += "\nThe messages between the servers have other names than in Figure 2 of the paper, so less can be proved \
-                 (docs/reading-failures.md).";
-        text.extend(case.naming.hints.iter().map(|cure| format!("\n  {cure}.")));
+    if history.needs_naming_hints {
+        text += "\nThe messages between the servers have other names than in Figure 2 of the \
+                 paper, so less can be proved (docs/reading-failures.md).";
+        for hint in &analysis.naming.hints {
+            text += &format!("\n  {hint}.");
+        }
     }
-    let places = events.iter().enumerate();
-    let places = places.filter_map(|(i, event)| Some((i, event, event.server(&case.servers)?)));
-    let place = places.max_by_key(|(i, event, _)| (event.is_cause, *i));
-    if let (Some((i, event, server)), Some(debug)) = (place, debug) {
-        let at = seconds(event.at);
-        text += &format!(
-            "\nThis stops there in a debugger ({}.):\n  {debug} AT={at} SERVER={server}",
-            i + 1
-        );
+    // Stop at the cause if it happened on a server, and otherwise at the last event that did.
+    let breakpoint = numbered_events()
+        .filter_map(|(number, event)| Some((number, event, event.server(&analysis.servers)?)))
+        .max_by_key(|(number, event, _)| (event.is_cause, *number));
+    if let (Some((number, event, server)), Some(command)) = (breakpoint, debug_command) {
+        let time = format_seconds(event.at);
+        text += &format!("\nThis stops there in a debugger ({number}.):");
+        text += &format!("\n  {command} AT={time} SERVER={server}");
     }
     text
 }
@@ -129,14 +118,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_summary_says_why_a_test_took_too_long() {
+    fn failure_summary_keeps_the_diagnosis_and_drops_a_timeout_line() {
         assert_eq!(
             failure_summary("test took longer than 120 seconds\nWhy: x\n  y"),
             "Why: x"
         );
-        assert_eq!(
-            [failure_summary("a\nWhy: x\n  y"), failure_summary("a\n  y")],
-            ["a\nWhy: x", "a"]
-        );
+        assert_eq!(failure_summary("a\nWhy: x\n  y"), "a\nWhy: x");
+        assert_eq!(failure_summary("a\n  y"), "a");
     }
 }

@@ -1,147 +1,214 @@
-//! Why a test has failed, as far as the messages prove it. Each judge knows one mistake. It says nothing unless no right solution can have sent
-//! and answered the same, whenever its threads stood still: see [`Fact`](super::facts::Fact).
+//! The checkers, each of which recognizes one kind of bug in the recording of a test.
+//!
+//! A wrong diagnosis is worse than none. A checker therefore reports a bug only if no correct
+//! solution could have sent the same messages, however its threads were stalled. The `facts` module
+//! explains how much a message proves.
 
 mod clerks;
-mod diagnosis;
+pub(crate) mod diagnosis;
 mod elections;
 mod log_evidence;
 mod log_safety;
+mod operation_queries;
 mod queries;
+#[cfg(test)]
+mod raft_model;
 mod replication;
+mod request_ids;
 #[cfg(test)]
 mod soundness_tests;
 mod terms;
 #[cfg(test)]
 mod tests;
+mod thresholds;
 
 use super::inference::Analysis;
 use super::recording::Recording;
-pub(crate) use diagnosis::Verdict;
-use log_evidence::Evidence;
+use diagnosis::Diagnosis;
+use log_evidence::CheckerInput;
 
-/// Looks for one kind of mistake. Its name stands above its cases in `cases.txt`.
-type Judge = (&'static str, fn(&Evidence<'_, '_>) -> Option<Verdict>);
+/// A named function that looks for one kind of bug.
+struct Checker {
+    /// The function's path. It heads the checker's test cases in `cases.txt`, and the hunt's
+    /// survey prints it.
+    name: &'static str,
+    check: fn(&CheckerInput<'_, '_>) -> Option<Diagnosis>,
+    /// The line that describes the bug in docs/reading-failures.md.
+    #[cfg(test)]
+    manual_entry: &'static str,
+}
 
-/// Lists of judges, each with the mistake that it looks for: docs/reading-failures.md has the same list.
-macro_rules! judges {
-    ($($(#[doc = $about:literal])+ $list:ident { $($(#[doc = $mistake:literal])+ $file:ident::$judge:ident;)* })*) => {
-        $($(#[doc = $about])+ const $list: &[Judge] = &[$((concat!(stringify!($file), "::", stringify!($judge)), |case| $file::$judge(case))),*];)*
-
-        /// The mistakes, in the words of docs/reading-failures.md.
-        #[cfg(test)]
-        const MISTAKES: &[&str] = &[$($(concat!($($mistake),+)),*),*];
+/// Builds a list of [`Checker`]s from lines of the form `module::function: "manual entry",`.
+macro_rules! checkers {
+    ($($module:ident::$function:ident: $manual_entry:literal,)*) => {
+        &[$(Checker {
+            name: concat!(stringify!($module), "::", stringify!($function)),
+            // The closure lets a function take either `&CheckerInput` or `&Analysis`.
+            check: |input| $module::$function(input),
+            #[cfg(test)]
+            manual_entry: $manual_entry,
+        }),*]
     };
 }
 
-judges! {
-    /// What breaks a rule of the paper. One such mistake leads to others, and the one that is proved first is the reason.
-    RULES {
-        /// A server accepts something in an older term than it was in before, or begins with one after a restart.
-        terms::goes_back;
-        /// A server votes for two candidates in a term.
-        terms::votes_twice;
-        /// A server leads that no majority has voted for.
-        terms::leads_without_majority;
-        /// A server lacks an entry that it must have: it asks for votes with a shorter log, or votes for a candidate with one.
-        log_safety::loses_entries;
-        /// A follower accepts what follows an entry that it cannot have.
-        log_safety::leaves_gaps;
-        /// A leader says that an entry is of one term, and then that it is of another.
-        log_safety::terms_differ;
-        /// A server tells of an entry that cannot exist yet: a leader of an older term has it, or a candidate for the entry's term.
-        log_safety::has_terms_of_the_future;
-        /// A server takes an entry for committed that no majority can have, or applies one that it has not compared with a leader's.
-        log_safety::commits_without_majority;
-        /// A server accepts what a leader sends, and applies another entry than this leader has.
-        log_safety::applies_another;
-    }
-    /// What does not fit together, and may be right: it is told of a test that has failed, and fails none.
-    DOUBTS {
-        /// A server says in a newer term that it has accepted the entries of an older one. It may have added none: the leader will not count the
-        /// answer.
-        terms::accepts_old_entries;
-        /// A server refuses what follows an entry that it has confirmed. It may lack the entry, or have another reason.
-        log_safety::refuses_what_follows;
-    }
-    /// What clients and servers do wrong with the requests of clients. The first in the list that finds something tells the reason.
-    CLERKS {
-        /// A write that is lost has the numbers of another: a server takes the second for the first.
-        clerks::numbers_collide;
-        /// A clerk returns from an operation although no server has said that it is done.
-        clerks::returns_without_reply;
-        /// A server says that a write is done, although too few servers have had it in their logs.
-        clerks::answers_alone;
-        /// A write is executed twice: its requests have different numbers, or a server does not recognise the same one.
-        clerks::executes_twice;
-        /// A server answers a get without a write that was acknowledged before: it had not executed the write, or has got a snapshot without it.
-        clerks::reads_without_write;
-        /// A clerk asks the same servers again and again, and never the leader.
-        clerks::stays_with_others;
-        /// A handler goes on waiting although nothing more can come of the request: its server follows another leader, or has committed all there
-        /// is.
-        clerks::waits_for_ever;
-    }
-    /// What breaks no rule at once, but keeps the servers from electing a leader or from agreeing, if it lasts. The first in the list that finds
-    /// something tells the reason.
-    SLOW {
-        /// A leader goes on in its term long after it has heard of a newer one.
-        elections::leads_on;
-        /// Followers begin one election after the other, although appends reach them without a break.
-        elections::keeps_old_timer;
-        /// Servers apply a command at another index than the one that `start` has returned.
-        replication::starts_elsewhere;
-        /// A leader has heard that a majority has an entry of its term, and does not take the entry for committed.
-        replication::commits_nothing;
-        /// A server knows that an entry is committed, has it, and does not apply it.
-        replication::applies_nothing;
-        /// A candidate asks for votes again and again without a new term, although a majority has answered it and it has not won.
-        elections::stays_in_term;
-        /// A server waits for the answer to one request before it sends the next one.
-        elections::calls_in_turn;
-        /// Candidates win one election after the other, and none of them leads.
-        elections::wins_and_does_not_lead;
-        /// A server denies its vote in term after term, although it has voted for nobody there, and its log cannot be better than the candidates'.
-        elections::denies_votes;
-        /// Most servers ask for votes at the same moment, term after term: each votes for itself, and nobody wins.
-        elections::ask_at_once;
-        /// A leader goes on to later entries and never back, although the follower refuses them: it lacks those before.
-        replication::skips_entries;
-        /// A leader sends the same append again and again, although the follower refuses it.
-        replication::refuses_the_same;
-        /// A leader goes back by one entry after each refusal.
-        replication::backs_up_slowly;
-        /// A request for votes holds the term and the candidate, and cannot say where the log ends. Lab 2A needs no more: this may be the reason if
-        /// nothing else is.
-        elections::asks_without_log;
+/// Checkers that prove a violation of Raft's safety rules. One violation tends to cause others, so
+/// the one that is proved first is reported.
+const SAFETY_CHECKERS: &[Checker] = checkers! {
+    terms::find_term_regression:
+        "A server accepts something in an older term than it was in before, or begins with one \
+         after a restart.",
+    terms::find_double_vote:
+        "A server votes for two candidates in a term.",
+    terms::find_leader_without_majority:
+        "A server leads that no majority has voted for.",
+    log_safety::find_lost_entry:
+        "A server lacks an entry that it must have: it asks for votes with a shorter log, or votes \
+         for a candidate with one.",
+    log_safety::find_skipped_consistency_check:
+        "A follower accepts what follows an entry that it cannot have.",
+    log_safety::find_changed_entry_term:
+        "A leader says that an entry is of one term, and then that it is of another.",
+    log_safety::find_entry_from_future_term:
+        "A server tells of an entry that cannot exist yet: a leader of an older term has it, or a \
+         candidate for the entry's term.",
+    log_safety::find_premature_commit:
+        "A server takes an entry for committed that no majority can have, or applies one that it \
+         has not compared with a leader's.",
+    log_safety::find_conflicting_apply:
+        "A server accepts what a leader sends, and applies another entry than this leader has.",
+};
+
+/// Checkers for behavior that is suspicious but could be correct. They can explain a test that has
+/// already failed, but they never make one fail.
+const HEURISTIC_CHECKERS: &[Checker] = checkers! {
+    terms::find_accepted_stale_append:
+        "A server says in a newer term that it has accepted the entries of an older one. It may \
+         have added none: the leader will not count the answer.",
+    log_safety::find_rejected_matching_append:
+        "A server refuses what follows an entry that it has confirmed. It may lack the entry, or \
+         have another reason.",
+};
+
+/// Checkers for bugs in the key/value clerk and server, in order of priority.
+const KEY_VALUE_CHECKERS: &[Checker] = checkers! {
+    clerks::find_reused_request_id:
+        "A write that is lost has the numbers of another: a server takes the second for the first.",
+    clerks::find_return_without_success:
+        "A clerk returns from an operation although no server has said that it is done.",
+    clerks::find_acknowledged_uncommitted_write:
+        "A server says that a write is done, although too few servers have had it in their logs.",
+    clerks::find_write_applied_twice:
+        "A write is executed twice: its requests have different numbers, or a server does not \
+         recognise the same one.",
+    clerks::find_stale_read:
+        "A server answers a get without a write that was acknowledged before: it had not executed \
+         the write, or has got a snapshot without it.",
+    clerks::find_clerk_never_trying_leader:
+        "A clerk asks the same servers again and again, and never the leader.",
+    clerks::find_stuck_handler:
+        "A handler goes on waiting although nothing more can come of the request: its server \
+         follows another leader, or has committed all there is.",
+};
+
+/// Checkers for behavior that is safe, but that prevents elections or agreement if it persists.
+/// They are listed in order of priority.
+const LIVENESS_CHECKERS: &[Checker] = checkers! {
+    elections::find_leader_ignoring_newer_term:
+        "A leader goes on in its term long after it has heard of a newer one.",
+    elections::find_missing_timer_reset:
+        "Followers begin one election after the other, although appends reach them without a \
+         break.",
+    replication::find_wrong_start_index:
+        "Servers apply a command at another index than the one that `start` has returned.",
+    replication::find_missing_commit:
+        "A leader has heard that a majority has an entry of its term, and does not take the entry \
+         for committed.",
+    replication::find_missing_apply:
+        "A server knows that an entry is committed, has it, and does not apply it.",
+    elections::find_candidate_stuck_in_term:
+        "A candidate asks for votes again and again without a new term, although a majority has \
+         answered it and it has not won.",
+    elections::find_sequential_rpcs:
+        "A server waits for the answer to one request before it sends the next one.",
+    elections::find_winner_not_becoming_leader:
+        "Candidates win one election after the other, and none of them leads.",
+    elections::find_wrongly_denied_votes:
+        "A server denies its vote in term after term, although it has voted for nobody there, and \
+         its log cannot be better than the candidates'.",
+    elections::find_repeated_split_votes:
+        "Most servers ask for votes at the same moment, term after term: each votes for itself, \
+         and nobody wins.",
+    replication::find_next_index_advancing_on_rejection:
+        "A leader goes on to later entries and never back, although the follower refuses them: it \
+         lacks those before.",
+    replication::find_repeatedly_rejected_append:
+        "A leader sends the same append again and again, although the follower refuses it.",
+    replication::find_slow_log_backtracking:
+        "A leader goes back by one entry after each refusal.",
+    // This is correct in Lab 2A, so it is reported only if nothing else explains the failure.
+    elections::find_vote_request_without_last_entry:
+        "A request for votes holds the term and the candidate, and cannot say where the log ends. \
+         Lab 2A needs no more: this may be the reason if nothing else is.",
+};
+
+/// A diagnosis, together with the name of the checker that made it.
+pub(crate) struct CheckerResult {
+    pub(crate) checker_name: &'static str,
+    pub(crate) diagnosis: Diagnosis,
+}
+
+impl Checker {
+    fn run(&self, input: &CheckerInput<'_, '_>) -> Option<CheckerResult> {
+        let diagnosis = (self.check)(input)?;
+        Some(CheckerResult {
+            checker_name: self.name,
+            diagnosis,
+        })
     }
 }
 
-/// A verdict, and the name of the judge that has found it.
-type Found = (&'static str, Verdict);
-
-/// The verdict on a test that has failed. What is slow makes no thread of a server panic (`is_servers`).
-pub(crate) fn of(case: &Analysis<'_>, is_servers: bool) -> Option<Found> {
-    let (case, slow) = (&Evidence::of(case), if is_servers { &[] } else { SLOW });
-    first(case, RULES.iter().chain(DOUBTS))
-        .or_else(|| CLERKS.iter().chain(slow).find_map(|judge| ask(judge, case)))
+/// Runs the checkers on a failed test, and returns the best explanation.
+///
+/// The liveness checkers are skipped if `server_thread_failed` is set, because slow progress does
+/// not explain a panic in a server's thread.
+pub(crate) fn diagnose_failure(
+    analysis: &Analysis<'_>,
+    server_thread_failed: bool,
+) -> Option<CheckerResult> {
+    let input = CheckerInput::new(analysis);
+    let liveness_checkers = if server_thread_failed {
+        &[]
+    } else {
+        LIVENESS_CHECKERS
+    };
+    earliest_result(&input, SAFETY_CHECKERS.iter().chain(HEURISTIC_CHECKERS)).or_else(|| {
+        KEY_VALUE_CHECKERS
+            .iter()
+            .chain(liveness_checkers)
+            .find_map(|checker| checker.run(&input))
+    })
 }
 
-/// Whether the messages prove that a server has broken a rule of Raft, so that results can be wrong. They prove nothing if some are unlike those of the paper.
+/// Whether the RPCs recorded so far prove that a server violated one of Raft's safety rules.
+///
+/// Returns false if any RPC could not be recognized as one from the Raft paper.
 pub fn has_safety_violation() -> bool {
-    Recording::of_servers(|trace| trace.is_whole && unsafe_deed(&Analysis::new(trace)).is_some())
+    Recording::with_server_data(|recording| {
+        recording.is_complete && first_safety_violation(&Analysis::new(recording)).is_some()
+    })
 }
 
-/// The first thing that a server has done for certain that can lead to wrong results.
-pub(crate) fn unsafe_deed(case: &Analysis<'_>) -> Option<Found> {
-    first(&Evidence::of(case), RULES.iter())
+/// Returns the earliest provable violation of a safety rule.
+fn first_safety_violation(analysis: &Analysis<'_>) -> Option<CheckerResult> {
+    earliest_result(&CheckerInput::new(analysis), SAFETY_CHECKERS.iter())
 }
 
-/// The verdict that is proved first.
-fn first<'a>(case: &Evidence<'_, '_>, judges: impl Iterator<Item = &'a Judge>) -> Option<Found> {
-    let verdicts = judges.filter_map(|judge| ask(judge, case));
-    verdicts.min_by_key(|(_, verdict)| verdict.steps.iter().map(|step| step.at).max())
-}
-
-fn ask((name, judge): &Judge, case: &Evidence<'_, '_>) -> Option<Found> {
-    judge(case).map(|verdict| (*name, verdict))
+/// Runs all of `checkers`, and returns the result whose evidence was complete first.
+fn earliest_result<'a>(
+    input: &CheckerInput<'_, '_>,
+    checkers: impl Iterator<Item = &'a Checker>,
+) -> Option<CheckerResult> {
+    checkers
+        .filter_map(|checker| checker.run(input))
+        .min_by_key(|result| result.diagnosis.events.iter().map(|event| event.at).max())
 }

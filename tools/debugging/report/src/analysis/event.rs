@@ -1,111 +1,122 @@
-//! An event of the story of a failure.
+//! One line of the event history, and its link to the timeline in the failure report.
 
 use super::raft_rpc::RaftRpc;
-use record::{Focus, Servers};
+use record::{ClusterEvents, CommandEvent, Focus};
 use std::time::Duration;
 
-/// Something that happened.
+/// An entry in the event history.
 #[derive(Clone)]
 pub(crate) struct Event {
     pub(crate) at: Duration,
-    /// Until when it matters: a server leads until then, or is cut off.
+    /// When the event's effect ended, for example because a partition healed. An event whose
+    /// effect ended before the failure began is omitted from the history.
     pub(crate) until: Duration,
     pub(crate) description: String,
     pub(crate) anchor: Anchor,
-    /// The index in the logs that it is about: the page shows the entries there.
+    /// The log index that the event concerns. The failure report shows the entries at this index.
     pub(crate) index: Option<u64>,
-    /// Whether it is the step that the failure comes from, which the test noticed later.
+    /// Whether this event is the root cause of the failure, which the test noticed only later.
     pub(crate) is_cause: bool,
 }
 
-/// What shows an event on the page: the nearest item of a kind.
+/// Links an event to an item on the timeline. The failure report selects the item of this kind that
+/// is closest to the event's time.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Anchor {
-    /// What a failure can be about.
+    /// An operation, a command event or a server.
     Focus(Focus),
-    /// The start of this server.
+    /// A start of this server.
     Start(usize),
-    /// The crash of this server.
+    /// A crash of this server.
     Crash(usize),
-    /// The time from which on this server has another role or term.
+    /// A change of this server's term or role.
     Role(usize),
-    /// The time from which on this server does not answer.
+    /// The point at which this server stopped responding to `get_state()`.
     Unresponsive(usize),
-    /// A message that left this server at the time.
+    /// A message that this server sent.
     Message(usize),
-    /// The request (false) or the reply (true) of the RPC with this number, which this server has sent.
+    /// The request or the reply of RPC `number`. `server` is the server that sent this message.
     Rpc {
         server: usize,
         number: usize,
         is_reply: bool,
     },
-    /// Who reaches whom.
+    /// A change in which servers can reach each other.
     Partition,
-    /// The network's faults.
+    /// A change in the network's reliability.
     Network,
 }
 
-/// A time as the terminal and the page show it, in seconds: a microsecond's fraction does not count.
-pub(crate) fn seconds(time: Duration) -> String {
+/// Formats a time in seconds with four decimals and no unit. It is first truncated to microseconds,
+/// so that the terminal shows the same digits as the failure report.
+pub(crate) fn format_seconds(time: Duration) -> String {
     format!("{:.4}", time.as_micros() as f64 / 1e6)
 }
 
-/// The same with its unit.
-pub(crate) fn s(time: Duration) -> String {
-    seconds(time) + " s"
+/// Formats a time with its unit, as in "1.2500 s".
+pub(crate) fn format_time(time: Duration) -> String {
+    format_seconds(time) + " s"
 }
 
 impl RaftRpc {
-    /// What its sender does with the request.
-    pub(crate) fn request(&self, what: impl Into<String>) -> Event {
-        Event::new(
-            self.sent,
-            Anchor::Rpc {
-                server: self.from,
-                number: self.number,
-                is_reply: false,
-            },
-            what,
-        )
+    /// Creates an event for the sending of this RPC's request.
+    pub(crate) fn request_event(&self, description: impl Into<String>) -> Event {
+        let anchor = Anchor::Rpc {
+            server: self.from,
+            number: self.number,
+            is_reply: false,
+        };
+        Event::new(self.sent, anchor, description)
     }
 
-    /// What its receiver does with the reply.
-    pub(crate) fn reply(&self, what: impl Into<String>) -> Event {
-        Event::new(
-            self.answered.unwrap_or(self.sent),
-            Anchor::Rpc {
-                server: self.to,
-                number: self.number,
-                is_reply: true,
-            },
-            what,
-        )
+    /// Creates an event for the sending of this RPC's reply.
+    pub(crate) fn reply_event(&self, description: impl Into<String>) -> Event {
+        let anchor = Anchor::Rpc {
+            server: self.to,
+            number: self.number,
+            is_reply: true,
+        };
+        Event::new(self.answered.unwrap_or(self.sent), anchor, description)
     }
 }
 
 impl Event {
-    /// An event that matters until the end of the test.
-    pub(crate) fn new(at: Duration, place: Anchor, what: impl Into<String>) -> Event {
+    /// Creates an event whose effect lasts until the end of the test.
+    pub(crate) fn new(at: Duration, anchor: Anchor, description: impl Into<String>) -> Event {
         Event {
             at,
             until: Duration::MAX,
-            description: what.into(),
-            anchor: place,
+            description: description.into(),
+            anchor,
             index: None,
             is_cause: false,
         }
     }
 
-    /// The same event, about an index in the logs.
-    pub(crate) fn about(self, index: u64) -> Event {
+    /// Creates an event for a server that started or applied a command.
+    pub(crate) fn for_command(command: &CommandEvent, description: String) -> Event {
+        Event::new(
+            command.at,
+            Anchor::Focus(Focus::Mark(command.id)),
+            description,
+        )
+    }
+
+    /// Sets the log index that the event concerns.
+    pub(crate) fn with_index(self, index: u64) -> Event {
         Event {
             index: Some(index),
             ..self
         }
     }
 
-    /// The server that does it, if one does.
-    pub(crate) fn server(&self, servers: &Servers) -> Option<usize> {
+    /// Sets the time at which the event's effect ended.
+    pub(crate) fn lasting_until(self, until: Duration) -> Event {
+        Event { until, ..self }
+    }
+
+    /// Returns the server whose code was running in this event, if any.
+    pub(crate) fn server(&self, servers: &ClusterEvents) -> Option<usize> {
         match self.anchor {
             Anchor::Focus(Focus::Server(server))
             | Anchor::Start(server)
@@ -116,8 +127,8 @@ impl Event {
             Anchor::Focus(Focus::Mark(id)) => servers
                 .marks
                 .iter()
-                .find(|mark| mark.id == id)
-                .map(|mark| mark.server),
+                .find(|command| command.id == id)
+                .map(|command| command.server),
             Anchor::Focus(Focus::Operation(_))
             | Anchor::Crash(_)
             | Anchor::Partition

@@ -6,12 +6,11 @@
 pub(crate) mod checkers;
 pub(crate) mod client_requests;
 pub(crate) mod decode;
-mod entries;
 pub(crate) mod event;
-pub(crate) mod facts;
+mod facts;
+pub(crate) mod handling;
 pub(crate) mod inference;
 pub(crate) mod naming_hints;
-pub(crate) mod operation;
 pub(crate) mod raft_rpc;
 pub(crate) mod recording;
 pub(crate) mod roles;

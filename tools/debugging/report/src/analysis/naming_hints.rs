@@ -1,216 +1,246 @@
-//! Which names of the RPCs between servers tell nothing, and how a student can make them tell.
+//! Finds RPC methods and fields whose names were not recognized, and tells the student how to
+//! rename them so that the failure report can show the logs.
 
-use super::decode::request;
+use super::decode::request::decode_request;
 use super::raft_rpc::{RaftRpc, RpcKind};
 use labgob::{Field, Scalar};
-use record::{Messages, Rpc, Sender};
+use record::{RecordedRpcs, Rpc, Sender};
 use std::collections::{BTreeMap, HashSet};
 
-/// How many RPCs of a method are looked at: the newest.
-const LOOKED_AT: usize = 100;
+/// How many of each method's most recent RPCs are examined.
+const MAX_SAMPLED_RPCS: usize = 100;
 
-/// What the names of the RPCs between servers do not tell.
+/// The RPCs that could not be interpreted, and advice on how to rename their methods and fields.
 #[derive(Default)]
 pub(crate) struct NamingHints {
-    /// The numbers of the RPCs that may be anything, and bring more than numbers: entries, perhaps.
-    unclear: HashSet<usize>,
-    /// For each name that the logs need and lack, a sentence with the cure.
+    /// The numbers of the unrecognized RPCs that may carry log entries, because they contain more
+    /// than integers.
+    opaque_rpcs: HashSet<usize>,
+    /// One sentence of advice for each missing name that is needed to reconstruct the logs.
     pub(crate) hints: Vec<String>,
 }
 
 impl NamingHints {
-    /// Whether a request may bring entries or a snapshot.
-    pub(crate) fn may_carry_entries(&self, one: &RaftRpc) -> bool {
-        match one.kind {
-            RpcKind::Vote | RpcKind::PreVote => false,
-            RpcKind::Append => one.entry_count != Some(0) && !holds_numbers(one),
-            RpcKind::Snapshot => true,
-            RpcKind::Unknown => self.unclear.contains(&one.number),
-        }
-    }
-
-    /// Whether a request brings a follower nothing.
-    pub(crate) fn is_heartbeat(&self, one: &RaftRpc) -> bool {
-        let is_empty = one.kind == RpcKind::Unknown && one.entry_count == Some(0);
-        is_empty || one.kind == RpcKind::Append && !self.may_carry_entries(one)
-    }
-
-    pub(crate) fn new(messages: &Messages, exchanges: &[RaftRpc]) -> NamingHints {
-        let rpcs: Vec<&Rpc> = messages.iter().collect();
-        let is_clients = |rpc: &&Rpc| matches!(rpc.sender, Sender::Client(_));
-        let of_clients: HashSet<u8> = messages
+    /// Computes the hints for `rpcs`, which must have been decoded from `recorded`.
+    pub(crate) fn new(recorded: &RecordedRpcs, rpcs: &[RaftRpc]) -> NamingHints {
+        let raw_rpcs: Vec<&Rpc> = recorded.iter().collect();
+        let client_methods: HashSet<u8> = recorded
             .iter()
-            .filter(is_clients)
+            .filter(|rpc| matches!(rpc.sender, Sender::Client(_)))
             .map(|rpc| rpc.method)
             .collect();
-        let is_unclear = |one: &&RaftRpc| {
-            one.kind == RpcKind::Unknown
-                && !holds_numbers(one)
-                && !of_clients.contains(&rpcs[one.number].method)
-        };
-        let unclear = exchanges
+        let opaque_rpcs = rpcs
             .iter()
-            .filter(is_unclear)
-            .map(|one| one.number)
+            .filter(|rpc| rpc.kind == RpcKind::Unknown && !has_only_integers(rpc))
+            .filter(|rpc| !client_methods.contains(&raw_rpcs[rpc.number].method))
+            .map(|rpc| rpc.number)
             .collect();
-        let mut names = NamingHints {
-            unclear,
+        let mut naming = NamingHints {
+            opaque_rpcs,
             hints: Vec::new(),
         };
-        // Of each method, the newest requests that may bring something and are kept whole.
-        let mut methods: BTreeMap<u8, Vec<&RaftRpc>> = BTreeMap::new();
-        for one in exchanges
-            .iter()
-            .rev()
-            .filter(|one| names.may_carry_entries(one))
-        {
-            let rpc = rpcs[one.number];
-            let own = methods.entry(rpc.method).or_default();
-            if own.len() < LOOKED_AT && rpc.has_all_args() {
-                own.push(one);
+
+        let mut samples: BTreeMap<u8, Vec<SampledRpc<'_>>> = BTreeMap::new();
+        for decoded in rpcs.iter().rev() {
+            let raw = raw_rpcs[decoded.number];
+            if naming.may_carry_entries(decoded) && raw.has_all_args() {
+                let sample = samples.entry(raw.method).or_default();
+                if sample.len() < MAX_SAMPLED_RPCS {
+                    sample.push(SampledRpc { decoded, raw });
+                }
             }
         }
-        for (method, own) in methods.iter().filter(|(_, own)| !own.is_empty()) {
-            let fields = |one: &RaftRpc| messages.args_fields(rpcs[one.number]);
-            let reply = |one: &RaftRpc| messages.reply_fields(rpcs[one.number]);
-            names.hints.extend(cures(
-                &messages.methods[usize::from(*method)].name,
-                own,
-                fields,
-                reply,
+        for (method, rpcs) in samples {
+            let method = &recorded.methods[usize::from(method)].name;
+            naming.hints.extend(
+                MethodSample {
+                    recorded,
+                    method,
+                    rpcs,
+                }
+                .hints(),
+            );
+        }
+        naming
+    }
+
+    /// Whether a request may carry log entries or a snapshot.
+    pub(crate) fn may_carry_entries(&self, rpc: &RaftRpc) -> bool {
+        match rpc.kind {
+            RpcKind::Vote | RpcKind::PreVote => false,
+            RpcKind::Append => rpc.entry_count != Some(0) && !has_only_integers(rpc),
+            RpcKind::Snapshot => true,
+            RpcKind::Unknown => self.opaque_rpcs.contains(&rpc.number),
+        }
+    }
+
+    /// Whether a request is AppendEntries without entries, or an unknown RPC with an empty list.
+    pub(crate) fn is_heartbeat(&self, rpc: &RaftRpc) -> bool {
+        match rpc.kind {
+            RpcKind::Append => !self.may_carry_entries(rpc),
+            RpcKind::Unknown => rpc.entry_count == Some(0),
+            RpcKind::Vote | RpcKind::PreVote | RpcKind::Snapshot => false,
+        }
+    }
+}
+
+/// Whether a request is known to consist only of integers.
+fn has_only_integers(rpc: &RaftRpc) -> bool {
+    rpc.numeric_field_count.is_some_and(|count| count > 0)
+}
+
+/// An RPC in both its decoded and its recorded form.
+struct SampledRpc<'a> {
+    decoded: &'a RaftRpc,
+    raw: &'a Rpc,
+}
+
+/// The most recent RPCs of one method that may carry log entries and were recorded in full.
+struct MethodSample<'a> {
+    recorded: &'a RecordedRpcs,
+    method: &'a str,
+    /// The RPCs, newest first. There is at least one.
+    rpcs: Vec<SampledRpc<'a>>,
+}
+
+impl MethodSample<'_> {
+    /// Returns advice for each required name that none of the sampled RPCs has.
+    fn hints(&self) -> Vec<String> {
+        let method = self.method;
+        let kind = self.rpcs[0].decoded.kind;
+        if kind == RpcKind::Unknown {
+            return vec![format!(
+                "Nothing tells what {method} is for. If it brings entries, call it AppendEntries; \
+                 if it brings a snapshot, InstallSnapshot"
+            )];
+        }
+        let is_append = kind == RpcKind::Append;
+        let mut hints = Vec::new();
+
+        let mut missing_integers = Vec::new();
+        if self.all(|rpc| rpc.term.is_none()) {
+            missing_integers.push("term");
+        }
+        if self.all(|rpc| rpc.index.is_none()) {
+            missing_integers.push(if is_append {
+                "prev_log_index"
+            } else {
+                "last_included_index"
+            });
+        }
+        if !missing_integers.is_empty() {
+            let candidates = self.unused_fields(|value| matches!(value, Scalar::Number(_)));
+            hints.push(format_hint(method, &missing_integers, &candidates));
+        }
+
+        if is_append && self.all(|rpc| rpc.entry_count.is_none()) {
+            let candidates =
+                self.unused_fields(|value| matches!(value, Scalar::Bytes(_) | Scalar::Length(_)));
+            hints.push(format_hint(method, &["entries"], &candidates));
+        }
+
+        let has_replies = !self.all(|rpc| !rpc.has_reply);
+        if is_append && has_replies && self.all(|rpc| rpc.is_granted.is_none()) {
+            let subject = format!("The reply of {method}");
+            hints.push(format_hint(
+                &subject,
+                &["success"],
+                &self.reply_flag_names(),
             ));
         }
-        names
+        hints
     }
-}
 
-/// Whether a request is known to hold numbers alone.
-fn holds_numbers(one: &RaftRpc) -> bool {
-    one.numbers.is_some_and(|count| count > 0)
-}
-
-/// What these requests of a method lack, and their replies.
-fn cures(
-    method: &str,
-    own: &[&RaftRpc],
-    args: impl Fn(&RaftRpc) -> Vec<Field>,
-    reply: impl Fn(&RaftRpc) -> Vec<Field>,
-) -> Vec<String> {
-    let asks = own[0].kind;
-    if asks == RpcKind::Unknown {
-        return vec![format!(
-            "Nothing tells what {method} is for. If it brings entries, call it AppendEntries; if it brings a snapshot, InstallSnapshot"
-        )];
+    /// Whether every sampled RPC satisfies `predicate`.
+    fn all(&self, predicate: fn(&RaftRpc) -> bool) -> bool {
+        self.rpcs.iter().all(|rpc| predicate(rpc.decoded))
     }
-    let lack = |has: fn(&RaftRpc) -> bool| !own.iter().any(|one| has(one));
-    // Fields that say nothing, in the order of the type; not the one that says who sends.
-    let unread = |fits: fn(&Scalar) -> bool| {
-        let all: Vec<Vec<Field>> = own.iter().map(|one| args(one)).collect();
-        let is_senders = |name: &str| {
-            let says = |(one, fields): (&&RaftRpc, &Vec<Field>)| {
-                fields.iter().any(|field| {
-                    field.name == name && field.value == Scalar::Number(one.from as u128)
-                })
-            };
-            // A single sender can have the number of an entry.
-            let several = own.iter().any(|one| one.from != own[0].from);
-            let is_named = ["leader", "sender", "from", "id", "me"]
-                .iter()
-                .any(|word| name.contains(word));
-            (several || is_named) && own.iter().zip(&all).all(says)
-        };
-        let first = all.first().cloned().unwrap_or_default();
-        let says_nothing = |field: &&Field| {
-            let rest = first
-                .iter()
-                .filter(|other| other.name != field.name || other.depth != field.depth);
-            same(
-                &request(asks, first.clone(), true),
-                &request(asks, rest.cloned().collect(), true),
-            )
-        };
-        let fields = first
+
+    /// Returns the names of the top-level request fields that satisfy `has_type` and that the
+    /// decoder does not use, in declaration order. A field with the sender's ID is left out.
+    fn unused_fields(&self, has_type: fn(&Scalar) -> bool) -> Vec<&'static str> {
+        let requests: Vec<Vec<Field>> = self
+            .rpcs
             .iter()
-            .filter(|field| field.depth == 1 && fits(&field.value));
-        let fields = fields
-            .filter(|field| !is_senders(field.name))
-            .filter(says_nothing);
-        fields.map(|field| field.name).collect::<Vec<_>>()
-    };
-    let is_number = |value: &Scalar| matches!(value, Scalar::Number(_));
-    let is_answered = own.iter().any(|one| one.has_reply);
-    let index = if asks == RpcKind::Append {
-        "prev_log_index"
-    } else {
-        "last_included_index"
-    };
-    let numbers = [
-        ("term", lack(|one| one.term.is_some())),
-        (index, lack(|one| one.index.is_some())),
-    ];
-    let numbers: Vec<&str> = numbers
-        .iter()
-        .filter(|(_, lacks)| *lacks)
-        .map(|(name, _)| *name)
-        .collect();
-    let mut cures = Vec::new();
-    if !numbers.is_empty() {
-        cures.push(cure(method, &numbers, &unread(is_number)));
-    }
-    if asks == RpcKind::Append && lack(|one| one.entry_count.is_some()) {
-        cures.push(cure(
-            method,
-            &["entries"],
-            &unread(|value| matches!(value, Scalar::Bytes(_) | Scalar::Length(_))),
-        ));
-    }
-    if asks == RpcKind::Append && is_answered && lack(|one| one.is_granted.is_some()) {
-        let replies = own.iter().filter(|one| one.has_reply).map(|one| reply(one));
-        let said = replies
-            .flatten()
-            .filter(|field| field.depth == 1 && matches!(field.value, Scalar::Bool(_)));
-        let said: HashSet<&str> = said.map(|field| field.name).collect();
-        cures.push(cure(
-            &format!("The reply of {method}"),
-            &["success"],
-            &said.into_iter().collect::<Vec<_>>(),
-        ));
-    }
-    cures
-}
-
-/// Whether two readings of a request say the same of logs.
-fn same(one: &RaftRpc, other: &RaftRpc) -> bool {
-    let said = |one: &RaftRpc| {
-        (
-            one.term,
-            one.index,
-            one.index_term,
-            one.entry_count,
-            one.commit,
-        )
-    };
-    said(one) == said(other)
-}
-
-/// How to name one field, or two, as Figure 2 does. `unread`: the fields that they can be.
-fn cure(whose: &str, names: &[&str], unread: &[&str]) -> String {
-    let lacks = format!("{whose} has no field {}", names.join(" and no "));
-    let rename = |name: &str| format!("#[serde(rename = \"{name}\")]");
-    match (names, unread.join("`, `")) {
-        (_, unread) if unread.is_empty() => format!("{lacks}: add what is missing"),
-        ([one, other], unread) => format!(
-            "{lacks}. If they are among `{unread}`, write {} above the one, and {} above the other",
-            rename(one),
-            rename(other)
-        ),
-        (_, unread) => {
-            let unread = unread.replace("`, `", "` or `");
-            format!(
-                "{lacks}. If `{unread}` is it, write {} above that field",
-                rename(names[0])
+            .map(|rpc| self.recorded.args_fields(rpc.raw))
+            .collect();
+        let newest = &requests[0];
+        let decode = |fields: Vec<Field>| {
+            let rpc = decode_request(self.rpcs[0].decoded.kind, fields, true);
+            (
+                rpc.term,
+                rpc.index,
+                rpc.index_term,
+                rpc.entry_count,
+                rpc.commit,
             )
-        }
+        };
+        // A field is unused if the request decodes to the same values without it.
+        let is_unused = |field: &Field| {
+            let mut without_field = newest.clone();
+            without_field.retain(|other| other.name != field.name || other.depth != field.depth);
+            decode(without_field) == decode(newest.clone())
+        };
+        newest
+            .iter()
+            .filter(|field| field.depth == 1 && has_type(&field.value))
+            .filter(|field| !self.is_sender_id(field.name, &requests) && is_unused(field))
+            .map(|field| field.name)
+            .collect()
+    }
+
+    /// Whether the field `name` holds the sender's ID. `requests` has the fields of each sampled
+    /// request.
+    fn is_sender_id(&self, name: &str, requests: &[Vec<Field>]) -> bool {
+        let always_equals_sender = self.rpcs.iter().zip(requests).all(|(rpc, fields)| {
+            let sender = Scalar::Number(rpc.decoded.from as u128);
+            fields
+                .iter()
+                .any(|field| field.name == name && field.value == sender)
+        });
+        // If there is only one sender, an index or a term could equal its ID by coincidence.
+        let first_sender = self.rpcs[0].decoded.from;
+        let has_several_senders = self.rpcs.iter().any(|rpc| rpc.decoded.from != first_sender);
+        let has_sender_name = ["leader", "sender", "from", "id", "me"]
+            .iter()
+            .any(|keyword| name.contains(keyword));
+        always_equals_sender && (has_several_senders || has_sender_name)
+    }
+
+    /// Returns the distinct names of the top-level Boolean fields in the sampled replies.
+    fn reply_flag_names(&self) -> Vec<&'static str> {
+        let names: HashSet<&str> = self
+            .rpcs
+            .iter()
+            .filter(|rpc| rpc.decoded.has_reply)
+            .flat_map(|rpc| self.recorded.reply_fields(rpc.raw))
+            .filter(|field| field.depth == 1 && matches!(field.value, Scalar::Bool(_)))
+            .map(|field| field.name)
+            .collect();
+        names.into_iter().collect()
+    }
+}
+
+/// Formats the advice that `subject` lacks one or two `missing` fields of Figure 2. `candidates`
+/// are the existing fields that the student may have meant.
+fn format_hint(subject: &str, missing: &[&str], candidates: &[&str]) -> String {
+    let problem = format!("{subject} has no field {}", missing.join(" and no "));
+    let attribute = |name: &str| format!("#[serde(rename = \"{name}\")]");
+    if candidates.is_empty() {
+        format!("{problem}: add what is missing")
+    } else if let [first, second] = missing {
+        format!(
+            "{problem}. If they are among `{}`, write {} above the one, and {} above the other",
+            candidates.join("`, `"),
+            attribute(first),
+            attribute(second)
+        )
+    } else {
+        format!(
+            "{problem}. If `{}` is it, write {} above that field",
+            candidates.join("` or `"),
+            attribute(missing[0])
+        )
     }
 }
 
@@ -222,23 +252,24 @@ mod tests {
     use labrpc::{Fields, Step};
     use std::time::Duration;
 
-    /// What is said of a method whose messages have these fields.
-    fn said(
+    /// Records one RPC whose request and reply have these fields, and returns the hints for it.
+    fn hints_for(
         method: &str,
         args: fn(&[u8]) -> Vec<Field>,
         reply: fn(&[u8]) -> Vec<Field>,
     ) -> Vec<String> {
-        let (mut messages, at) = (Messages::default(), Duration::ZERO);
-        messages.method(method).fields = Some(Fields { args, reply });
-        messages.end("2 to 1", Sender::Server(2));
-        let rpc = messages.send(at, "2 to 1", Some(1), method, &[], None);
+        let mut recorded = RecordedRpcs::default();
+        recorded.method_mut(method).fields = Some(Fields { args, reply });
+        recorded.register_endpoint("2 to 1", Sender::Server(2));
+        let rpc = recorded.record_request(Duration::ZERO, "2 to 1", Some(1), method, &[], None);
         for step in [Step::Arrives, Step::Answers(&[]), Step::Ends(true)] {
-            messages.happens(at, rpc, step);
+            recorded.record_progress(Duration::ZERO, rpc, step);
         }
-        NamingHints::new(&messages, &decode_rpcs(&messages, true).0).hints
+        let (rpcs, _) = decode_rpcs(&recorded, true);
+        NamingHints::new(&recorded, &rpcs).hints
     }
 
-    fn field(name: &'static str, value: Scalar) -> Field {
+    fn top_level_field(name: &'static str, value: Scalar) -> Field {
         Field {
             name,
             depth: 1,
@@ -246,70 +277,63 @@ mod tests {
         }
     }
 
-    #[test]
-    fn a_field_that_is_not_understood_is_named_with_the_cure() {
-        fn request(names: [&'static str; 2]) -> Vec<Field> {
-            let own = names.map(|name| field(name, Scalar::Number(7)));
-            let sender = field("leader", Scalar::Number(2));
-            [
-                vec![sender],
-                own.to_vec(),
-                vec![field("entries", Scalar::Length(1))],
-            ]
-            .concat()
-        }
-        let good = |_: &[u8]| vec![field("success", Scalar::Bool(true))];
-        assert_eq!(
-            said(
-                "Raft.AppendEntries",
-                |_| request(["term", "prev_log_index"]),
-                good
-            ),
-            [""; 0]
-        );
-        assert_eq!(
-            said("Raft.AppendEntries", |_| request(["term", "before"]), good),
-            [
-                "Raft.AppendEntries has no field prev_log_index. If `before` is it, write #[serde(rename = \"prev_log_index\")] above that field"
-            ]
-        );
-        assert_eq!(
-            said(
-                "Raft.AppendEntries",
-                |_| request(["term", "prev_log_index"]),
-                |_| vec![field("fine", Scalar::Bool(true))]
-            ),
-            [
-                "The reply of Raft.AppendEntries has no field success. If `fine` is it, write #[serde(rename = \"success\")] above that field"
-            ]
-        );
-        let both = said("Raft.AppendEntries", |_| request(["time", "before"]), good);
-        assert_eq!(
-            both,
-            [
-                "Raft.AppendEntries has no field term and no prev_log_index. If they are among `time`, `before`, write \
-                 #[serde(rename = \"term\")] above the one, and #[serde(rename = \"prev_log_index\")] above the other"
-            ]
-        );
-        let unclear = said("Raft.Sync", |_| request(["term", "prev_log_index"]), good);
-        assert!(unclear[0].contains("call it AppendEntries"), "{unclear:?}");
+    /// Returns the fields of an AppendEntries request that uses these names for its term and index.
+    fn append_fields(term_name: &'static str, index_name: &'static str) -> Vec<Field> {
+        vec![
+            top_level_field("leader", Scalar::Number(2)),
+            top_level_field(term_name, Scalar::Number(7)),
+            top_level_field(index_name, Scalar::Number(7)),
+            top_level_field("entries", Scalar::Length(1)),
+        ]
     }
 
     #[test]
-    fn what_is_no_longer_kept_has_no_other_names() {
-        let has_names = |numbers, term| {
-            let mut trace = recording_from_script("1 0>1 append 2 5/2 yes");
-            let one = &mut trace.rpcs[0];
-            (one.numbers, one.term, one.is_granted) = (Some(numbers), term, None);
-            trace.has_names()
-        };
+    fn unrecognized_names_produce_renaming_hints() {
+        let method = "Raft.AppendEntries";
+        let standard_args = |_: &[u8]| append_fields("term", "prev_log_index");
+        let standard_reply = |_: &[u8]| vec![top_level_field("success", Scalar::Bool(true))];
+        assert_eq!(hints_for(method, standard_args, standard_reply), [""; 0]);
         assert_eq!(
+            hints_for(method, |_| append_fields("term", "before"), standard_reply),
             [
-                has_names(0, None),
-                has_names(3, None),
-                has_names(3, Some(2))
-            ],
-            [true, false, false]
+                "Raft.AppendEntries has no field prev_log_index. If `before` is it, write \
+              #[serde(rename = \"prev_log_index\")] above that field"
+            ]
         );
+        assert_eq!(
+            hints_for(method, standard_args, |_| vec![top_level_field(
+                "fine",
+                Scalar::Bool(true)
+            )]),
+            [
+                "The reply of Raft.AppendEntries has no field success. If `fine` is it, write \
+              #[serde(rename = \"success\")] above that field"
+            ]
+        );
+        assert_eq!(
+            hints_for(method, |_| append_fields("time", "before"), standard_reply),
+            [
+                "Raft.AppendEntries has no field term and no prev_log_index. If they are among \
+              `time`, `before`, write #[serde(rename = \"term\")] above the one, and \
+              #[serde(rename = \"prev_log_index\")] above the other"
+            ]
+        );
+        let hints = hints_for("Raft.Sync", standard_args, standard_reply);
+        assert!(hints[0].contains("call it AppendEntries"), "{hints:?}");
+    }
+
+    #[test]
+    fn discarded_payloads_do_not_count_as_unrecognized_names() {
+        let has_recognized_names = |field_count, term| {
+            let mut recording = recording_from_script("1 0>1 append 2 5/2 yes");
+            let rpc = &mut recording.rpcs[0];
+            rpc.numeric_field_count = Some(field_count);
+            rpc.term = term;
+            rpc.is_granted = None;
+            recording.has_recognized_names()
+        };
+        assert!(has_recognized_names(0, None));
+        assert!(!has_recognized_names(3, None));
+        assert!(!has_recognized_names(3, Some(2)));
     }
 }

@@ -3,142 +3,180 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-/// An RPC of one server to another. None: the student's fields do not tell.
+/// A decoded RPC from one server to another, with its reply.
+///
+/// Students define their own message types, so the Raft fields are recognized by name. Such a field
+/// is `None` if the message has nothing with a recognizable name.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct RaftRpc {
-    /// The RPC's number on the page.
+    /// The RPC's position among all recorded RPCs. The failure report identifies it by this
+    /// number.
     pub(crate) number: usize,
     pub(crate) from: usize,
     pub(crate) to: usize,
+    /// When the request was sent.
     pub(crate) sent: Duration,
+    /// When the handler started.
     pub(crate) arrived: Option<Duration>,
+    /// When the handler returned.
     pub(crate) answered: Option<Duration>,
-    /// When the sender's wait ended.
+    /// When the sender's call returned, with or without a reply.
     pub(crate) ended: Option<Duration>,
-    /// Whether the sender got the reply.
+    /// Whether the sender received the reply.
     pub(crate) has_reply: bool,
-    /// Which of its lives the sender was in. None: it had crashed, and what it still sent says nothing of its successor.
-    pub(crate) life: Option<usize>,
-    /// The same of the receiver, if it had not crashed when it answered: then it has saved what the reply tells.
+    /// The sender's incarnation, or `None` if it had already crashed. A request from a leftover
+    /// thread of a crashed server proves nothing about the restarted server.
+    pub(crate) sender_incarnation: Option<usize>,
+    /// The receiver's incarnation, or `None` if it never replied or crashed first. If this is set,
+    /// the receiver must have persisted anything that it accepted.
     pub(crate) receiver_incarnation: Option<usize>,
     pub(crate) kind: RpcKind,
-    /// How many numbers the request holds. None: it holds something else too.
-    pub(crate) numbers: Option<usize>,
+    /// The number of fields in the request if all of them are integers, and `None` otherwise.
+    pub(crate) numeric_field_count: Option<usize>,
     /// The sender's term.
     pub(crate) term: Option<u64>,
-    /// The index and the term of the entry with which a candidate's log ends, which an append follows, or with which a snapshot ends.
+    /// `lastLogIndex`, `prevLogIndex` or `lastIncludedIndex`, depending on the kind of RPC.
     pub(crate) index: Option<u64>,
+    /// The term of the entry at `index`.
     pub(crate) index_term: Option<u64>,
-    /// How many entries an append brings.
+    /// The number of entries in an AppendEntries request.
     pub(crate) entry_count: Option<u64>,
-    /// Their terms and commands. Of a long append, the record has only the first ones.
-    pub(crate) entries: Arc<[(Option<u64>, String)]>,
-    /// The index up to which the sender takes all entries for committed.
+    /// The entries of an AppendEntries request. Only the first ones of a long request are
+    /// recorded.
+    pub(crate) entries: Arc<[SentEntry]>,
+    /// The sender's commit index.
     pub(crate) commit: Option<u64>,
     /// The receiver's term.
     pub(crate) reply_term: Option<u64>,
-    /// The index up to which the receiver takes all entries for committed.
+    /// The receiver's commit index.
     pub(crate) reply_commit: Option<u64>,
-    /// Up to which index the receiver may have taken entries, if not all of them: the least that a number in the reply can mean.
-    pub(crate) taken: Option<u64>,
-    /// Whether the receiver votes for the candidate, or accepts the entries.
+    /// A lower bound for the last index that the receiver accepted, if the reply has a number that
+    /// could mean that it accepted only some of the entries.
+    pub(crate) accepted_up_to: Option<u64>,
+    /// The reply's `voteGranted` or `success`.
     pub(crate) is_granted: Option<bool>,
 }
 
-/// What a request is for.
+/// A log entry in an AppendEntries request.
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) struct SentEntry {
+    /// The entry's term, or `None` if no field was recognized as the term.
+    pub(crate) term: Option<u64>,
+    /// The strings found in the command, such as a key and a value, joined by spaces.
+    pub(crate) command: String,
+}
+
+/// Which Raft RPC a request is.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) enum RpcKind {
-    /// A vote.
+    /// RequestVote.
     Vote,
-    /// Whether the receiver would vote for the sender, before there is an election (Pre-Vote).
+    /// Pre-Vote, which asks whether the receiver would vote for the sender in an election.
     PreVote,
-    /// To append entries.
+    /// AppendEntries.
     Append,
-    /// To take a snapshot.
+    /// InstallSnapshot.
     Snapshot,
+    /// An unrecognized RPC. The checkers must assume that it could have any effect.
     #[default]
     Unknown,
 }
 
 impl RaftRpc {
-    /// Whether only leaders send it.
+    /// Whether this is AppendEntries or InstallSnapshot, which only leaders send.
     pub(crate) fn is_from_leader(&self) -> bool {
         matches!(self.kind, RpcKind::Append | RpcKind::Snapshot)
     }
 
-    /// The index of the last entry that an append brings, or of the entry before them if there are none.
+    /// Whether the request reached its handler at or before `time`.
+    pub(crate) fn has_arrived_by(&self, time: Duration) -> bool {
+        self.arrived.is_some_and(|arrived| arrived <= time)
+    }
+
+    /// Returns the index of the last entry in the request, or `index` if it carries no entries.
     pub(crate) fn last_index(&self) -> Option<u64> {
-        Some(
-            self.index?
-                + if self.kind == RpcKind::Append {
-                    self.entry_count?
-                } else {
-                    0
-                },
-        )
+        match self.kind {
+            RpcKind::Append => Some(self.index? + self.entry_count?),
+            _ => self.index,
+        }
     }
 
-    /// The latest term that the last of these entries can have.
-    pub(crate) fn last_term(&self) -> Option<u64> {
-        let all = self.entry_count == Some(self.entries.len() as u64);
-        let last = self
-            .entries
-            .last()
-            .map_or(self.index_term, |(term, _)| *term);
-        last.filter(|_| all || self.kind == RpcKind::Snapshot)
-            .or(self.term)
+    /// Whether `entries` has every entry of the request.
+    pub(crate) fn has_all_entries(&self) -> bool {
+        self.entry_count == Some(self.entries.len() as u64)
     }
 
-    /// The indexes and terms of the sender's entries that it tells of, as far as they are known. Of an entry in its snapshot, a leader may
-    /// say that it is of term 0.
-    pub(crate) fn known(&self) -> impl Iterator<Item = (u64, u64)> {
-        let entries = self
+    /// Returns the term of the entry at [`last_index`](Self::last_index) if it is known, and
+    /// otherwise the sender's term as an upper bound.
+    pub(crate) fn max_last_term(&self) -> Option<u64> {
+        if !self.has_all_entries() && self.kind != RpcKind::Snapshot {
+            return self.term;
+        }
+        let last_term = match self.entries.last() {
+            Some(entry) => entry.term,
+            None => self.index_term,
+        };
+        last_term.or(self.term)
+    }
+
+    /// Returns the `(index, term)` pairs that the request reveals about the sender's log.
+    ///
+    /// Term 0 is skipped, because a leader may send it for an entry that is in its snapshot.
+    pub(crate) fn known_entries(&self) -> impl Iterator<Item = (u64, u64)> {
+        let entry_terms = self
             .entries
             .iter()
-            .map(|(term, _)| *term)
+            .map(|entry| entry.term)
             .take_while(Option::is_some);
-        let terms = std::iter::once(self.index_term).chain(entries);
-        let known = self
-            .index
-            .map(|index| (index..).zip(terms))
+        let terms = std::iter::once(self.index_term).chain(entry_terms);
+        let indexed_terms = self.index.map(|first| (first..).zip(terms));
+        indexed_terms
             .into_iter()
-            .flatten();
-        known
+            .flatten()
             .filter_map(|(index, term)| Some((index, term?)))
             .filter(|(index, term)| *index > 0 && *term > 0)
     }
 
-    /// Whether this request of a leader is the same as another one, as far as it was compared when both were read.
+    /// Cheaply tests whether two RPCs are copies of the same request.
+    ///
+    /// Copies share their `entries` only if the decoder found the request in its cache, so this can
+    /// return false for equal requests.
     pub(crate) fn is_same_request(&self, other: &RaftRpc) -> bool {
-        let of = |one: &RaftRpc| (one.from, one.kind, one.term, one.index, one.index_term);
-        Arc::ptr_eq(&self.entries, &other.entries) && of(self) == of(other)
+        let header = |rpc: &RaftRpc| (rpc.from, rpc.kind, rpc.term, rpc.index, rpc.index_term);
+        Arc::ptr_eq(&self.entries, &other.entries) && header(self) == header(other)
     }
 
-    /// Whether the receiver has said yes, in the sender's term.
+    /// Whether the receiver granted its vote or accepted the request, in the sender's term.
     pub(crate) fn is_accepted(&self) -> bool {
         self.receiver_incarnation.is_some()
             && self.is_granted == Some(true)
             && self.reply_term.is_none_or(|term| Some(term) == self.term)
     }
 
-    /// The last entry that is the same in both logs, as the receiver says. It need not compare its log for an append without entries: then the
-    /// sender does not count the answer.
-    pub(crate) fn confirmed(&self) -> Option<u64> {
-        let is_compared =
-            self.kind == RpcKind::Append && self.entry_count > Some(0) && self.is_accepted();
-        self.last_index()
-            .filter(|_| is_compared)
-            .map(|last| self.taken.map_or(last, |taken| taken.min(last)))
+    /// Whether the receiver rejected the request with a reply that has the sender's term.
+    pub(crate) fn is_rejected(&self) -> bool {
+        let is_same_term = self.term.is_some() && self.reply_term == self.term;
+        self.receiver_incarnation.is_some() && self.is_granted == Some(false) && is_same_term
     }
 
-    /// Whether the receiver has said no, in the sender's term.
-    pub(crate) fn is_refused(&self) -> bool {
-        let is_same = self.term.is_some() && self.reply_term == self.term;
-        self.receiver_incarnation.is_some() && self.is_granted == Some(false) && is_same
+    /// Returns the index up to which the receiver confirmed that its log matches the leader's.
+    ///
+    /// A heartbeat confirms nothing, because a correct solution may skip the consistency check for
+    /// heartbeats as long as its leader ignores their replies.
+    pub(crate) fn confirmed_index(&self) -> Option<u64> {
+        let has_entries = self.kind == RpcKind::Append && self.entry_count > Some(0);
+        if !has_entries || !self.is_accepted() {
+            return None;
+        }
+        let last_index = self.last_index()?;
+        Some(
+            self.accepted_up_to
+                .map_or(last_index, |accepted| accepted.min(last_index)),
+        )
     }
 
-    /// Whether the sender had got a reply by then that may say yes.
-    pub(crate) fn may_count(&self, by: Duration) -> bool {
-        self.has_reply && self.ended <= Some(by) && self.is_granted != Some(false)
+    /// Whether the sender had received a reply by `time` that was not clearly a rejection.
+    pub(crate) fn may_have_succeeded_by(&self, time: Duration) -> bool {
+        self.has_reply && self.ended <= Some(time) && self.is_granted != Some(false)
     }
 }

@@ -1,160 +1,179 @@
-//! What the record holds of a test that has ended, read once: the story, the verdict, the page and the log are made from it.
+//! A snapshot of the data that the `record` crate collected during a test.
 
-use super::client_requests::{self, Request};
+use super::client_requests::{ClientRequest, match_client_requests};
 use super::decode::decode_rpcs;
 use super::naming_hints::NamingHints;
 use super::raft_rpc::{RaftRpc, RpcKind};
 use record::actions::Steps;
-use record::{Focus, Seen, Servers, Test};
+use record::{ClusterEvents, Focus, HistoryEntry, TestInfo};
+use std::ops::Range;
 use std::time::Duration;
 
-/// What is known of a test that has ended.
+/// Everything that was recorded during a test, with the RPCs decoded.
 #[derive(Default)]
 pub struct Recording {
-    pub(crate) servers: Servers,
-    pub(crate) lives: Lives,
+    pub(crate) servers: ClusterEvents,
+    pub(crate) incarnations: Incarnations,
     /// The RPCs between servers, in the order in which they were sent.
     pub(crate) rpcs: Vec<RaftRpc>,
-    /// Whether these are all of the test, with all that they held, and it is known of each what it is for, and in which term it was sent.
-    pub(crate) is_whole: bool,
-    /// What the names in them do not tell.
+    /// Whether `rpcs` has every RPC of the test, and the kind and term of each were recognized.
+    /// Checkers that argue from the absence of a message require this.
+    pub(crate) is_complete: bool,
     pub(crate) naming: NamingHints,
-    /// All operations, in the order of their calls.
-    pub(crate) operations: Vec<Seen>,
-    /// The requests of the clients, in the order of time.
-    pub(crate) requests: Vec<Request>,
-    /// What was done to the servers and their network.
-    pub(crate) acts: Steps,
-    pub(crate) test: Test,
-    /// What the failure is about.
+    /// The clients' operations, in the order in which they were invoked.
+    pub(crate) operations: Vec<HistoryEntry>,
+    /// The clients' RPCs, in the order in which they were sent.
+    pub(crate) requests: Vec<ClientRequest>,
+    /// The actions that were applied to the servers and the network, with their times.
+    pub(crate) steps: Steps,
+    pub(crate) test: TestInfo,
+    /// The operation, command or server that the failure concerns.
     pub(crate) focus: Option<Focus>,
-    /// When the test ended, or failed.
+    /// When the test passed or failed.
     pub(crate) end: Duration,
-    /// The server that does not answer the harness, and since when.
+    /// The server whose `get_state()` never returned, and the time of that call.
     pub(crate) unresponsive: Option<(usize, Duration)>,
 }
 
 impl Recording {
-    /// Calls `f` with what servers have told each other in the test until now, but for the commands: this shows whether one has broken a rule.
-    /// No other thread may run meanwhile: the record lends its servers, because a copy takes long.
-    pub(crate) fn of_servers<T>(f: impl FnOnce(&Recording) -> T) -> T {
-        let servers = record::with_servers(std::mem::take);
-        let (exchanges, is_all) = record::messages(|messages, _| decode_rpcs(messages, false));
-        let trace = Recording::new(servers, exchanges, is_all);
-        let result = f(&trace);
-        record::with_servers(|servers| *servers = trace.servers);
+    /// Copies and decodes the data of the current test, which passed or failed at time `end`.
+    /// `focus` is the operation, command or server that the failure concerns.
+    pub fn capture(end: Duration, focus: Option<Focus>) -> Recording {
+        let servers = record::with_cluster_events(|events| events.clone());
+        let operations = record::with_operations(|operations| operations.history());
+        let recording = record::with_rpcs(|recorded, _| {
+            let (rpcs, has_all_rpcs) = decode_rpcs(recorded, true);
+            Recording {
+                naming: NamingHints::new(recorded, &rpcs),
+                requests: match_client_requests(recorded, &operations),
+                ..Recording::new(servers, rpcs, has_all_rpcs)
+            }
+        });
+        Recording {
+            operations,
+            steps: record::recorded_steps(),
+            test: record::test_info(),
+            focus,
+            end,
+            unresponsive: record::unresponsive_server(),
+            ..recording
+        }
+    }
+
+    /// Calls `f` with a recording that has only the data for the safety checkers, which is the
+    /// cluster's events and the RPCs between servers without their commands.
+    ///
+    /// No other thread may run during this call. Copying the cluster's events would be slow, so
+    /// they are taken out of the recorder and put back afterward.
+    pub(crate) fn with_server_data<T>(f: impl FnOnce(&Recording) -> T) -> T {
+        let servers = record::with_cluster_events(std::mem::take);
+        let (rpcs, has_all_rpcs) = record::with_rpcs(|recorded, _| decode_rpcs(recorded, false));
+        let recording = Recording::new(servers, rpcs, has_all_rpcs);
+        let result = f(&recording);
+        record::with_cluster_events(|servers| *servers = recording.servers);
         result
     }
 
-    /// `is_all`: whether the exchanges are all of the test.
-    pub(crate) fn new(servers: Servers, mut exchanges: Vec<RaftRpc>, is_all: bool) -> Recording {
-        let lives = Lives::of(&servers);
-        for one in &mut exchanges {
-            one.life = one.life.and_then(|_| lives.at(one.from, one.sent));
-            // A request reaches the server that ran when it left.
-            let is_told = |answered| {
-                one.has_reply || lives.at(one.to, answered) == lives.at(one.to, one.sent)
-            };
-            one.receiver_incarnation = one
-                .answered
-                .filter(|at| is_told(*at))
-                .and_then(|_| lives.at(one.to, one.sent));
+    /// Creates a recording without client data, and fills in the incarnations of each RPC.
+    /// `has_all_rpcs` is whether `rpcs` covers the whole test.
+    pub(crate) fn new(
+        servers: ClusterEvents,
+        mut rpcs: Vec<RaftRpc>,
+        has_all_rpcs: bool,
+    ) -> Recording {
+        let incarnations = Incarnations::new(&servers);
+        for rpc in &mut rpcs {
+            if rpc.sender_incarnation.is_some() {
+                rpc.sender_incarnation = incarnations.running_at(rpc.from, rpc.sent);
+            }
+            // A request is delivered to the incarnation that was running when it was sent.
+            rpc.receiver_incarnation = rpc.answered.and_then(|answered| {
+                let receiver = incarnations.running_at(rpc.to, rpc.sent);
+                let replied_before_crash =
+                    rpc.has_reply || incarnations.running_at(rpc.to, answered) == receiver;
+                if replied_before_crash { receiver } else { None }
+            });
         }
-        let is_known = |one: &RaftRpc| match one.kind {
+        let is_recognized = |rpc: &RaftRpc| match rpc.kind {
             RpcKind::PreVote => true,
-            RpcKind::Vote | RpcKind::Append | RpcKind::Snapshot => one.term.is_some(),
+            RpcKind::Vote | RpcKind::Append | RpcKind::Snapshot => rpc.term.is_some(),
             RpcKind::Unknown => false,
         };
-        let is_whole = is_all && exchanges.iter().all(is_known);
+        let is_complete = has_all_rpcs && rpcs.iter().all(is_recognized);
         Recording {
             servers,
-            lives,
-            rpcs: exchanges,
-            is_whole,
+            incarnations,
+            rpcs,
+            is_complete,
             ..Recording::default()
         }
     }
 
-    /// The exchange that is the RPC with this number. None: it is not one between servers, or not kept.
+    /// Returns the RPC with this number, unless it is not between servers or was too old to decode.
     pub(crate) fn rpc(&self, number: usize) -> Option<&RaftRpc> {
-        let place = self.rpcs.binary_search_by_key(&number, |one| one.number);
-        place.ok().map(|place| &self.rpcs[place])
+        let position = self
+            .rpcs
+            .binary_search_by_key(&number, |rpc| rpc.number)
+            .ok()?;
+        Some(&self.rpcs[position])
     }
 
-    /// Whether the names in all messages tell what these are for, the sender's term, and what is answered. A request without fields may be an old
-    /// one: what it held is no longer kept.
-    pub(crate) fn has_names(&self) -> bool {
-        self.rpcs.iter().all(|one| {
-            let is_told =
-                one.is_granted.is_some() || !one.has_reply || one.kind == RpcKind::Snapshot;
-            one.kind != RpcKind::Unknown
-                && (one.numbers == Some(0) || one.term.is_some() && is_told)
+    /// Whether `count` servers are a majority of the cluster.
+    pub(crate) fn is_majority(&self, count: usize) -> bool {
+        2 * count > self.servers.count
+    }
+
+    /// Whether `operation` writes the text that the test found missing or duplicated.
+    pub(crate) fn writes_focused_text(&self, operation: &HistoryEntry) -> bool {
+        let text = self.test.sought.as_str();
+        !text.is_empty() && operation.call.what.written_value() == Some(text)
+    }
+
+    /// Whether the method, the sender's term and the success flag of every RPC were recognized.
+    pub(crate) fn has_recognized_names(&self) -> bool {
+        self.rpcs.iter().all(|rpc| {
+            // An old request has no fields because its payload was discarded, whatever their names.
+            let has_no_fields = rpc.numeric_field_count == Some(0);
+            let is_reply_recognized =
+                rpc.is_granted.is_some() || !rpc.has_reply || rpc.kind == RpcKind::Snapshot;
+            let are_fields_recognized = rpc.term.is_some() && is_reply_recognized;
+            rpc.kind != RpcKind::Unknown && (has_no_fields || are_fields_recognized)
         })
     }
 }
 
-/// The lives of servers: a crash ends one, a restart begins the next.
+/// The periods during which each server was running. An incarnation lasts from a start to the next
+/// crash, and each server's incarnations are numbered from 0.
 #[derive(Default)]
-pub(crate) struct Lives(Vec<Vec<(Duration, Duration)>>);
+pub(crate) struct Incarnations(Vec<Vec<Range<Duration>>>);
 
-impl Lives {
-    fn of(servers: &Servers) -> Lives {
-        let mut lives = vec![Vec::new(); servers.count];
-        for life in servers
-            .lives
-            .iter()
-            .filter(|life| life.server < servers.count)
-        {
-            match (life.is_up, lives[life.server].last_mut()) {
-                (true, _) => lives[life.server].push((life.at, Duration::MAX)),
-                (false, Some((_, end))) => *end = life.at,
-                (false, None) => {}
+impl Incarnations {
+    fn new(servers: &ClusterEvents) -> Incarnations {
+        let mut by_server = vec![Vec::new(); servers.count];
+        for event in servers.lives.iter() {
+            let Some(periods) = by_server.get_mut(event.server) else {
+                continue;
+            };
+            if event.is_up {
+                periods.push(event.at..Duration::MAX);
+            } else if let Some(current) = periods.last_mut() {
+                current.end = event.at;
             }
         }
-        Lives(lives)
+        Incarnations(by_server)
     }
 
-    /// The number of the life in which a server is at a time. None: it is down.
-    pub(crate) fn at(&self, server: usize, at: Duration) -> Option<usize> {
-        let lives = self.0.get(server)?;
-        let number = lives
-            .partition_point(|(start, _)| *start <= at)
+    /// Returns the incarnation of `server` that was running at `time`, or `None` if it was down.
+    pub(crate) fn running_at(&self, server: usize, time: Duration) -> Option<usize> {
+        let periods = self.0.get(server)?;
+        let incarnation = periods
+            .partition_point(|period| period.start <= time)
             .checked_sub(1)?;
-        (at < lives[number].1).then_some(number)
+        (time < periods[incarnation].end).then_some(incarnation)
     }
 
-    /// When a life of a server began.
-    pub(crate) fn start(&self, server: usize, life: usize) -> Duration {
-        self.0[server][life].0
-    }
-}
-
-impl Recording {
-    /// The trace of a test that has ended at a time, or has failed. `focus`: what the failure is about.
-    pub fn capture(end: Duration, focus: Option<Focus>) -> Recording {
-        let servers = record::with_servers(|servers| servers.clone());
-        let operations = record::operations(|operations| operations.seen());
-        let ((exchanges, is_all), names, requests) = record::messages(|messages, _| {
-            let (exchanges, is_all) = decode_rpcs(messages, true);
-            let names = NamingHints::new(messages, &exchanges);
-            (
-                (exchanges, is_all),
-                names,
-                client_requests::requests(messages, &operations),
-            )
-        });
-        let (acts, test, silent) = (record::acts(), record::test(), record::silent());
-        let trace = Recording::new(servers, exchanges, is_all);
-        Recording {
-            naming: names,
-            operations,
-            requests,
-            acts,
-            test,
-            focus,
-            end,
-            unresponsive: silent,
-            ..trace
-        }
+    /// Returns the time at which an incarnation of `server` started.
+    pub(crate) fn start_time(&self, server: usize, incarnation: usize) -> Duration {
+        self.0[server][incarnation].start
     }
 }

@@ -1,9 +1,10 @@
-//! The changes of each server's term and role.
+//! Reduces the facts about each server to a list of its term and role changes.
 
 use super::facts::{Fact, Role};
+use super::recording::Recording;
 use std::time::Duration;
 
-/// From a time on, what is known of a server.
+/// The time at which a server was first seen in a new term or role.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct RoleChange {
     pub(crate) at: Duration,
@@ -16,70 +17,114 @@ impl RoleChange {
     pub(crate) fn is_leader(&self) -> bool {
         self.role == Role::Leader
     }
-}
 
-/// What is known of a server at a time.
-#[derive(Clone, Default)]
-pub(crate) struct Server {
-    highest: u64,
-    /// Its life, and its term and role since it began.
-    last: Option<(usize, u64, Role)>,
-    /// Whether the harness asks it no more, and whether it has not been heard of since: what was told last would be news.
-    pub(crate) was_silent: bool,
-    pub(crate) is_unknown: bool,
-}
-
-impl Server {
-    /// Returns the server's role, if a fact is news. If not, it says less than what is known, or a thread sends late what it prepared in an
-    /// earlier term, or before the server's role has changed. In a term, a server can become a leader or a follower, but not a candidate
-    /// again.
-    pub(crate) fn hear(
-        &mut self,
-        &Fact {
-            life,
-            term,
-            role,
-            told,
-            ..
-        }: &Fact<'_>,
-    ) -> Option<Role> {
-        let before = self
-            .last
-            .filter(|last| (last.0, last.1) == (life, term))
-            .map(|last| last.2);
-        let is_news = match (before, role) {
-            (None, _) => {
-                term > self.highest || told.is_none() || term == self.highest && role != Role::Other
-            }
-            (Some(before), Role::Leader) => before != Role::Leader,
-            (Some(before), Role::Candidate) => before == Role::Other,
-            (Some(before), Role::Follower) => matches!(before, Role::Other | Role::Candidate),
-            (Some(before), Role::Other) => before == Role::Leader && told.is_none(),
-        };
-        if is_news {
-            self.last = Some((life, term, role));
-            self.highest = self.highest.max(term);
-        }
-        let is_same = self.is_unknown && (role == Role::Other || before == Some(role));
-        let news = if is_news {
-            Some(role)
-        } else {
-            before.filter(|_| is_same)
-        };
-        self.is_unknown &= news.is_none();
-        news
-    }
-}
-
-impl RoleChange {
-    /// A server's role and term in words.
+    /// Returns a noun phrase such as "a follower in term 3".
     pub(crate) fn describe(&self) -> String {
-        let noun = match self.role {
+        let role = match self.role {
             Role::Leader => "the leader of",
             Role::Candidate => "a candidate in",
             Role::Follower => "a follower in",
-            Role::Other => "a follower or candidate in",
+            Role::NonLeader => "a follower or candidate in",
         };
-        format!("{noun} term {}", self.term)
+        format!("{role} term {}", self.term)
+    }
+}
+
+/// Returns the role changes of all servers in chronological order.
+pub(super) fn collect_role_changes(recording: &Recording, facts: &[Fact<'_>]) -> Vec<RoleChange> {
+    let mut trackers = vec![RoleTracker::default(); recording.servers.count];
+    let mut changes = Vec::new();
+    for fact in facts {
+        let tracker = &mut trackers[fact.server];
+        // The harness stops calling `get_state()` on all servers once one call hangs.
+        if recording
+            .unresponsive
+            .is_some_and(|(_, since)| fact.latest >= since)
+        {
+            tracker.note_polling_stopped();
+        }
+        if let Some(role) = tracker.update(fact) {
+            changes.push(RoleChange {
+                at: fact.latest,
+                server: fact.server,
+                term: fact.term,
+                role,
+            });
+        }
+    }
+    changes
+}
+
+/// Tracks the most recent term and role of one server.
+#[derive(Clone, Default)]
+struct RoleTracker {
+    highest_term: u64,
+    current: Option<TrackedRole>,
+    has_polling_stopped: bool,
+    /// Whether the role has been unknown since polling stopped. If so, the next fact that confirms
+    /// the old role is reported like a change.
+    needs_confirmation: bool,
+}
+
+/// The role that one incarnation of a server has in a term.
+#[derive(Clone, Copy)]
+struct TrackedRole {
+    incarnation: usize,
+    term: u64,
+    role: Role,
+}
+
+impl RoleTracker {
+    fn note_polling_stopped(&mut self) {
+        if !self.has_polling_stopped {
+            self.has_polling_stopped = true;
+            self.needs_confirmation = true;
+        }
+    }
+
+    /// Processes the next fact about the server, and returns its role if that should be reported.
+    ///
+    /// A fact is ignored if it is less specific than the known role, or if it comes from a message
+    /// that a stalled thread prepared in an earlier term or role. Within a term, a server can
+    /// become a leader or a follower, but it cannot become a candidate again.
+    fn update(&mut self, fact: &Fact<'_>) -> Option<Role> {
+        let &Fact {
+            incarnation,
+            term,
+            role,
+            ..
+        } = fact;
+        let is_from_get_state = fact.source.is_none();
+        let old_role = self
+            .current
+            .filter(|current| current.incarnation == incarnation && current.term == term)
+            .map(|current| current.role);
+        let is_change = match (old_role, role) {
+            (None, _) => {
+                term > self.highest_term
+                    || is_from_get_state
+                    || (term == self.highest_term && role != Role::NonLeader)
+            }
+            (Some(old), Role::Leader) => old != Role::Leader,
+            (Some(old), Role::Candidate) => old == Role::NonLeader,
+            (Some(old), Role::Follower) => matches!(old, Role::NonLeader | Role::Candidate),
+            (Some(old), Role::NonLeader) => old == Role::Leader && is_from_get_state,
+        };
+        if is_change {
+            self.current = Some(TrackedRole {
+                incarnation,
+                term,
+                role,
+            });
+            self.highest_term = self.highest_term.max(term);
+            self.needs_confirmation = false;
+            return Some(role);
+        }
+        let old_role = old_role?;
+        if self.needs_confirmation && (role == Role::NonLeader || role == old_role) {
+            self.needs_confirmation = false;
+            return Some(old_role);
+        }
+        None
     }
 }

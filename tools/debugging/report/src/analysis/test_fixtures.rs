@@ -1,149 +1,194 @@
-//! What happened to three servers, written as a script, for the tests of the other modules.
+//! A small script language for writing recordings of three servers in unit tests.
+//!
+//! A script is a list of steps separated by semicolons. Each step starts with its time in
+//! milliseconds.
+//!
+//! | step | meaning |
+//! | --- | --- |
+//! | `20 down 1`, `30 up 1` | Server 1 crashes, or restarts. |
+//! | `5 start 1 7 x 2` | On server 1, `start` returns index 7 and term 2 for command x. |
+//! | `9 apply 1 7 x` | Server 1 applies command x at index 7. |
+//! | `12 0>1 append 3 6/2 yes` | Server 0 sends AppendEntries to server 1 in term 3. |
+//! | `500*30+2 0>1 vote 4++ 1/1 no` | 30 RPCs, 2 ms apart, in terms 4, 5, ... (`--` counts down). |
+//!
+//! An RPC is `vote`, `append` or `snapshot`. `6/2` is the index and term of its last, previous or
+//! last included entry. By default the request arrives at once, the handler returns 1 ms later, and
+//! the reply arrives after another 1 ms. These options may follow:
+//!
+//! | option | meaning |
+//! | --- | --- |
+//! | `yes`, `no` | The receiver accepts or rejects the request. |
+//! | `lost` | The receiver accepts the request, but the reply is lost. |
+//! | `[2,3:x1]` | The terms of the entries. The second entry's command contains the string x1. |
+//! | `c5` | The sender's commit index is 5. |
+//! | `@4` | The reply has term 4. With `@0`, it has no term. |
+//! | `^7` | The reply says that the receiver accepted entries only up to index 7. |
+//! | `=5` | The receiver's commit index is 5. |
+//! | `+9` | The request is delayed by 9 ms. |
+//! | `~9` | The handler stalls for 9 ms. |
+//! | `short` | The request consists of just two integers. |
+//!
+//! A `?` in place of an entry's term means that the field was not recognized.
 
-use super::raft_rpc::{RaftRpc, RpcKind};
+use super::raft_rpc::{RaftRpc, RpcKind, SentEntry};
 use super::recording::Recording;
-use record::{CommandStage, Servers};
+use record::{ClusterEvents, CommandStage};
 use std::str::FromStr;
 use std::time::Duration;
 
 pub(crate) const MILLISECOND: Duration = Duration::from_millis(1);
 
-/// Reads a script: its steps stand between semicolons, each behind its time in milliseconds.
-///
-/// - `20 down 1`, `30 up 1`: server 1 crashes and starts.
-/// - `5 start 1 7 x 2`, `9 apply 1 7 x`: server 1 is given command x, which gets index 7 in term 2, and applies it.
-/// - `12 0>1 append 3 6/2 [2,3] c5 yes`: server 0 sends server 1 in term 3 entries of these terms, which follow entry 6 of term 2; entries
-///   up to 5 are committed. Server 1 accepts them 1 ms later, and 1 ms later the reply is there. `snapshot` ends with entry 6, and `vote`
-///   tells of this last entry. `no`: the receiver refuses. `lost`: it accepts, but the reply is lost. `@4`: it is in term 4. `^7`: it has taken
-///   the entries up to 7. `=5`: it takes those up to 5 for committed. `+9`: the request arrives after 9 ms. `~9`: the answer takes 9 ms more.
-///   `[2:x1]`: the entry's command has the text x1. `[?]`: no name tells its term. `short`: the request
-///   holds two numbers.
-/// - `500*30+2 0>1 vote 4++ 1/1 no`: 30 such steps, the first at 500 ms and each 2 ms after the one before, in terms 4, 5 and so on. `--`
-///   counts down.
+/// Builds a recording from a script. The module's documentation describes the syntax.
 pub(crate) fn recording_from_script(script: &str) -> Recording {
-    let mut servers = Servers::default();
+    let mut servers = ClusterEvents::default();
     servers.count = 3;
-    (0..3).for_each(|server| servers.live(Duration::ZERO, server, true));
-    let mut exchanges = Vec::new();
-    for step in steps(script) {
+    for server in 0..servers.count {
+        servers.record_lifecycle(Duration::ZERO, server, true);
+    }
+    let mut rpcs = Vec::new();
+    for step in expand_script(script) {
         let words: Vec<&str> = step.split_whitespace().collect();
-        let at = number::<u32>(words[0]) * MILLISECOND;
+        let at = parse_millis(words[0]);
         match words[1] {
-            "up" => servers.live(at, number(words[2]), true),
-            "down" => servers.live(at, number(words[2]), false),
+            "up" => servers.record_lifecycle(at, parse_number(words[2]), true),
+            "down" => servers.record_lifecycle(at, parse_number(words[2]), false),
             "start" | "apply" => {
-                let step = words.get(5).map_or(CommandStage::Applied, |term| {
-                    CommandStage::Started(number(term))
-                });
-                servers.mark(
-                    at,
-                    number(words[2]),
-                    step,
-                    number(words[3]),
-                    words[4].to_string(),
-                );
+                let stage = match words.get(5) {
+                    Some(term) => CommandStage::Started(parse_number(term)),
+                    None => CommandStage::Applied,
+                };
+                let server = parse_number(words[2]);
+                let index = parse_number(words[3]);
+                servers.record_command(at, server, stage, index, words[4].to_string());
             }
-            ends if ends.contains('>') => exchanges.push(exchange(at, &words[1..])),
-            // See the tests of verdicts.
+            endpoints if endpoints.contains('>') => rpcs.push(parse_rpc(at, &words[1..])),
+            // The remaining steps describe clients. `checkers/tests.rs` parses them.
             _ => {}
         }
     }
-    exchanges.sort_by_key(|one: &RaftRpc| one.sent);
-    Recording::new(servers, exchanges, true)
+    rpcs.sort_by_key(|rpc| rpc.sent);
+    Recording::new(servers, rpcs, true)
 }
 
-pub(crate) fn number<T: FromStr>(text: &str) -> T {
+pub(crate) fn parse_number<T: FromStr>(text: &str) -> T {
     text.parse()
-        .unwrap_or_else(|_| panic!("{text:?} is no number"))
+        .unwrap_or_else(|_| panic!("expected a number, found {text:?}"))
 }
 
-/// The steps of a script, each as often as it says.
-pub(crate) fn steps(script: &str) -> impl Iterator<Item = String> {
+pub(crate) fn parse_millis(text: &str) -> Duration {
+    Duration::from_millis(parse_number(text))
+}
+
+/// Splits a script into steps, and expands the repeated ones.
+pub(crate) fn expand_script(script: &str) -> impl Iterator<Item = String> {
     script
         .split(';')
         .filter(|step| !step.trim().is_empty())
-        .flat_map(repeated)
+        .flat_map(expand_repetition)
 }
 
-fn repeated(step: &str) -> Vec<String> {
-    let Some((begin, rest)) = step.trim().split_once('*') else {
+/// Expands a step of the form `START*COUNT+INTERVAL BODY`. Any other step is returned unchanged.
+fn expand_repetition(step: &str) -> Vec<String> {
+    let Some((start, rest)) = step.trim().split_once('*') else {
         return vec![step.to_string()];
     };
-    let (times, what) = rest.split_once(' ').unwrap();
-    let (count, apart) = times.split_once('+').unwrap();
-    let one = |i: i64| {
-        let counted = [("++", i), ("--", -i)]
-            .into_iter()
-            .find_map(|(sign, more)| {
-                let (before, after) = what.split_once(sign)?;
-                let (words, first) = before.rsplit_once(' ')?;
-                Some(format!("{words} {}{after}", number::<i64>(first) + more))
-            });
-        format!(
-            "{} {}",
-            number::<i64>(begin) + i * number::<i64>(apart),
-            counted.as_deref().unwrap_or(what)
-        )
-    };
-    (0..number(count)).map(one).collect()
+    let (schedule, body) = rest.split_once(' ').unwrap();
+    let (count, interval) = schedule.split_once('+').unwrap();
+    let start: i64 = parse_number(start);
+    let interval: i64 = parse_number(interval);
+    (0..parse_number(count))
+        .map(|round| {
+            format!(
+                "{} {}",
+                start + round * interval,
+                substitute_counter(body, round)
+            )
+        })
+        .collect()
 }
 
-fn exchange(sent: Duration, words: &[&str]) -> RaftRpc {
-    let &[ends, kind, term, before, ref rest @ ..] = words else {
-        panic!("{words:?}")
+/// Replaces `N++` in a repeated step with N + `round`, or `N--` with N - `round`.
+fn substitute_counter(body: &str, round: i64) -> String {
+    for (operator, offset) in [("++", round), ("--", -round)] {
+        if let Some((before, suffix)) = body.split_once(operator) {
+            let (prefix, initial) = before.rsplit_once(' ').unwrap();
+            return format!("{prefix} {}{suffix}", parse_number::<i64>(initial) + offset);
+        }
+    }
+    body.to_string()
+}
+
+/// Parses the term of an entry, where `?` means unknown.
+fn parse_entry_term(text: &str) -> Option<u64> {
+    (text != "?").then(|| parse_number(text))
+}
+
+/// Parses `TERM` or `TERM:COMMAND`.
+fn parse_entry(text: &str) -> SentEntry {
+    let (term, command) = text.split_once(':').unwrap_or((text, ""));
+    SentEntry {
+        term: parse_entry_term(term),
+        command: command.to_string(),
+    }
+}
+
+/// Parses the words that follow the time in an RPC step.
+fn parse_rpc(sent: Duration, words: &[&str]) -> RaftRpc {
+    let &[endpoints, kind, term, index_and_term, ref options @ ..] = words else {
+        panic!("incomplete RPC: {words:?}")
     };
-    let ((from, to), (index, of_term)) = (
-        ends.split_once('>').unwrap(),
-        before.split_once('/').unwrap(),
-    );
-    let some = |text: &str| Some(number::<u64>(text));
-    let mut one = RaftRpc {
-        from: number(from),
-        to: number(to),
+    let (from, to) = endpoints.split_once('>').unwrap();
+    let (index, index_term) = index_and_term.split_once('/').unwrap();
+    let mut rpc = RaftRpc {
+        from: parse_number(from),
+        to: parse_number(to),
         sent,
         has_reply: true,
-        life: Some(0),
+        sender_incarnation: Some(0),
         kind: match kind {
             "vote" => RpcKind::Vote,
             "append" => RpcKind::Append,
             _ => RpcKind::Snapshot,
         },
-        numbers: rest.contains(&"short").then_some(2),
-        term: some(term),
-        index: some(index),
-        // `?`: no name tells it.
-        index_term: Some(of_term).filter(|text| *text != "?").map(number),
+        term: Some(parse_number(term)),
+        index: Some(parse_number(index)),
+        index_term: parse_entry_term(index_term),
         entry_count: Some(0),
         commit: Some(0),
-        reply_term: some(term),
+        reply_term: Some(parse_number(term)),
         is_granted: Some(true),
         ..RaftRpc::default()
     };
-    let (mut delay, mut stall) = (0, 0);
-    for word in rest {
-        match word.split_at(1) {
+    let mut delay = Duration::ZERO;
+    let mut stall = Duration::ZERO;
+    for &option in options {
+        match option.split_at(1) {
             ("[", list) => {
-                let entry = |entry: &str| {
-                    let (term, command) = entry.split_once(':').unwrap_or((entry, ""));
-                    (
-                        Some(term).filter(|text| *text != "?").map(number),
-                        command.to_string(),
-                    )
-                };
-                one.entries = list.trim_end_matches(']').split(',').map(entry).collect();
-                one.entry_count = Some(one.entries.len() as u64);
+                rpc.entries = list
+                    .trim_end_matches(']')
+                    .split(',')
+                    .map(parse_entry)
+                    .collect();
+                rpc.entry_count = Some(rpc.entries.len() as u64);
             }
-            ("c", index) => one.commit = some(index),
-            ("@", term) => one.reply_term = some(term).filter(|term| *term > 0),
-            ("^", index) => one.taken = some(index),
-            ("=", index) => one.reply_commit = some(index),
-            ("+", millis) => delay = number(millis),
-            ("~", millis) => stall = number(millis),
-            _ if *word == "short" => {}
-            _ => (one.has_reply, one.is_granted) = (*word != "lost", Some(*word != "no")),
+            ("c", index) => rpc.commit = Some(parse_number(index)),
+            ("@", "0") => rpc.reply_term = None,
+            ("@", term) => rpc.reply_term = Some(parse_number(term)),
+            ("^", index) => rpc.accepted_up_to = Some(parse_number(index)),
+            ("=", index) => rpc.reply_commit = Some(parse_number(index)),
+            ("+", millis) => delay = parse_millis(millis),
+            ("~", millis) => stall = parse_millis(millis),
+            _ if option == "short" => rpc.numeric_field_count = Some(2),
+            _ => {
+                rpc.has_reply = option != "lost";
+                rpc.is_granted = Some(option != "no");
+            }
         }
     }
-    let after = |more: u32| Some(sent + (delay + more) * MILLISECOND);
-    (one.arrived, one.answered, one.ended) = (after(0), after(stall + 1), after(stall + 2));
-    one
+    let arrived = sent + delay;
+    let answered = arrived + stall + MILLISECOND;
+    rpc.arrived = Some(arrived);
+    rpc.answered = Some(answered);
+    rpc.ended = Some(answered + MILLISECOND);
+    rpc
 }

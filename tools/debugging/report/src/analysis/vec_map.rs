@@ -1,22 +1,27 @@
-//! A map for few keys, or for keys that mostly come in their order, as terms and indexes do.
+//! An ordered map that is stored as a sorted `Vec`.
 //!
-//! Judges need a dozen kinds of maps. Each kind of `BTreeMap` takes half a second to compile, and is no faster for such keys.
+//! The checkers use a dozen combinations of key and value types. Each instantiation of `BTreeMap`
+//! takes half a second to compile, and it is no faster if there are few keys or if they mostly
+//! arrive in ascending order, as terms and log indexes do.
 
 use std::ops::{Bound, RangeBounds};
 
-/// The keys and their values, in the order of the keys.
+/// A map whose entries are kept in a `Vec`, sorted by key.
 #[derive(Clone)]
-pub(crate) struct Sorted<K, V>(Vec<(K, V)>);
+pub(crate) struct VecMap<K, V>(Vec<(K, V)>);
 
-impl<K, V> Default for Sorted<K, V> {
-    fn default() -> Sorted<K, V> {
-        Sorted(Vec::new())
+/// A set whose elements are kept in a sorted `Vec`.
+pub(crate) type VecSet<K> = VecMap<K, ()>;
+
+impl<K, V> Default for VecMap<K, V> {
+    fn default() -> VecMap<K, V> {
+        VecMap(Vec::new())
     }
 }
 
-impl<K: Ord, V> Sorted<K, V> {
-    /// The place of a key, or that to which it belongs.
-    fn place(&self, key: &K) -> Result<usize, usize> {
+impl<K: Ord, V> VecMap<K, V> {
+    /// Finds the position of `key` as `binary_search` does, but tries the last entry first.
+    fn search(&self, key: &K) -> Result<usize, usize> {
         match self.0.last() {
             Some((last, _)) if last == key => Ok(self.0.len() - 1),
             Some((last, _)) if last > key => self.0.binary_search_by(|(other, _)| other.cmp(key)),
@@ -25,33 +30,56 @@ impl<K: Ord, V> Sorted<K, V> {
     }
 
     pub(crate) fn get(&self, key: &K) -> Option<&V> {
-        self.place(key).ok().map(|place| &self.0[place].1)
+        let position = self.search(key).ok()?;
+        Some(&self.0[position].1)
     }
 
-    /// The value of a key. If there is none, `first` makes it.
-    pub(crate) fn at(&mut self, key: K, first: impl FnOnce() -> V) -> &mut V {
-        let place = self.place(&key).unwrap_or_else(|place| {
-            self.0.insert(place, (key, first()));
-            place
-        });
-        &mut self.0[place].1
+    pub(crate) fn get_mut(&mut self, key: &K) -> Option<&mut V> {
+        let position = self.search(key).ok()?;
+        Some(&mut self.0[position].1)
     }
 
-    /// The keys in this range, and their values.
+    pub(crate) fn contains_key(&self, key: &K) -> bool {
+        self.search(key).is_ok()
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    pub(crate) fn last_key(&self) -> Option<&K> {
+        self.0.last().map(|(key, _)| key)
+    }
+
+    /// Returns the value for `key`, after inserting `default()` if the key is missing.
+    pub(crate) fn get_or_insert_with(&mut self, key: K, default: impl FnOnce() -> V) -> &mut V {
+        let position = match self.search(&key) {
+            Ok(position) => position,
+            Err(position) => {
+                self.0.insert(position, (key, default()));
+                position
+            }
+        };
+        &mut self.0[position].1
+    }
+
+    /// Iterates in ascending order over the entries whose keys are in the range `keys`.
     pub(crate) fn range(&self, keys: impl RangeBounds<K>) -> std::slice::Iter<'_, (K, V)> {
-        let before = |key| self.place(key).unwrap_or_else(|place| place);
-        let behind = |key| {
-            self.place(key)
-                .map_or_else(|place| place, |place| place + 1)
+        let position_before = |key| match self.search(key) {
+            Ok(position) | Err(position) => position,
+        };
+        let position_after = |key| match self.search(key) {
+            Ok(position) => position + 1,
+            Err(position) => position,
         };
         let start = match keys.start_bound() {
-            Bound::Included(key) => before(key),
-            Bound::Excluded(key) => behind(key),
+            Bound::Included(key) => position_before(key),
+            Bound::Excluded(key) => position_after(key),
             Bound::Unbounded => 0,
         };
         let end = match keys.end_bound() {
-            Bound::Included(key) => behind(key),
-            Bound::Excluded(key) => before(key),
+            Bound::Included(key) => position_after(key),
+            Bound::Excluded(key) => position_before(key),
             Bound::Unbounded => self.0.len(),
         };
         self.0[start..end.max(start)].iter()
@@ -62,12 +90,12 @@ impl<K: Ord, V> Sorted<K, V> {
     }
 }
 
-impl<K: Ord> Sorted<K, ()> {
-    /// Adds a key, and says whether it is new.
-    pub(crate) fn add(&mut self, key: K) -> bool {
-        let before = self.0.len();
-        self.at(key, || ());
-        self.0.len() > before
+impl<K: Ord> VecSet<K> {
+    /// Adds `key` to the set, and returns whether it was missing.
+    pub(crate) fn insert(&mut self, key: K) -> bool {
+        let old_len = self.0.len();
+        self.get_or_insert_with(key, || ());
+        self.0.len() > old_len
     }
 }
 
@@ -79,25 +107,26 @@ mod tests {
     use std::collections::BTreeMap;
 
     #[test]
-    fn it_behaves_as_the_map_of_std() {
-        let rng = &mut StdRng::seed_from_u64(1);
+    fn vec_map_behaves_like_btree_map() {
+        let mut rng = StdRng::seed_from_u64(1);
+        let bounds = |key| [Bound::Included(key), Bound::Excluded(key), Bound::Unbounded];
         for _ in 0..200 {
-            let (mut ours, mut theirs) = (Sorted::default(), BTreeMap::new());
+            let mut map = VecMap::default();
+            let mut model = BTreeMap::new();
             for value in 0..15 {
-                let [key, from, length]: [u8; 3] = [(); 3].map(|()| rng.random_range(0..12));
-                assert_eq!(ours.at(key, || value), theirs.entry(key).or_insert(value));
-                assert_eq!(ours.get(&from), theirs.get(&from));
-                let bounds = |key| [Bound::Included(key), Bound::Excluded(key), Bound::Unbounded];
-                for keys in bounds(from)
-                    .into_iter()
-                    .flat_map(|start| bounds(from + length + 1).map(|end| (start, end)))
-                {
-                    assert!(
-                        ours.range(keys)
-                            .map(|(key, value)| (key, value))
-                            .eq(theirs.range(keys)),
-                        "{keys:?}"
-                    );
+                let key: u8 = rng.random_range(0..12);
+                let low: u8 = rng.random_range(0..12);
+                let high = low + rng.random_range(1..13);
+                assert_eq!(
+                    map.get_or_insert_with(key, || value),
+                    model.entry(key).or_insert(value)
+                );
+                assert_eq!(map.get(&low), model.get(&low));
+                for start in bounds(low) {
+                    for end in bounds(high) {
+                        let actual = map.range((start, end)).map(|(key, value)| (key, value));
+                        assert!(actual.eq(model.range((start, end))), "{start:?} to {end:?}");
+                    }
                 }
             }
         }

@@ -204,7 +204,7 @@ impl ServerLog {
             for offset in 0..rpc.entry_count.unwrap_or(0) {
                 // A long request is truncated in the recording, so its last entries are unknown.
                 let (term, command) = match rpc.entries.get(offset as usize) {
-                    Some((term, command)) => (*term, command.as_str()),
+                    Some(entry) => (entry.term, entry.command.as_str()),
                     None => (None, ""),
                 };
                 let index = prev_index + 1 + offset;

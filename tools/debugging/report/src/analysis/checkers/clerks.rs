@@ -1,625 +1,693 @@
-//! What clients do wrong, and what servers do wrong with their requests.
+//! Checkers for bugs in the key/value clerks, and in the servers' handling of their requests.
 
-use super::diagnosis::{MANY, Verdict, mistake};
-use crate::analysis::client_requests::{Marks, Request, final_request};
-use crate::analysis::event::{Anchor, Event, s};
-use crate::analysis::inference::{Analysis, Told};
-use crate::analysis::operation::Handling;
+use super::diagnosis::Diagnosis;
+use super::operation_queries::OperationRequests;
+use super::request_ids::{RequestIds, format_id_fields};
+use super::thresholds::MIN_REPEATED_RPCS;
+use crate::analysis::client_requests::{ClientRequest, IdFields, return_time};
+use crate::analysis::event::{Anchor, Event, format_time};
+use crate::analysis::handling::HandlerRun;
+use crate::analysis::inference::{AdvertisedLog, Analysis};
 use crate::analysis::raft_rpc::{RaftRpc, RpcKind};
 use crate::analysis::roles::RoleChange;
-use labgob::Scalar;
-use record::{Call, Focus, OpKind, Seen};
-use std::collections::{BTreeMap, BTreeSet, HashMap};
+use record::{Focus, HistoryEntry, Invocation, OpKind};
+use std::collections::{BTreeSet, HashMap};
 use std::time::Duration;
 
-/// What tells a server which write a request is for.
-struct Numbers {
-    /// For each write, by its place in the list of all operations: what is the same in all requests for it.
-    of_writes: BTreeMap<usize, Marks>,
-    /// The names of the fields in which two writes of a client differ.
-    tell: BTreeSet<&'static str>,
-}
+/// Within this time after a client request arrives, a leader has sent its entry to the followers.
+const MAX_REPLICATION_DELAY: Duration = Duration::from_secs(10);
 
-impl Numbers {
-    fn of(case: &Analysis<'_>) -> Numbers {
-        let mut of_writes: BTreeMap<usize, Marks> = BTreeMap::new();
-        let mut last: HashMap<(&str, &str), (usize, &Scalar)> = HashMap::new();
-        let mut tell = BTreeSet::new();
-        for request in case.requests.iter().filter(|request| request.is_sure) {
-            let Some(marks) = &request.marks else {
-                continue;
-            };
-            let own = of_writes
-                .entry(request.operation)
-                .or_insert_with(|| marks.clone());
-            own.retain(|mark| marks.contains(mark));
-            for (name, value) in marks {
-                let before = last.insert((&request.client, name), (request.operation, value));
-                let differs =
-                    before.is_some_and(|(i, before)| i != request.operation && before != value);
-                tell.extend(differs.then_some(*name));
-            }
-        }
-        Numbers { of_writes, tell }
-    }
+/// How long an operation must have waited to count as stuck. The hunt allows it 5 s.
+const MIN_STUCK_OPERATION_TIME: Duration = Duration::from_secs(4);
 
-    /// Whether a field tells a client's writes from each other.
-    fn tells(&self, name: &str) -> bool {
-        let has = |word: &str| name.to_lowercase().contains(word);
-        self.tell.contains(name)
-            || has("seq")
-            || has("serial")
-            || has("req") && (has("id") || has("num"))
-    }
-}
+/// How many entries a leader is assumed to have at most that it never sent to any follower.
+const MAX_UNSENT_ENTRIES: u64 = 20;
 
-/// What a client does with an operation.
-fn of_client(at: Duration, Seen { id, call, .. }: &Seen, what: &str) -> Event {
+/// How many of the last writes before a wrong get are tested as the one that it missed.
+const MAX_MISSED_WRITE_CANDIDATES: usize = 5;
+
+/// How many sequence numbers of a duplicated write a diagnosis lists.
+const MAX_LISTED_SEQUENCE_NUMBERS: usize = 5;
+
+/// How many earlier deliveries of a duplicated write a diagnosis lists.
+const MAX_LISTED_DELIVERIES: usize = 3;
+
+/// Creates an event in which the client of `operation` performs `action`.
+fn client_event(at: Duration, operation: &HistoryEntry, action: &str) -> Event {
+    let description = format!("{} {action}", operation.call.who);
     Event::new(
         at,
-        Anchor::Focus(Focus::Operation(*id)),
-        format!("{} {what}", call.who),
+        Anchor::Focus(Focus::Operation(operation.id)),
+        description,
     )
 }
 
-/// A server's answer to a request.
-fn answers(handling: &Handling, call: &Call) -> Event {
-    let what = format!(
+/// Creates the event for a server's reply to the operation `call`.
+fn server_reply_event(handler: &HandlerRun, call: &Invocation) -> Event {
+    let description = format!(
         "server {} answers {} of {}",
-        handling.server, call.what, call.who
+        handler.server, call.what, call.who
     );
-    Event::new(handling.answered, Anchor::Message(handling.server), what)
-}
-
-/// Numbers in words.
-fn list(marks: &Marks) -> String {
-    let numbers = marks.iter().map(|(name, value)| match value {
-        Scalar::Number(number) => format!("{name} {number}"),
-        Scalar::Text(text) => format!("{name} {text:?}"),
-        other => format!("{name} {other:?}"),
-    });
-    numbers.collect::<Vec<_>>().join(", ")
-}
-
-pub(super) fn numbers_collide(case: &Analysis<'_>) -> Option<Verdict> {
-    let numbers = Numbers::of(case);
-    let mut known: HashMap<String, usize> = HashMap::new();
-    // A clerk that numbers no requests may be right.
-    let numbered = numbers
-        .of_writes
-        .iter()
-        .filter(|(_, marks)| marks.iter().any(|mark| numbers.tells(mark.0)));
-    numbered.into_iter().find_map(|(i, marks)| {
-        let first = *known.entry(format!("{marks:?}")).or_insert(*i);
-        let write = &case.operations[*i];
-        let call = &write.call;
-        let written = call.what.written()?;
-        // It is lost if the test has missed it, or if it was acknowledged, and no server has had it in its log.
-        let is_missed = !case.test.is_repeated && !case.test.sought.is_empty() && written == case.test.sought;
-        let is_in_no_log = || {
-            let holders = case.whole().and_then(|_| case.holders(written, write.ret.as_ref()?.1));
-            holders.is_some_and(|holders| holders.is_empty())
-        };
-        if first == *i || !is_missed && !is_in_no_log() {
-            return None;
-        }
-        let before = &case.operations[first].call;
-        let sent = |i: usize| {
-            case.requests.iter().find(|request| request.operation == i).map(|request| request.sent)
-        };
-        mistake(
-            of_client(sent(*i)?, write, &format!("sends {} with the numbers of {}", call.what, before.what)),
-            &format!(", which {} sent at {}: {}", before.who, s(sent(first)?), list(marks)),
-            "A server takes a request with known numbers for a repetition, and does not execute it.",
-            [],
-        )
-    })
-}
-
-pub(super) fn returns_without_reply(case: &Analysis<'_>) -> Option<Verdict> {
-    case.tried(|_| true).find_map(|(seen, requests)| {
-        let end = seen.ret.as_ref()?.1;
-        let count = requests.len();
-        if count == 0 || final_request(&requests, end).is_some() {
-            return None;
-        }
-        let is_refused = |request: &&&Request| request.has_reply && request.ended <= Some(end);
-        let refusals = requests.iter().filter(is_refused).count();
-        mistake(
-            of_client(end, seen, &format!("returns too early from {}", seen.call.what)),
-            &format!(
-                ": of its {count} requests, {refusals} were refused, and the others not answered by then"
-            ),
-            "A clerk goes on until a server says that its own request is done.",
-            [],
-        )
-    })
-}
-
-pub(super) fn answers_alone(case: &Analysis<'_>) -> Option<Verdict> {
-    case.whole()?;
-    case.writes().find_map(|(Seen { call, ret, .. }, requests)| {
-        let answer = final_request(&requests, ret.as_ref()?.1).filter(|answer| answer.is_done == Some(true))?;
-        let handling = Handling::of(answer)?;
-        let Handling { server, answered, .. } = handling;
-        // The server itself may have it, and have told nobody.
-        let mut holders = case.holders(call.what.written()?, answered)?;
-        holders.insert(server);
-        let (count, have) = (case.servers.count, holders.len());
-        if 2 * have > count {
-            return None;
-        }
-        mistake(
-            answers(&handling, call),
-            &format!("{}, although at most {have} of the {count} servers had it in their logs by then", handling.as_role(case.role_changes())),
-            "A server answers a write only once it has executed this very write, and executes it only once a majority has it.",
-            [],
-        )
-    })
-}
-
-pub(super) fn executes_twice(case: &Analysis<'_>) -> Option<Verdict> {
-    let twice = if case.test.is_repeated {
-        case.sought()
-    } else {
-        case.read_twice().or_else(|| case.put_again())
-    };
-    let (write, requests) = twice?;
-    let what = &write.call.what;
-    let came = requests.iter().filter(|request| request.is_sure);
-    let mut came: Vec<(&Request, usize, Duration)> = came
-        .filter_map(|request| Some((*request, request.server?, request.arrived?)))
-        .collect();
-    // A client may have given up on a request that arrives last.
-    came.sort_by_key(|(_, _, at)| *at);
-    let (&(last, server, again), before @ [_, ..]) = came.split_last()? else {
-        return None;
-    };
-    let numbers = Numbers::of(case);
-    let same = numbers.of_writes.get(&last.operation)?;
-    if !same.iter().any(|(name, _)| numbers.tells(name)) {
-        let (changed, _) = last
-            .marks
-            .iter()
-            .flatten()
-            .find(|(name, _)| numbers.tells(name))?;
-        // If no client has two writes, another field may be the number.
-        if numbers.tell.is_empty() && same.len() > 1 {
-            return None;
-        }
-        let marks = came
-            .iter()
-            .flat_map(|(request, ..)| request.marks.iter().flatten());
-        let mut sent: Marks = marks.filter(|(name, _)| name == changed).cloned().collect();
-        sent.dedup();
-        sent.truncate(5);
-        return mistake(
-            of_client(
-                came[0].0.sent.max(came[1].0.sent),
-                write,
-                &format!("sends {what} again with another {changed}"),
-            ),
-            &format!(": its requests had {}", list(&sent)),
-            "A server takes requests with different numbers for different requests, and executes each.",
-            [],
-        );
-    }
-    // Who shares a name with another client may have made the server forget the number.
-    let name: Marks = same
-        .iter()
-        .filter(|(name, _)| !numbers.tells(name))
-        .cloned()
-        .collect();
-    let is_shared = |(i, marks): (&usize, &Marks)| {
-        case.operations[*i].call.who != write.call.who
-            && name.iter().all(|mark| marks.contains(mark))
-    };
-    if !name.is_empty() && numbers.of_writes.iter().any(is_shared) {
-        return None;
-    }
-    let before = before
-        .iter()
-        .take(3)
-        .map(|(_, server, at)| format!("server {server} at {}", s(*at)));
-    let restart = case.restart(server, requests[0].sent, case.end);
-    let restart = restart.map(|at| format!("; server {server} restarted at {}", s(at)));
-    let snapshot = case
-        .snapshot(server, case.end)
-        .and_then(|one| Some((one.from, one.index?, s(one.answered?))));
-    let snapshot = snapshot.map(|(from, index, at)| {
-        format!(
-            "; server {server} installed a snapshot of server {from} up to index {index} at {at}"
-        )
-    });
-    mistake(
-        Event::new(
-            again,
-            Anchor::Focus(Focus::Operation(write.id)),
-            format!("{what} of {} reaches server {server}", write.call.who),
-        ),
-        &format!(
-            ", and is executed twice, although its {} requests had the same numbers ({}): before, it had reached {}{}{}",
-            requests.len(),
-            list(same),
-            before.collect::<Vec<_>>().join(", "),
-            restart.unwrap_or_default(),
-            snapshot.unwrap_or_default()
-        ),
-        "A server remembers the number of the last request that it has executed for each client, also after a restart or a snapshot, and executes \
-         none twice.",
-        [],
+    Event::new(
+        handler.answered,
+        Anchor::Message(handler.server),
+        description,
     )
 }
 
-pub(super) fn reads_without_write(case: &Analysis<'_>) -> Option<Verdict> {
-    case.whole()?;
-    let has_sought = |seen: &Seen| {
-        seen.ret
-            .as_ref()
-            .is_some_and(|(result, _)| result.contains(&case.test.sought))
+/// Returns the handler run that completed an operation, if its reply is known to report success.
+fn successful_handler(operation: &OperationRequests<'_>) -> Option<HandlerRun> {
+    let request = operation
+        .final_request()
+        .filter(|request| request.is_success == Some(true))?;
+    HandlerRun::from_request(request)
+}
+
+/// Whether a pending operation has been blocked since `since` for long enough to explain the
+/// failure. That must be most of its duration, because a handler may time out after a few seconds.
+fn is_stuck_since(analysis: &Analysis<'_>, call: &Invocation, since: Duration) -> bool {
+    let blocked_time = analysis.end.saturating_sub(since);
+    let total_time = analysis.end.saturating_sub(call.at);
+    blocked_time >= MIN_STUCK_OPERATION_TIME && 2 * blocked_time >= total_time
+}
+
+/// Finds a write that was lost because it had the same request ID as an earlier write.
+pub(super) fn find_reused_request_id(analysis: &Analysis<'_>) -> Option<Diagnosis> {
+    let ids = RequestIds::new(&analysis.requests);
+    let first_sent = |position: usize| {
+        let request = analysis
+            .requests
+            .iter()
+            .find(|request| request.operation == position)?;
+        Some(request.sent)
     };
-    let is_wrong =
-        |seen: &Seen| matches!(seen.call.what, OpKind::Get(_)) && case.refused.contains(&seen.id);
-    case.tried(is_wrong).find_map(|(read, requests)| {
-        let Seen { call, ret, .. } = read;
-        let answer = final_request(&requests, ret.as_ref()?.1).filter(|answer| answer.is_done == Some(true))?;
-        let handling = Handling::of(answer)?;
-        let Handling { server, arrived, answered } = handling;
-        let answers = answers(&handling, call);
-        // The last writes that were acknowledged before, and their indexes.
-        let is_before = |one: &Seen| one.call.what.key() == call.what.key() && one.ends_before(call.at);
-        let writes: Vec<&Seen> = case.writes().map(|(one, _)| one).filter(|one| is_before(one)).collect();
-        // A leader can learn while the get waits what is committed. Another server cannot know what it does not know yet.
-        let roles = || case.role_changes().iter().filter(|known| known.server == server && known.at <= answered);
-        let has_led = roles().rfind(|known| known.at <= arrived).is_some_and(RoleChange::is_leader)
-            || roles().any(|known| known.at > arrived && known.is_leader());
-        let by = if has_led { answered } else { arrived };
-        let is_unknown = |(_, index): &(&Seen, u64)| !case.may_know_committed(server, *index, by);
-        if let Some((write, _)) = writes.iter().rev().take(5).filter_map(|one| Some((*one, case.committed(one)?))).find(is_unknown) {
-            let details = format!(
-                " without {} of {}, which was acknowledged at {}, and which it did not know to be committed{}",
-                write.call.what,
-                write.call.who,
-                s(write.ret.as_ref()?.1),
-                handling.as_role(case.role_changes())
-            );
-            let rule = "A get returns what was acknowledged before it was called: the server puts the get into the log too, or asks a majority \
-                        whether it still leads.";
-            return mistake(answers, &details, rule, []);
+    let mut first_write_by_id: HashMap<String, usize> = HashMap::new();
+    for (&position, id) in &ids.by_write {
+        // A solution without sequence numbers may detect duplicates in some other way.
+        if !ids.has_sequence_field(id) {
+            continue;
         }
-        let is_sought = |one: &&&Seen| one.call.what.written() == Some(&*case.test.sought);
-        let write = writes.iter().rfind(is_sought).filter(|_| !case.test.is_repeated && !has_sought(read))?;
-        let index = case.committed(write)?;
-        let (what, knew) = (&write.call.what, |by: Duration| case.may_know_committed(server, index, by));
-        let snapshot = case.snapshot(server, answered).filter(|one| one.index >= Some(index) && !knew(one.sent));
-        if let Some(one) = snapshot {
-            // If no get has the write, servers may have taken it for a repetition.
-            if !case.operations.iter().any(has_sought) {
-                return None;
-            }
-            let (from, last) = (one.from, one.index?);
-            return mistake(
-                one.reply(format!("server {server} installs a snapshot of server {from} up to index {last}")).about(index),
-                &format!(", and lacks {what} of {} afterwards, which is entry {index}", write.call.who),
-                "A snapshot holds what all entries up to its end have done, and a server that installs it has all this, also after a restart.",
-                [],
-            );
+        let original_position = *first_write_by_id
+            .entry(format!("{id:?}"))
+            .or_insert(position);
+        let write = &analysis.operations[position];
+        if original_position == position || !is_write_lost(analysis, write) {
+            continue;
         }
-        if knew(arrived) {
+        let original = &analysis.operations[original_position].call;
+        let action = format!(
+            "sends {} with the numbers of {}",
+            write.call.what, original.what
+        );
+        let details = format!(
+            ", which {} sent at {}: {}",
+            original.who,
+            format_time(first_sent(original_position)?),
+            format_id_fields(id)
+        );
+        let rule = "A server takes a request with known numbers for a repetition, and does not \
+                    execute it.";
+        let cause = client_event(first_sent(position)?, write, &action);
+        return Some(Diagnosis::new(cause, &details, rule, []));
+    }
+    None
+}
+
+/// Whether the test found the value of `write` missing, or the write returned without ever having
+/// been in a log.
+fn is_write_lost(analysis: &Analysis<'_>, write: &HistoryEntry) -> bool {
+    if !analysis.test.is_repeated && analysis.writes_focused_text(write) {
+        return true;
+    }
+    let (Some(value), Some(returned_at)) = (write.call.what.written_value(), return_time(write))
+    else {
+        return false;
+    };
+    analysis.is_complete
+        && analysis
+            .possible_replicas(value, returned_at)
+            .is_some_and(|replicas| replicas.is_empty())
+}
+
+/// Finds a clerk that returned from an operation before any server had reported success.
+pub(super) fn find_return_without_success(analysis: &Analysis<'_>) -> Option<Diagnosis> {
+    analysis.related_operations_where(|_| true).find_map(|related| {
+        let OperationRequests { operation, requests } = &related;
+        let returned_at = return_time(operation)?;
+        if requests.is_empty() || related.final_request().is_some() {
             return None;
         }
-        mistake(
-            answers.about(index),
-            &format!(" without {what} of {}, which is entry {index}; it heard only after {} that this is committed", write.call.who, s(arrived)),
-            "The server has read the value when the get came, and not when it executed the get's own entry; or it has not executed this write.",
-            [],
-        )
+        let rejection_count = requests
+            .iter()
+            .filter(|request| request.has_reply && request.ended <= Some(returned_at))
+            .count();
+        let action = format!("returns too early from {}", operation.call.what);
+        let details = format!(
+            ": of its {} requests, {rejection_count} were refused, and the others not answered by \
+             then",
+            requests.len()
+        );
+        let rule = "A clerk goes on until a server says that its own request is done.";
+        Some(Diagnosis::new(client_event(returned_at, operation, &action), &details, rule, []))
     })
 }
 
-pub(super) fn stays_with_others(case: &Analysis<'_>) -> Option<Verdict> {
-    case.whole()?;
-    let leader = case
-        .role_changes()
+/// Finds a server that acknowledged a write before a majority could have had it in their logs.
+pub(super) fn find_acknowledged_uncommitted_write(analysis: &Analysis<'_>) -> Option<Diagnosis> {
+    if !analysis.is_complete {
+        return None;
+    }
+    analysis.related_writes().find_map(|write| {
+        let call = &write.operation.call;
+        let handler = successful_handler(&write)?;
+        let mut replicas =
+            analysis.possible_replicas(call.what.written_value()?, handler.answered)?;
+        // The server itself may have the entry without ever having sent it.
+        replicas.insert(handler.server);
+        if analysis.is_majority(replicas.len()) {
+            return None;
+        }
+        let details = format!(
+            "{}, although at most {} of the {} servers had it in their logs by then",
+            handler.role_phrase(analysis.role_changes()),
+            replicas.len(),
+            analysis.servers.count
+        );
+        let rule = "A server answers a write only once it has executed this very write, and \
+                    executes it only once a majority has it.";
+        Some(Diagnosis::new(
+            server_reply_event(&handler, call),
+            &details,
+            rule,
+            [],
+        ))
+    })
+}
+
+/// A client request that reached a server.
+struct DeliveredRequest<'a> {
+    request: &'a ClientRequest,
+    server: usize,
+    arrived: Duration,
+}
+
+/// Finds a write that took effect twice, and blames either the clerk for changing the request ID in
+/// a retry or the server for not detecting the duplicate.
+pub(super) fn find_write_applied_twice(analysis: &Analysis<'_>) -> Option<Diagnosis> {
+    let write = if analysis.test.is_repeated {
+        analysis
+            .related_operations_where(|write| analysis.writes_focused_text(write))
+            .last()?
+    } else {
+        find_value_read_twice(analysis).or_else(|| find_reapplied_put(analysis))?
+    };
+    let mut deliveries = Vec::new();
+    for &request in write
+        .requests
         .iter()
-        .filter(|known| known.is_leader())
-        .max_by_key(|known| known.term)?;
-    let lives = &case.lives;
-    let leads_on = lives.at(leader.server, leader.at) == lives.at(leader.server, case.end);
-    case.tried(|seen| seen.ret.is_none() && leads_on)
-        .find_map(|(seen, requests)| {
-            let is_before = |request: &&Request| {
-                request.sent < leader.at || request.server == Some(leader.server)
+        .filter(|request| request.is_matched_by_value)
+    {
+        if let (Some(server), Some(arrived)) = (request.server, request.arrived) {
+            deliveries.push(DeliveredRequest {
+                request,
+                server,
+                arrived,
+            });
+        }
+    }
+    if deliveries.len() < 2 {
+        return None;
+    }
+    // A request that the clerk has given up on may be the last to arrive.
+    deliveries.sort_by_key(|delivery| delivery.arrived);
+    let ids = RequestIds::new(&analysis.requests);
+    let stable_id = ids.by_write.get(&deliveries[0].request.operation)?;
+    if ids.has_sequence_field(stable_id) {
+        diagnose_undetected_duplicate(analysis, &write, &deliveries, &ids, stable_id)
+    } else {
+        diagnose_changed_request_id(write.operation, &deliveries, &ids, stable_id)
+    }
+}
+
+/// Returns a write with a unique value that appears more than once in the result of a wrong get.
+fn find_value_read_twice<'a>(analysis: &'a Analysis<'_>) -> Option<OperationRequests<'a>> {
+    let wrong_results: Vec<&str> = analysis
+        .operations
+        .iter()
+        .filter(|operation| analysis.has_wrong_result(operation))
+        .filter_map(|operation| operation.ret.as_ref())
+        .map(|(result, _)| result.as_str())
+        .collect();
+    analysis.related_writes().find(|write| {
+        let value = write
+            .operation
+            .call
+            .what
+            .written_value()
+            .unwrap_or_default();
+        analysis.has_unique_value(write.operation)
+            && wrong_results
+                .iter()
+                .any(|result| result.matches(value).count() > 1)
+    })
+}
+
+/// Returns a put whose value a wrong get returned even though a later put had overwritten it,
+/// because a second copy of the first put follows the later one in the log.
+fn find_reapplied_put<'a>(analysis: &'a Analysis<'_>) -> Option<OperationRequests<'a>> {
+    let puts = || {
+        analysis
+            .related_operations_where(|operation| matches!(operation.call.what, OpKind::Put(..)))
+    };
+    let last_log_index = |put: &HistoryEntry| {
+        analysis
+            .appends_containing(put.call.what.written_value()?)
+            .map(|(_, index)| index)
+            .max()
+    };
+    analysis
+        .related_operations_where(|get| analysis.has_wrong_result(get))
+        .find_map(|get| {
+            let handler = HandlerRun::from_request(get.final_request()?)?;
+            let (result, _) = get.operation.ret.as_ref()?;
+            // The result is formatted with the value in double quotes.
+            let value_read = result.split('"').nth(1)?;
+            let get_call = &get.operation.call;
+            let precedes_get = |put: &HistoryEntry| {
+                put.call.what.key() == get_call.what.key() && put.ends_before(get_call.at)
             };
-            let before = requests.iter().rposition(is_before);
-            let requests = &requests[before.map_or(0, |last| last + 1)..];
-            let (first, count) = (requests.first()?, requests.len());
-            let asked: BTreeSet<usize> = requests
-                .iter()
-                .map(|request| request.server)
-                .collect::<Option<_>>()?;
-            // A clerk may choose the next server at random.
-            if count < MANY * asked.len() || !case.is_stuck(&seen.call, first.sent) {
-                return None;
-            }
-            let replies = requests.iter().filter(|request| request.has_reply).count();
-            let asked: Vec<String> = asked
-                .iter()
-                .map(|server| format!("server {server}"))
-                .collect();
-            let what = format!(
-                "begins to send {} to {} alone",
-                seen.call.what,
-                asked.join(" and ")
-            );
-            let since = format!("server {} leads since {}", leader.server, s(leader.at));
-            mistake(
-                of_client(first.sent, seen, &what),
-                &format!(": it has done so {count} times, and got {replies} replies; {since}"),
-                "A clerk tries the next server when one does not answer, or does not lead.",
-                [],
-            )
+            puts().find(|candidate| {
+                let put = candidate.operation;
+                let value = put.call.what.written_value().unwrap_or_default();
+                if !precedes_get(put)
+                    || !value_read.starts_with(value)
+                    || !analysis.has_unique_value(put)
+                {
+                    return false;
+                }
+                let Some(put_index) = last_log_index(put) else {
+                    return false;
+                };
+                let is_overwritten_by_copy = |later: &HistoryEntry| {
+                    precedes_get(later)
+                        && put.ends_before(later.call.at)
+                        && last_log_index(later).is_some_and(|later_index| later_index < put_index)
+                };
+                puts().any(|later| is_overwritten_by_copy(later.operation))
+                    && analysis.knows_committed(handler.server, put_index, handler.answered)
+            })
         })
 }
 
-pub(super) fn waits_for_ever(case: &Analysis<'_>) -> Option<Verdict> {
-    let (exchanges, lives) = (case.whole()?, &case.lives);
-    case.tried(|seen| seen.ret.is_none()).find_map(|(Seen { call, .. }, requests)| {
-        let last = requests.last()?;
-        let (server, arrived) = (last.server?, last.arrived.filter(|_| last.answered.is_none())?);
-        let end = |log: &Told<'_>| log.iter().next_back().map_or(0, |(last, _)| *last);
-        let logs = || case.logs.iter();
-        // The request's entry may be one of several that it has sent nobody.
-        let own = logs().filter(|((_, leader), _)| *leader == server).map(|(_, log)| end(log)).max().unwrap_or(0) + MANY as u64;
-        let is_over = |one: &&RaftRpc| {
-            // A leader commits nothing before it has an entry of its own term.
-            let log = logs().find(|(leader, _)| Some(leader.0) == one.term && leader.1 == one.from);
-            let log = log.filter(|(leader, log)| log.iter().any(|(_, (of, _))| *of == leader.0));
-            let all = log.map_or(0, |(_, log)| end(log));
-            let follows = one.to == server && one.kind == RpcKind::Append && one.is_accepted() && one.arrived >= Some(arrived);
-            follows && one.commit.is_some_and(|commit| commit >= all.min(own))
-        };
-        let follows = exchanges.iter().find(is_over).map(|one| {
-            one.reply(format!("server {server} follows leader {} of term {}", one.from, one.term.unwrap_or(0)))
-        });
-        // A leader tells that all is committed which it has sent. Long after the request has come, it has sent its entry too.
-        let sent = || exchanges.iter().filter(|one| one.from == server && one.is_from_leader());
-        let led = sent().rfind(|one| one.sent <= arrived).map(|one| one.term);
-        let all = sent().filter(|one| one.sent <= arrived + LONG).map(|one| one.last_index().unwrap_or(u64::MAX)).max();
-        let is_done = |one: &&RaftRpc| one.sent > arrived + LONG && Some(one.term) == led && one.commit >= all;
-        let leads = || Some(sent().find(is_done)?.request(format!("leader {server} knows that entry {} and all before it are committed", all?)));
-        let cause = follows.or_else(leads)?;
-        if lives.at(server, arrived) != lives.at(server, case.end) || !case.is_stuck(call, cause.at) {
-            return None;
-        }
-        let details = format!(", and does not answer {} of {} even then, which has waited there since {}", call.what, call.who, s(arrived));
-        let rule = "Raft sends its service each committed entry, in order. A handler waits until its own entry is executed, also as a repetition. It gives \
-                    up when its server no longer leads, or when another command stands at its index.";
-        mistake(cause, &details, rule, [])
-    })
+/// Explains that the clerk retried `write` with a different sequence number. `stable_id` has the
+/// fields that stayed the same, and there are at least two `deliveries`.
+fn diagnose_changed_request_id(
+    write: &HistoryEntry,
+    deliveries: &[DeliveredRequest<'_>],
+    ids: &RequestIds,
+    stable_id: &IdFields,
+) -> Option<Diagnosis> {
+    let last_fields = deliveries.last()?.request.id_fields.as_ref()?;
+    let (sequence_field, _) = last_fields
+        .iter()
+        .find(|(name, _)| ids.is_sequence_field(name))?;
+    // If no client made two writes, the real sequence number may be one of the stable fields.
+    if ids.varying_fields.is_empty() && stable_id.len() > 1 {
+        return None;
+    }
+    let mut sequence_numbers: IdFields = deliveries
+        .iter()
+        .flat_map(|delivery| delivery.request.id_fields.iter().flatten())
+        .filter(|(name, _)| name == sequence_field)
+        .cloned()
+        .collect();
+    sequence_numbers.dedup();
+    sequence_numbers.truncate(MAX_LISTED_SEQUENCE_NUMBERS);
+    let retry_time = deliveries[0].request.sent.max(deliveries[1].request.sent);
+    let action = format!(
+        "sends {} again with another {sequence_field}",
+        write.call.what
+    );
+    let details = format!(": its requests had {}", format_id_fields(&sequence_numbers));
+    let rule = "A server takes requests with different numbers for different requests, and \
+                executes each.";
+    Some(Diagnosis::new(
+        client_event(retry_time, write, &action),
+        &details,
+        rule,
+        [],
+    ))
 }
 
-/// After this time, a leader has sent the entry of each request that came before.
-const LONG: Duration = Duration::from_secs(10);
-
-/// How long an operation must have waited in vain: the hunt gives it five seconds.
-const IN_VAIN: Duration = Duration::from_secs(4);
-
-impl Analysis<'_> {
-    /// Whether an operation has waited in vain since then, and for most of its time: a handler may give up after some seconds.
-    fn is_stuck(&self, call: &Call, since: Duration) -> bool {
-        let time = self.end.saturating_sub(since);
-        time >= IN_VAIN && 2 * time >= self.end.saturating_sub(call.at)
+/// Explains that a server applied `write` twice although all its `deliveries` had the request ID
+/// `stable_id`.
+fn diagnose_undetected_duplicate(
+    analysis: &Analysis<'_>,
+    write: &OperationRequests<'_>,
+    deliveries: &[DeliveredRequest<'_>],
+    ids: &RequestIds,
+    stable_id: &IdFields,
+) -> Option<Diagnosis> {
+    let call = &write.operation.call;
+    // Another client with the same client ID may have overwritten the server's record of this one.
+    let client_id: IdFields = stable_id
+        .iter()
+        .filter(|(name, _)| !ids.is_sequence_field(name))
+        .cloned()
+        .collect();
+    let is_client_id_shared = ids.by_write.iter().any(|(position, other_id)| {
+        analysis.operations[*position].call.who != call.who
+            && client_id.iter().all(|field| other_id.contains(field))
+    });
+    if !client_id.is_empty() && is_client_id_shared {
+        return None;
     }
 
-    /// The servers that may have had a write in their logs by then. None: the messages do not show what is written.
-    fn holders(&self, written: &str, then: Duration) -> Option<BTreeSet<usize>> {
-        let shows = |one: &RaftRpc| {
-            one.entries
-                .iter()
-                .any(|(_, command)| command.contains(written))
-        };
-        let is_shown = |write: &Seen| {
-            write
-                .call
-                .what
-                .written()
-                .is_some_and(|text| self.places(text).next().is_some())
-        };
-        // If no message shows this write, other writes tell whether messages show any.
-        if written.is_empty()
-            || !self
-                .operations
-                .iter()
-                .filter(|seen| seen.ret.is_some())
-                .take(20)
-                .any(is_shown)
+    let (
+        &DeliveredRequest {
+            server, arrived, ..
+        },
+        earlier,
+    ) = deliveries.split_last()?;
+    let earlier: Vec<String> = earlier
+        .iter()
+        .take(MAX_LISTED_DELIVERIES)
+        .map(|delivery| {
+            format!(
+                "server {} at {}",
+                delivery.server,
+                format_time(delivery.arrived)
+            )
+        })
+        .collect();
+    let mut details = format!(
+        ", and is executed twice, although its {} requests had the same numbers ({}): before, it \
+         had reached {}",
+        write.requests.len(),
+        format_id_fields(stable_id),
+        earlier.join(", "),
+    );
+    if let Some(restart) = analysis.last_restart(server, write.requests[0].sent, analysis.end) {
+        details += &format!("; server {server} restarted at {}", format_time(restart));
+    }
+    if let Some(snapshot) = analysis.last_installed_snapshot(server, analysis.end)
+        && let (Some(index), Some(installed_at)) = (snapshot.index, snapshot.answered)
+    {
+        details += &format!(
+            "; server {server} installed a snapshot of server {} up to index {index} at {}",
+            snapshot.from,
+            format_time(installed_at)
+        );
+    }
+    let cause = format!("{} of {} reaches server {server}", call.what, call.who);
+    let cause = Event::new(
+        arrived,
+        Anchor::Focus(Focus::Operation(write.operation.id)),
+        cause,
+    );
+    let rule = "A server remembers the number of the last request that it has executed for each \
+                client, also after a restart or a snapshot, and executes none twice.";
+    Some(Diagnosis::new(cause, &details, rule, []))
+}
+
+/// Finds a get whose result missed a write that had been acknowledged before the get began.
+pub(super) fn find_stale_read(analysis: &Analysis<'_>) -> Option<Diagnosis> {
+    if !analysis.is_complete {
+        return None;
+    }
+    let is_wrong_get = |operation: &HistoryEntry| {
+        matches!(operation.call.what, OpKind::Get(_)) && analysis.has_wrong_result(operation)
+    };
+    analysis
+        .related_operations_where(is_wrong_get)
+        .find_map(|related| {
+            let handler = successful_handler(&related)?;
+            let get = related.operation;
+            let earlier_writes: Vec<&HistoryEntry> = analysis
+                .related_writes()
+                .map(|write| write.operation)
+                .filter(|write| write.call.what.key() == get.call.what.key())
+                .filter(|write| write.ends_before(get.call.at))
+                .collect();
+            diagnose_read_on_stale_server(analysis, get, &handler, &earlier_writes)
+                .or_else(|| diagnose_missing_value(analysis, get, &handler, &earlier_writes))
+        })
+}
+
+/// Returns a diagnosis if the server that answered `get` could not have known that one of the
+/// `earlier_writes` was committed.
+fn diagnose_read_on_stale_server(
+    analysis: &Analysis<'_>,
+    get: &HistoryEntry,
+    handler: &HandlerRun,
+    earlier_writes: &[&HistoryEntry],
+) -> Option<Diagnosis> {
+    let &HandlerRun {
+        server,
+        arrived,
+        answered,
+    } = handler;
+    let role_changes = || {
+        let changes = analysis.role_changes().iter();
+        changes.filter(|change| change.server == server && change.at <= answered)
+    };
+    let was_leader = role_changes()
+        .rfind(|change| change.at <= arrived)
+        .is_some_and(RoleChange::is_leader)
+        || role_changes().any(|change| change.at > arrived && change.is_leader());
+    // A leader can hold the get until it has caught up. Any other server cannot tell that it is
+    // behind, so only its knowledge when the get arrived counts.
+    let knowledge_time = if was_leader { answered } else { arrived };
+    let missed = earlier_writes
+        .iter()
+        .rev()
+        .take(MAX_MISSED_WRITE_CANDIDATES)
+        .find(|write| {
+            analysis
+                .committed_index(write)
+                .is_some_and(|index| !analysis.may_know_committed(server, index, knowledge_time))
+        })?;
+    let details = format!(
+        " without {} of {}, which was acknowledged at {}, and which it did not know to be \
+         committed{}",
+        missed.call.what,
+        missed.call.who,
+        format_time(return_time(missed)?),
+        handler.role_phrase(analysis.role_changes())
+    );
+    let rule = "A get returns what was acknowledged before it was called: the server puts the get \
+                into the log too, or asks a majority whether it still leads.";
+    Some(Diagnosis::new(
+        server_reply_event(handler, &get.call),
+        &details,
+        rule,
+        [],
+    ))
+}
+
+/// Returns a diagnosis if `get` lacks the value that the test found missing, because a snapshot
+/// omitted it or because the server read its state too early.
+fn diagnose_missing_value(
+    analysis: &Analysis<'_>,
+    get: &HistoryEntry,
+    handler: &HandlerRun,
+    earlier_writes: &[&HistoryEntry],
+) -> Option<Diagnosis> {
+    let &HandlerRun {
+        server,
+        arrived,
+        answered,
+    } = handler;
+    let missing_value = analysis.test.sought.as_str();
+    let returns_value = |operation: &HistoryEntry| {
+        operation
+            .ret
+            .as_ref()
+            .is_some_and(|(result, _)| result.contains(missing_value))
+    };
+    if analysis.test.is_repeated || returns_value(get) {
+        return None;
+    }
+    let write = earlier_writes
+        .iter()
+        .rfind(|write| write.call.what.written_value() == Some(missing_value))?;
+    let index = analysis.committed_index(write)?;
+    let Invocation {
+        who: client,
+        what: operation,
+        ..
+    } = &write.call;
+    let may_have_applied_by = |time| analysis.may_know_committed(server, index, time);
+
+    if let Some(snapshot) = analysis.last_installed_snapshot(server, answered)
+        && snapshot.index >= Some(index)
+        && !may_have_applied_by(snapshot.sent)
+    {
+        // If no get ever returned the value, all servers may have dropped the write as a duplicate.
+        if !analysis.operations.iter().any(returns_value) {
+            return None;
+        }
+        let cause = format!(
+            "server {server} installs a snapshot of server {} up to index {}",
+            snapshot.from, snapshot.index?
+        );
+        let details =
+            format!(", and lacks {operation} of {client} afterwards, which is entry {index}");
+        let rule = "A snapshot holds what all entries up to its end have done, and a server that \
+                    installs it has all this, also after a restart.";
+        let cause = snapshot.reply_event(cause).with_index(index);
+        return Some(Diagnosis::new(cause, &details, rule, []));
+    }
+    if may_have_applied_by(arrived) {
+        return None;
+    }
+    let details = format!(
+        " without {operation} of {client}, which is entry {index}; it heard only after {} that \
+         this is committed",
+        format_time(arrived)
+    );
+    let rule = "The server has read the value when the get came, and not when it executed the \
+                get's own entry; or it has not executed this write.";
+    let cause = server_reply_event(handler, &get.call).with_index(index);
+    Some(Diagnosis::new(cause, &details, rule, []))
+}
+
+/// Finds a clerk that keeps retrying the same servers and never tries the leader.
+pub(super) fn find_clerk_never_trying_leader(analysis: &Analysis<'_>) -> Option<Diagnosis> {
+    if !analysis.is_complete {
+        return None;
+    }
+    let elections = analysis
+        .role_changes()
+        .iter()
+        .filter(|change| change.is_leader());
+    let &RoleChange {
+        server: leader,
+        at: elected_at,
+        ..
+    } = elections.max_by_key(|change| change.term)?;
+    let leader_incarnation = |time| analysis.incarnations.running_at(leader, time);
+    if leader_incarnation(elected_at) != leader_incarnation(analysis.end) {
+        return None;
+    }
+    analysis.related_operations_where(|operation| operation.ret.is_none()).find_map(|pending| {
+        let OperationRequests { operation, requests } = pending;
+        let last_reasonable = requests
+            .iter()
+            .rposition(|request| request.sent < elected_at || request.server == Some(leader));
+        let futile_requests = &requests[last_reasonable.map_or(0, |position| position + 1)..];
+        let since = futile_requests.first()?.sent;
+        let servers: BTreeSet<usize> =
+            futile_requests.iter().map(|request| request.server).collect::<Option<_>>()?;
+        // A clerk may pick servers at random, so the threshold grows with the number it tried.
+        if futile_requests.len() < MIN_REPEATED_RPCS * servers.len()
+            || !is_stuck_since(analysis, &operation.call, since)
         {
             return None;
         }
-        let mut holders = BTreeSet::new();
-        for one in self.rpcs.iter().take_while(|one| one.sent <= then) {
-            let may_hold = match one.kind {
-                // Of long appends, only the first entries are known.
-                RpcKind::Append => {
-                    let is_whole = one.entry_count == Some(one.entries.len() as u64);
-                    !is_whole || one.entries.iter().any(|(_, text)| text.is_empty()) || shows(one)
-                }
-                // The sender has it from a log.
-                RpcKind::Snapshot => holders.contains(&one.from),
-                RpcKind::Vote | RpcKind::PreVote => false,
-                RpcKind::Unknown => true,
-            };
-            if may_hold {
-                let has = one.arrived.is_some_and(|arrived| arrived <= then)
-                    && one.is_granted != Some(false);
-                holders.extend(
-                    [Some(one.from), has.then_some(one.to)]
-                        .into_iter()
-                        .flatten(),
-                );
-            }
-        }
-        Some(holders)
-    }
+        let reply_count = futile_requests.iter().filter(|request| request.has_reply).count();
+        let names: Vec<String> = servers.iter().map(|server| format!("server {server}")).collect();
+        let action = format!("begins to send {} to {} alone", operation.call.what, names.join(" and "));
+        let details = format!(
+            ": it has done so {} times, and got {reply_count} replies; server {leader} leads since \
+             {}",
+            futile_requests.len(),
+            format_time(elected_at)
+        );
+        let rule = "A clerk tries the next server when one does not answer, or does not lead.";
+        Some(Diagnosis::new(client_event(since, operation, &action), &details, rule, []))
+    })
+}
 
-    /// The last snapshot of another server that a server has installed before a time.
-    fn snapshot(&self, server: usize, before: Duration) -> Option<&RaftRpc> {
-        let snapshots = self
+/// Finds a handler that keeps waiting after its entry has been either committed or lost.
+pub(super) fn find_stuck_handler(analysis: &Analysis<'_>) -> Option<Diagnosis> {
+    if !analysis.is_complete {
+        return None;
+    }
+    analysis.related_operations_where(|operation| operation.ret.is_none()).find_map(|pending| {
+        let call = &pending.operation.call;
+        let request = pending.requests.last().filter(|request| request.answered.is_none())?;
+        let server = request.server?;
+        let arrived = request.arrived?;
+        let cause = find_commit_as_follower(analysis, server, arrived)
+            .or_else(|| find_commit_as_leader(analysis, server, arrived))?;
+        let incarnation = |time| analysis.incarnations.running_at(server, time);
+        if incarnation(arrived) != incarnation(analysis.end) || !is_stuck_since(analysis, call, cause.at) {
+            return None;
+        }
+        let details = format!(
+            ", and does not answer {} of {} even then, which has waited there since {}",
+            call.what,
+            call.who,
+            format_time(arrived)
+        );
+        let rule = "Raft sends its service each committed entry, in order. A handler waits until \
+                    its own entry is executed, also as a repetition. It gives up when its server \
+                    no longer leads, or when another command stands at its index.";
+        Some(Diagnosis::new(cause, &details, rule, []))
+    })
+}
+
+/// Returns the event in which `server`, as a follower, learned the fate of a client request that
+/// reached it at time `arrived`. Its leader had then committed either its whole log, or at least
+/// every index that the request's entry could have.
+fn find_commit_as_follower(
+    analysis: &Analysis<'_>,
+    server: usize,
+    arrived: Duration,
+) -> Option<Event> {
+    let log_end = |log: &AdvertisedLog<'_>| log.last_key().copied().unwrap_or(0);
+    let own_logs = analysis
+        .leader_logs
+        .iter()
+        .filter(|((_, leader), _)| *leader == server);
+    let max_request_index =
+        own_logs.map(|(_, log)| log_end(log)).max().unwrap_or(0) + MAX_UNSENT_ENTRIES;
+    let has_committed_enough = |rpc: &RaftRpc| {
+        // A leader cannot commit anything until it has an entry from its own term.
+        let committable_index = analysis
+            .sender_log(rpc)
+            .filter(|log| log.iter().any(|(_, entry)| Some(entry.term) == rpc.term))
+            .map_or(0, log_end);
+        rpc.commit >= Some(committable_index.min(max_request_index))
+    };
+    let append = analysis.rpcs.iter().find(|rpc| {
+        rpc.to == server
+            && rpc.kind == RpcKind::Append
+            && rpc.is_accepted()
+            && rpc.arrived >= Some(arrived)
+            && has_committed_enough(rpc)
+    })?;
+    let term = append.term.unwrap_or(0);
+    Some(append.reply_event(format!(
+        "server {server} follows leader {} of term {term}",
+        append.from
+    )))
+}
+
+/// Returns the event in which `server`, still the leader of the same term, announced a commit index
+/// that must cover the entry of a client request that reached it at time `arrived`.
+fn find_commit_as_leader(
+    analysis: &Analysis<'_>,
+    server: usize,
+    arrived: Duration,
+) -> Option<Event> {
+    let requests = || {
+        analysis
             .rpcs
             .iter()
-            .filter(|one| one.kind == RpcKind::Snapshot && one.to == server);
-        snapshots
-            .filter(|one| one.answered.is_some_and(|at| at <= before))
-            .max_by_key(|one| one.answered)
-    }
-
-    /// The index at which a write is committed. None: it is not known, or other writes may have the same text.
-    fn committed(&self, write: &Seen) -> Option<u64> {
-        let (call, written) = (
-            &write.call,
-            write
-                .call
-                .what
-                .written()
-                .filter(|_| self.is_unlike_others(write))?,
-        );
-        let before = self
-            .places(written)
-            .filter(|(one, _)| one.sent < call.at)
-            .map(|(_, index)| index)
-            .max();
-        let is_committed = |one: &RaftRpc, index: u64| {
-            let exchanges = self.rpcs.iter().filter(|one| one.is_from_leader());
-            let own = || {
-                exchanges
-                    .clone()
-                    .filter(|other| (other.from, other.term) == (one.from, one.term))
-            };
-            let have = own()
-                .filter(|other| other.confirmed() >= Some(index))
-                .map(|other| other.to);
-            let is_held = 2 * (have.collect::<BTreeSet<usize>>().len() + 1) > self.servers.count;
-            is_held && self.term_of(one, index) == one.term
-                || own().any(|other| other.commit >= Some(index))
-        };
-        let new = self
-            .places(written)
-            .filter(|(_, index)| Some(*index) > before);
-        new.filter(|(one, index)| is_committed(one, *index))
-            .map(|(_, index)| index)
-            .min()
-    }
-
-    /// The last write of the value that the failure is about, with its requests.
-    fn sought(&self) -> Option<(&Seen, Vec<&Request>)> {
-        let is_sought = |seen: &Seen| {
-            !self.test.sought.is_empty() && seen.call.what.written() == Some(&*self.test.sought)
-        };
-        self.tried(is_sought).last()
-    }
-
-    /// A write whose value a wrong get has returned twice, with its requests. No other write has a value with the same text in it.
-    fn read_twice(&self) -> Option<(&Seen, Vec<&Request>)> {
-        let wrong = self
-            .operations
-            .iter()
-            .filter(|seen| self.refused.contains(&seen.id));
-        let results: Vec<&str> = wrong
-            .filter_map(|seen| Some(&*seen.ret.as_ref()?.0))
-            .collect();
-        self.writes().find(|(seen, _)| {
-            let value = seen.call.what.written().unwrap_or_default();
-            self.is_unlike_others(seen)
-                && results
-                    .iter()
-                    .any(|result| result.matches(value).count() > 1)
-        })
-    }
-
-    /// Whether no other operation has the text of a write, except for those that had ended before it.
-    fn is_unlike_others(&self, write: &Seen) -> bool {
-        let written = write.call.what.written().unwrap_or_default();
-        let is_like = |other: &Seen| {
-            let mut texts = other
-                .call
-                .what
-                .key()
-                .into_iter()
-                .chain(other.call.what.written());
-            other.id != write.id
-                && !other.ends_before(write.call.at)
-                && texts.any(|text| text.contains(written))
-        };
-        !written.is_empty() && !self.operations.iter().any(is_like)
-    }
-
-    /// A put whose value a wrong get returns, although another put came between the two: the log has the first one again behind it.
-    fn put_again(&self) -> Option<(&Seen, Vec<&Request>)> {
-        let puts = || {
-            self.writes()
-                .filter(|(seen, _)| matches!(seen.call.what, OpKind::Put(..)))
-        };
-        let last = |put: &Seen| {
-            self.places(put.call.what.written()?)
-                .map(|(_, index)| index)
-                .max()
-        };
-        self.tried(|seen| self.refused.contains(&seen.id))
-            .find_map(|(get, requests)| {
-                let (result, end) = get.ret.as_ref()?;
-                let Handling {
-                    server, answered, ..
-                } = Handling::of(final_request(&requests, *end)?)?;
-                let value = result.split('"').nth(1)?;
-                let is_own = |put: &Seen| {
-                    put.call.what.key() == get.call.what.key() && put.ends_before(get.call.at)
-                };
-                puts().find(|(put, _)| {
-                    let written = put.call.what.written().unwrap_or_default();
-                    let is_again = |other: &Seen| {
-                        is_own(other)
-                            && put.ends_before(other.call.at)
-                            && last(other).is_some_and(|index| Some(index) < last(put))
-                    };
-                    is_own(put)
-                        && value.starts_with(written)
-                        && self.is_unlike_others(put)
-                        && puts().any(|(other, _)| is_again(other))
-                        && last(put)
-                            .is_some_and(|index| self.knows_committed(server, index, answered))
-                })
-            })
-    }
-
-    /// The appends that show a write, and its index there.
-    fn places(&self, written: &str) -> impl Iterator<Item = (&RaftRpc, u64)> {
-        self.rpcs.iter().filter_map(move |one| {
-            let place = one
-                .entries
-                .iter()
-                .position(|(_, command)| command.contains(written))? as u64;
-            Some((one, one.index? + 1 + place))
-        })
-    }
-
-    /// The writes that the failure is about, each with its requests.
-    fn writes(&self) -> impl Iterator<Item = (&Seen, Vec<&Request>)> {
-        self.tried(|seen| seen.call.what.written().is_some())
-    }
-
-    /// Those of the operations that the failure is about, each with its requests.
-    fn tried(
-        &self,
-        is_one: impl Fn(&Seen) -> bool,
-    ) -> impl Iterator<Item = (&Seen, Vec<&Request>)> {
-        let ones = self.about.iter().filter(|i| is_one(&self.operations[**i]));
-        let mut own: BTreeMap<usize, Vec<&Request>> = ones.map(|i| (*i, Vec::new())).collect();
-        for request in &self.requests {
-            own.entry(request.operation)
-                .and_modify(|requests| requests.push(request));
-        }
-        own.into_iter()
-            .map(|(i, requests)| (&self.operations[i], requests))
-    }
+            .filter(|rpc| rpc.from == server && rpc.is_from_leader())
+    };
+    let term = requests().rfind(|rpc| rpc.sent <= arrived)?.term;
+    let replicated_by = arrived + MAX_REPLICATION_DELAY;
+    let last_index = requests()
+        .filter(|rpc| rpc.sent <= replicated_by)
+        .map(|rpc| rpc.last_index().unwrap_or(u64::MAX))
+        .max()?;
+    let announcement = requests().find(|rpc| {
+        rpc.sent > replicated_by && rpc.term == term && rpc.commit >= Some(last_index)
+    })?;
+    Some(announcement.request_event(format!(
+        "leader {server} knows that entry {last_index} and all before it are committed"
+    )))
 }

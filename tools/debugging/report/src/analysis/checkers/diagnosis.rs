@@ -1,49 +1,42 @@
-//! A mistake, as judges tell it, and how long or how often something must last before it is one.
+//! The result of a checker.
 
-use crate::analysis::event::{Event, s};
-use std::time::Duration;
+use crate::analysis::event::{Event, format_time};
 
-/// Why a test has failed.
+/// A checker's explanation of why a test failed.
 #[derive(Clone)]
-pub(crate) struct Verdict {
-    /// The reason, in one or two sentences. The last one is the rule that was broken.
-    pub(crate) why: String,
-    /// The rule alone: the same for all who make this mistake.
+pub(crate) struct Diagnosis {
+    /// The text that is printed after `Why:`. It describes the bug and ends with `rule`.
+    pub(crate) text: String,
+    /// The rule that was violated. Unlike `text`, it is the same for all solutions with this bug.
     pub(crate) rule: String,
-    /// The steps on the page; the first is the cause, and the others prove it.
-    pub(crate) steps: Vec<Event>,
+    /// The events to add to the event history. The first is the cause, and the others are
+    /// evidence.
+    pub(crate) events: Vec<Event>,
 }
 
-/// A mistake: what somebody does; what more is known of it, as the end of this sentence; the rule that it breaks; and what else proves it.
-pub(super) fn mistake<const N: usize>(
-    cause: Event,
-    details: &str,
-    rule: &str,
-    proofs: [Event; N],
-) -> Option<Verdict> {
-    let why = format!("{} at {}{details}. {rule}", cause.description, s(cause.at));
-    let rule = rule.to_string();
-    Some(Verdict {
-        why,
-        rule,
-        steps: [Event {
+impl Diagnosis {
+    /// Creates a diagnosis whose text is "{cause} at {time}{details}. {rule}". Unless `details` is
+    /// empty, it must therefore start with punctuation or a space.
+    pub(super) fn new<const N: usize>(
+        cause: Event,
+        details: &str,
+        rule: &str,
+        evidence: [Event; N],
+    ) -> Diagnosis {
+        let text = format!(
+            "{} at {}{details}. {rule}",
+            cause.description,
+            format_time(cause.at)
+        );
+        let mut events = vec![Event {
             is_cause: true,
             ..cause
-        }]
-        .into_iter()
-        .chain(proofs)
-        .collect(),
-    })
+        }];
+        events.extend(evidence);
+        Diagnosis {
+            text,
+            rule: rule.to_string(),
+            events,
+        }
+    }
 }
-
-/// How many refusals or requests in a row are no accident.
-pub(super) const MANY: usize = 20;
-
-/// How many elections or heartbeats in a row are no accident.
-pub(super) const ROW: usize = 6;
-
-/// For how long a thread may hold back what it has got, or what it has prepared to send: longer than a run makes threads stand still.
-pub(super) const LATE: Duration = Duration::from_millis(1200);
-
-/// A pause between messages that is longer than any between two heartbeats: leaders send about ten a second.
-pub(super) const BREAK: Duration = Duration::from_millis(250);

@@ -1,414 +1,713 @@
-//! What keeps the servers from electing a leader, or from keeping it.
+//! Checkers for liveness bugs that keep the servers from electing or keeping a leader.
 
-use super::diagnosis::{BREAK, LATE, MANY, ROW, Verdict, mistake};
-use crate::analysis::event::s;
+use super::diagnosis::Diagnosis;
+use super::thresholds::{
+    MAX_HEARTBEAT_INTERVAL, MAX_REACTION_TIME, MIN_REPEATED_ROUNDS, MIN_REPEATED_RPCS,
+};
+use crate::analysis::event::format_time;
 use crate::analysis::inference::Analysis;
 use crate::analysis::raft_rpc::{RaftRpc, RpcKind};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-pub(super) fn leads_on(case: &Analysis<'_>) -> Option<Verdict> {
-    let exchanges = || {
-        case.rpcs
+/// Two messages that are sent within this time count as simultaneous. Servers with random timeouts
+/// rarely start elections this close together, and never in [`MIN_REPEATED_ROUNDS`] terms in a row.
+const SIMULTANEOUS_SEND_WINDOW: Duration = Duration::from_millis(10);
+
+/// A lower bound for the election timeout of any reasonable solution.
+const MIN_ELECTION_TIMEOUT: Duration = Duration::from_millis(75);
+
+/// A candidate that stays in one term for this long is stuck. The tests wait 5 s for a leader.
+const MIN_STUCK_CANDIDATE_TIME: Duration = Duration::from_secs(4);
+
+/// Split votes that are further apart than this do not form a streak. All servers may have been
+/// paused in between, which makes their timers expire together.
+const MAX_SPLIT_VOTE_INTERVAL: Duration = Duration::from_millis(600);
+
+/// A server may ignore candidates for this long after its last contact with a leader.
+const MAX_LEADER_LEASE: Duration = Duration::from_secs(1);
+
+/// The first reply that showed a leader a newer term, and how many requests it sent long afterward.
+struct IgnoredReply<'a> {
+    rpc: &'a RaftRpc,
+    later_request_count: usize,
+}
+
+/// Finds a leader that does not step down after receiving a reply with a newer term.
+pub(super) fn find_leader_ignoring_newer_term(analysis: &Analysis<'_>) -> Option<Diagnosis> {
+    let leader_requests = || {
+        analysis
+            .rpcs
             .iter()
-            .filter(|one| one.is_from_leader() && one.life.is_some())
+            .filter(|rpc| rpc.is_from_leader() && rpc.sender_incarnation.is_some())
     };
-    // The first reply that has told each leader of a newer term, and how many requests have left long after it.
-    let mut told: BTreeMap<(usize, u64), (&RaftRpc, usize)> = BTreeMap::new();
-    for one in exchanges().filter(|one| one.has_reply && one.reply_term > one.term) {
-        let first = told.entry((one.from, one.term?)).or_insert((one, 0));
-        first.0 = if one.ended < first.0.ended {
-            one
-        } else {
-            first.0
+    let mut ignored_replies: BTreeMap<(usize, u64), IgnoredReply<'_>> = BTreeMap::new();
+    for rpc in leader_requests().filter(|rpc| rpc.has_reply && rpc.reply_term > rpc.term) {
+        let earliest = ignored_replies
+            .entry((rpc.from, rpc.term?))
+            .or_insert(IgnoredReply {
+                rpc,
+                later_request_count: 0,
+            });
+        if rpc.ended < earliest.rpc.ended {
+            earliest.rpc = rpc;
+        }
+    }
+    for request in leader_requests() {
+        let leader = request.from;
+        let Some(term) = request.term else {
+            continue;
         };
-    }
-    exchanges().find_map(|one| {
-        let (server, term) = (one.from, one.term?);
-        let (first, count) = told
-            .get_mut(&(server, term))
-            .filter(|(first, _)| first.life == one.life)?;
-        *count += usize::from(first.ended? + LATE <= one.sent);
-        if *count < MANY {
-            return None;
-        }
-        let what = format!(
-            "server {} tells leader {server} of term {}",
-            first.to, first.reply_term?
-        );
-        mistake(
-            first.reply(what),
-            &format!(
-                ", and server {server} still leads in term {term} at {}",
-                s(one.sent)
-            ),
-            "A server that hears of a newer term takes it over, and becomes a follower.",
-            [one.request(format!("server {server} still leads in term {term}"))],
-        )
-    })
-}
-
-pub(super) fn stays_in_term(case: &Analysis<'_>) -> Option<Verdict> {
-    let exchanges = &case.rpcs;
-    let mut first: BTreeMap<(usize, u64), (&RaftRpc, usize)> = BTreeMap::new();
-    exchanges.iter().filter(|one| one.kind == RpcKind::Vote && one.life.is_some()).find_map(|one| {
-        let (&RaftRpc { from: server, sent, .. }, term) = (one, one.term?);
-        let (begin, count) = first.entry((server, term)).or_insert((one, 0));
-        *count += 1;
-        // A test waits five seconds for a leader. Beside one, servers may ask whether there should be an election.
-        let is_led = |other: &RaftRpc| {
-            other.is_from_leader() && other.arrived.is_some_and(|at| (begin.sent..=sent).contains(&at))
+        let Some(ignored) = ignored_replies.get_mut(&(leader, term)) else {
+            continue;
         };
-        let late = sent.checked_sub(Duration::from_secs(4))?;
-        if *count < MANY || late < begin.sent || exchanges.iter().any(is_led) {
-            return None;
-        }
-        let has_answered = |other: &&RaftRpc| {
-            (other.from, other.term) == (server, one.term) && other.has_reply && other.ended <= Some(late)
-        };
-        let voters: BTreeSet<usize> = exchanges.iter().filter(has_answered).map(|other| other.to).collect();
-        if 2 * (voters.len() + 1) <= case.servers.count {
-            return None;
-        }
-        mistake(
-            begin.request(format!("server {server} asks for votes in term {term}")),
-            &format!(", does so again until {}, and begins no other term", s(sent)),
-            "Nobody has a second vote in a term: a candidate whose election timeout passes begins the next term.",
-            [one.request(format!("server {server} asks for votes in term {term} again"))],
-        )
-    })
-}
-
-pub(super) fn calls_in_turn(case: &Analysis<'_>) -> Option<Verdict> {
-    let exchanges = case.whole()?;
-    let mut sent: BTreeMap<(usize, usize), Vec<&RaftRpc>> = BTreeMap::new();
-    for one in exchanges {
-        sent.entry((one.from, one.life.unwrap_or(usize::MAX)))
-            .or_default()
-            .push(one);
-    }
-    let elected = elected(case, |one| one.is_granted == Some(true));
-    sent.values()
-        .flat_map(|own| (0..own.len()).map(move |i| (own, i)))
-        .find_map(|(own, i)| {
-            let (one, next, term) = (own[i], own.get(i + 1), own[i].term?);
-            let (&RaftRpc { from, to, .. }, over, end) =
-                (one, one.sent + 2 * LATE, one.ended.unwrap_or(case.end));
-            if one.life.is_none()
-                || end.min(case.end) < over
-                || next.is_some_and(|next| next.sent < over)
-            {
-                return None;
-            }
-            // A leader that goes on at the moment at which the wait ends has waited for that.
-            let goes_on = |next: &&RaftRpc| {
-                next.is_from_leader()
-                    && next.term == one.term
-                    && next.to != to
-                    && (end..end + AT_ONCE).contains(&next.sent)
-            };
-            // A candidate asks everybody, unless it crashes or hears from a leader or of a newer term.
-            let asked = own[..=i]
-                .iter()
-                .filter(|other| other.kind == RpcKind::Vote && other.term == one.term);
-            let asked: BTreeSet<usize> = asked.map(|other| other.to).collect();
-            let hears = |other: &RaftRpc| {
-                other.to == from
-                    && other.term >= one.term
-                    && other.arrived.is_some_and(|at| at <= over)
-                    || other.from == from && other.reply_term > one.term && other.sent <= over
-            };
-            // If nothing happens at all, the whole machine may stand still.
-            let has_news = |at: Duration| (one.sent + LATE..over).contains(&at);
-            let is_awake = case.servers.states.iter().any(|state| has_news(state.at))
-                || exchanges.iter().any(|other| has_news(other.sent));
-            // Who has won before it asks the next server, and leads, tells the others at once.
-            let has_won = elected
-                .get(&(from, term))
-                .is_some_and(|won| won.ended <= Some(one.sent));
-            let is_idle =
-                one.kind == RpcKind::Vote && (asked.len() + 1 < case.servers.count || has_won);
-            let is_waiting =
-                is_idle && case.lives.at(from, over) == one.life && !exchanges.iter().any(hears);
-            if !is_awake || !(is_waiting || one.is_from_leader() && next.is_some_and(goes_on)) {
-                return None;
-            }
-            mistake(
-                one.request(format!(
-                    "server {from} sends server {to} a request in term {term}"
-                )),
-                &format!(
-                    ", and sends the other servers nothing while it waits for the answer, until {}",
-                    s(end)
-                ),
-                "A server asks all others at once: an answer may take seconds, and may never come.",
-                [],
-            )
-        })
-}
-
-/// By candidate and term: the reply with which the candidate has the votes of more than half of all servers, its own among them.
-fn elected<'a>(
-    case: &'a Analysis<'_>,
-    is_vote: impl Fn(&RaftRpc) -> bool,
-) -> BTreeMap<(usize, u64), &'a RaftRpc> {
-    let votes = case
-        .rpcs
-        .iter()
-        .filter(|one| one.kind == RpcKind::Vote && one.to != one.from);
-    let mut votes: Vec<&RaftRpc> = votes
-        .filter(|one| one.life.is_some() && one.has_reply && is_vote(one))
-        .collect();
-    votes.sort_by_key(|one| one.ended);
-    let (mut voters, mut elected) = (BTreeMap::<_, BTreeSet<usize>>::new(), BTreeMap::new());
-    for one in votes {
-        let Some(term) = one.term else { continue };
-        let voters = voters.entry((one.from, term)).or_default();
-        voters.insert(one.to);
-        if 2 * (voters.len() + 1) > case.servers.count {
-            elected.entry((one.from, term)).or_insert(one);
-        }
-    }
-    elected
-}
-
-pub(super) fn wins_and_does_not_lead(case: &Analysis<'_>) -> Option<Verdict> {
-    let exchanges = case.whole()?;
-    let last_led = exchanges
-        .iter()
-        .filter(|one| one.is_from_leader())
-        .map(|one| one.sent)
-        .max();
-    let mut won: Vec<&RaftRpc> = elected(case, |one| one.is_granted == Some(true))
-        .into_values()
-        .collect();
-    won.sort_by_key(|one| one.ended);
-    won.retain(|one| {
-        // Who crashes, or hears of a newer term, has no time to lead.
-        let Some(end) = one
-            .ended
-            .filter(|_| one.ended > last_led)
-            .map(|at| at + BREAK)
-        else {
-            return false;
-        };
-        let is_newer = |other: &RaftRpc| {
-            let hears = other.to == one.from && other.arrived.is_some_and(|at| at <= end);
-            other.term.max(other.reply_term) > one.term
-                && (other.from == one.from && other.sent <= end || hears)
-        };
-        case.lives.at(one.from, end) == one.life && !exchanges.iter().any(is_newer)
-    });
-    // A reply without a term, or with term 0, cannot show that it has an old one.
-    won.drain(
-        ..won
-            .iter()
-            .position(|one| one.reply_term.is_some())
-            .unwrap_or(0),
-    );
-    let (&first, &last) = (won.first()?, won.last()?);
-    // A thread may stand still before it counts a vote, but not in many terms.
-    if won.len() < ROW || last.ended? < first.ended? + LATE {
-        return None;
-    }
-    let (&RaftRpc { from, to, .. }, term) = (first, first.term?);
-    let what = format!("server {to} votes for server {from} in term {term}");
-    let details = format!(
-        ": with its own vote, server {from} has a majority, but it does not lead, and nobody does after {} more such elections",
-        won.len() - 1
-    );
-    let (details, rule) = match first.reply_term {
-        Some(old) if won.iter().all(|one| one.reply_term < one.term) => (
-            format!("{details}. The voter's reply has term {old}"),
-            "A server that hears of a newer term takes it over, and answers with this term.",
-        ),
-        _ => (
-            details,
-            "A candidate leads as soon as more than half of all servers have voted for it in its term, and its own vote counts.",
-        ),
-    };
-    mistake(
-        first.reply(what),
-        &details,
-        rule,
-        [last.reply(format!("server {} votes for server {}", last.to, last.from))],
-    )
-}
-
-pub(super) fn ask_at_once(case: &Analysis<'_>) -> Option<Verdict> {
-    // Who asked first in each term, and who asked right after that.
-    let mut terms: BTreeMap<u64, Vec<&RaftRpc>> = BTreeMap::new();
-    let mut led = BTreeSet::new();
-    let exchanges = case.rpcs.iter().filter(|one| one.life.is_some());
-    for one in exchanges.filter(|one| one.kind == RpcKind::Vote || one.is_from_leader()) {
-        let asked = terms.entry(one.term?).or_default();
-        if one.is_from_leader() {
-            led.insert(one.term?);
-        } else if asked
-            .iter()
-            .all(|other| other.from != one.from && one.sent <= other.sent + AT_ONCE)
-        {
-            asked.push(one);
-        }
-    }
-    let terms: Vec<(u64, Vec<&RaftRpc>)> = terms.into_iter().collect();
-    let is_split = |(term, asked): &(u64, Vec<&RaftRpc>)| {
-        !led.contains(term) && 2 * asked.len() > case.servers.count.max(2)
-    };
-    // If all servers have stood still in between, their timers are over at once.
-    let is_next = |one: &(u64, Vec<&RaftRpc>), next: &(u64, Vec<&RaftRpc>)| {
-        is_split(one)
-            && is_split(next)
-            && next.1[0].sent < one.1[0].sent + Duration::from_millis(600)
-    };
-    let row = terms
-        .chunk_by(is_next)
-        .max_by_key(|row| row.len())
-        .filter(|row| row.len() >= ROW)?;
-    let ((first, asked), (last, _)) = (row.first()?, row.last()?);
-    let names: Vec<String> = asked.iter().map(|one| one.from.to_string()).collect();
-    mistake(
-        asked[0].request(format!(
-            "servers {} ask for votes in term {first} at the same time",
-            names.join(", ")
-        )),
-        &format!(
-            ", and most servers do so in each term up to {last}: each votes for itself, and nobody wins"
-        ),
-        "Each server draws a new random election timeout for each election, from a range that is much longer than an election takes.",
-        [],
-    )
-}
-
-/// Servers with random timeouts seldom begin an election within this time, and never in [`ROW`] terms in a row.
-const AT_ONCE: Duration = Duration::from_millis(10);
-
-pub(super) fn denies_votes(case: &Analysis<'_>) -> Option<Verdict> {
-    let all = || case.rpcs.iter().filter(|one| one.kind == RpcKind::Vote);
-    let elected = elected(case, |one| one.is_granted != Some(false));
-    let mut denied: BTreeMap<usize, Vec<&RaftRpc>> = BTreeMap::new();
-    all().filter(|one| case.is_whole && case.refuses(one)).find_map(|one| {
-        let (voter, log) = (one.to, (one.index_term, one.index));
-        let (arrived, answered) = one.arrived.zip(one.answered)?;
-        // It may have voted for itself in one term, and stood still before it could ask anybody, but not in many.
-        let votes = |other: &RaftRpc| other.term == one.term && (other.from == voter || other.to == voter && other.is_granted != Some(false));
-        let own = || case.rpcs.iter().filter(|other| other.is_from_leader() && other.sent <= answered && (other.from == voter || other.to == voter));
-        // With a leader, it may ignore candidates.
-        let is_led = |other: &RaftRpc| other.sent + Duration::from_secs(1) >= arrived && (other.from == voter || other.arrived.is_some());
-        // It has what others have sent to it. A leader may have entries that it has sent nobody.
-        let best = own().map(|other| match other.from {
-            from if from == voter => (other.term, Some(u64::MAX)),
-            _ => (other.last_term(), other.last_index().or(Some(u64::MAX))),
-        });
-        // It may have led, and have got an entry, before it could send anything.
-        let led = elected.iter().filter(|((server, _), won)| *server == voter && won.ended <= Some(answered));
-        let led = led.map(|((_, term), _)| (Some(*term), Some(u64::MAX)));
-        // Before the first leader, all logs are empty.
-        let best = best.chain(led).max().unwrap_or((Some(0), Some(0)));
-        let terms = denied.entry(voter).or_default();
-        if log < best || terms.last().is_some_and(|last| last.term == one.term) || all().any(votes) || own().any(is_led) {
-            return None;
-        }
-        terms.push(one);
-        let (first, count) = (terms[0], terms.len());
-        if count < ROW || one.sent < first.sent + LATE {
-            return None;
-        }
-        mistake(
-            one.reply(format!("server {voter} denies server {} its vote in term {}", one.from, one.term?)),
-            &format!(
-                ", as in {} terms before, although it has voted for nobody there, and its log is no better: server {}'s log ends with entry {} of \
-                 term {}, and its own with one of term {} at best",
-                count - 1, one.from, log.1?, log.0?, best.0?
-            ),
-            "Each term brings a new vote. A candidate gets it if the last term of its log is later than the voter's, or if it is the same and the \
-             candidate's log is at least as long.",
-            [first.reply(format!("server {voter} denies server {} its vote", first.from))],
-        )
-    })
-}
-
-pub(super) fn keeps_old_timer(case: &Analysis<'_>) -> Option<Verdict> {
-    let exchanges = || case.rpcs.iter();
-    // A leader may ask another server to begin an election at once.
-    if exchanges().any(|one| one.kind == RpcKind::Unknown) {
-        return None;
-    }
-    let mut asked = BTreeSet::new();
-    let elections =
-        exchanges().filter(|one| one.kind == RpcKind::Vote && asked.insert((one.from, one.term)));
-    // A leader has no timer.
-    let sent = elections.chain(exchanges().filter(|one| one.is_from_leader()));
-    let sent = sent.filter_map(|one| Some((one.sent, (one.from, one.life?), one)));
-    // In a newer term, it goes on with its timer.
-    let is_heard = |one: &&RaftRpc| one.is_accepted() || case.refuses(one);
-    let got = exchanges()
-        .filter(|one| one.kind == RpcKind::Append)
-        .filter(is_heard);
-    let got = got.filter_map(|one| Some((one.arrived?, (one.to, one.receiver_incarnation?), one)));
-    let mut news: Vec<_> = sent.chain(got).collect();
-    news.sort_by_key(|(at, ..)| *at);
-    // For each server in each of its lives: since when it has heard from leaders without a long break, or led; and the last news.
-    let mut heard: BTreeMap<(usize, usize), (Duration, Duration, &RaftRpc)> = BTreeMap::new();
-    let mut early = Vec::new();
-    for (at, server, one) in news {
-        let (since, before, last) = heard.entry(server).or_insert((at, at, one));
-        if one.kind == RpcKind::Vote {
-            let is_early =
-                last.to == server.0 && last.term < one.term && at < *before + BEFORE_TIMEOUT;
-            early.extend((is_early && *since + LATE <= at).then_some((one, *last)));
+        let is_long_after_reply = ignored.rpc.sender_incarnation == request.sender_incarnation
+            && ignored
+                .rpc
+                .ended
+                .is_some_and(|ended| ended + MAX_REACTION_TIME <= request.sent);
+        if !is_long_after_reply {
             continue;
         }
-        // The handler may stand still before it looks at the append.
-        let seen = if one.to == server.0 {
-            one.answered?
-        } else {
-            at
-        };
-        *since = if seen > *before + BREAK { at } else { *since };
-        (*before, *last) = (at, one);
+        ignored.later_request_count += 1;
+        if ignored.later_request_count >= MIN_REPEATED_RPCS {
+            let &RaftRpc { to, reply_term, .. } = ignored.rpc;
+            let cause = format!("server {to} tells leader {leader} of term {}", reply_term?);
+            let evidence = format!("server {leader} still leads in term {term}");
+            let details = format!(", and {evidence} at {}", format_time(request.sent));
+            let rule = "A server that hears of a newer term takes it over, and becomes a follower.";
+            let evidence = request.request_event(evidence);
+            return Some(Diagnosis::new(
+                ignored.rpc.reply_event(cause),
+                &details,
+                rule,
+                [evidence],
+            ));
+        }
     }
-    let &(one, last) = early.first().filter(|_| early.len() >= 2)?;
-    let (server, arrived) = (one.from, last.arrived?);
-    mistake(
-        one.request(format!(
-            "server {server} asks for votes in term {}",
-            one.term?
-        )),
-        &format!(
-            ", {} ms after it has got an append of leader {} and answered it; {} elections have begun so soon after an append",
-            (one.sent - arrived).as_millis(),
-            last.from,
-            early.len()
-        ),
-        "A server that hears from the leader of its term, even without entries, waits for a whole election timeout again, and this is several times as \
-         long as the pause between two heartbeats.",
-        [last.reply(format!(
-            "server {server} answers an append of leader {}",
-            last.from
-        ))],
-    )
+    None
 }
 
-/// Shorter than any election timeout.
-const BEFORE_TIMEOUT: Duration = Duration::from_millis(75);
+/// Finds a candidate that keeps requesting votes without incrementing its term.
+pub(super) fn find_candidate_stuck_in_term(analysis: &Analysis<'_>) -> Option<Diagnosis> {
+    let mut requests_by_election: BTreeMap<(usize, u64), Vec<&RaftRpc>> = BTreeMap::new();
+    for rpc in &analysis.rpcs {
+        let (RpcKind::Vote, Some(_), Some(term)) = (rpc.kind, rpc.sender_incarnation, rpc.term)
+        else {
+            continue;
+        };
+        let candidate = rpc.from;
+        let requests = requests_by_election.entry((candidate, term)).or_default();
+        requests.push(rpc);
+        let first = requests[0];
+        if requests.len() < MIN_REPEATED_RPCS || rpc.sent < first.sent + MIN_STUCK_CANDIDATE_TIME {
+            continue;
+        }
+        // While there is a leader, these requests may really be a form of Pre-Vote.
+        let has_leader = analysis.rpcs.iter().any(|other| {
+            other.is_from_leader()
+                && other
+                    .arrived
+                    .is_some_and(|arrived| (first.sent..=rpc.sent).contains(&arrived))
+        });
+        if has_leader {
+            continue;
+        }
+        // A candidate may stay in its term until it has heard from a majority.
+        let reply_deadline = rpc.sent - MIN_STUCK_CANDIDATE_TIME;
+        let responders: BTreeSet<usize> = analysis
+            .rpcs
+            .iter()
+            .filter(|other| other.from == candidate && other.term == rpc.term)
+            .filter(|other| other.has_reply && other.ended <= Some(reply_deadline))
+            .map(|other| other.to)
+            .collect();
+        if !analysis.is_majority(responders.len() + 1) {
+            continue;
+        }
+        let cause = format!("server {candidate} asks for votes in term {term}");
+        let details = format!(
+            ", does so again until {}, and begins no other term",
+            format_time(rpc.sent)
+        );
+        let rule = "Nobody has a second vote in a term: a candidate whose election timeout passes \
+                    begins the next term.";
+        let evidence = rpc.request_event(format!("{cause} again"));
+        return Some(Diagnosis::new(
+            first.request_event(cause),
+            &details,
+            rule,
+            [evidence],
+        ));
+    }
+    None
+}
 
-pub(super) fn asks_without_log(case: &Analysis<'_>) -> Option<Verdict> {
-    let exchanges = &case.rpcs;
-    let has_entries = exchanges
+/// Maps each `(candidate, term)` of an election that was won to the RPC that completed its
+/// majority.
+type ElectionWins<'a> = BTreeMap<(usize, u64), &'a RaftRpc>;
+
+/// Returns the elections that were won if the replies that satisfy `is_vote` count as votes, and if
+/// each candidate voted for itself.
+fn find_election_wins<'a>(
+    analysis: &'a Analysis<'_>,
+    is_vote: impl Fn(&RaftRpc) -> bool,
+) -> ElectionWins<'a> {
+    let mut votes: Vec<&RaftRpc> = analysis
+        .rpcs
         .iter()
-        .find(|one| one.kind == RpcKind::Append && one.entry_count > Some(0))?;
-    let is_short = |one: &&RaftRpc| {
-        one.kind == RpcKind::Vote && matches!(one.numbers, Some(1 | 2)) && one.is_accepted()
+        .filter(|rpc| rpc.kind == RpcKind::Vote && rpc.to != rpc.from)
+        .filter(|rpc| rpc.sender_incarnation.is_some() && rpc.has_reply && is_vote(rpc))
+        .collect();
+    votes.sort_by_key(|rpc| rpc.ended);
+    let mut voters_by_election: BTreeMap<(usize, u64), BTreeSet<usize>> = BTreeMap::new();
+    let mut wins = ElectionWins::new();
+    for rpc in votes {
+        let Some(term) = rpc.term else {
+            continue;
+        };
+        let voters = voters_by_election.entry((rpc.from, term)).or_default();
+        voters.insert(rpc.to);
+        if analysis.is_majority(voters.len() + 1) {
+            wins.entry((rpc.from, term)).or_insert(rpc);
+        }
+    }
+    wins
+}
+
+/// Finds a candidate or leader that waits for one server's reply before it contacts the next.
+pub(super) fn find_sequential_rpcs(analysis: &Analysis<'_>) -> Option<Diagnosis> {
+    let mut requests_by_sender: BTreeMap<(usize, usize), Vec<&RaftRpc>> = BTreeMap::new();
+    for rpc in analysis.complete_rpcs()? {
+        if let Some(incarnation) = rpc.sender_incarnation {
+            requests_by_sender
+                .entry((rpc.from, incarnation))
+                .or_default()
+                .push(rpc);
+        }
+    }
+    let wins = find_election_wins(analysis, |rpc| rpc.is_granted == Some(true));
+    requests_by_sender.values().find_map(|requests| {
+        (0..requests.len())
+            .find_map(|position| check_blocking_rpc(analysis, &wins, requests, position))
+    })
+}
+
+/// Returns a diagnosis if `requests[position]` kept its sender from contacting the other servers.
+/// `requests` are all RPCs that one incarnation of a server sent.
+fn check_blocking_rpc(
+    analysis: &Analysis<'_>,
+    wins: &ElectionWins<'_>,
+    requests: &[&RaftRpc],
+    position: usize,
+) -> Option<Diagnosis> {
+    let rpc = requests[position];
+    let next = requests.get(position + 1);
+    let &RaftRpc { from, to, sent, .. } = rpc;
+    let term = rpc.term?;
+    let ended = rpc.ended.unwrap_or(analysis.end);
+    // The RPC must still be pending at the deadline, with no other request sent by then.
+    let deadline = sent + 2 * MAX_REACTION_TIME;
+    if ended.min(analysis.end) < deadline || next.is_some_and(|next| next.sent < deadline) {
+        return None;
+    }
+    // If nothing at all happened in the meantime, the whole machine may have stalled.
+    let observed_period = sent + MAX_REACTION_TIME..deadline;
+    let was_machine_running = analysis
+        .servers
+        .states
+        .iter()
+        .any(|state| observed_period.contains(&state.at))
+        || analysis
+            .rpcs
+            .iter()
+            .any(|other| observed_period.contains(&other.sent));
+    if !was_machine_running {
+        return None;
+    }
+
+    let was_blocked = if rpc.kind == RpcKind::Vote {
+        // A candidate must ask every server. If it had already won, it must send heartbeats.
+        let asked: BTreeSet<usize> = requests[..=position]
+            .iter()
+            .filter(|other| other.kind == RpcKind::Vote && other.term == rpc.term)
+            .map(|other| other.to)
+            .collect();
+        let has_won = wins
+            .get(&(from, term))
+            .is_some_and(|win| win.ended <= Some(sent));
+        let has_more_to_send = asked.len() + 1 < analysis.servers.count || has_won;
+        // It may stop if it crashes, hears from a rival or a leader, or learns of a newer term.
+        let may_end_election = |other: &RaftRpc| {
+            (other.to == from && other.term >= rpc.term && other.has_arrived_by(deadline))
+                || (other.from == from && other.reply_term > rpc.term && other.sent <= deadline)
+        };
+        has_more_to_send
+            && analysis.incarnations.running_at(from, deadline) == rpc.sender_incarnation
+            && !analysis.rpcs.iter().any(may_end_election)
+    } else {
+        // A leader was blocked if it contacted the next follower just as the call returned.
+        rpc.is_from_leader()
+            && next.is_some_and(|next| {
+                next.is_from_leader()
+                    && next.term == rpc.term
+                    && next.to != to
+                    && (ended..ended + SIMULTANEOUS_SEND_WINDOW).contains(&next.sent)
+            })
     };
-    let one = exchanges
-        .iter()
-        .filter(|one| one.sent > has_entries.sent)
-        .find(is_short)?;
-    let what = format!(
-        "server {} asks for votes without a word on where its log ends",
-        one.from
+    if !was_blocked {
+        return None;
+    }
+    let cause = format!("server {from} sends server {to} a request in term {term}");
+    let details = format!(
+        ", and sends the other servers nothing while it waits for the answer, until {}",
+        format_time(ended)
     );
-    let rule = "A server votes only for a candidate whose log is at least as up to date as its own (section 5.4.1 of the Raft paper).";
-    mistake(one.request(what), "", rule, [])
+    let rule = "A server asks all others at once: an answer may take seconds, and may never come.";
+    Some(Diagnosis::new(rpc.request_event(cause), &details, rule, []))
+}
+
+/// Finds a series of candidates that each received a majority of votes but never acted as leader.
+pub(super) fn find_winner_not_becoming_leader(analysis: &Analysis<'_>) -> Option<Diagnosis> {
+    let rpcs = analysis.complete_rpcs()?;
+    let last_leader_request = rpcs
+        .iter()
+        .filter(|rpc| rpc.is_from_leader())
+        .map(|rpc| rpc.sent)
+        .max();
+    let mut wins: Vec<&RaftRpc> = find_election_wins(analysis, |rpc| rpc.is_granted == Some(true))
+        .into_values()
+        .collect();
+    wins.sort_by_key(|win| win.ended);
+    wins.retain(|win| win.ended > last_leader_request && had_time_to_lead(analysis, win));
+    // Start at a reply that has a term, so that the diagnosis can show whether that term is stale.
+    let first_with_term = wins
+        .iter()
+        .position(|win| win.reply_term.is_some())
+        .unwrap_or(0);
+    let wins = &wins[first_with_term..];
+    let first = *wins.first()?;
+    let last = *wins.last()?;
+    // A thread may stall before it counts a vote, but not in this many terms.
+    if wins.len() < MIN_REPEATED_ROUNDS || last.ended? < first.ended? + MAX_REACTION_TIME {
+        return None;
+    }
+
+    let &RaftRpc { from, to, .. } = first;
+    let cause = format!(
+        "server {to} votes for server {from} in term {}",
+        first.term?
+    );
+    let mut details = format!(
+        ": with its own vote, server {from} has a majority, but it does not lead, and nobody does \
+         after {} more such elections",
+        wins.len() - 1
+    );
+    let mut rule = "A candidate leads as soon as more than half of all servers have voted for it \
+                    in its term, and its own vote counts.";
+    if let Some(stale_term) = first.reply_term
+        && wins.iter().all(|win| win.reply_term < win.term)
+    {
+        details += &format!(". The voter's reply has term {stale_term}");
+        rule = "A server that hears of a newer term takes it over, and answers with this term.";
+    }
+    let evidence = last.reply_event(format!("server {} votes for server {}", last.to, last.from));
+    Some(Diagnosis::new(
+        first.reply_event(cause),
+        &details,
+        rule,
+        [evidence],
+    ))
+}
+
+/// Whether the candidate that won with the vote in `win` neither crashed nor saw a newer term
+/// before its first heartbeat was due.
+fn had_time_to_lead(analysis: &Analysis<'_>, win: &RaftRpc) -> bool {
+    let Some(won_at) = win.ended else {
+        return false;
+    };
+    let winner = win.from;
+    let deadline = won_at + MAX_HEARTBEAT_INTERVAL;
+    let shows_newer_term = |rpc: &RaftRpc| {
+        let involves_winner = (rpc.from == winner && rpc.sent <= deadline)
+            || (rpc.to == winner && rpc.has_arrived_by(deadline));
+        involves_winner && rpc.term.max(rpc.reply_term) > win.term
+    };
+    analysis.incarnations.running_at(winner, deadline) == win.sender_incarnation
+        && !analysis.rpcs.iter().any(shows_newer_term)
+}
+
+/// The start of the election in one term.
+#[derive(Default)]
+struct ElectionRound<'a> {
+    /// The term's first RequestVote, and the first one of each candidate that started at the same
+    /// time.
+    simultaneous_requests: Vec<&'a RaftRpc>,
+    has_leader: bool,
+}
+
+/// Finds a series of terms in which most servers became candidates at the same time, which suggests
+/// that their election timeouts are not random enough.
+pub(super) fn find_repeated_split_votes(analysis: &Analysis<'_>) -> Option<Diagnosis> {
+    let mut rounds: BTreeMap<u64, ElectionRound<'_>> = BTreeMap::new();
+    for rpc in analysis
+        .rpcs
+        .iter()
+        .filter(|rpc| rpc.sender_incarnation.is_some())
+    {
+        if rpc.is_from_leader() {
+            rounds.entry(rpc.term?).or_default().has_leader = true;
+        } else if rpc.kind == RpcKind::Vote {
+            let requests = &mut rounds.entry(rpc.term?).or_default().simultaneous_requests;
+            let is_simultaneous_rival = requests.iter().all(|other| {
+                other.from != rpc.from && rpc.sent <= other.sent + SIMULTANEOUS_SEND_WINDOW
+            });
+            if is_simultaneous_rival {
+                requests.push(rpc);
+            }
+        }
+    }
+    let rounds: Vec<(u64, ElectionRound<'_>)> = rounds.into_iter().collect();
+    let is_split = |round: &ElectionRound<'_>| {
+        let candidates = round.simultaneous_requests.len();
+        !round.has_leader && candidates >= 2 && analysis.is_majority(candidates)
+    };
+    let start_time = |round: &ElectionRound<'_>| round.simultaneous_requests[0].sent;
+    let streak = rounds
+        .chunk_by(|(_, round), (_, next)| {
+            is_split(round)
+                && is_split(next)
+                && start_time(next) < start_time(round) + MAX_SPLIT_VOTE_INTERVAL
+        })
+        .max_by_key(|streak| streak.len())?;
+    if streak.len() < MIN_REPEATED_ROUNDS {
+        return None;
+    }
+
+    let (first_term, first_round) = streak.first()?;
+    let (last_term, _) = streak.last()?;
+    let requests = &first_round.simultaneous_requests;
+    let candidates: Vec<String> = requests.iter().map(|rpc| rpc.from.to_string()).collect();
+    let cause = format!(
+        "servers {} ask for votes in term {first_term} at the same time",
+        candidates.join(", ")
+    );
+    let details = format!(
+        ", and most servers do so in each term up to {last_term}: each votes for itself, and \
+         nobody wins"
+    );
+    let rule = "Each server draws a new random election timeout for each election, from a range \
+                that is much longer than an election takes.";
+    Some(Diagnosis::new(
+        requests[0].request_event(cause),
+        &details,
+        rule,
+        [],
+    ))
+}
+
+/// The term and index of a log's last entry. The derived order is the paper's "more up-to-date".
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct LogEnd {
+    term: Option<u64>,
+    index: Option<u64>,
+}
+
+/// Finds a server that denies its vote in term after term without a valid reason.
+pub(super) fn find_wrongly_denied_votes(analysis: &Analysis<'_>) -> Option<Diagnosis> {
+    let rpcs = analysis.complete_rpcs()?;
+    let possible_wins = find_election_wins(analysis, |rpc| rpc.is_granted != Some(false));
+    // For each voter, one unjustified denial per term.
+    let mut denials_by_voter: BTreeMap<usize, Vec<&RaftRpc>> = BTreeMap::new();
+    for rpc in rpcs {
+        if rpc.kind != RpcKind::Vote || !analysis.is_rejected_in_same_term(rpc) {
+            continue;
+        }
+        let (Some(arrived), Some(answered)) = (rpc.arrived, rpc.answered) else {
+            continue;
+        };
+        let candidate_log = LogEnd {
+            term: rpc.index_term,
+            index: rpc.index,
+        };
+        let voter_log = best_possible_log(analysis, &possible_wins, rpc.to, answered);
+        let denials = denials_by_voter.entry(rpc.to).or_default();
+        if candidate_log < voter_log
+            || denials.last().is_some_and(|last| last.term == rpc.term)
+            || may_have_voted(analysis, rpc.to, rpc.term)
+            || had_recent_leader(analysis, rpc.to, arrived, answered)
+        {
+            continue;
+        }
+        denials.push(rpc);
+        // The voter may have voted for itself and stalled before it sent any request, but not in
+        // this many terms.
+        if denials.len() >= MIN_REPEATED_ROUNDS
+            && rpc.sent >= denials[0].sent + MAX_REACTION_TIME
+            && let Some(diagnosis) = diagnose_denied_votes(denials, voter_log)
+        {
+            return Some(diagnosis);
+        }
+    }
+    None
+}
+
+/// Iterates over the leader requests that `server` had sent, or that were sent to it, by `time`.
+fn leader_requests_involving<'a>(
+    analysis: &'a Analysis<'_>,
+    server: usize,
+    time: Duration,
+) -> impl Iterator<Item = &'a RaftRpc> {
+    analysis.rpcs.iter().filter(move |rpc| {
+        rpc.is_from_leader() && rpc.sent <= time && (rpc.from == server || rpc.to == server)
+    })
+}
+
+/// Returns an upper bound for how up to date the log of `server` can be at `time`.
+fn best_possible_log(
+    analysis: &Analysis<'_>,
+    possible_wins: &ElectionWins<'_>,
+    server: usize,
+    time: Duration,
+) -> LogEnd {
+    // A leader may have any number of entries that it never sent.
+    let leader_log = |term| LogEnd {
+        term,
+        index: Some(u64::MAX),
+    };
+    let from_requests = leader_requests_involving(analysis, server, time).map(|rpc| {
+        if rpc.from == server {
+            leader_log(rpc.term)
+        } else {
+            LogEnd {
+                term: rpc.max_last_term(),
+                index: Some(rpc.last_index().unwrap_or(u64::MAX)),
+            }
+        }
+    });
+    // The server may also have won an election and appended entries without sending anything.
+    let from_wins = possible_wins
+        .values()
+        .filter(|win| win.from == server && win.ended <= Some(time))
+        .map(|win| leader_log(win.term));
+    let empty_log = LogEnd {
+        term: Some(0),
+        index: Some(0),
+    };
+    from_requests.chain(from_wins).max().unwrap_or(empty_log)
+}
+
+/// Whether `server` requested votes in `term`, or may have granted its vote in that term.
+fn may_have_voted(analysis: &Analysis<'_>, server: usize, term: Option<u64>) -> bool {
+    analysis.rpcs.iter().any(|rpc| {
+        let may_be_granted = rpc.to == server && rpc.is_granted != Some(false);
+        rpc.kind == RpcKind::Vote && rpc.term == term && (rpc.from == server || may_be_granted)
+    })
+}
+
+/// Whether `server` was a leader, or heard from one, shortly before or while it handled a
+/// RequestVote between `arrived` and `answered`. It may then ignore the candidate.
+fn had_recent_leader(
+    analysis: &Analysis<'_>,
+    server: usize,
+    arrived: Duration,
+    answered: Duration,
+) -> bool {
+    leader_requests_involving(analysis, server, answered).any(|rpc| {
+        rpc.sent + MAX_LEADER_LEASE >= arrived && (rpc.from == server || rpc.arrived.is_some())
+    })
+}
+
+/// Explains a series of `denials` by one voter, whose log is at best `voter_log`.
+fn diagnose_denied_votes(denials: &[&RaftRpc], voter_log: LogEnd) -> Option<Diagnosis> {
+    let first = *denials.first()?;
+    let last = *denials.last()?;
+    let &RaftRpc {
+        from: candidate,
+        to: voter,
+        ..
+    } = last;
+    let cause = format!(
+        "server {voter} denies server {candidate} its vote in term {}",
+        last.term?
+    );
+    let details = format!(
+        ", as in {} terms before, although it has voted for nobody there, and its log is no \
+         better: server {candidate}'s log ends with entry {} of term {}, and its own with one of \
+         term {} at best",
+        denials.len() - 1,
+        last.index?,
+        last.index_term?,
+        voter_log.term?
+    );
+    let rule = "Each term brings a new vote. A candidate gets it if the last term of its log is \
+                later than the voter's, or if it is the same and the candidate's log is at least \
+                as long.";
+    let evidence = first.reply_event(format!(
+        "server {voter} denies server {} its vote",
+        first.from
+    ));
+    Some(Diagnosis::new(
+        last.reply_event(cause),
+        &details,
+        rule,
+        [evidence],
+    ))
+}
+
+/// An RPC that reset a server's election timer, or that showed that the timer had expired.
+struct TimerEvent<'a> {
+    at: Duration,
+    server: usize,
+    incarnation: usize,
+    rpc: &'a RaftRpc,
+}
+
+/// A period in which a server was the leader, or heard from a leader without a long gap.
+struct LeaderContact<'a> {
+    since: Duration,
+    /// The time of `last_rpc`.
+    last_at: Duration,
+    last_rpc: &'a RaftRpc,
+}
+
+/// Finds followers that start elections right after a heartbeat, and so do not reset their timers.
+pub(super) fn find_missing_timer_reset(analysis: &Analysis<'_>) -> Option<Diagnosis> {
+    // An unknown RPC could be a leadership transfer, which starts an election immediately.
+    if analysis.rpcs.iter().any(|rpc| rpc.kind == RpcKind::Unknown) {
+        return None;
+    }
+    let mut contacts: BTreeMap<(usize, usize), LeaderContact<'_>> = BTreeMap::new();
+    // The RequestVote that started each early election, and the AppendEntries just before it.
+    let mut early_elections = Vec::new();
+    for TimerEvent {
+        at,
+        server,
+        incarnation,
+        rpc,
+    } in collect_timer_events(analysis)
+    {
+        let contact = contacts
+            .entry((server, incarnation))
+            .or_insert(LeaderContact {
+                since: at,
+                last_at: at,
+                last_rpc: rpc,
+            });
+        if rpc.kind == RpcKind::Vote {
+            let follows_append = contact.last_rpc.to == server
+                && contact.last_rpc.term < rpc.term
+                && at < contact.last_at + MIN_ELECTION_TIMEOUT;
+            // After a shorter period of contact, a stalled thread may act on an earlier timeout.
+            if follows_append && contact.since + MAX_REACTION_TIME <= at {
+                early_elections.push((rpc, contact.last_rpc));
+            }
+            continue;
+        }
+        // A handler may stall before it resets the timer, so assume that it did so at its end.
+        let reset_at = if rpc.to == server { rpc.answered? } else { at };
+        if reset_at > contact.last_at + MAX_HEARTBEAT_INTERVAL {
+            contact.since = at;
+        }
+        contact.last_at = at;
+        contact.last_rpc = rpc;
+    }
+    if early_elections.len() < 2 {
+        return None;
+    }
+
+    let (vote, append) = early_elections[0];
+    let server = vote.from;
+    let leader = append.from;
+    let cause = format!("server {server} asks for votes in term {}", vote.term?);
+    let details = format!(
+        ", {} ms after it has got an append of leader {leader} and answered it; {} elections have \
+         begun so soon after an append",
+        (vote.sent - append.arrived?).as_millis(),
+        early_elections.len()
+    );
+    let rule = "A server that hears from the leader of its term, even without entries, waits for a \
+                whole election timeout again, and this is several times as long as the pause \
+                between two heartbeats.";
+    let evidence = append.reply_event(format!(
+        "server {server} answers an append of leader {leader}"
+    ));
+    Some(Diagnosis::new(
+        vote.request_event(cause),
+        &details,
+        rule,
+        [evidence],
+    ))
+}
+
+/// Returns, in chronological order, the first RequestVote of each election, each request that a
+/// leader sent, and each AppendEntries that should have reset its receiver's election timer.
+fn collect_timer_events<'a>(analysis: &'a Analysis<'_>) -> Vec<TimerEvent<'a>> {
+    let at_sender = |rpc: &'a RaftRpc| {
+        Some(TimerEvent {
+            at: rpc.sent,
+            server: rpc.from,
+            incarnation: rpc.sender_incarnation?,
+            rpc,
+        })
+    };
+    let at_receiver = |rpc: &'a RaftRpc| {
+        let incarnation = rpc.receiver_incarnation?;
+        Some(TimerEvent {
+            at: rpc.arrived?,
+            server: rpc.to,
+            incarnation,
+            rpc,
+        })
+    };
+    let mut events = Vec::new();
+    let mut elections = BTreeSet::new();
+    for rpc in &analysis.rpcs {
+        if rpc.kind == RpcKind::Vote && elections.insert((rpc.from, rpc.term)) {
+            events.extend(at_sender(rpc));
+        }
+    }
+    // A leader's election timer does not run.
+    events.extend(
+        analysis
+            .rpcs
+            .iter()
+            .filter(|rpc| rpc.is_from_leader())
+            .filter_map(at_sender),
+    );
+    // AppendEntries from a stale term does not reset the timer.
+    let resets_timer = |rpc: &&RaftRpc| {
+        rpc.kind == RpcKind::Append && (rpc.is_accepted() || analysis.is_rejected_in_same_term(rpc))
+    };
+    events.extend(
+        analysis
+            .rpcs
+            .iter()
+            .filter(resets_timer)
+            .filter_map(at_receiver),
+    );
+    events.sort_by_key(|event| event.at);
+    events
+}
+
+/// Finds a vote that was granted after the logs had entries, although the request had room only for
+/// a term and a candidate ID.
+pub(super) fn find_vote_request_without_last_entry(analysis: &Analysis<'_>) -> Option<Diagnosis> {
+    let rpcs = &analysis.rpcs;
+    let first_entries = rpcs
+        .iter()
+        .find(|rpc| rpc.kind == RpcKind::Append && rpc.entry_count > Some(0))?;
+    let vote = rpcs.iter().find(|rpc| {
+        rpc.sent > first_entries.sent
+            && rpc.kind == RpcKind::Vote
+            && matches!(rpc.numeric_field_count, Some(1 | 2))
+            && rpc.is_accepted()
+    })?;
+    let cause = format!(
+        "server {} asks for votes without a word on where its log ends",
+        vote.from
+    );
+    let rule = "A server votes only for a candidate whose log is at least as up to date as its own \
+                (section 5.4.1 of the Raft paper).";
+    Some(Diagnosis::new(vote.request_event(cause), "", rule, []))
 }

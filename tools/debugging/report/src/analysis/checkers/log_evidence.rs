@@ -1,359 +1,488 @@
-//! What servers must have in their logs, whatever their threads did, and which entries can be committed.
+//! Derives which entries each server must have, and which entries can be committed.
 //!
-//! The page replays the logs too (`crate::logs`), in another way: it shows the most likely log of each server, where a judge may count only on
-//! what the server must have. Both begin with [`Analysis::news`].
+//! The failure report also reconstructs the logs from [`Analysis::server_events`], but it shows the
+//! most likely log of each server. A checker may rely only on bounds that hold under any schedule.
 
-use super::diagnosis::{Verdict, mistake};
-use crate::analysis::event::{Anchor, Event, s};
-use crate::analysis::inference::{Analysis, Told};
+use super::diagnosis::Diagnosis;
+use crate::analysis::event::{Anchor, Event, format_time};
+use crate::analysis::inference::{AdvertisedLog, Analysis};
 use crate::analysis::raft_rpc::{RaftRpc, RpcKind};
 use crate::analysis::server_events::{ServerEvent, ServerEventKind};
-use crate::analysis::vec_map::Sorted;
+use crate::analysis::vec_map::VecMap;
 use record::Focus;
 use std::cell::OnceCell;
 use std::cmp::Reverse;
 use std::ops::Deref;
 use std::time::Duration;
 
-/// A case, and what its messages tell of the servers' logs: several judges ask for it, and it takes long to find out.
-pub(super) struct Evidence<'c, 'a> {
-    case: &'c Analysis<'a>,
-    logs: OnceCell<Logs<'a>>,
+/// How many of the most recent terms with a [`MatchedPrefix`] are searched for a required entry.
+const MAX_TERMS_SEARCHED: usize = 8;
+
+/// An [`Analysis`] plus its lazily computed [`LogEvidence`], which is expensive and which several
+/// checkers need.
+pub(super) struct CheckerInput<'r, 'a> {
+    analysis: &'r Analysis<'a>,
+    log_evidence: OnceCell<LogEvidence<'a>>,
 }
 
-impl<'a> Deref for Evidence<'_, 'a> {
+impl<'a> Deref for CheckerInput<'_, 'a> {
     type Target = Analysis<'a>;
 
     fn deref(&self) -> &Analysis<'a> {
-        self.case
+        self.analysis
     }
 }
 
-impl<'c, 'a> Evidence<'c, 'a> {
-    pub(super) fn of(case: &'c Analysis<'a>) -> Evidence<'c, 'a> {
-        Evidence {
-            case,
-            logs: OnceCell::new(),
+impl<'r, 'a> CheckerInput<'r, 'a> {
+    pub(super) fn new(analysis: &'r Analysis<'a>) -> CheckerInput<'r, 'a> {
+        CheckerInput {
+            analysis,
+            log_evidence: OnceCell::new(),
         }
     }
 
-    pub(super) fn logs(&self) -> &Logs<'a> {
-        self.logs.get_or_init(|| Logs::of(self.case))
+    pub(super) fn log_evidence(&self) -> &LogEvidence<'a> {
+        self.log_evidence
+            .get_or_init(|| LogEvidence::new(self.analysis))
     }
-}
 
-/// Up to which entry a server's log was the same as that of a leader, at least.
-#[derive(Clone, Copy)]
-pub(super) struct Same<'a> {
-    pub(super) last: u64,
-    pub(super) told: &'a RaftRpc,
-    /// When the server told it, and in which of its lives.
-    pub(super) at: Duration,
-    pub(super) life: usize,
-    pub(super) how: How,
-}
-
-/// How it is known. A server has saved the entries that it has confirmed, or for which it has counted itself.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum How {
-    Sent,
-    Confirmed,
-    Counted,
-}
-
-/// What the messages tell of the servers' logs.
-#[derive(Default)]
-pub(super) struct Logs<'a> {
-    /// By server and the leader's term, in the order of time.
-    same: Sorted<(usize, u64), Vec<Same<'a>>>,
-    /// By server and term: the first index from which on the leader of the term may have replaced the server's entries, and since when.
-    replaced: Sorted<(usize, u64), (u64, Duration)>,
-    /// By the leader's term: the last of its entries that each other server may have.
-    got: Sorted<u64, Vec<u64>>,
-    /// By the leader's term: the last of its entries that each other server may have confirmed to it.
-    heard: Sorted<u64, Vec<u64>>,
-    /// By the leader's term: the last entry that may be committed.
-    committed: Sorted<u64, u64>,
-    /// By server: the last entry that others have called committed, and the newest term in which it may have led.
-    told: Vec<u64>,
-    led: Vec<u64>,
-    /// The first time that a server takes an entry for committed that cannot be, or applies one that it need not have.
-    pub(super) unfounded: Option<Verdict>,
-}
-
-/// Notes a number if it is higher than the one before, and says whether it is.
-pub(super) fn rise(known: &mut u64, to: Option<u64>) -> bool {
-    let is_higher = to > Some(*known);
-    *known = to.unwrap_or(0).max(*known);
-    is_higher
-}
-
-impl<'a> Logs<'a> {
-    fn of(case: &Analysis<'a>) -> Logs<'a> {
-        let none = vec![0; case.servers.count];
-        let mut logs = Logs {
-            told: none.clone(),
-            led: none,
-            ..Logs::default()
-        };
-        for ServerEvent {
-            at,
-            server,
-            kind: news,
-        } in case.server_events()
-        {
-            logs.learn(case, *at, *server, news);
-            if logs.unfounded.is_none() {
-                logs.unfounded = logs.commits(case, *at, *server, news);
+    /// Returns the last entry that an incarnation of `server` must still have at time `until`,
+    /// because the server had it earlier and no leader can have replaced it.
+    ///
+    /// Only evidence from before `proved_before`, and from terms up to `max_term`, is considered.
+    pub(super) fn last_required_entry(
+        &self,
+        server: usize,
+        incarnation: usize,
+        max_term: u64,
+        proved_before: Duration,
+        until: Duration,
+    ) -> Option<RequiredEntry<'a>> {
+        let matched_by_term = self
+            .log_evidence()
+            .matched
+            .range((server, 0)..=(server, max_term));
+        for &((_, leader_term), ref prefixes) in matched_by_term.rev().take(MAX_TERMS_SEARCHED) {
+            for &proof in prefixes.iter().rev() {
+                let survives_restarts = proof.incarnation == incarnation
+                    || (proof.incarnation < incarnation && proof.kind.is_persisted());
+                if !survives_restarts || proof.at >= proved_before {
+                    continue;
+                }
+                // Long requests are truncated when recorded, so the term of the prefix's last entry
+                // may be unknown. Use the last entry whose term is known.
+                let leader_log = self.leader_logs.get(&(leader_term, proof.rpc.from));
+                let last_known =
+                    leader_log.and_then(|log| log.range(..=proof.last_index).next_back());
+                let Some(&(index, advertised)) = last_known else {
+                    continue;
+                };
+                let entry = RequiredEntry {
+                    index,
+                    term: advertised.term,
+                    proof,
+                };
+                if !self.may_be_overwritten(server, &entry, leader_term, until) {
+                    return Some(entry);
+                }
             }
         }
-        logs
+        None
     }
 
-    fn learn(
-        &mut self,
-        case: &Analysis<'a>,
-        at: Duration,
+    /// Whether the leader of a term after `after_term` may have replaced `entry` in the log of
+    /// `server` by time `until`.
+    fn may_be_overwritten(
+        &self,
         server: usize,
-        news: &ServerEventKind<'a>,
-    ) {
-        let (ServerEventKind::SentRequest(one)
-        | ServerEventKind::ReceivedRequest(one)
-        | ServerEventKind::SentReply(one)
-        | ServerEventKind::ReceivedReply(one)) = *news
-        else {
+        entry: &RequiredEntry<'_>,
+        after_term: u64,
+        until: Duration,
+    ) -> bool {
+        let has_same_entry = |log: &AdvertisedLog<'_>| {
+            log.get(&entry.index)
+                .is_some_and(|advertised| advertised.term == entry.term)
+        };
+        let later_terms = (server, after_term + 1)..=(server, u64::MAX);
+        self.log_evidence()
+            .overwrites
+            .range(later_terms)
+            .any(|&((_, term), overwrite)| {
+                let mut leader_logs = self.leader_logs.range((term, 0)..=(term, usize::MAX));
+                overwrite.since <= until
+                    && overwrite.first_index <= entry.index
+                    && !leader_logs.any(|(_, log)| has_same_entry(log))
+            })
+    }
+}
+
+/// An entry that a server must have in its log.
+#[derive(Clone, Copy)]
+pub(super) struct RequiredEntry<'a> {
+    pub(super) index: u64,
+    pub(super) term: u64,
+    pub(super) proof: MatchedPrefix<'a>,
+}
+
+/// Proof that a server's log matched a leader's log at least up to `last_index`.
+#[derive(Clone, Copy)]
+pub(super) struct MatchedPrefix<'a> {
+    last_index: u64,
+    /// The leader's RPC, whose request or reply is the proof.
+    pub(super) rpc: &'a RaftRpc,
+    /// When the server sent that request or reply.
+    pub(super) at: Duration,
+    /// The server's incarnation at that time.
+    pub(super) incarnation: usize,
+    pub(super) kind: PrefixProofKind,
+}
+
+/// The ways in which a server can reveal that it has a prefix of a leader's log.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum PrefixProofKind {
+    /// As the leader, the server sent these entries.
+    Sent,
+    /// As a follower, the server accepted these entries.
+    Confirmed,
+    /// As the leader, the server committed these entries, and needed its own copy for a majority.
+    CountedSelf,
+}
+
+impl PrefixProofKind {
+    /// Whether the server must have persisted the entries. A leader may send them before it does.
+    fn is_persisted(self) -> bool {
+        self != PrefixProofKind::Sent
+    }
+}
+
+/// The suffix of a follower's log that one leader may have replaced.
+#[derive(Clone, Copy)]
+struct PossibleOverwrite {
+    first_index: u64,
+    /// When the first request that could have replaced entries arrived.
+    since: Duration,
+}
+
+/// Bounds on the servers' logs and on the commit index, derived from the RPCs.
+#[derive(Default)]
+pub(super) struct LogEvidence<'a> {
+    /// The proofs for each `(server, leader's term)`, in chronological order.
+    matched: VecMap<(usize, u64), Vec<MatchedPrefix<'a>>>,
+    /// The possible overwrite for each `(server, leader's term)`.
+    overwrites: VecMap<(usize, u64), PossibleOverwrite>,
+    /// For each term, the highest index that each follower may have accepted from the leader.
+    max_replicated: VecMap<u64, Vec<u64>>,
+    /// For each term, an upper bound for the leader's `matchIndex` of each follower.
+    max_match_index: VecMap<u64, Vec<u64>>,
+    /// For each term, the highest index that its leader may have committed.
+    max_committed: VecMap<u64, u64>,
+    /// For each server, the highest commit index that it has received.
+    received_commit: Vec<u64>,
+    /// For each server, the newest term in which it may have been the leader.
+    max_leader_term: Vec<u64>,
+    /// The first time that a server committed an entry that could not be committed yet, or applied
+    /// an entry that it had not matched against a leader's log.
+    pub(super) premature_commit: Option<Diagnosis>,
+}
+
+/// Raises `maximum` to `value` if that is higher, and returns whether it was.
+pub(super) fn update_max(maximum: &mut u64, value: Option<u64>) -> bool {
+    match value {
+        Some(value) if value > *maximum => {
+            *maximum = value;
+            true
+        }
+        _ => false,
+    }
+}
+
+impl<'a> LogEvidence<'a> {
+    fn new(analysis: &Analysis<'a>) -> LogEvidence<'a> {
+        let mut evidence = LogEvidence {
+            received_commit: vec![0; analysis.servers.count],
+            max_leader_term: vec![0; analysis.servers.count],
+            ..LogEvidence::default()
+        };
+        for event in analysis.server_events() {
+            match event.kind {
+                ServerEventKind::SentRequest(rpc) => evidence.on_sent_request(analysis, rpc),
+                ServerEventKind::ReceivedRequest(rpc) => {
+                    evidence.on_received_request(analysis, rpc, event.at);
+                }
+                ServerEventKind::SentReply(rpc) => evidence.on_sent_reply(rpc, event.at),
+                ServerEventKind::ReceivedReply(rpc) => evidence.on_received_reply(analysis, rpc),
+                ServerEventKind::Started
+                | ServerEventKind::Crashed
+                | ServerEventKind::Command(_) => {}
+            }
+            if evidence.premature_commit.is_none() {
+                evidence.premature_commit = evidence.check_commit(analysis, event);
+            }
+        }
+        evidence
+    }
+
+    /// Records that a leader has the entries that it sends, and possibly those that it commits.
+    fn on_sent_request(&mut self, analysis: &Analysis<'a>, rpc: &'a RaftRpc) {
+        let (Some(term), Some(incarnation)) = (rpc.term, rpc.sender_incarnation) else {
             return;
         };
-        let Some(term) = one.term else { return };
-        let same = |last: Option<u64>, life: Option<usize>, how| {
-            Some(Same {
-                last: last?,
-                told: one,
-                at,
-                life: life?,
-                how,
-            })
+        if !rpc.is_from_leader() {
+            return;
+        }
+        let leader = rpc.from;
+        update_max(&mut self.max_leader_term[leader], Some(term));
+        let prefix = |last_index, kind| MatchedPrefix {
+            last_index,
+            rpc,
+            at: rpc.sent,
+            incarnation,
+            kind,
         };
-        match news {
-            ServerEventKind::SentRequest(_) if one.is_from_leader() => {
-                rise(&mut self.led[server], Some(term));
-                // If too few others have confirmed what it calls committed, it has counted itself. Only the leader of its term can find that out.
-                let has_counted = |index: &u64| {
-                    let heard = self.heard.get(&term).into_iter().flatten();
-                    self.told[server] < *index
-                        && 2 * heard.filter(|last| *last >= index).count() <= case.servers.count
-                        && case.term_of(one, *index) == Some(term)
-                };
-                let counted = same(one.commit.filter(has_counted), one.life, How::Counted);
-                self.note(server, term, same(one.last_index(), one.life, How::Sent));
-                self.note(server, term, counted);
-            }
-            ServerEventKind::ReceivedRequest(_) => {
-                rise(&mut self.told[server], one.commit);
-                if one.is_from_leader() && one.from != server {
-                    self.get(case, at, term, one);
-                }
-            }
-            ServerEventKind::SentReply(_) => self.note(
-                server,
-                term,
-                same(one.confirmed(), one.receiver_incarnation, How::Confirmed),
-            ),
-            ServerEventKind::ReceivedReply(_) => {
-                rise(&mut self.told[server], one.reply_commit);
-                if one.is_from_leader() && one.from != one.to && one.is_granted != Some(false) {
-                    // A number in the answer may tell of more than the request had.
-                    let got = self
-                        .got
-                        .get(&term)
-                        .map(|got| got[one.to])
-                        .filter(|got| *got > 0);
-                    let last = if one.taken.is_some() {
-                        got
-                    } else {
-                        one.last_index()
-                    };
-                    let heard = self.heard.at(term, || vec![0; case.servers.count]);
-                    rise(&mut heard[one.to], last.or(Some(u64::MAX)));
-                }
-                let may_lead = one.kind == RpcKind::Vote && one.is_granted != Some(false);
-                rise(&mut self.led[server], one.term.filter(|_| may_lead));
-            }
-            _ => {}
+        if let Some(last_index) = rpc.last_index() {
+            self.add_matched_prefix(leader, term, prefix(last_index, PrefixProofKind::Sent));
+        }
+        // The leader must have counted itself if it committed an entry of its own term that too few
+        // followers had confirmed, unless another server gave it that commit index.
+        if let Some(commit) = rpc.commit
+            && self.received_commit[leader] < commit
+            && !analysis.is_majority(self.max_confirmations(term, commit))
+            && analysis.sender_entry_term(rpc, commit) == Some(term)
+        {
+            self.add_matched_prefix(leader, term, prefix(commit, PrefixProofKind::CountedSelf));
         }
     }
 
-    /// What is wrong if a server takes entries for committed.
-    fn commits(
-        &self,
-        case: &Analysis<'a>,
-        at: Duration,
-        server: usize,
-        news: &ServerEventKind<'a>,
-    ) -> Option<Verdict> {
-        let (index, place) = match news {
-            ServerEventKind::SentRequest(one) if one.is_from_leader() => (
-                one.commit.filter(|index| *index > 0)?,
-                Anchor::Rpc {
+    /// Returns how many followers may have confirmed entry `index` to the leader of `term`.
+    fn max_confirmations(&self, term: u64, index: u64) -> usize {
+        let match_indexes = self.max_match_index.get(&term).into_iter().flatten();
+        match_indexes
+            .filter(|match_index| **match_index >= index)
+            .count()
+    }
+
+    /// Records how a request that arrived at time `at` may have changed the receiver's log.
+    fn on_received_request(&mut self, analysis: &Analysis<'a>, rpc: &RaftRpc, at: Duration) {
+        let Some(term) = rpc.term else {
+            return;
+        };
+        update_max(&mut self.received_commit[rpc.to], rpc.commit);
+        if !rpc.is_from_leader() || rpc.from == rpc.to {
+            return;
+        }
+        // An accepted heartbeat replaces nothing. Any other request may, even if its reply has a
+        // newer term, because the term could have changed just before the reply was sent.
+        let is_accepted_heartbeat = rpc.is_accepted() && rpc.entry_count == Some(0);
+        if !is_accepted_heartbeat {
+            let first_index = match rpc.kind {
+                RpcKind::Append if rpc.is_accepted() => rpc.index.map_or(0, |index| index + 1),
+                RpcKind::Append => rpc.index.unwrap_or(0),
+                _ => 0,
+            };
+            let overwrite =
+                self.overwrites
+                    .get_or_insert_with((rpc.to, term), || PossibleOverwrite {
+                        first_index,
+                        since: at,
+                    });
+            overwrite.first_index = overwrite.first_index.min(first_index);
+        }
+        if rpc.is_granted != Some(false) {
+            self.update_replication_bounds(analysis, term, rpc);
+        }
+    }
+
+    /// Raises `max_replicated` and `max_committed` for a request that may have been accepted.
+    fn update_replication_bounds(&mut self, analysis: &Analysis<'a>, term: u64, rpc: &RaftRpc) {
+        let server_count = analysis.servers.count;
+        let replicated = self
+            .max_replicated
+            .get_or_insert_with(term, || vec![0; server_count]);
+        let committed = self.max_committed.get_or_insert_with(term, || 0);
+        if rpc.kind == RpcKind::Snapshot {
+            update_max(committed, rpc.index);
+        }
+        if !update_max(
+            &mut replicated[rpc.to],
+            Some(rpc.last_index().unwrap_or(u64::MAX)),
+        ) {
+            return;
+        }
+        let mut descending = replicated.clone();
+        descending.sort_unstable_by_key(|index| Reverse(*index));
+        // An entry on a majority, counting the leader, is committed if it is from the leader's
+        // term. An entry on all servers can never be replaced, whatever its term.
+        let on_majority = descending
+            .get((server_count / 2).saturating_sub(1))
+            .copied()
+            .filter(|index| {
+                analysis
+                    .sender_entry_term(rpc, *index)
+                    .is_none_or(|entry_term| entry_term == term)
+            });
+        let on_all = descending.get(server_count.saturating_sub(2)).copied();
+        update_max(committed, on_majority.max(on_all));
+    }
+
+    /// Records that a follower has the entries that it confirmed at time `at`.
+    fn on_sent_reply(&mut self, rpc: &'a RaftRpc, at: Duration) {
+        if let Some(term) = rpc.term
+            && let Some(last_index) = rpc.confirmed_index()
+            && let Some(incarnation) = rpc.receiver_incarnation
+        {
+            let kind = PrefixProofKind::Confirmed;
+            let prefix = MatchedPrefix {
+                last_index,
+                rpc,
+                at,
+                incarnation,
+                kind,
+            };
+            self.add_matched_prefix(rpc.to, term, prefix);
+        }
+    }
+
+    /// Records the commit index, `matchIndex` or vote that a server may have learned from a reply.
+    fn on_received_reply(&mut self, analysis: &Analysis<'a>, rpc: &RaftRpc) {
+        let Some(term) = rpc.term else {
+            return;
+        };
+        update_max(&mut self.received_commit[rpc.from], rpc.reply_commit);
+        if rpc.is_granted == Some(false) {
+            return;
+        }
+        if rpc.is_from_leader() && rpc.from != rpc.to {
+            let match_index = if rpc.accepted_up_to.is_some() {
+                // A number in the reply may also cover entries from other requests.
+                let replicated = self
+                    .max_replicated
+                    .get(&term)
+                    .map(|indexes| indexes[rpc.to]);
+                replicated.filter(|index| *index > 0)
+            } else {
+                rpc.last_index()
+            };
+            let match_indexes = self
+                .max_match_index
+                .get_or_insert_with(term, || vec![0; analysis.servers.count]);
+            update_max(
+                &mut match_indexes[rpc.to],
+                Some(match_index.unwrap_or(u64::MAX)),
+            );
+        }
+        if rpc.kind == RpcKind::Vote {
+            update_max(&mut self.max_leader_term[rpc.from], Some(term));
+        }
+    }
+
+    /// Stores `prefix`, unless an earlier proof is at least as long and at least as durable.
+    fn add_matched_prefix(&mut self, server: usize, term: u64, prefix: MatchedPrefix<'a>) {
+        let prefixes = self.matched.get_or_insert_with((server, term), Vec::new);
+        let comparable = prefixes
+            .iter()
+            .rfind(|other| other.kind.is_persisted() || !prefix.kind.is_persisted());
+        if comparable.is_none_or(|other| other.last_index < prefix.last_index) {
+            prefixes.push(prefix);
+        }
+    }
+
+    /// Returns a diagnosis if `event` shows that a server considered an entry committed too early.
+    /// A server shows this by applying the entry or, as the leader, by sending its commit index.
+    fn check_commit(&self, analysis: &Analysis<'a>, event: &ServerEvent<'a>) -> Option<Diagnosis> {
+        let &ServerEvent { at, server, kind } = event;
+        let (index, anchor) = match kind {
+            ServerEventKind::SentRequest(rpc) if rpc.is_from_leader() => {
+                let anchor = Anchor::Rpc {
                     server,
-                    number: one.number,
+                    number: rpc.number,
                     is_reply: false,
-                },
-            ),
-            ServerEventKind::Command(mark) if mark.is_applied() => {
-                (mark.index, Anchor::Focus(Focus::Mark(mark.id)))
+                };
+                (rpc.commit.filter(|index| *index > 0)?, anchor)
+            }
+            ServerEventKind::Command(command) if command.is_applied() => {
+                (command.index, Anchor::Focus(Focus::Mark(command.id)))
             }
             _ => return None,
         };
-        let since = self
-            .committed
-            .iter()
-            .find(|(_, last)| *last >= index)
-            .map(|(term, _)| *term);
-        let event = |how| {
-            let what = format!("server {server} takes index {index} for committed{how}");
-            Event::new(at, place, what).about(index)
+        let cause = |suffix| {
+            let description = format!("server {server} takes index {index} for committed{suffix}");
+            Event::new(at, anchor, description).with_index(index)
         };
-        if let Some(since) = since {
-            // A leader has all that is committed; a follower has it if it has compared its log with such a leader's.
-            let ends = self
-                .got
-                .range(since..)
-                .map(|(_, got)| got[server])
-                .max()
-                .unwrap_or(0);
-            if !matches!(news, ServerEventKind::Command(_))
-                || self.led[server] >= since
-                || ends >= index
-            {
+
+        let Some(&(commit_term, _)) = self.max_committed.iter().find(|(_, last)| *last >= index)
+        else {
+            // If another server sent this commit index, that server is to blame.
+            if self.received_commit[server] >= index {
                 return None;
             }
-            let told = case.rpcs.iter().rfind(|one| {
-                one.to == server
-                    && one.arrived.is_some_and(|came| came <= at)
-                    && one.commit >= Some(index)
-            })?;
-            let details = format!(
-                ": leader {} had told it so at {}, but what it has accepted of this leader ends at index {}, and beyond, the two logs may differ",
-                told.from,
-                s(told.sent),
-                ends
-            );
-            let proof = told.request(format!(
-                "leader {} sends that index {} is committed",
-                told.from, told.commit?
-            ));
-            let rule = "A follower commits only what an append that it accepts has confirmed.";
-            return mistake(event(""), &details, rule, [proof]);
-        }
-        // Who has told it so is at fault.
-        if self.told[server] >= index {
+            let cause = cause(" without a majority");
+            return Some(self.diagnose_commit_without_majority(analysis, cause, index));
+        };
+
+        // The entry may be committed. A leader of `commit_term` or later has the right entry, but a
+        // follower has it for sure only if it matched its log against such a leader up to `index`.
+        let is_apply = matches!(kind, ServerEventKind::Command(_));
+        if !is_apply || self.max_leader_term[server] >= commit_term {
             return None;
         }
-        let others = self
-            .got
+        let replicated = self
+            .max_replicated
+            .range(commit_term..)
+            .map(|(_, indexes)| indexes[server]);
+        let matched_index = replicated.max().unwrap_or(0);
+        if matched_index >= index {
+            return None;
+        }
+        let rpc = analysis
+            .rpcs
             .iter()
-            .map(|(_, got)| got.iter().filter(|last| **last >= index).count())
+            .rfind(|rpc| rpc.to == server && rpc.has_arrived_by(at) && rpc.commit >= Some(index))?;
+        let leader = rpc.from;
+        let details = format!(
+            ": leader {leader} had told it so at {}, but what it has accepted of this leader ends \
+             at index {matched_index}, and beyond, the two logs may differ",
+            format_time(rpc.sent),
+        );
+        let evidence = format!(
+            "leader {leader} sends that index {} is committed",
+            rpc.commit?
+        );
+        let rule = "A follower commits only what an append that it accepts has confirmed.";
+        Some(Diagnosis::new(
+            cause(""),
+            &details,
+            rule,
+            [rpc.request_event(evidence)],
+        ))
+    }
+
+    /// Explains why entry `index` could not have been committed yet.
+    fn diagnose_commit_without_majority(
+        &self,
+        analysis: &Analysis<'a>,
+        cause: Event,
+        index: u64,
+    ) -> Diagnosis {
+        let follower_count = self
+            .max_replicated
+            .iter()
+            .map(|(_, indexes)| indexes.iter().filter(|last| **last >= index).count())
             .max()
             .unwrap_or(0);
-        let (details, rule) = if 2 * (others + 1) > case.servers.count {
-            (
-                ": no majority has an entry of the leader's own term".to_string(),
-                "A later leader may still replace entries of older terms: a leader counts only who has an entry of its own term (Figure 8 of \
-                 the paper).",
-            )
-        } else {
-            let count = if others == 0 {
-                "none".to_string()
-            } else {
-                format!("only {others}")
-            };
-            (
-                format!(": {count} of the other servers had got the entries up to there"),
-                "More than half of all servers must have an entry, the leader among them; and an answer confirms, in the term of its request, \
-                 what this request had, and not what the leader has added since.",
-            )
+        if analysis.is_majority(follower_count + 1) {
+            let details = ": no majority has an entry of the leader's own term";
+            let rule = "A later leader may still replace entries of older terms: a leader counts \
+                        only who has an entry of its own term (Figure 8 of the paper).";
+            return Diagnosis::new(cause, details, rule, []);
+        }
+        let followers = match follower_count {
+            0 => "none".to_string(),
+            count => format!("only {count}"),
         };
-        mistake(event(" without a majority"), &details, rule, [])
-    }
-
-    fn note(&mut self, server: usize, term: u64, same: Option<Same<'a>>) {
-        let Some(same) = same else { return };
-        let own = self.same.at((server, term), Vec::new);
-        let is_as_good = |other: &&Same<'_>| other.how != How::Sent || same.how == How::Sent;
-        if own
-            .iter()
-            .rfind(is_as_good)
-            .is_none_or(|other| other.last < same.last)
-        {
-            own.push(same);
-        }
-    }
-
-    /// A server gets what a leader sends.
-    fn get(&mut self, case: &Analysis<'a>, at: Duration, term: u64, one: &RaftRpc) {
-        let first = match one.kind {
-            RpcKind::Append if one.is_accepted() => one.index.map_or(0, |index| index + 1),
-            RpcKind::Append => one.index.unwrap_or(0),
-            _ => 0,
-        };
-        // An append without entries replaces none. A reply may have the term in which it leaves.
-        if !(one.is_accepted() && one.entry_count == Some(0)) {
-            let known = self.replaced.at((one.to, term), || (first, at));
-            known.0 = first.min(known.0);
-        }
-        if one.is_granted == Some(false) {
-            return;
-        }
-        let got = self.got.at(term, || vec![0; case.servers.count]);
-        let in_snapshot = one.index.filter(|_| one.kind == RpcKind::Snapshot);
-        let committed = self.committed.at(term, || 0);
-        rise(committed, in_snapshot);
-        if !rise(&mut got[one.to], Some(one.last_index().unwrap_or(u64::MAX))) {
-            return;
-        }
-        let mut others = got.clone();
-        others.sort_unstable_by_key(|last| Reverse(*last));
-        // What a majority has is committed if it ends with an entry of the leader's term. What all servers have stays, whatever its term is.
-        let count = case.servers.count;
-        let by_majority = others.get((count / 2).saturating_sub(1)).copied();
-        let by_majority =
-            by_majority.filter(|last| case.term_of(one, *last).is_none_or(|of| of == term));
-        let by_all = others.get(count.saturating_sub(2)).copied();
-        rise(committed, by_majority.max(by_all));
-    }
-
-    /// The last entry that a server has told of before a time, in a term up to this one, and that it must have until another: no leader can have
-    /// replaced it. Its index and term, and what proves it.
-    pub(super) fn has(
-        &self,
-        case: &Analysis<'a>,
-        server: usize,
-        life: usize,
-        term: u64,
-        before: Duration,
-        until: Duration,
-    ) -> Option<Has<'a>> {
-        let newest = self.same.range((server, 0)..=(server, term)).rev().take(8);
-        let mut known =
-            newest.flat_map(|((_, of), own)| own.iter().rev().map(move |same| (*of, same)));
-        known.find_map(|(of, same)| {
-            // Of a long append, the record has only the first entries.
-            let log = case.logs.get(&(of, same.told.from))?;
-            let &(index, (entry, _)) = log.range(..=same.last).next_back()?;
-            let is_kept = same.life == life || same.how != How::Sent && same.life < life;
-            let mut later = self.replaced.range((server, of + 1)..=(server, u64::MAX));
-            let may_replace = |((_, newer), (first, since)): &((usize, u64), (u64, Duration))| {
-                let has_same =
-                    |log: &Told<'_>| log.get(&index).is_some_and(|(known, _)| *known == entry);
-                let mut logs = case.logs.range((*newer, 0)..=(*newer, usize::MAX));
-                *since <= until && *first <= index && !logs.any(|(_, log)| has_same(log))
-            };
-            (is_kept && same.at < before && !later.any(may_replace))
-                .then_some((index, entry, *same))
-        })
+        let details = format!(": {followers} of the other servers had got the entries up to there");
+        let rule = "More than half of all servers must have an entry, the leader among them; and \
+                    an answer confirms, in the term of its request, what this request had, and not \
+                    what the leader has added since.";
+        Diagnosis::new(cause, &details, rule, [])
     }
 }
-
-/// The index and the term of an entry that a server must have, and what proves it.
-pub(super) type Has<'a> = (u64, u64, Same<'a>);

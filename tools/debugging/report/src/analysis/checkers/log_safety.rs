@@ -1,354 +1,646 @@
-//! What servers do wrong with the entries of their logs.
+//! Checkers for Raft's rules about log entries.
 
-use super::diagnosis::{Verdict, mistake};
-use super::log_evidence::{Evidence, Has, How, Same, rise};
-use crate::analysis::event::{Anchor, Event, s};
-use crate::analysis::inference::{Analysis, leaders_news};
+use super::diagnosis::Diagnosis;
+use super::log_evidence::{CheckerInput, PrefixProofKind, RequiredEntry, update_max};
+use crate::analysis::event::{Event, format_time};
+use crate::analysis::inference::{Analysis, distinct_leader_requests};
 use crate::analysis::raft_rpc::{RaftRpc, RpcKind};
 use crate::analysis::server_events::{ServerEvent, ServerEventKind};
-use crate::analysis::vec_map::Sorted;
-use record::{CommandStage, Focus, Mark};
+use crate::analysis::vec_map::{VecMap, VecSet};
+use record::{CommandEvent, CommandStage};
 use std::cmp::Reverse;
 use std::time::Duration;
 
-/// Whether requests for votes count entries as appends do, as far as anything tells it: what a new leader sends first follows the last entry
-/// that it has told the voters.
-fn votes_count_as_appends(exchanges: &[RaftRpc]) -> bool {
-    let (mut asked, mut has_other) = (Sorted::default(), false);
-    for one in exchanges {
-        if one.kind == RpcKind::Vote {
-            asked.at((one.from, one.term), || Some(one.index));
-        } else if asked.get(&(one.from, one.term)).is_some()
-            && let Some(last) = asked.at((one.from, one.term), || None).take()
-            && one.kind == RpcKind::Append
-        {
-            if last > Some(0) && last == one.index {
+const PERSIST_ENTRIES_RULE: &str = "A server saves entries before it confirms them.";
+
+/// Finds a server that campaigned or voted as if it lacked an entry that it must have.
+pub(super) fn find_lost_entry(input: &CheckerInput<'_, '_>) -> Option<Diagnosis> {
+    let rpcs = input.complete_rpcs()?;
+    if !vote_indexes_match_append_indexes(rpcs) {
+        return None;
+    }
+    let uses_pre_vote = rpcs.iter().any(|rpc| rpc.kind == RpcKind::PreVote);
+    rpcs.iter()
+        .filter(|rpc| rpc.kind == RpcKind::Vote)
+        .find_map(|vote| check_logs_in_vote(input, vote, uses_pre_vote))
+}
+
+/// Whether RequestVote and AppendEntries seem to number the log entries in the same way.
+///
+/// If they do, the `prevLogIndex` of a new leader's first AppendEntries normally equals the
+/// `lastLogIndex` of its RequestVote. Without any evidence, the result is true.
+fn vote_indexes_match_append_indexes(rpcs: &[RaftRpc]) -> bool {
+    // The first RequestVote of each candidate and term, until the candidate sends something else.
+    let mut pending_votes: VecMap<(usize, Option<u64>), Option<&RaftRpc>> = VecMap::default();
+    let mut has_mismatch = false;
+    for rpc in rpcs {
+        if rpc.kind == RpcKind::Vote {
+            pending_votes.get_or_insert_with((rpc.from, rpc.term), || Some(rpc));
+            continue;
+        }
+        let Some(vote) = pending_votes
+            .get_mut(&(rpc.from, rpc.term))
+            .and_then(Option::take)
+        else {
+            continue;
+        };
+        if rpc.kind == RpcKind::Append {
+            if vote.index != rpc.index {
+                has_mismatch = true;
+            } else if vote.index > Some(0) {
                 return true;
             }
-            has_other |= last != one.index;
         }
     }
-    !has_other
+    !has_mismatch
 }
 
-pub(super) fn loses_entries(case: &Evidence<'_, '_>) -> Option<Verdict> {
-    let exchanges = case
-        .whole()
-        .filter(|exchanges| votes_count_as_appends(exchanges))?;
-    let logs = case.logs();
-    let has_trials = exchanges.iter().any(|one| one.kind == RpcKind::PreVote);
-    exchanges.iter().filter(|one| one.kind == RpcKind::Vote).find_map(|one| {
-        let (term, index) = (one.term?.checked_sub(1)?, one.index?);
-        // What it has got in this term does not count: it may give the same candidate its vote again, without another look at the logs, and a
-        // thread may ask late.
-        let has = |server, life: Option<usize>, until| logs.has(case, server, life?, term, Duration::MAX, until);
-        // A late thread may also tell of the log at an earlier election, or at a trial one, in this life.
-        let own = has(one.from, one.life, one.sent).filter(|(last, of, same)| {
-            let is_of_now = Some(same.life) < one.life || one.index_term == same.told.term && !has_trials;
-            is_of_now && (index < *last || one.index_term.is_some_and(|term| term < *of))
-        });
-        let forgets_term = || {
-            let what =
-                format!("server {} asks for votes, and gives its last entry, {index}, the term 0", one.from);
-            let rule = "The first term is 1: the last entry of a log keeps its term when it goes into a snapshot.";
-            mistake(one.request(what).about(index), "", rule, [])
-        };
-        let has_term_0 = one.index_term == Some(0) && index > 0 && case.indexes_match_tests();
-        if let Some(entry) = own {
-            if has_term_0 {
-                return forgets_term();
-            }
-            if index >= entry.0 {
-                let term = one.index_term?;
-                let what = format!("server {} asks for votes with a log that ends with entry {index} of term {term}", one.from);
-                let details = format!(", although it had entry {} of term {} at {}", entry.0, entry.1, s(entry.2.at));
-                let rule = "No entry in a log has a later term than the last one, also after a restart or a snapshot.";
-                return mistake(one.request(what).about(index), &details, rule, []);
-            }
-            let what = format!("server {} asks for votes with a log that ends at index {index}", one.from);
-            return lacks(case, one.request(what), ", although", entry, "");
-        }
-        let entry = has(one.to, one.receiver_incarnation.filter(|_| one.is_accepted()), one.answered?)?;
-        // A request with an older log may come after the one that has got the vote.
-        let is_same = |other: &&RaftRpc| {
-            (other.kind, other.from, other.to, other.term) == (RpcKind::Vote, one.from, one.to, one.term)
-        };
-        let is_behind = |other: &RaftRpc| (other.index_term, other.index) < (Some(entry.1), Some(entry.0));
-        if !is_behind(one) || !exchanges.iter().filter(is_same).all(is_behind) {
-            return None;
-        }
-        if has_term_0 {
-            return forgets_term();
-        }
-        let of = one.index_term?;
-        if loss(case, one.to, entry.2.at, one.answered?).is_some() {
-            let what = format!("server {} has lost an entry when it votes for server {}", one.to, one.from);
-            return lacks(case, one.reply(what), ":", entry, "");
-        }
-        let what = format!("server {} votes for server {}, whose log is behind its own", one.to, one.from);
-        let details = format!(": the candidate's ends with entry {index} of term {of}, and");
-        let rule = "A server votes only for a candidate whose log is at least as up to date as its own: first the last terms count, then the \
-                    lengths. And it keeps what it has confirmed until a newer leader replaces it.";
-        lacks(case, one.reply(what), &details, entry, rule)
-    })
-}
-
-pub(super) fn refuses_what_follows(case: &Evidence<'_, '_>) -> Option<Verdict> {
-    let exchanges = case.whole()?;
-    let logs = case.logs();
-    exchanges.iter().filter(|one| one.kind == RpcKind::Append && case.refuses(one)).find_map(|one| {
-        let (index, answered) = (one.index?, one.answered?);
-        let entry = logs.has(case, one.to, one.receiver_incarnation?, one.term?, one.arrived?, answered)?;
-        let term = case.term_of(entry.2.told, index);
-        let is_same = entry.0 >= index && term.is_some() && term == one.index_term;
-        // What is committed, a server need not compare; and it may be in a snapshot.
-        if !is_same || case.may_know_committed(one.to, index + 1, answered) {
-            return None;
-        }
-        let what = format!("server {} refuses what leader {} sends to follow entry {index}", one.to, one.from);
-        let rule = "A server keeps what it has confirmed until a newer leader replaces it; but it may have another reason to refuse.";
-        lacks(case, one.reply(what), ", although", entry, rule)
-    })
-}
-
-pub(super) fn leaves_gaps(case: &Analysis<'_>) -> Option<Verdict> {
-    case.whole().filter(|_| case.indexes_match_tests())?;
-    // What comes at the same moment as an answer may come before it.
-    let is_answer = |news: &ServerEventKind<'_>| matches!(news, ServerEventKind::SentReply(_));
-    let mut news = case
-        .server_events()
-        .chunk_by(|event, next| event.at == next.at)
-        .flat_map(|now| {
-            let first = now
-                .iter()
-                .filter(move |ServerEvent { kind: news, .. }| !is_answer(news));
-            first.chain(
-                now.iter()
-                    .filter(move |ServerEvent { kind: news, .. }| is_answer(news)),
-            )
-        });
-    // By server: the indexes and terms of the entries that it was sent, the last index at which it may have got any entry, and the terms in which
-    // it may have led. A leader gets entries from clients.
-    let count = case.servers.count;
-    let (mut sent, mut unknown, mut led) = (
-        vec![Sorted::default(); count],
-        vec![0; count],
-        vec![Sorted::default(); count],
-    );
-    news.find_map(|&ServerEvent { server, kind: news, .. }| {
-        let one = match news {
-            ServerEventKind::ReceivedRequest(one) if one.is_from_leader() => {
-                let new = one.known().filter(|(index, _)| Some(*index) > one.index);
-                new.for_each(|entry| _ = sent[server].add(entry));
-                let terms = one.entries.iter().filter(|(term, _)| term.is_some()).count() as u64;
-                let is_known = one.kind == RpcKind::Append && one.index.is_some() && one.entry_count == Some(terms);
-                rise(&mut unknown[server], one.last_index().or(Some(u64::MAX)).filter(|_| !is_known));
-                return None;
-            }
-            ServerEventKind::SentRequest(one) | ServerEventKind::ReceivedReply(one)
-                if one.is_from_leader() || one.kind == RpcKind::Vote && one.is_granted != Some(false) =>
-            {
-                one.term.into_iter().for_each(|term| _ = led[server].add(term));
-                return None;
-            }
-            ServerEventKind::SentReply(one) if one.confirmed() > one.index => one,
-            _ => return None,
-        };
-        let (index, term) = one.known().next().filter(|(index, _)| Some(*index) == one.index)?;
-        let (sent, led) = (&sent[server], &led[server]);
-        let may_have = sent.get(&(index, term)).or(led.get(&term)).is_some() || unknown[server] >= index;
-        // A server need not compare what it knows to be committed; but then it has some entry there.
-        let is_short = sent.range((index, 0)..=(index, u64::MAX)).len() == 0 && led.iter().len() == 0;
-        if may_have || !is_short && case.may_know_committed(server, index, one.answered?) {
-            return None;
-        }
-        let what = format!("server {server} accepts entries of leader {} that follow entry {index} of term {term}", one.from);
-        let rule = "A follower refuses an append if its log has no entry at the index before the new ones, or has one of another term there.";
-        mistake(one.reply(what).about(index), ", although nobody has sent it this entry", rule, [])
-    })
-}
-
-/// What a server does does not fit to an entry that it must have.
-fn lacks(
-    case: &Analysis<'_>,
-    cause: Event,
-    details: &str,
-    (last, of, same): Has<'_>,
-    rule: &str,
-) -> Option<Verdict> {
-    let Same { told, at, how, .. } = same;
-    let server = cause.server(&case.servers)?;
-    let (how, proof) = match how {
-        How::Sent => (
-            "sent",
-            told.request(format!("server {server} sends entry {last}")),
-        ),
-        How::Confirmed => (
-            "confirmed",
-            told.reply(format!("server {server} confirms entry {last}")),
-        ),
-        How::Counted => (
-            "counted itself for",
-            told.request(format!("server {server} takes entry {last} for committed")),
-        ),
+/// Compares the last entry in a RequestVote RPC with the entries that the candidate must have, and
+/// then with those that the voter must have.
+fn check_logs_in_vote(
+    input: &CheckerInput<'_, '_>,
+    vote: &RaftRpc,
+    uses_pre_vote: bool,
+) -> Option<Diagnosis> {
+    let last_index = vote.index?;
+    // Entries from the election's own term do not count. A voter may repeat its vote without
+    // comparing the logs again, and a stalled thread may send a request late.
+    let previous_term = vote.term?.checked_sub(1)?;
+    let required_entry = |server, incarnation, until| {
+        input.last_required_entry(server, incarnation, previous_term, Duration::MAX, until)
     };
-    let (since, broken) = loss(case, server, at, cause.at).unwrap_or_default();
-    let details = format!(
-        "{details} it had {how} entry {last} of term {of} at {}{since}",
-        s(at)
-    );
-    mistake(
-        cause.about(last),
-        &details,
-        if broken.is_empty() { rule } else { broken },
-        [proof.about(last)],
-    )
+
+    if let Some(incarnation) = vote.sender_incarnation
+        && let Some(entry) = required_entry(vote.from, incarnation, vote.sent)
+    {
+        // A stalled thread may describe the log as it was in an earlier election or Pre-Vote round
+        // of the same incarnation.
+        let describes_current_log = entry.proof.incarnation < incarnation
+            || (vote.index_term == entry.proof.rpc.term && !uses_pre_vote);
+        let lacks_entry =
+            last_index < entry.index || vote.index_term.is_some_and(|term| term < entry.term);
+        if describes_current_log && lacks_entry {
+            return diagnose_zero_last_term(input, vote)
+                .or_else(|| diagnose_candidate_log(input, vote, entry));
+        }
+    }
+
+    if !vote.is_accepted() {
+        return None;
+    }
+    let entry = required_entry(vote.to, vote.receiver_incarnation?, vote.answered?)?;
+    let is_behind_voter =
+        |rpc: &RaftRpc| (rpc.index_term, rpc.index) < (Some(entry.term), Some(entry.index));
+    // A request with an older log may arrive after another one has already won the vote.
+    let mut requests_to_voter = input.rpcs.iter().filter(|rpc| {
+        rpc.kind == RpcKind::Vote && (rpc.from, rpc.to, rpc.term) == (vote.from, vote.to, vote.term)
+    });
+    if !is_behind_voter(vote) || !requests_to_voter.all(is_behind_voter) {
+        return None;
+    }
+    diagnose_zero_last_term(input, vote).or_else(|| diagnose_voter_log(input, vote, entry))
 }
 
-/// How a server may have lost an entry in this time, and which rule it has broken then.
-fn loss(
-    case: &Analysis<'_>,
-    server: usize,
-    from: Duration,
-    to: Duration,
-) -> Option<(String, &'static str)> {
-    if let Some(restart) = case.restart(server, from, to) {
-        return Some((format!(", and restarted at {}", s(restart)), SAVES));
+/// Returns a diagnosis if a candidate with a non-empty log sent 0 as its `lastLogTerm`. This
+/// happens when a solution forgets the term of the last entry in its snapshot.
+fn diagnose_zero_last_term(analysis: &Analysis<'_>, vote: &RaftRpc) -> Option<Diagnosis> {
+    let index = vote.index?;
+    if vote.index_term != Some(0) || index == 0 || !analysis.indexes_match_tests() {
+        return None;
     }
-    let exchanges = case.rpcs.iter();
-    let mut snapshots = exchanges.filter(|one| (one.kind, one.to) == (RpcKind::Snapshot, server));
-    let one =
-        snapshots.rfind(|one| one.answered.is_some_and(|taken| from < taken && taken < to))?;
-    let since = format!(
-        ", and took a snapshot up to index {} at {}",
-        one.index?,
-        s(one.answered?)
+    let cause = format!(
+        "server {} asks for votes, and gives its last entry, {index}, the term 0",
+        vote.from
     );
-    Some((
-        since,
-        "A snapshot replaces the entries up to its end alone.",
+    let rule = "The first term is 1: the last entry of a log keeps its term when it goes into a \
+                snapshot.";
+    Some(Diagnosis::new(
+        vote.request_event(cause).with_index(index),
+        "",
+        rule,
+        [],
     ))
 }
 
-const SAVES: &str = "A server saves entries before it confirms them.";
+/// Explains that the log in a candidate's RequestVote cannot contain `entry`, which it must have.
+fn diagnose_candidate_log(
+    analysis: &Analysis<'_>,
+    vote: &RaftRpc,
+    entry: RequiredEntry<'_>,
+) -> Option<Diagnosis> {
+    let candidate = vote.from;
+    let index = vote.index?;
+    if index < entry.index {
+        let cause =
+            format!("server {candidate} asks for votes with a log that ends at index {index}");
+        return diagnose_missing_entry(
+            analysis,
+            vote.request_event(cause),
+            ", although",
+            entry,
+            "",
+        );
+    }
+    let cause = format!(
+        "server {candidate} asks for votes with a log that ends with entry {index} of term {}",
+        vote.index_term?
+    );
+    let details = format!(
+        ", although it had entry {} of term {} at {}",
+        entry.index,
+        entry.term,
+        format_time(entry.proof.at)
+    );
+    let rule = "No entry in a log has a later term than the last one, also after a restart or a \
+                snapshot.";
+    Some(Diagnosis::new(
+        vote.request_event(cause).with_index(index),
+        &details,
+        rule,
+        [],
+    ))
+}
 
-pub(super) fn terms_differ(case: &Analysis<'_>) -> Option<Verdict> {
-    leaders_news(case.trace).find_map(|one| {
-        let log = case.logs.get(&(one.term?, one.from))?;
-        let differs = |(index, term): &(u64, u64)| log.get(index).is_some_and(|(first, _)| first != term);
-        let (index, term) = one.known().find(differs)?;
-        let (first, before) = *log.get(&index)?;
-        let how = if one.kind == RpcKind::Snapshot { "a snapshot" } else { "an append" };
-        let what = format!("leader {} sends server {} {how}, with term {term} for entry {index}", one.from, one.to);
-        let proof = before.request(format!("leader {} sends entry {index} with term {first}", one.from));
-        mistake(
-            one.request(what).about(index),
-            &format!(", after it has sent this entry with term {first} at {}", s(before.sent)),
-            "While a server leads, nothing in its log is replaced, and each entry keeps the term in which a leader got it. A handler that was \
-             called before must look at the term under the lock under which it changes the log.",
-            [proof.about(index)],
-        )
+/// Explains that a server voted for a candidate whose log is less up to date than the voter's
+/// `entry`. The voter either lost the entry or did not compare the logs correctly.
+fn diagnose_voter_log(
+    analysis: &Analysis<'_>,
+    vote: &RaftRpc,
+    entry: RequiredEntry<'_>,
+) -> Option<Diagnosis> {
+    let &RaftRpc {
+        from: candidate,
+        to: voter,
+        ..
+    } = vote;
+    let index = vote.index?;
+    let index_term = vote.index_term?;
+    if find_loss_cause(analysis, voter, entry.proof.at, vote.answered?).is_some() {
+        let cause =
+            format!("server {voter} has lost an entry when it votes for server {candidate}");
+        return diagnose_missing_entry(analysis, vote.reply_event(cause), ":", entry, "");
+    }
+    let cause = format!("server {voter} votes for server {candidate}, whose log is behind its own");
+    let details = format!(": the candidate's ends with entry {index} of term {index_term}, and");
+    let rule = "A server votes only for a candidate whose log is at least as up to date as its \
+                own: first the last terms count, then the lengths. And it keeps what it has \
+                confirmed until a newer leader replaces it.";
+    diagnose_missing_entry(analysis, vote.reply_event(cause), &details, entry, rule)
+}
+
+/// Explains that `cause` is inconsistent with an `entry` that its server must have.
+///
+/// `lead_in` precedes the description of the proof. If a restart or a snapshot could explain the
+/// loss of the entry, the rule for that replaces `default_rule`.
+fn diagnose_missing_entry(
+    analysis: &Analysis<'_>,
+    cause: Event,
+    lead_in: &str,
+    entry: RequiredEntry<'_>,
+    default_rule: &str,
+) -> Option<Diagnosis> {
+    let RequiredEntry { index, term, proof } = entry;
+    let server = cause.server(&analysis.servers)?;
+    let (verb, evidence) = match proof.kind {
+        PrefixProofKind::Sent => {
+            let description = format!("server {server} sends entry {index}");
+            ("sent", proof.rpc.request_event(description))
+        }
+        PrefixProofKind::Confirmed => {
+            let description = format!("server {server} confirms entry {index}");
+            ("confirmed", proof.rpc.reply_event(description))
+        }
+        PrefixProofKind::CountedSelf => {
+            let description = format!("server {server} takes entry {index} for committed");
+            ("counted itself for", proof.rpc.request_event(description))
+        }
+    };
+    let mut details = format!(
+        "{lead_in} it had {verb} entry {index} of term {term} at {}",
+        format_time(proof.at)
+    );
+    let mut rule = default_rule;
+    if let Some(loss) = find_loss_cause(analysis, server, proof.at, cause.at) {
+        details += &loss.details;
+        rule = loss.rule;
+    }
+    Some(Diagnosis::new(
+        cause.with_index(index),
+        &details,
+        rule,
+        [evidence.with_index(index)],
+    ))
+}
+
+/// A restart or snapshot installation in which a server may have lost log entries.
+struct LossCause {
+    /// A clause such as ", and restarted at 1.2000 s".
+    details: String,
+    /// The rule that the server violated if it lost entries in this way.
+    rule: &'static str,
+}
+
+/// Looks for a restart of `server` between `begin` and `end`, or else for a snapshot installation.
+fn find_loss_cause(
+    analysis: &Analysis<'_>,
+    server: usize,
+    begin: Duration,
+    end: Duration,
+) -> Option<LossCause> {
+    if let Some(restart) = analysis.last_restart(server, begin, end) {
+        let details = format!(", and restarted at {}", format_time(restart));
+        return Some(LossCause {
+            details,
+            rule: PERSIST_ENTRIES_RULE,
+        });
+    }
+    let snapshot = analysis.rpcs.iter().rfind(|rpc| {
+        rpc.kind == RpcKind::Snapshot
+            && rpc.to == server
+            && rpc
+                .answered
+                .is_some_and(|answered| begin < answered && answered < end)
+    })?;
+    let details = format!(
+        ", and took a snapshot up to index {} at {}",
+        snapshot.index?,
+        format_time(snapshot.answered?)
+    );
+    Some(LossCause {
+        details,
+        rule: "A snapshot replaces the entries up to its end alone.",
     })
 }
 
-pub(super) fn has_terms_of_the_future(case: &Analysis<'_>) -> Option<Verdict> {
-    let exchanges = case.whole()?;
-    exchanges.iter().filter(|one| one.life.is_some()).find_map(|one| {
-        let (entry, what) = match &one.kind {
-            RpcKind::Vote => (one.index_term.filter(|last| Some(*last) >= one.term)?, "asks for votes"),
-            RpcKind::Append => (one.known().map(|(_, term)| term).max().filter(|newest| Some(*newest) > one.term)?, "sends an append"),
-            _ => return None,
-        };
-        // A thread may send late, and tell of the log as it is then: the server has got the entry since, as a follower or as a leader.
-        let has_since = |other: &RaftRpc| {
-            let follows = other.is_from_leader() && other.to == one.from && other.arrived.is_some_and(|at| at <= one.sent);
-            let leads = other.kind == RpcKind::Vote && other.from == one.from && other.may_count(one.sent);
-            (follows || leads) && other.term >= Some(entry)
-        };
-        if exchanges.iter().any(has_since) {
+/// Finds a follower that rejected AppendEntries although it must have the entry at `prevLogIndex`.
+pub(super) fn find_rejected_matching_append(input: &CheckerInput<'_, '_>) -> Option<Diagnosis> {
+    let rpcs = input.complete_rpcs()?;
+    let mut rejections = rpcs
+        .iter()
+        .filter(|rpc| rpc.kind == RpcKind::Append && input.is_rejected_in_same_term(rpc));
+    rejections.find_map(|rpc| {
+        let &RaftRpc { from, to, .. } = rpc;
+        let index = rpc.index?;
+        let answered = rpc.answered?;
+        let incarnation = rpc.receiver_incarnation?;
+        let entry =
+            input.last_required_entry(to, incarnation, rpc.term?, rpc.arrived?, answered)?;
+        let own_term = input.sender_entry_term(entry.proof.rpc, index);
+        let has_prev_entry =
+            entry.index >= index && own_term.is_some() && own_term == rpc.index_term;
+        // A follower may reject entries that it knows are committed. They could be in its snapshot.
+        if !has_prev_entry || input.may_know_committed(to, index + 1, answered) {
             return None;
         }
-        let what = format!("server {} {what} in term {}, and tells of an entry of term {entry}", one.from, one.term?);
-        let rule = "An entry keeps the term in which a leader got it; a message tells of one moment: of a term, and of the log in this term.";
-        mistake(one.request(what), "", rule, [])
+        let cause = format!("server {to} refuses what leader {from} sends to follow entry {index}");
+        let rule = "A server keeps what it has confirmed until a newer leader replaces it; but it \
+                    may have another reason to refuse.";
+        diagnose_missing_entry(input, rpc.reply_event(cause), ", although", entry, rule)
     })
 }
 
-pub(super) fn commits_without_majority(case: &Evidence<'_, '_>) -> Option<Verdict> {
-    let mut leaders = case
-        .whole()?
-        .iter()
-        .filter(|one| one.is_from_leader())
-        .peekable();
-    // Everything must be known of each append, and a leader must count as the paper does: up to its last entry.
-    let is_usual = |one: &RaftRpc| {
-        let log = one.term.and_then(|term| case.logs.get(&(term, one.from)));
-        let end = log
-            .and_then(|log| log.iter().next_back())
-            .map(|(last, _)| *last);
-        one.last_index().is_some()
-            && one.term.is_some()
-            && (one.life.is_none() || one.commit.unwrap_or(0) <= end.unwrap_or(0))
-    };
-    if leaders.peek().is_none() || !leaders.all(is_usual) || !case.indexes_match_tests() {
+/// An upper bound for the entries that one server can have in its log.
+#[derive(Clone, Default)]
+struct PossibleEntries {
+    /// The `(index, term)` of each entry that a leader sent to the server.
+    received: VecSet<(u64, u64)>,
+    /// The highest index covered by a snapshot or by a request whose entries are not all known.
+    /// The server may have any entry up to this index.
+    unknown_up_to: u64,
+    /// The terms in which the server may have been the leader, and so may have created entries.
+    leader_terms: VecSet<u64>,
+}
+
+impl PossibleEntries {
+    /// Adds the entries that a leader's request may have delivered.
+    fn add_request(&mut self, rpc: &RaftRpc) {
+        rpc.known_entries().for_each(|(index, term)| {
+            if Some(index) > rpc.index {
+                self.received.insert((index, term));
+            }
+        });
+        let known_count = rpc
+            .entries
+            .iter()
+            .filter(|entry| entry.term.is_some())
+            .count() as u64;
+        let are_all_known = rpc.kind == RpcKind::Append
+            && rpc.index.is_some()
+            && rpc.entry_count == Some(known_count);
+        if !are_all_known {
+            update_max(
+                &mut self.unknown_up_to,
+                Some(rpc.last_index().unwrap_or(u64::MAX)),
+            );
+        }
+    }
+
+    /// Whether the server may have the entry with this index and term.
+    fn may_contain(&self, index: u64, term: u64) -> bool {
+        self.received.contains_key(&(index, term))
+            || self.leader_terms.contains_key(&term)
+            || self.unknown_up_to >= index
+    }
+
+    /// Whether the server received an entry of any term at `index`, or may have created one.
+    fn may_reach_index(&self, index: u64) -> bool {
+        let mut received_at_index = self.received.range((index, 0)..=(index, u64::MAX));
+        received_at_index.next().is_some() || !self.leader_terms.is_empty()
+    }
+}
+
+/// Finds a follower that accepted entries although it cannot have the entry at `prevLogIndex`.
+pub(super) fn find_skipped_consistency_check(analysis: &Analysis<'_>) -> Option<Diagnosis> {
+    if !analysis.is_complete || !analysis.indexes_match_tests() {
         return None;
     }
-    case.logs().unfounded.clone()
+    let mut possible_entries = vec![PossibleEntries::default(); analysis.servers.count];
+    // A request that arrives at the same instant as a reply leaves may have been handled first, so
+    // the replies of each instant are checked last.
+    for simultaneous in analysis
+        .server_events()
+        .chunk_by(|event, next| event.at == next.at)
+    {
+        for &ServerEvent { server, kind, .. } in simultaneous {
+            match kind {
+                ServerEventKind::ReceivedRequest(rpc) if rpc.is_from_leader() => {
+                    possible_entries[server].add_request(rpc);
+                }
+                ServerEventKind::SentRequest(rpc) | ServerEventKind::ReceivedReply(rpc) => {
+                    let may_be_elected = rpc.kind == RpcKind::Vote && rpc.is_granted != Some(false);
+                    if let Some(term) = rpc.term
+                        && (rpc.is_from_leader() || may_be_elected)
+                    {
+                        possible_entries[server].leader_terms.insert(term);
+                    }
+                }
+                _ => {}
+            }
+        }
+        for &ServerEvent { server, kind, .. } in simultaneous {
+            if let ServerEventKind::SentReply(rpc) = kind
+                && rpc.confirmed_index() > rpc.index
+                && let Some(diagnosis) = check_prev_entry(analysis, rpc, &possible_entries[server])
+            {
+                return Some(diagnosis);
+            }
+        }
+    }
+    None
 }
 
-pub(super) fn applies_another(case: &Analysis<'_>) -> Option<Verdict> {
-    let (case, exchanges) = (case, case.whole()?);
-    let marks = &case.servers.marks;
-    // The command that was applied first at each index.
-    let (mut first, mut differ) = (Sorted::default(), Sorted::default());
-    for mark in marks.iter().filter(|mark| mark.is_applied()) {
-        if *first.at(mark.index, || &mark.command) != &mark.command {
-            differ.add(mark.index);
-        }
+/// Returns a diagnosis if the follower that accepted `rpc` cannot have had its `prevLogIndex`
+/// entry.
+fn check_prev_entry(
+    analysis: &Analysis<'_>,
+    rpc: &RaftRpc,
+    follower_entries: &PossibleEntries,
+) -> Option<Diagnosis> {
+    let &RaftRpc { from, to, .. } = rpc;
+    let (index, term) = rpc.known_entries().next()?;
+    if Some(index) != rpc.index || follower_entries.may_contain(index, term) {
+        return None;
     }
-    differ.iter().next()?;
-    // The term of each command that servers got. None: it has come twice.
-    let mut terms: Sorted<(u64, &str), Option<u64>> = Sorted::default();
-    for Mark {
-        index,
-        command,
-        step,
-        ..
-    } in marks.iter()
+    // A follower need not compare an entry that it knows is committed, but it must have one there.
+    if follower_entries.may_reach_index(index)
+        && analysis.may_know_committed(to, index, rpc.answered?)
     {
-        if let CommandStage::Started(term) = step {
-            let known = terms.at((*index, command), || Some(*term));
-            *known = known.filter(|known| known == term);
+        return None;
+    }
+    let cause = format!(
+        "server {to} accepts entries of leader {from} that follow entry {index} of term {term}"
+    );
+    let details = ", although nobody has sent it this entry";
+    let rule = "A follower refuses an append if its log has no entry at the index before the new \
+                ones, or has one of another term there.";
+    Some(Diagnosis::new(
+        rpc.reply_event(cause).with_index(index),
+        details,
+        rule,
+        [],
+    ))
+}
+
+/// Finds a leader that sent two different terms for the same log index during one term.
+pub(super) fn find_changed_entry_term(analysis: &Analysis<'_>) -> Option<Diagnosis> {
+    distinct_leader_requests(analysis.recording).find_map(|rpc| {
+        let log = analysis.sender_log(rpc)?;
+        let (index, term) = rpc.known_entries().find(|(index, term)| {
+            log.get(index)
+                .is_some_and(|original| original.term != *term)
+        })?;
+        let original = log.get(&index)?;
+        let &RaftRpc { from, to, .. } = rpc;
+        let request = if rpc.kind == RpcKind::Snapshot {
+            "a snapshot"
+        } else {
+            "an append"
+        };
+        let cause = format!(
+            "leader {from} sends server {to} {request}, with term {term} for entry {index}"
+        );
+        let details = format!(
+            ", after it has sent this entry with term {} at {}",
+            original.term,
+            format_time(original.first_rpc.sent)
+        );
+        let rule = "While a server leads, nothing in its log is replaced, and each entry keeps the \
+                    term in which a leader got it. A handler that was called before must look at \
+                    the term under the lock under which it changes the log.";
+        let evidence = format!(
+            "leader {from} sends entry {index} with term {}",
+            original.term
+        );
+        let evidence = original.first_rpc.request_event(evidence).with_index(index);
+        Some(Diagnosis::new(
+            rpc.request_event(cause).with_index(index),
+            &details,
+            rule,
+            [evidence],
+        ))
+    })
+}
+
+/// Finds a request that mentions an entry whose term is too new. A leader has no entries from later
+/// terms, and a candidate has none from its own term either.
+pub(super) fn find_entry_from_future_term(analysis: &Analysis<'_>) -> Option<Diagnosis> {
+    let rpcs = analysis.complete_rpcs()?;
+    rpcs.iter()
+        .filter(|rpc| rpc.sender_incarnation.is_some())
+        .find_map(|rpc| {
+            let (entry_term, action) = match rpc.kind {
+                RpcKind::Vote if rpc.index_term >= rpc.term => (rpc.index_term?, "asks for votes"),
+                RpcKind::Append => {
+                    let newest_term = rpc.known_entries().map(|(_, term)| term).max();
+                    (
+                        newest_term.filter(|term| Some(*term) > rpc.term)?,
+                        "sends an append",
+                    )
+                }
+                _ => return None,
+            };
+            // A stalled thread may read the log only when it finally sends the request. By then the
+            // server may have received the entry as a follower, or created it as a leader.
+            let server = rpc.from;
+            let may_explain_entry = |other: &RaftRpc| {
+                let was_follower =
+                    other.is_from_leader() && other.to == server && other.has_arrived_by(rpc.sent);
+                let may_be_leader = other.kind == RpcKind::Vote
+                    && other.from == server
+                    && other.may_have_succeeded_by(rpc.sent);
+                (was_follower || may_be_leader) && other.term >= Some(entry_term)
+            };
+            if rpcs.iter().any(may_explain_entry) {
+                return None;
+            }
+            let cause = format!(
+                "server {server} {action} in term {}, and tells of an entry of term {entry_term}",
+                rpc.term?
+            );
+            let rule = "An entry keeps the term in which a leader got it; a message tells of one \
+                    moment: of a term, and of the log in this term.";
+            Some(Diagnosis::new(rpc.request_event(cause), "", rule, []))
+        })
+}
+
+/// Finds a server that committed an entry before a majority had it, or that applied an entry
+/// without having matched it against a leader's log.
+pub(super) fn find_premature_commit(input: &CheckerInput<'_, '_>) -> Option<Diagnosis> {
+    let rpcs = input.complete_rpcs()?;
+    let mut leader_requests = rpcs.iter().filter(|rpc| rpc.is_from_leader()).peekable();
+    // The bounds hold only if every request was fully decoded. A commit index beyond the end of the
+    // leader's log suggests that the solution defines it differently from the paper.
+    let is_understood = |rpc: &RaftRpc| {
+        let log_end = input
+            .sender_log(rpc)
+            .and_then(VecMap::last_key)
+            .copied()
+            .unwrap_or(0);
+        let is_commit_within_log = rpc.commit.unwrap_or(0) <= log_end;
+        rpc.last_index().is_some()
+            && rpc.term.is_some()
+            && (rpc.sender_incarnation.is_none() || is_commit_within_log)
+    };
+    if leader_requests.peek().is_none()
+        || !leader_requests.all(is_understood)
+        || !input.indexes_match_tests()
+    {
+        return None;
+    }
+    input.log_evidence().premature_commit.clone()
+}
+
+/// Finds a follower that accepted AppendEntries, but then applied an old entry that conflicts with
+/// that leader's log.
+pub(super) fn find_conflicting_apply(analysis: &Analysis<'_>) -> Option<Diagnosis> {
+    if !analysis.is_complete {
+        return None;
+    }
+    let commands = &analysis.servers.marks;
+    let applies = || commands.iter().filter(|event| event.is_applied());
+    let mut first_applied = VecMap::default();
+    let mut conflicting_indexes = VecSet::default();
+    for apply in applies() {
+        if *first_applied.get_or_insert_with(apply.index, || &apply.command) != &apply.command {
+            conflicting_indexes.insert(apply.index);
         }
     }
-    let applied = marks
-        .iter()
-        .filter(|mark| mark.is_applied() && differ.get(&mark.index).is_some());
-    let is_known = marks.dropped() == 0 && case.indexes_match_tests();
-    applied.take_while(|_| is_known).find_map(|mark| {
-        let &Mark { server, index, at, id, .. } = mark;
-        let own = (*terms.get(&(index, &*mark.command))?)?;
-        let came = || exchanges.iter().filter(|one| one.is_from_leader() && one.to == server && one.arrived.is_some_and(|came| came <= at));
-        let accepted = came().filter(|one| one.kind == RpcKind::Append && one.is_accepted() && one.last_index() >= Some(index));
-        // It may have applied the entry before it looked at the append.
-        let newest = accepted.max_by_key(|one| (one.term, Reverse(one.answered))).filter(|one| one.answered <= Some(at))?;
-        let other = case.term_of(newest, index).filter(|of| *of != own)?;
-        // Another leader may have brought the entry back, or the server knows from others that it is committed.
-        let brings_back = |one: &RaftRpc| one.term > newest.term && case.term_of(one, index).is_none_or(|of| of == own);
-        let is_other = |(one, commit): (&RaftRpc, u64)| commit >= index && (one.from, one.term) != (newest.from, newest.term);
-        let has_led = |one: &RaftRpc| one.from == server && one.is_from_leader() && one.sent <= at && one.last_index().max(one.commit) >= Some(index);
-        if came().any(brings_back) || case.told_committed(server, at).any(is_other) || exchanges.iter().any(has_led) {
-            return None;
+    if conflicting_indexes.is_empty() || commands.dropped() > 0 || !analysis.indexes_match_tests() {
+        return None;
+    }
+
+    // The term in which each `(index, command)` was started, or `None` if there were several.
+    let mut start_terms: VecMap<(u64, &str), Option<u64>> = VecMap::default();
+    for event in commands.iter() {
+        if let CommandStage::Started(term) = event.step {
+            let known =
+                start_terms.get_or_insert_with((event.index, &event.command), || Some(term));
+            if *known != Some(term) {
+                *known = None;
+            }
         }
-        let restart = case.restart(server, newest.answered?, at);
-        let restarted = restart.map_or(String::new(), |at| format!(", restarts at {}", s(at)));
-        let what = format!("server {server} accepts an append of leader {}, whose entry {index} is of term {other}", newest.from);
-        let applies = Event::new(at, Anchor::Focus(Focus::Mark(id)), format!("server {server} applies entry {index} of term {own}"));
-        mistake(
-            newest.reply(what).about(index),
-            &format!("{restarted}, and applies entry {index} of term {own} at {}", s(at)),
-            if restart.is_some() { SAVES } else { "An entry with another term than the leader's is no match: the leader's entries replace it and all that follow it." },
-            [applies.about(index)],
-        )
-    })
+    }
+    applies()
+        .filter(|apply| conflicting_indexes.contains_key(&apply.index))
+        .find_map(|apply| {
+            let applied_term = (*start_terms.get(&(apply.index, &apply.command))?)?;
+            check_applied_entry(analysis, apply, applied_term)
+        })
+}
+
+/// Returns a diagnosis if the entry in `apply`, whose term is `applied_term`, should have been
+/// replaced by the newest leader whose AppendEntries the server had accepted.
+fn check_applied_entry(
+    analysis: &Analysis<'_>,
+    apply: &CommandEvent,
+    applied_term: u64,
+) -> Option<Diagnosis> {
+    let &CommandEvent {
+        server, index, at, ..
+    } = apply;
+    let received_requests = || {
+        let rpcs = analysis.rpcs.iter();
+        rpcs.filter(|rpc| rpc.is_from_leader() && rpc.to == server && rpc.has_arrived_by(at))
+    };
+    let append = received_requests()
+        .filter(|rpc| rpc.kind == RpcKind::Append && rpc.is_accepted())
+        .filter(|rpc| rpc.last_index() >= Some(index))
+        .max_by_key(|rpc| (rpc.term, Reverse(rpc.answered)))?;
+    let leader_entry_term = analysis.sender_entry_term(append, index)?;
+    // If the handler was still running, the server may have applied the entry before it saw the
+    // request.
+    if append.answered > Some(at) || leader_entry_term == applied_term {
+        return None;
+    }
+
+    // The server is not to blame if a newer leader restored the entry, if another leader told it
+    // that the index is committed, or if it had the index as a leader itself.
+    let may_restore_entry = |rpc: &RaftRpc| {
+        rpc.term > append.term
+            && analysis
+                .sender_entry_term(rpc, index)
+                .is_none_or(|term| term == applied_term)
+    };
+    let is_commit_from_elsewhere = |(rpc, commit): (&RaftRpc, u64)| {
+        commit >= index && (rpc.from, rpc.term) != (append.from, append.term)
+    };
+    let sent_index_as_leader = |rpc: &RaftRpc| {
+        rpc.from == server
+            && rpc.is_from_leader()
+            && rpc.sent <= at
+            && rpc.last_index().max(rpc.commit) >= Some(index)
+    };
+    if received_requests().any(may_restore_entry)
+        || analysis
+            .received_commit_indexes(server, at)
+            .any(is_commit_from_elsewhere)
+        || analysis.rpcs.iter().any(sent_index_as_leader)
+    {
+        return None;
+    }
+
+    let cause = format!(
+        "server {server} accepts an append of leader {}, whose entry {index} is of term \
+         {leader_entry_term}",
+        append.from
+    );
+    let mut details = String::new();
+    let mut rule = "An entry with another term than the leader's is no match: the leader's entries \
+                    replace it and all that follow it.";
+    if let Some(restart) = analysis.last_restart(server, append.answered?, at) {
+        details = format!(", restarts at {}", format_time(restart));
+        rule = PERSIST_ENTRIES_RULE;
+    }
+    details += &format!(
+        ", and applies entry {index} of term {applied_term} at {}",
+        format_time(at)
+    );
+    let evidence = format!("server {server} applies entry {index} of term {applied_term}");
+    let evidence = Event::for_command(apply, evidence).with_index(index);
+    Some(Diagnosis::new(
+        append.reply_event(cause).with_index(index),
+        &details,
+        rule,
+        [evidence],
+    ))
 }

@@ -1,303 +1,540 @@
-//! What keeps the servers from agreeing on entries, or a service from getting them.
+//! Checkers for liveness bugs that keep entries from being replicated, committed or applied.
 
-use super::diagnosis::{BREAK, LATE, MANY, ROW, Verdict, mistake};
-use crate::analysis::event::{Anchor, Event, s};
+use super::diagnosis::Diagnosis;
+use super::thresholds::{
+    MAX_HEARTBEAT_INTERVAL, MAX_REACTION_TIME, MIN_REPEATED_ROUNDS, MIN_REPEATED_RPCS,
+};
+use crate::analysis::event::{Event, format_time};
 use crate::analysis::inference::Analysis;
 use crate::analysis::raft_rpc::{RaftRpc, RpcKind};
-use record::{CommandStage, Focus, Mark};
+use record::{CommandEvent, CommandStage};
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-/// The appends that a follower has refused in a row, each with the index before its entries.
-fn refusals<'a>(case: &'a Analysis<'_>) -> impl Iterator<Item = Vec<(&'a RaftRpc, u64)>> {
-    let mut refused: BTreeMap<(usize, usize), Vec<(&RaftRpc, u64)>> = BTreeMap::new();
-    let mut over = Vec::new();
-    for one in case
+/// Repeated rejections explain a failure only if they continued until this close to it.
+const MAX_TIME_SINCE_REJECTIONS: Duration = Duration::from_secs(1);
+
+/// Backing up one entry at a time is harmless if it takes less time than this.
+const MIN_SLOW_BACKTRACKING_TIME: Duration = Duration::from_secs(2);
+
+/// How long the lab's tests wait for agreement on a command.
+const AGREEMENT_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// A rejected AppendEntries RPC and its `prevLogIndex`.
+#[derive(Clone, Copy)]
+struct Rejection<'a> {
+    rpc: &'a RaftRpc,
+    prev_index: u64,
+}
+
+/// Returns each long streak of AppendEntries RPCs from one leader that one follower rejected.
+fn rejection_streaks<'a>(analysis: &'a Analysis<'_>) -> impl Iterator<Item = Vec<Rejection<'a>>> {
+    let mut open_streaks: BTreeMap<(usize, usize), Vec<Rejection<'_>>> = BTreeMap::new();
+    let mut ended_streaks = Vec::new();
+    for rpc in analysis
         .rpcs
         .iter()
-        .filter(|one| one.has_reply && one.kind == RpcKind::Append)
+        .filter(|rpc| rpc.has_reply && rpc.kind == RpcKind::Append)
     {
-        let Some(index) = one.index else { continue };
-        let list = refused.entry((one.from, one.to)).or_default();
-        if !case.refuses(one) || list.last().is_some_and(|(last, _)| last.term != one.term) {
-            over.push(std::mem::take(list));
+        let Some(prev_index) = rpc.index else {
+            continue;
+        };
+        let streak = open_streaks.entry((rpc.from, rpc.to)).or_default();
+        let is_rejected = analysis.is_rejected_in_same_term(rpc);
+        if !is_rejected || streak.last().is_some_and(|last| last.rpc.term != rpc.term) {
+            ended_streaks.push(std::mem::take(streak));
         }
-        list.extend(case.refuses(one).then_some((one, index)));
+        if is_rejected {
+            streak.push(Rejection { rpc, prev_index });
+        }
     }
-    over.into_iter()
-        .chain(refused.into_values())
-        .filter(|list| list.len() >= MANY)
+    let streaks = ended_streaks.into_iter().chain(open_streaks.into_values());
+    streaks.filter(|streak| streak.len() >= MIN_REPEATED_RPCS)
 }
 
-pub(super) fn skips_entries(case: &Analysis<'_>) -> Option<Verdict> {
-    // What leaders have sent each follower in each term, but for heartbeats that follow no entry.
-    let mut sent: BTreeMap<_, Vec<&RaftRpc>> = BTreeMap::new();
-    for one in case
-        .whole()?
-        .iter()
-        .filter(|one| one.is_from_leader() && one.life.is_some())
-    {
-        if one.index.is_some() || one.entry_count > Some(0) {
-            sent.entry((one.from, one.to, one.term))
+/// Creates the event for a follower's rejection of AppendEntries with this `prevLogIndex`.
+fn rejection_event(rpc: &RaftRpc, prev_index: u64) -> Event {
+    let &RaftRpc { from, to, .. } = rpc;
+    let description =
+        format!("server {to} refuses what leader {from} sends after index {prev_index}");
+    rpc.reply_event(description).with_index(prev_index)
+}
+
+/// Finds a leader that keeps sending later entries to a follower that rejects them, instead of
+/// backing up `nextIndex`.
+pub(super) fn find_next_index_advancing_on_rejection(analysis: &Analysis<'_>) -> Option<Diagnosis> {
+    let mut requests_by_follower: BTreeMap<_, Vec<&RaftRpc>> = BTreeMap::new();
+    for rpc in analysis.complete_rpcs()? {
+        let is_bare_heartbeat = rpc.index.is_none() && rpc.entry_count.unwrap_or(0) == 0;
+        if rpc.is_from_leader() && rpc.sender_incarnation.is_some() && !is_bare_heartbeat {
+            requests_by_follower
+                .entry((rpc.from, rpc.to, rpc.term))
                 .or_default()
-                .push(one);
+                .push(rpc);
         }
     }
-    sent.into_values().find_map(|sent| {
-        // What the follower lacks may be in a snapshot: then the leader need not go back, but send it.
-        if sent.iter().any(|one| one.kind == RpcKind::Snapshot || one.index.is_none()) {
-            return None;
-        }
-        let goes_back = sent.windows(2).rposition(|two| two[1].index < two[0].index);
-        let is_taken = sent.iter().rposition(|one| one.is_granted == Some(true));
-        let since = &sent[goes_back.max(is_taken).map_or(0, |place| place + 1)..];
-        let mut refused = since.iter().filter(|one| one.has_reply && case.refuses(one));
-        let count = refused.clone().count();
-        // A leader may pass over the refusal of an append if it has sent a later one since.
-        let is_news = |one: &&&RaftRpc| {
-            let before = since.iter().take_while(|other| Some(other.sent) <= one.ended);
-            before.last().is_some_and(|newest| newest.index == one.index)
-        };
-        let (first, last) = (refused.find(is_news)?, since.last()?);
-        let (index, heard) = (first.index.filter(|index| *index > 0)?, first.ended?);
-        let later = since.iter().find(|one| one.sent > heard && one.index > Some(index) && one.entry_count > Some(0))?;
-        let is_over = last.sent + Duration::from_secs(1) < case.end;
-        if count < ROW || last.sent < heard + LATE || is_over || case.had_entry_before(first).is_some() {
-            return None;
-        }
-        let &RaftRpc { from, to, .. } = *first;
-        mistake(
-            later.request(format!("leader {from} sends server {to} entries that follow index {}", later.index?)).about(index),
-            &format!(
-                " without those before them: server {to} had refused at {} what follows index {index}, and has refused {count} appends in a row, but \
-                 the leader has never gone back",
-                s(first.answered?)
-            ),
-            "Each refusal moves nextIndex back, until the follower accepts; from there on it gets all entries in their order.",
-            [first.reply(format!("server {to} refuses what leader {from} sends after index {index}")).about(index)],
-        )
-    })
+    requests_by_follower
+        .values()
+        .find_map(|requests| check_leader_backs_up(analysis, requests))
 }
 
-pub(super) fn refuses_the_same(case: &Analysis<'_>) -> Option<Verdict> {
-    refusals(case).find_map(|list| {
-        let &(last, index) = list.last()?;
-        let same = list.iter().rev().take_while(|(_, other)| *other == index).count();
-        let (first, heard) = (list[list.len() - same].0, list[list.len() - same..].iter().filter_map(|(one, _)| one.ended).min()?);
-        let &RaftRpc { from, to, .. } = first;
-        let is_known = index == 0 || last.index_term.is_some();
-        if same < MANY || !is_known || last.sent < heard + LATE || last.sent + Duration::from_secs(1) < case.end {
-            return None;
-        }
-        let cause = first.reply(format!("server {to} refuses what leader {from} sends after index {index}")).about(index);
-        let details = format!(", and has refused {same} such appends since");
-        if let Some(held) = case.had_entry_before(first) {
-            // If it has confirmed what it refuses, or has got it in a snapshot, nobody knows who is wrong.
-            if held.entry_count != Some(0) {
-                return None;
-            }
-            let at = s(held.answered?);
-            let details =
-                format!("{details}, although it had accepted an append without entries after entry {} at {at}", held.last_index()?);
-            let rule = "A follower compares its log for such an append too, or its leader does not count the answer.";
-            return mistake(cause, &details, rule, [held.reply(format!("server {to} has entry {index}")).about(index)]);
-        }
-        let rule = if index == 0 && !case.knows_committed(to, 1, last.sent) {
-            "Before the first entry, all logs are the same: a follower accepts what follows index 0, and its reply says so."
-        } else {
-            "Each refusal takes a leader further back in its log, down to where the follower's is the same."
-        };
-        mistake(cause, &details, rule, [last.request(format!("leader {from} sends the same again"))])
-    })
-}
-
-pub(super) fn backs_up_slowly(case: &Analysis<'_>) -> Option<Verdict> {
-    refusals(case).find_map(|mut list| {
-        let count = list.len();
-        // An answer may be late, or lost: then the leader sends the same again.
-        list.dedup_by_key(|(_, index)| *index);
-        let steps =
-            list.chunk_by(|(_, index), (_, next)| *index == next + 1).max_by_key(|steps| steps.len())?;
-        let (&(first, begin), &(last, end)) = (steps.first()?, steps.last()?);
-        // A test waits ten seconds for an agreement. Where replies are fast, it does no harm to take many steps.
-        let is_long = last.sent >= first.sent + Duration::from_secs(2);
-        if steps.len() < MANY / 2 || !is_long || last.sent + Duration::from_secs(10) < case.end {
-            return None;
-        }
-        let what =
-            format!("leader {} goes back by one entry after each refusal of server {}", first.from, first.to);
-        mistake(
-            steps.get(1)?.0.request(what),
-            &format!(
-                ": {count} appends in a row are refused, which are for the entries after the indexes {begin}, {} and so on to {end}",
-                begin - 1
-            ),
-            "A refusal can tell a leader how far to go back.",
-            [last.reply(format!("server {} refuses what follows index {end}", last.to)).about(end)],
-        )
-    })
-}
-
-pub(super) fn commits_nothing(case: &Analysis<'_>) -> Option<Verdict> {
-    let appends = || {
-        case.rpcs
+/// Returns a diagnosis if the leader never backed up after a rejection. `requests` are those that
+/// it sent to one follower in one term.
+fn check_leader_backs_up(analysis: &Analysis<'_>, requests: &[&RaftRpc]) -> Option<Diagnosis> {
+    // A leader need not back up if it sends the missing entries in a snapshot.
+    if requests
+        .iter()
+        .any(|rpc| rpc.kind == RpcKind::Snapshot || rpc.index.is_none())
+    {
+        return None;
+    }
+    let last_backup = requests
+        .windows(2)
+        .rposition(|pair| pair[1].index < pair[0].index);
+    let last_success = requests
+        .iter()
+        .rposition(|rpc| rpc.is_granted == Some(true));
+    let stuck = &requests[last_backup
+        .max(last_success)
+        .map_or(0, |position| position + 1)..];
+    let rejections = || {
+        stuck
             .iter()
-            .filter(|one| one.kind == RpcKind::Append && one.life.is_some())
+            .filter(|rpc| rpc.has_reply && analysis.is_rejected_in_same_term(rpc))
     };
-    let heard = appends().filter(|one| one.has_reply && one.confirmed().is_some());
-    let heard = heard.filter_map(|one| Some((one.ended? + LATE, false, one)));
-    let mut news: Vec<_> = heard
-        .chain(appends().map(|one| (one.sent, true, one)))
-        .collect();
-    news.sort_by_key(|(at, is_sent, _)| (*at, *is_sent));
-    // For each leader and term: what each follower has confirmed, and which appends in a row have told followers too little since.
-    let mut confirmed: BTreeMap<(usize, u64), BTreeMap<usize, u64>> = BTreeMap::new();
-    let mut late: BTreeMap<(usize, u64), Vec<&RaftRpc>> = BTreeMap::new();
-    news.into_iter().find_map(|(_, is_sent, one)| {
-        let &RaftRpc { from, to, .. } = one;
-        let leader = (from, one.term?);
-        let followers = confirmed.entry(leader).or_default();
-        if !is_sent {
-            let last = followers.entry(to).or_default();
-            *last = one.confirmed()?.max(*last);
-            return None;
-        }
-        let mut lasts: Vec<u64> = followers.values().copied().collect();
-        lasts.sort_unstable_by_key(|last| Reverse(*last));
-        let others = case.servers.count / 2;
-        let index = *lasts.get(others.checked_sub(1)?)?;
-        // A leader may tell a follower only of entries that this follower has.
-        if one.last_index() < Some(index) || followers.get(&to) < Some(&index) || case.term_of(one, index) != one.term {
-            return None;
-        }
-        let late = late.entry(leader).or_default();
-        late.push(one);
-        if one.commit? >= index {
-            late.clear();
-        }
-        // After the whole machine has stood still, old news leaves in one burst.
-        let first = *late.first().filter(|first| late.len() >= ROW && one.sent >= first.sent + BREAK)?;
-        mistake(
-            first.request(format!("leader {from} tells server {} that only index {} is committed", first.to, first.commit?)),
-            &format!(", although {others} of the other servers had confirmed entry {index} of its term to it more than a second before"),
-            "An entry of a leader's term is committed as soon as more than half of all servers have it, the leader among them.",
-            [],
-        )
-    })
+    let rejection_count = rejections().count();
+
+    // A leader may ignore a rejection if it has sent a different `prevLogIndex` in the meantime.
+    let first = rejections().find(|rejected| {
+        let sent_before_reply = stuck
+            .iter()
+            .take_while(|rpc| Some(rpc.sent) <= rejected.ended);
+        sent_before_reply
+            .last()
+            .is_some_and(|newest| newest.index == rejected.index)
+    })?;
+    let index = first.index.filter(|index| *index > 0)?;
+    let reply_received = first.ended?;
+    let later = stuck.iter().find(|rpc| {
+        rpc.sent > reply_received && rpc.index > Some(index) && rpc.entry_count > Some(0)
+    })?;
+    let last_sent = stuck.last()?.sent;
+    if rejection_count < MIN_REPEATED_ROUNDS
+        || last_sent < reply_received + MAX_REACTION_TIME
+        || last_sent + MAX_TIME_SINCE_REJECTIONS < analysis.end
+        || analysis.find_proof_of_prev_entry(first).is_some()
+    {
+        return None;
+    }
+
+    let &RaftRpc { from, to, .. } = *first;
+    let cause = format!(
+        "leader {from} sends server {to} entries that follow index {}",
+        later.index?
+    );
+    let details = format!(
+        " without those before them: server {to} had refused at {} what follows index {index}, and \
+         has refused {rejection_count} appends in a row, but the leader has never gone back",
+        format_time(first.answered?)
+    );
+    let rule = "Each refusal moves nextIndex back, until the follower accepts; from there on it \
+                gets all entries in their order.";
+    let cause = later.request_event(cause).with_index(index);
+    Some(Diagnosis::new(
+        cause,
+        &details,
+        rule,
+        [rejection_event(first, index)],
+    ))
 }
 
-pub(super) fn applies_nothing(case: &Analysis<'_>) -> Option<Verdict> {
-    let appends = || case.rpcs.iter().filter(|one| one.kind == RpcKind::Append);
-    // Of a long test, only the last marks are known.
-    let marks = &case.servers.marks;
-    let nothing = (marks.dropped() == 0).then_some(0);
-    (0..case.servers.count).find_map(|server| {
-        let life = case.lives.at(server, case.end)?;
-        let start = case.lives.start(server, life);
-        let own = marks.iter().filter(|mark| mark.is_applied() && mark.server == server && mark.at >= start);
-        let last = own.map(|mark| mark.index).max().or(nothing)?;
-        let next = marks.iter().map(|mark| mark.index).filter(|index| *index > last).min()?;
-        // A new leader's blank entry is applied without a mark.
-        let commands: Vec<&Mark> = marks.iter().filter(|mark| mark.index == next).collect();
-        let is_command = |one: &RaftRpc| {
-            commands.iter().any(|mark| match mark.step {
-                CommandStage::Applied => true,
-                CommandStage::Started(term) => case.term_of(one, next) == Some(term),
-            })
-        };
-        let answers = || appends().filter(|one| (one.to, one.receiver_incarnation) == (server, Some(life)));
-        // When it had the entry first, by the terms of the leaders with which it has compared its log.
-        let has = answers().filter(|one| one.confirmed() >= Some(next));
-        let has: BTreeMap<_, _> = has.map(|one| (one.term, one.answered)).rev().collect();
-        let hears = |one: &&RaftRpc| {
-            let is_told = one.is_accepted() && one.commit >= Some(next) && is_command(one);
-            is_told && has.get(&one.term).is_some_and(|since| *since <= one.answered)
-        };
-        let tells = |one: &&RaftRpc| (one.from, one.life) == (server, Some(life)) && one.commit >= Some(next) && is_command(one);
-        let what = format!("server {server} knows that index {next} is committed");
-        let heard = answers().find(hears).map(|one| one.reply(what.clone()));
-        let told = appends().find(tells).map(|one| one.request(what.clone()));
-        let cause = heard.into_iter().chain(told).min_by_key(|event| event.at)?.about(next);
-        // A server that stands still says nothing, and what is in a snapshot is applied with it.
-        let is_late = |one: &RaftRpc| {
-            let said = if one.from == server { Some(one.sent) } else { one.answered.filter(|_| one.to == server) };
-            said >= Some(cause.at + LATE)
-        };
-        let exchanges = || case.rpcs.iter();
-        let has_snapshot = |one: &RaftRpc| one.kind == RpcKind::Snapshot && one.to == server && one.index >= Some(next);
-        let is_elsewhere = |mark: &Mark| mark.is_applied() && mark.server == server && start_elsewhere(case, mark).is_some();
-        if !exchanges().any(is_late) || exchanges().any(has_snapshot) || marks.iter().any(is_elsewhere) {
+/// Finds a leader that keeps sending the same `prevLogIndex` although the follower rejects it.
+pub(super) fn find_repeatedly_rejected_append(analysis: &Analysis<'_>) -> Option<Diagnosis> {
+    rejection_streaks(analysis).find_map(|streak| {
+        let repeats = streak
+            .chunk_by(|one, next| one.prev_index == next.prev_index)
+            .next_back()?;
+        let Rejection {
+            rpc: first,
+            prev_index,
+        } = repeats[0];
+        let last = repeats.last()?.rpc;
+        let first_reply_received = repeats.iter().filter_map(|repeat| repeat.rpc.ended).min()?;
+        let is_prev_entry_known = prev_index == 0 || last.index_term.is_some();
+        if repeats.len() < MIN_REPEATED_RPCS
+            || !is_prev_entry_known
+            || last.sent < first_reply_received + MAX_REACTION_TIME
+            || last.sent + MAX_TIME_SINCE_REJECTIONS < analysis.end
+        {
             return None;
         }
-        let (what, rule) = if marks.iter().any(Mark::is_applied) {
-            (
-                "has not applied this entry",
-                "A server applies all that is committed, also if only a heartbeat tells it so, and nothing more happens. If a thread waits for news, \
-                 it must not miss what comes while it works.",
-            )
-        } else {
-            (
-                "no service has got a command",
-                "A server sends each committed command to its service, in a message whose `command_valid` is true.",
-            )
-        };
-        mistake(cause, &format!(", and {what} by {}", s(case.end)), rule, [])
-    })
-}
 
-/// The first start of a command, if the command was applied at an index that no start has returned.
-fn start_elsewhere<'a>(case: &'a Analysis<'_>, applied: &Mark) -> Option<&'a Mark> {
-    let marks = case.servers.marks.iter();
-    let mut starts = marks.filter(|mark| !mark.is_applied() && mark.command == applied.command);
-    starts.next().filter(|first| {
-        first.index != applied.index && starts.all(|other| other.index != applied.index)
-    })
-}
-
-pub(super) fn starts_elsewhere(case: &Analysis<'_>) -> Option<Verdict> {
-    let marks = &case.servers.marks;
-    // A call of `start` is known once it has returned, unless its server has crashed by then.
-    let crash = case
-        .servers
-        .lives
-        .iter()
-        .find(|life| !life.is_up)
-        .map_or(case.end, |life| life.at);
-    let applied = marks
-        .iter()
-        .filter(|mark| mark.is_applied() && mark.at + LATE <= crash.min(case.end));
-    applied
-        .take_while(|_| marks.dropped() == 0)
-        .find_map(|mark| {
-            let start = start_elsewhere(case, mark)?;
-            // What another leader has started, or the same one in another term, may be lost.
-            let is_other = |other: &Mark| {
-                !other.is_applied()
-                    && other.command == mark.command
-                    && (other.server, other.step) != (start.server, start.step)
-            };
-            if marks.iter().any(is_other) {
+        let &RaftRpc { from, to, .. } = first;
+        let cause = rejection_event(first, prev_index);
+        let mut details = format!(", and has refused {} such appends since", repeats.len());
+        if let Some(proof) = analysis.find_proof_of_prev_entry(first) {
+            // If the follower really received the entry, either side could be at fault.
+            if proof.entry_count != Some(0) {
                 return None;
             }
-            let event =
-                |mark: &Mark, what| Event::new(mark.at, Anchor::Focus(Focus::Mark(mark.id)), what);
-            let Mark { index, command, .. } = mark;
-            let what = format!(
-                "`start` of server {} returns index {} for command {command}",
-                start.server, start.index
+            details += &format!(
+                ", although it had accepted an append without entries after entry {} at {}",
+                proof.last_index()?,
+                format_time(proof.answered?)
             );
-            let applies = format!(
-                "server {} applies this command at index {index}",
-                mark.server
-            );
-            let rule =
-                "Both are the index of the entry in the log, and the first entry has index 1.";
-            mistake(
-                event(start, what),
-                &format!(", and {applies}"),
+            let rule = "A follower compares its log for such an append too, or its leader does not \
+                        count the answer.";
+            let evidence = proof.reply_event(format!("server {to} has entry {prev_index}"));
+            return Some(Diagnosis::new(
+                cause,
+                &details,
                 rule,
-                [event(mark, applies)],
-            )
-        })
+                [evidence.with_index(prev_index)],
+            ));
+        }
+        let rule = if prev_index == 0 && !analysis.knows_committed(to, 1, last.sent) {
+            "Before the first entry, all logs are the same: a follower accepts what follows index \
+             0, and its reply says so."
+        } else {
+            "Each refusal takes a leader further back in its log, down to where the follower's is \
+             the same."
+        };
+        let evidence = last.request_event(format!("leader {from} sends the same again"));
+        Some(Diagnosis::new(cause, &details, rule, [evidence]))
+    })
+}
+
+/// Finds a leader that lost seconds by decrementing `nextIndex` by only one per rejection.
+pub(super) fn find_slow_log_backtracking(analysis: &Analysis<'_>) -> Option<Diagnosis> {
+    rejection_streaks(analysis).find_map(|mut streak| {
+        let rejection_count = streak.len();
+        // The leader repeats a request if its reply is late or lost.
+        streak.dedup_by_key(|rejection| rejection.prev_index);
+        let single_steps = streak
+            .chunk_by(|one, next| one.prev_index == next.prev_index + 1)
+            .max_by_key(|steps| steps.len())?;
+        let &Rejection {
+            rpc: first,
+            prev_index: first_index,
+        } = single_steps.first()?;
+        let &Rejection {
+            rpc: last,
+            prev_index: last_index,
+        } = single_steps.last()?;
+        if single_steps.len() < MIN_REPEATED_RPCS / 2
+            || last.sent < first.sent + MIN_SLOW_BACKTRACKING_TIME
+            || last.sent + AGREEMENT_TIMEOUT < analysis.end
+        {
+            return None;
+        }
+        let &RaftRpc { from, to, .. } = first;
+        let cause =
+            format!("leader {from} goes back by one entry after each refusal of server {to}");
+        let details = format!(
+            ": {rejection_count} appends in a row are refused, which are for the entries after the \
+             indexes {first_index}, {} and so on to {last_index}",
+            first_index - 1
+        );
+        let rule = "A refusal can tell a leader how far to go back.";
+        let evidence = format!("server {to} refuses what follows index {last_index}");
+        let evidence = last.reply_event(evidence).with_index(last_index);
+        Some(Diagnosis::new(
+            single_steps[1].rpc.request_event(cause),
+            &details,
+            rule,
+            [evidence],
+        ))
+    })
+}
+
+/// The two points in an AppendEntries RPC at which [`find_missing_commit`] looks at the leader.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum AppendPhase {
+    /// The leader must have processed the successful reply by now.
+    ReplyProcessed,
+    /// The leader sent the request.
+    RequestSent,
+}
+
+/// The replication progress that a leader must know about in its term.
+#[derive(Default)]
+struct LeaderProgress<'a> {
+    /// A lower bound for the `matchIndex` of each follower.
+    match_indexes: BTreeMap<usize, u64>,
+    /// The current streak of requests whose commit index was too low.
+    lagging_requests: Vec<&'a RaftRpc>,
+}
+
+/// Finds a leader that does not advance its commit index although a majority has confirmed an entry
+/// from its term.
+pub(super) fn find_missing_commit(analysis: &Analysis<'_>) -> Option<Diagnosis> {
+    let mut events = Vec::new();
+    for rpc in &analysis.rpcs {
+        if rpc.kind != RpcKind::Append || rpc.sender_incarnation.is_none() {
+            continue;
+        }
+        events.push((rpc.sent, AppendPhase::RequestSent, rpc));
+        if let Some(ended) = rpc.ended
+            && rpc.has_reply
+            && rpc.confirmed_index().is_some()
+        {
+            events.push((ended + MAX_REACTION_TIME, AppendPhase::ReplyProcessed, rpc));
+        }
+    }
+    events.sort_by_key(|(at, phase, _)| (*at, *phase));
+
+    let mut leaders: BTreeMap<(usize, u64), LeaderProgress<'_>> = BTreeMap::new();
+    for (_, phase, rpc) in events {
+        let Some(term) = rpc.term else {
+            continue;
+        };
+        let progress = leaders.entry((rpc.from, term)).or_default();
+        match phase {
+            AppendPhase::ReplyProcessed => {
+                let match_index = progress.match_indexes.entry(rpc.to).or_default();
+                *match_index = rpc.confirmed_index().unwrap_or(0).max(*match_index);
+            }
+            AppendPhase::RequestSent => {
+                if let Some(diagnosis) = progress.track_sent_commit_index(analysis, rpc) {
+                    return Some(diagnosis);
+                }
+            }
+        }
+    }
+    None
+}
+
+impl<'a> LeaderProgress<'a> {
+    /// Updates `lagging_requests` for a new request, and returns a diagnosis if the streak is now
+    /// too long.
+    fn track_sent_commit_index(
+        &mut self,
+        analysis: &Analysis<'_>,
+        rpc: &'a RaftRpc,
+    ) -> Option<Diagnosis> {
+        let mut descending: Vec<u64> = self.match_indexes.values().copied().collect();
+        descending.sort_unstable_by_key(|index| Reverse(*index));
+        let followers_needed = analysis.servers.count / 2;
+        let index = *descending.get(followers_needed.checked_sub(1)?)?;
+        // A leader may cap the commit index that it sends at the entries that the follower has.
+        if rpc.last_index() < Some(index)
+            || self.match_indexes.get(&rpc.to) < Some(&index)
+            || analysis.sender_entry_term(rpc, index) != rpc.term
+        {
+            return None;
+        }
+        self.lagging_requests.push(rpc);
+        if rpc.commit? >= index {
+            self.lagging_requests.clear();
+            return None;
+        }
+        // The streak must span some time. After the whole machine has stalled, outdated requests
+        // are sent in a single burst.
+        let first = self.lagging_requests[0];
+        if self.lagging_requests.len() < MIN_REPEATED_ROUNDS
+            || rpc.sent < first.sent + MAX_HEARTBEAT_INTERVAL
+        {
+            return None;
+        }
+        let cause = format!(
+            "leader {} tells server {} that only index {} is committed",
+            rpc.from, first.to, first.commit?
+        );
+        let details = format!(
+            ", although {followers_needed} of the other servers had confirmed entry {index} of its \
+             term to it more than a second before"
+        );
+        let rule = "An entry of a leader's term is committed as soon as more than half of all \
+                    servers have it, the leader among them.";
+        Some(Diagnosis::new(
+            first.request_event(cause),
+            &details,
+            rule,
+            [],
+        ))
+    }
+}
+
+/// Finds a server that has a command and knows that it is committed, but never applies it.
+pub(super) fn find_missing_apply(analysis: &Analysis<'_>) -> Option<Diagnosis> {
+    (0..analysis.servers.count).find_map(|server| check_server_applies(analysis, server))
+}
+
+/// Returns a diagnosis if the last incarnation of `server` should have applied another command.
+fn check_server_applies(analysis: &Analysis<'_>, server: usize) -> Option<Diagnosis> {
+    let commands = &analysis.servers.marks;
+    let incarnation = analysis.incarnations.running_at(server, analysis.end)?;
+    let start_time = analysis.incarnations.start_time(server, incarnation);
+    let applies = || {
+        commands
+            .iter()
+            .filter(|event| event.is_applied() && event.server == server)
+    };
+    let recent_applies = applies().filter(|apply| apply.at >= start_time);
+    let last_applied = match recent_applies.map(|apply| apply.index).max() {
+        Some(index) => index,
+        None if commands.dropped() == 0 => 0,
+        // In a long test, this server's applies may have been dropped from the recording.
+        None => return None,
+    };
+    let index = commands
+        .iter()
+        .map(|event| event.index)
+        .filter(|index| *index > last_applied)
+        .min()?;
+    let cause = find_commit_knowledge(analysis, server, incarnation, index)?;
+
+    // A paused server cannot apply anything, so it must have sent a message much later.
+    let is_active_later = analysis.rpcs.iter().any(|rpc| {
+        let deadline = cause.at + MAX_REACTION_TIME;
+        if rpc.from == server {
+            rpc.sent >= deadline
+        } else {
+            rpc.to == server && rpc.answered >= Some(deadline)
+        }
+    });
+    // Entries in a snapshot are not applied one by one.
+    let delivers_entry_in_snapshot = |rpc: &RaftRpc| {
+        rpc.kind == RpcKind::Snapshot && rpc.to == server && rpc.index >= Some(index)
+    };
+    if !is_active_later
+        || analysis.rpcs.iter().any(delivers_entry_in_snapshot)
+        || applies().any(|apply| find_mismatched_start(analysis, apply).is_some())
+    {
+        return None;
+    }
+
+    let (symptom, rule) = if commands.iter().any(CommandEvent::is_applied) {
+        (
+            "has not applied this entry",
+            "A server applies all that is committed, also if only a heartbeat tells it so, and \
+             nothing more happens. If a thread waits for news, it must not miss what comes while \
+             it works.",
+        )
+    } else {
+        (
+            "no service has got a command",
+            "A server sends each committed command to its service, in a message whose \
+             `command_valid` is true.",
+        )
+    };
+    let details = format!(", and {symptom} by {}", format_time(analysis.end));
+    Some(Diagnosis::new(cause, &details, rule, []))
+}
+
+/// Returns the first event that shows that an incarnation of `server` had the command at `index`
+/// and knew that it was committed.
+fn find_commit_knowledge(
+    analysis: &Analysis<'_>,
+    server: usize,
+    incarnation: usize,
+    index: u64,
+) -> Option<Event> {
+    // The entry must be a command. Applying a new leader's no-op entry is not recorded.
+    let commands: Vec<&CommandEvent> = analysis
+        .servers
+        .marks
+        .iter()
+        .filter(|event| event.index == index)
+        .collect();
+    let commits_command = |rpc: &RaftRpc| {
+        rpc.commit >= Some(index)
+            && commands.iter().any(|event| match event.step {
+                CommandStage::Applied => true,
+                CommandStage::Started(term) => analysis.sender_entry_term(rpc, index) == Some(term),
+            })
+    };
+    let appends = || {
+        analysis
+            .rpcs
+            .iter()
+            .filter(|rpc| rpc.kind == RpcKind::Append)
+    };
+    let handled_appends = || {
+        appends().filter(|rpc| rpc.to == server && rpc.receiver_incarnation == Some(incarnation))
+    };
+
+    let mut first_confirmed_by_term = BTreeMap::new();
+    for rpc in handled_appends().filter(|rpc| rpc.confirmed_index() >= Some(index)) {
+        first_confirmed_by_term
+            .entry(rpc.term)
+            .or_insert(rpc.answered);
+    }
+    let as_follower = handled_appends().find(|rpc| {
+        rpc.is_accepted()
+            && commits_command(rpc)
+            && first_confirmed_by_term
+                .get(&rpc.term)
+                .is_some_and(|since| *since <= rpc.answered)
+    });
+    let as_leader = appends().find(|rpc| {
+        rpc.from == server && rpc.sender_incarnation == Some(incarnation) && commits_command(rpc)
+    });
+
+    let description = format!("server {server} knows that index {index} is committed");
+    let events = [
+        as_follower.map(|rpc| rpc.reply_event(description.clone())),
+        as_leader.map(|rpc| rpc.request_event(description.clone())),
+    ];
+    let earliest = events.into_iter().flatten().min_by_key(|event| event.at)?;
+    Some(earliest.with_index(index))
+}
+
+/// If no call of `start` for an applied command returned the index at which it was applied, returns
+/// the first of those calls.
+fn find_mismatched_start<'a>(
+    analysis: &'a Analysis<'_>,
+    apply: &CommandEvent,
+) -> Option<&'a CommandEvent> {
+    let commands = analysis.servers.marks.iter();
+    let mut starts = commands.filter(|event| !event.is_applied() && event.command == apply.command);
+    let first = starts.next()?;
+    let is_mismatch = first.index != apply.index && starts.all(|start| start.index != apply.index);
+    is_mismatch.then_some(first)
+}
+
+/// Finds a command that was applied at a different index than the one that `start` returned.
+pub(super) fn find_wrong_start_index(analysis: &Analysis<'_>) -> Option<Diagnosis> {
+    let commands = &analysis.servers.marks;
+    if commands.dropped() > 0 {
+        return None;
+    }
+    // A call of `start` is recorded when it returns, unless its server has crashed by then. All
+    // calls are therefore known only for commands that were applied well before the first crash.
+    let first_crash = analysis.servers.lives.iter().find(|event| !event.is_up);
+    let cutoff = first_crash.map_or(analysis.end, |crash| crash.at.min(analysis.end));
+    let mut applies = commands
+        .iter()
+        .filter(|event| event.is_applied() && event.at + MAX_REACTION_TIME <= cutoff);
+    applies.find_map(|apply| {
+        let start = find_mismatched_start(analysis, apply)?;
+        // If the command was also started on another leader or in another term, an entry may
+        // simply have been lost.
+        let is_competing_start = |other: &CommandEvent| {
+            !other.is_applied()
+                && other.command == apply.command
+                && (other.server, other.step) != (start.server, start.step)
+        };
+        if commands.iter().any(is_competing_start) {
+            return None;
+        }
+        let cause = format!(
+            "`start` of server {} returns index {} for command {}",
+            start.server, start.index, apply.command
+        );
+        let evidence = format!(
+            "server {} applies this command at index {}",
+            apply.server, apply.index
+        );
+        let details = format!(", and {evidence}");
+        let rule = "Both are the index of the entry in the log, and the first entry has index 1.";
+        let evidence = Event::for_command(apply, evidence);
+        Some(Diagnosis::new(
+            Event::for_command(start, cause),
+            &details,
+            rule,
+            [evidence],
+        ))
+    })
 }

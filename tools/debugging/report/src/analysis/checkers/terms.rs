@@ -1,222 +1,301 @@
-//! What servers do wrong with terms and votes.
+//! Checkers for Raft's rules about terms and votes.
 
-use super::diagnosis::{Verdict, mistake};
-use crate::analysis::event::{Anchor, Event, s};
+use super::diagnosis::Diagnosis;
+use crate::analysis::event::{Anchor, Event, format_time};
 use crate::analysis::facts::{Fact, Role};
 use crate::analysis::inference::Analysis;
 use crate::analysis::raft_rpc::{RaftRpc, RpcKind};
-use crate::analysis::vec_map::Sorted;
+use crate::analysis::vec_map::{VecMap, VecSet};
 use std::time::Duration;
 
+const REJECT_STALE_TERM_RULE: &str = "A server refuses what comes from an older term.";
+
 impl Fact<'_> {
-    /// What shows it on the page.
-    pub(super) fn event(&self, what: String) -> Event {
-        match self.told {
-            Some(exchange) if exchange.to == self.server => exchange.reply(what),
-            Some(exchange) => exchange.request(what),
-            None => Event::new(self.at, Anchor::Role(self.server), what),
+    /// Creates an event for the message or observation that this fact came from.
+    fn source_event(&self, description: String) -> Event {
+        match self.source {
+            Some(rpc) if rpc.to == self.server => rpc.reply_event(description),
+            Some(rpc) => rpc.request_event(description),
+            None => Event::new(self.latest, Anchor::Role(self.server), description),
         }
     }
 }
 
-pub(super) fn goes_back(case: &Analysis<'_>) -> Option<Verdict> {
-    // Those in an older term than the server was known to be in by then: in most tests, there are none.
-    let mut newest = vec![0; case.servers.count];
-    let is_old = |fact: &&Fact<'_>| {
-        let known = &mut newest[fact.server];
-        *known = fact.term.max(*known);
-        fact.term < *known
-    };
-    let old: Vec<&Fact<'_>> = case.facts.iter().filter(is_old).collect();
-    if old.is_empty() {
+/// Finds a server that accepted a request from an older term, or that lost its term in a restart.
+pub(super) fn find_term_regression(analysis: &Analysis<'_>) -> Option<Diagnosis> {
+    // Collect the facts that have a lower term than an earlier one. Most tests have none.
+    let mut highest_terms = vec![0; analysis.servers.count];
+    let mut suspects = Vec::new();
+    for fact in &analysis.facts {
+        let highest_term = &mut highest_terms[fact.server];
+        if fact.term < *highest_term {
+            suspects.push(fact);
+        } else {
+            *highest_term = fact.term;
+        }
+    }
+    if suspects.is_empty() {
         return None;
     }
-    // When each server was first known to be in a term, in each of its lives.
-    let mut first: Sorted<(usize, u64, usize, bool), &Fact<'_>> = Sorted::default();
-    for fact in case.facts.iter().filter(|fact| fact.is_sure) {
-        first.at((fact.server, fact.term, fact.life, fact.is_saved), || fact);
+
+    let mut first_facts: VecMap<(usize, u64, usize, bool), &Fact<'_>> = VecMap::default();
+    for fact in analysis.facts.iter().filter(|fact| fact.is_certain) {
+        let key = (fact.server, fact.term, fact.incarnation, fact.is_persisted);
+        first_facts.get_or_insert_with(key, || fact);
     }
-    let (fact, before, told) = old.into_iter().find_map(|fact| {
-        let told = fact
-            .told
-            .filter(|told| fact.is_saved || told.from == fact.server)?;
-        let newer =
-            first.range((fact.server, fact.term + 1, 0, false)..(fact.server + 1, 0, 0, false));
-        let is_before = |other: &Fact<'_>| {
-            other.at < fact.from
-                && (other.life == fact.life || other.life < fact.life && other.is_saved)
-        };
-        newer
-            .map(|(_, other)| *other)
-            .find(|other| is_before(other))
-            .map(|before| (fact, before, told))
-    })?;
-    let (server, term, newer) = (fact.server, fact.term, before.term);
-    let proof = before.event(format!("server {server} is in term {newer}"));
-    if before.life < fact.life {
-        let start = s(case.lives.start(server, fact.life));
+    suspects.into_iter().find_map(|fact| {
+        // Only a request that the server sent or accepted proves that it was in the old term.
+        let rpc = fact
+            .source
+            .filter(|rpc| fact.is_persisted || rpc.from == fact.server)?;
+        let newer_terms = (fact.server, fact.term + 1, 0, false)..(fact.server + 1, 0, 0, false);
+        let (_, newer) = first_facts.range(newer_terms).find(|(_, newer)| {
+            let must_remember = newer.incarnation == fact.incarnation
+                || (newer.incarnation < fact.incarnation && newer.is_persisted);
+            newer.latest < fact.earliest && must_remember
+        })?;
+        Some(diagnose_term_regression(analysis, newer, fact, rpc))
+    })
+}
+
+/// Explains that a server was in the term of `newer`, and later used the term of `older` in `rpc`.
+fn diagnose_term_regression(
+    analysis: &Analysis<'_>,
+    newer: &Fact<'_>,
+    older: &Fact<'_>,
+    rpc: &RaftRpc,
+) -> Diagnosis {
+    let &Fact { server, term, .. } = older;
+    let newer_term = newer.term;
+    let since = format_time(newer.latest);
+    let evidence = newer.source_event(format!("server {server} is in term {newer_term}"));
+    if newer.incarnation < older.incarnation {
+        let restart = format_time(analysis.incarnations.start_time(server, older.incarnation));
+        let cause = format!("server {server} goes back from term {newer_term} to {term}");
         let details = format!(
-            ": it had told others of term {newer} at {}, and restarted at {start}",
-            s(before.at)
+            ": it had told others of term {newer_term} at {since}, and restarted at {restart}"
         );
-        let cause = fact.event(format!(
-            "server {server} goes back from term {newer} to {term}"
-        ));
-        return mistake(
-            cause,
-            &details,
-            "A server saves its term before it tells anybody.",
-            [proof],
-        );
+        let rule = "A server saves its term before it tells anybody.";
+        return Diagnosis::new(older.source_event(cause), &details, rule, [evidence]);
     }
-    let request = if told.kind == RpcKind::Vote {
+    let request = if rpc.kind == RpcKind::Vote {
         "a request for its vote"
     } else {
         "an append"
     };
-    mistake(
-        fact.event(format!(
-            "server {server} accepts {request} of server {} in term {term}",
-            told.from
-        )),
-        &format!(
-            ", although it has been in term {newer} since {} or longer",
-            s(before.at)
-        ),
-        "A server refuses what comes from an older term.",
-        [proof],
+    let cause = format!(
+        "server {server} accepts {request} of server {} in term {term}",
+        rpc.from
+    );
+    let details = format!(", although it has been in term {newer_term} since {since} or longer");
+    Diagnosis::new(
+        older.source_event(cause),
+        &details,
+        REJECT_STALE_TERM_RULE,
+        [evidence],
     )
 }
 
-pub(super) fn accepts_old_entries(case: &Analysis<'_>) -> Option<Verdict> {
-    let exchanges = case.rpcs.iter();
-    let mut accepted = exchanges.filter(|one| {
-        one.entry_count > Some(0) && one.is_granted == Some(true) && one.reply_term > one.term
+/// Finds a follower that replied with success to entries from a term older than its own.
+pub(super) fn find_accepted_stale_append(analysis: &Analysis<'_>) -> Option<Diagnosis> {
+    let mut suspects = analysis.rpcs.iter().filter(|rpc| {
+        rpc.entry_count > Some(0) && rpc.is_granted == Some(true) && rpc.reply_term > rpc.term
     });
-    accepted.find_map(|one| {
-        let before = case.newer(one)?;
-        let what = format!(
-            "server {} accepts entries of server {} in term {}",
-            one.to, one.from, one.term?
+    suspects.find_map(|rpc| {
+        let newer = analysis.receiver_newer_term(rpc)?;
+        let &RaftRpc { from, to, .. } = rpc;
+        let cause = format!(
+            "server {to} accepts entries of server {from} in term {}",
+            rpc.term?
         );
         let details = format!(
             ", although it has been in term {} since {} or longer",
-            before.term,
-            s(before.at)
+            newer.term,
+            format_time(newer.latest)
         );
-        let proof = before.event(format!("server {} is in term {}", one.to, before.term));
-        mistake(
-            one.reply(what),
+        let evidence = newer.source_event(format!("server {to} is in term {}", newer.term));
+        Some(Diagnosis::new(
+            rpc.reply_event(cause),
             &details,
-            "A server refuses what comes from an older term.",
-            [proof],
-        )
+            REJECT_STALE_TERM_RULE,
+            [evidence],
+        ))
     })
 }
 
-/// When each leader was first known to lead in a term.
-fn leaders<'f, 'a>(case: &'f Analysis<'a>) -> impl Iterator<Item = &'f Fact<'a>> {
-    let mut known = Sorted::default();
-    let leaders = case
+/// For each server and term in which it was the leader, returns the first fact that proves it.
+fn first_leader_facts<'f, 'a>(analysis: &'f Analysis<'a>) -> impl Iterator<Item = &'f Fact<'a>> {
+    let mut seen = VecSet::default();
+    analysis
         .facts
         .iter()
-        .filter(|fact| fact.role == Role::Leader && fact.is_sure);
-    leaders.filter(move |fact| known.add((fact.server, fact.term)))
+        .filter(|fact| fact.role == Role::Leader && fact.is_certain)
+        .filter(move |fact| seen.insert((fact.server, fact.term)))
 }
 
-/// What a leader has sent to get votes in its term.
-fn asked<'f>(case: &'f Analysis<'_>, leader: &'f Fact<'_>) -> impl Iterator<Item = &'f RaftRpc> {
-    let &Fact {
-        server, life, term, ..
-    } = leader;
-    let votes = case.rpcs.iter().filter(|one| one.kind == RpcKind::Vote);
-    votes.filter(move |one| (one.from, one.life, one.term) == (server, Some(life), Some(term)))
+/// Iterates over the RequestVote RPCs that a leader sent for its term.
+fn vote_requests<'f>(
+    analysis: &'f Analysis<'_>,
+    leader: &'f Fact<'_>,
+) -> impl Iterator<Item = &'f RaftRpc> {
+    analysis.rpcs.iter().filter(|rpc| {
+        rpc.kind == RpcKind::Vote
+            && rpc.from == leader.server
+            && rpc.sender_incarnation == Some(leader.incarnation)
+            && rpc.term == Some(leader.term)
+    })
 }
 
-/// The other servers that may have voted for a leader, as far as it knew when it led.
-fn voters(case: &Analysis<'_>, leader: &Fact<'_>) -> Vec<usize> {
-    let votes = asked(case, leader).filter(|one| one.to != one.from && one.may_count(leader.at));
-    let mut voters = Sorted::default();
-    votes.for_each(|one| _ = voters.add(one.to));
+/// Returns the other servers whose votes a leader may have received before it acted as the leader.
+fn possible_voters(analysis: &Analysis<'_>, leader: &Fact<'_>) -> Vec<usize> {
+    let mut voters = VecSet::default();
+    for rpc in vote_requests(analysis, leader) {
+        if rpc.to != rpc.from && rpc.may_have_succeeded_by(leader.latest) {
+            voters.insert(rpc.to);
+        }
+    }
     voters.iter().map(|(voter, ())| *voter).collect()
 }
 
-pub(super) fn votes_twice(case: &Analysis<'_>) -> Option<Verdict> {
-    let given = case.rpcs.iter().filter(|one| {
-        one.kind == RpcKind::Vote
-            && one.to != one.from
-            && one.receiver_incarnation.is_some()
-            && one.is_accepted()
-    });
-    // Who asks for votes need not have voted for itself. But a leader with too few other votes has counted its own, and has saved it.
-    let is_needed = |leader: &&Fact<'_>| 2 * voters(case, leader).len() <= case.servers.count;
-    let counted = leaders(case)
-        .filter(|_| case.whole().is_some())
-        .filter(is_needed);
-    let counted = counted.filter_map(|leader| asked(case, leader).next());
-    let mut votes: Vec<(Option<Duration>, usize, &RaftRpc)> = (given
-        .map(|one| (one.answered, one.to, one)))
-    .chain(counted.map(|one| (Some(one.sent), one.from, one)))
-    .collect();
-    votes.sort_by_key(|(at, ..)| *at);
-    let mut first = Sorted::default();
-    let (before, second) = votes.iter().find_map(|vote| {
-        let before = *first.at((vote.1, vote.2.term?), || vote);
-        (before.2.from != vote.2.from).then_some((before, vote))
-    })?;
-    let [(whom, first), (_, second)] = [before, second].map(|&(_, voter, one)| {
-        let whom = if voter == one.from {
-            "itself".to_string()
-        } else {
-            format!("server {}", one.from)
-        };
-        let what = format!(
-            "server {voter} votes for {whom} in term {}",
-            one.term.unwrap_or(0)
-        );
-        (
-            whom,
-            if voter == one.from {
-                one.request(what)
-            } else {
-                one.reply(what)
-            },
-        )
-    });
-    let restart = case.restart(before.1, first.at, second.at);
-    let restart = restart.map_or(String::new(), |at| format!("; it restarted at {}", s(at)));
-    let details = format!(", although it voted for {whom} at {}{restart}", s(first.at));
-    let rule =
-        "A server has one vote in a term, also after a restart: a candidate gives it to itself.";
-    mistake(second, &details, rule, [first])
+/// A vote that a server provably cast.
+struct CastVote<'a> {
+    at: Option<Duration>,
+    voter: usize,
+    /// The candidate's RequestVote RPC.
+    request: &'a RaftRpc,
 }
 
-pub(super) fn leads_without_majority(case: &Analysis<'_>) -> Option<Verdict> {
-    let votes = || case.rpcs.iter().filter(|one| one.kind == RpcKind::Vote);
-    // If nobody ever got a vote, the replies say it in a way that is not understood here.
-    case.whole()
-        .filter(|_| votes().any(|one| one.is_granted == Some(true)))?;
-    // Of a term without any message, nothing is known.
-    let is_known =
-        |fact: &&Fact<'_>| fact.told.is_some() || votes().any(|one| one.term == Some(fact.term));
-    leaders(case).filter(is_known).find_map(|leader| {
-        let (Fact { server, term, .. }, voters) = (leader, voters(case, leader));
-        if 2 * (voters.len() + 1) > case.servers.count {
-            return None;
+impl CastVote<'_> {
+    fn is_for_self(&self) -> bool {
+        self.voter == self.request.from
+    }
+
+    /// Returns "itself" or "server N".
+    fn candidate_name(&self) -> String {
+        if self.is_for_self() {
+            "itself".to_string()
+        } else {
+            format!("server {}", self.request.from)
         }
-        let names = voters.iter().map(ToString::to_string).collect::<Vec<_>>().join(" and ");
+    }
+
+    fn to_event(&self) -> Event {
+        let description = format!(
+            "server {} votes for {} in term {}",
+            self.voter,
+            self.candidate_name(),
+            self.request.term.unwrap_or(0)
+        );
+        if self.is_for_self() {
+            self.request.request_event(description)
+        } else {
+            self.request.reply_event(description)
+        }
+    }
+}
+
+/// Returns all votes that were provably cast, in chronological order.
+fn collect_cast_votes<'a>(analysis: &'a Analysis<'_>) -> Vec<CastVote<'a>> {
+    let mut votes = Vec::new();
+    for request in &analysis.rpcs {
+        if request.kind == RpcKind::Vote && request.to != request.from && request.is_accepted() {
+            votes.push(CastVote {
+                at: request.answered,
+                voter: request.to,
+                request,
+            });
+        }
+    }
+    // Requesting votes does not prove that a candidate voted for itself. But a leader that needed
+    // its own vote for a majority must have cast and persisted it.
+    if analysis.is_complete {
+        for leader in first_leader_facts(analysis) {
+            if !analysis.is_majority(possible_voters(analysis, leader).len())
+                && let Some(request) = vote_requests(analysis, leader).next()
+            {
+                votes.push(CastVote {
+                    at: Some(request.sent),
+                    voter: request.from,
+                    request,
+                });
+            }
+        }
+    }
+    votes.sort_by_key(|vote| vote.at);
+    votes
+}
+
+/// Finds a server that voted for two different candidates in the same term.
+pub(super) fn find_double_vote(analysis: &Analysis<'_>) -> Option<Diagnosis> {
+    let votes = collect_cast_votes(analysis);
+    let mut first_votes = VecMap::default();
+    for vote in &votes {
+        let Some(term) = vote.request.term else {
+            continue;
+        };
+        let first_vote = *first_votes.get_or_insert_with((vote.voter, term), || vote);
+        if first_vote.request.from == vote.request.from {
+            continue;
+        }
+        let cause = vote.to_event();
+        let evidence = first_vote.to_event();
+        let mut details = format!(
+            ", although it voted for {} at {}",
+            first_vote.candidate_name(),
+            format_time(evidence.at)
+        );
+        if let Some(restart) = analysis.last_restart(vote.voter, evidence.at, cause.at) {
+            details += &format!("; it restarted at {}", format_time(restart));
+        }
+        let rule = "A server has one vote in a term, also after a restart: a candidate gives it to itself.";
+        return Some(Diagnosis::new(cause, &details, rule, [evidence]));
+    }
+    None
+}
+
+/// Finds a server that acted as the leader without votes from a majority.
+pub(super) fn find_leader_without_majority(analysis: &Analysis<'_>) -> Option<Diagnosis> {
+    let rpcs = analysis.complete_rpcs()?;
+    let all_vote_requests = || rpcs.iter().filter(|rpc| rpc.kind == RpcKind::Vote);
+    // If no vote seems to have been granted, the field for it was probably not recognized.
+    if !all_vote_requests().any(|rpc| rpc.is_granted == Some(true)) {
+        return None;
+    }
+    for leader in first_leader_facts(analysis) {
+        let &Fact { server, term, .. } = leader;
+        // Nothing can be proved about a term that appears only in `get_state()`.
+        if leader.source.is_none() && !all_vote_requests().any(|rpc| rpc.term == Some(term)) {
+            continue;
+        }
+        let voters = possible_voters(analysis, leader);
+        if analysis.is_majority(voters.len() + 1) {
+            continue;
+        }
+        let names = voters
+            .iter()
+            .map(ToString::to_string)
+            .collect::<Vec<_>>()
+            .join(" and ");
         let mut rule = "Only the votes of this term count, and one of each server.";
-        let details = match voters.len() {
-            0 if asked(case, leader).next().is_none() => {
-                rule = "A server leads only in the term in which it was elected: when its term changes, it becomes a follower, and what it \
-                        still sends as a leader has the old term.";
+        let votes = match voters.len() {
+            0 if vote_requests(analysis, leader).next().is_none() => {
+                rule = "A server leads only in the term in which it was elected: when its term \
+                        changes, it becomes a follower, and what it still sends as a leader has \
+                        the old term.";
                 "it has asked no other server for its vote".to_string()
             }
             0 => "no other server has voted for it".to_string(),
             1 => format!("of the others, only server {names} has voted for it"),
             _ => format!("of the others, only servers {names} have voted for it"),
         };
-        let cause = leader.event(format!("server {server} leads in term {term} without a majority"));
-        mistake(cause, &format!(": {details} in this term"), rule, [])
-    })
+        let cause = format!("server {server} leads in term {term} without a majority");
+        let details = format!(": {votes} in this term");
+        return Some(Diagnosis::new(
+            leader.source_event(cause),
+            &details,
+            rule,
+            [],
+        ));
+    }
+    None
 }

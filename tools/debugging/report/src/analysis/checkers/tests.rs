@@ -1,189 +1,215 @@
-//! For each judge: what it says of a mistake, and that it says nothing of what a right solution may do.
+//! Runs the scripts in `cases.txt`, which show that each checker finds its bug and ignores similar
+//! behavior that is correct.
 
-use super::*;
-use crate::analysis::client_requests::Request;
+use super::diagnosis::Diagnosis;
+use super::log_evidence::CheckerInput;
+use super::{
+    Checker, HEURISTIC_CHECKERS, KEY_VALUE_CHECKERS, LIVENESS_CHECKERS, SAFETY_CHECKERS,
+    diagnose_failure,
+};
+use crate::analysis::client_requests::ClientRequest;
+use crate::analysis::inference::Analysis;
 use crate::analysis::recording::Recording;
-use crate::analysis::test_fixtures::{MILLISECOND, number, recording_from_script, steps};
+use crate::analysis::test_fixtures::{
+    MILLISECOND, expand_script, parse_millis, parse_number, recording_from_script,
+};
 use labgob::Scalar;
-use record::{Call, OpKind, Seen, Test};
+use record::{HistoryEntry, Invocation, OpKind};
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-/// What clients did, and what the failure is about.
-#[derive(Default)]
-struct Clients {
-    operations: Vec<Seen>,
-    requests: Vec<Request>,
-    sought: String,
-    is_repeated: bool,
+const CLIENT_NAME: &str = "client 0";
+
+fn all_checkers() -> impl Iterator<Item = &'static Checker> {
+    [
+        SAFETY_CHECKERS,
+        HEURISTIC_CHECKERS,
+        KEY_VALUE_CHECKERS,
+        LIVENESS_CHECKERS,
+    ]
+    .into_iter()
+    .flatten()
 }
 
-/// Reads those steps of a script that [`recording_from_script`] passes over.
+/// Adds the client steps of a script, which [`recording_from_script`] ignores, to `recording`.
 ///
-/// - `10 append x1 19`, `20 put x2 -`, `30 get x2 39`: client 0 calls this for key k. The call returns at 19 ms (`-`: never); the get finds x2.
-/// - `12 ask 1 5 yes`: for its last call, the client sends server 1 a request with the number 5, and is told 2 ms later that the call is done.
-///   `no`: it gets no reply; with `+9`, the request arrives after 9 ms. `refused`: it is told that it must ask another server. `unclear`: nobody
-///   knows what the reply says.
-/// - `39 found x1 twice`: the failure is about x1, which was read more often than written. Without `twice`: it was not read.
-fn clients(script: &str) -> Clients {
-    let mut all = Clients::default();
-    for step in steps(script) {
+/// - `10 append x1 19`, `20 put x2 -`, `30 get x2 39`: The client invokes this operation on key k.
+///   The last word is the time at which it returns, or `-` if it never does. The get returns x2.
+/// - `12 ask 1 5 yes`: For its latest operation, the client sends server 1 a request with sequence
+///   number 5. After 2 ms, the result is success (`yes`), a rejection (`refused`), a reply of
+///   unknown meaning (`unclear`), or no reply (`no`). A final `+9` delays the request by 9 ms.
+/// - `39 found x1`: The test failed because x1 was missing from a result. With a final `twice`, it
+///   failed because x1 was duplicated.
+fn add_client_steps(recording: &mut Recording, script: &str) {
+    for step in expand_script(script) {
         let words: Vec<&str> = step.split_whitespace().collect();
-        let at = number::<u32>(words[0]) * MILLISECOND;
-        let (key, value) = ("k".to_string(), words[2].to_string());
-        let (what, result) = match words[1] {
-            "append" => (OpKind::Append(key, value), String::new()),
-            "put" => (OpKind::Put(key, value), String::new()),
-            "get" => (OpKind::Get(key), format!("→ {value:?}")),
+        let at = parse_millis(words[0]);
+        let key = "k".to_string();
+        let value = words[2].to_string();
+        let mut result = String::new();
+        let operation = match words[1] {
+            "append" => OpKind::Append(key, value),
+            "put" => OpKind::Put(key, value),
+            "get" => {
+                result = format!("→ {value:?}");
+                OpKind::Get(key)
+            }
             "ask" => {
-                let (has_reply, seq) = (words[4] != "no", number(words[3]));
-                all.requests.push(Request {
-                    number: 0,
-                    client: "client 0".to_string(),
-                    operation: all.operations.len() - 1,
-                    server: words[2].parse().ok(),
-                    sent: at,
-                    arrived: Some(at + words.get(5).map_or(0, |late| number(late)) * MILLISECOND),
-                    answered: has_reply.then_some(at + 2 * MILLISECOND),
-                    ended: Some(at + 2 * MILLISECOND),
-                    has_reply,
-                    is_done: ["refused", "yes"]
-                        .iter()
-                        .position(|said| *said == words[4])
-                        .map(|said| said > 0),
-                    is_sure: true,
-                    marks: Some(vec![
-                        ("client", Scalar::Number(7)),
-                        ("seq", Scalar::Number(seq)),
-                    ]),
-                });
+                let operation = recording.operations.len() - 1;
+                recording
+                    .requests
+                    .push(parse_client_request(at, operation, &words));
                 continue;
             }
             "found" => {
-                (all.sought, all.is_repeated) = (value, words.len() > 3);
+                recording.test.sought = value;
+                recording.test.is_repeated = words.len() > 3;
                 continue;
             }
             _ => continue,
         };
-        let (id, call) = (
-            all.operations.len() as u64,
-            Call {
-                who: "client 0".to_string(),
-                what,
+        recording.operations.push(HistoryEntry {
+            id: recording.operations.len() as u64,
+            call: Invocation {
+                who: CLIENT_NAME.to_string(),
+                what: operation,
                 at,
             },
-        );
-        let ret = words[3]
-            .parse::<u32>()
-            .ok()
-            .map(|end| (result, end * MILLISECOND));
-        all.operations.push(Seen { id, call, ret });
+            ret: (words[3] != "-").then(|| (result, parse_millis(words[3]))),
+        });
     }
-    all.requests.sort_by_key(|request| request.sent);
-    all
+    recording.requests.sort_by_key(|request| request.sent);
 }
 
-impl Clients {
-    /// Whether an operation may have failed the test: not if its result has what others lack.
-    fn is_wrong(&self, seen: &Seen) -> bool {
-        let is_found = |(result, _): &(String, Duration)| result.contains(&self.sought);
-        self.sought.is_empty() || self.is_repeated || !seen.ret.as_ref().is_some_and(is_found)
+/// Parses the `words` of an `ask` step.
+fn parse_client_request(sent: Duration, operation: usize, words: &[&str]) -> ClientRequest {
+    let has_reply = words[4] != "no";
+    let delay = words
+        .get(5)
+        .map_or(Duration::ZERO, |millis| parse_millis(millis));
+    let ended = sent + 2 * MILLISECOND;
+    ClientRequest {
+        number: 0,
+        client: CLIENT_NAME.to_string(),
+        operation,
+        server: words[2].parse().ok(),
+        sent,
+        arrived: Some(sent + delay),
+        answered: has_reply.then_some(ended),
+        ended: Some(ended),
+        has_reply,
+        is_success: match words[4] {
+            "yes" => Some(true),
+            "refused" => Some(false),
+            _ => None,
+        },
+        is_matched_by_value: true,
+        id_fields: Some(vec![
+            ("client", Scalar::Number(7)),
+            ("seq", Scalar::Number(parse_number(words[3]))),
+        ]),
     }
 }
 
-/// What a judge says of a script.
-fn judge(judge: impl Fn(&Evidence<'_, '_>) -> Option<Verdict>, script: &str) -> String {
-    let clients = clients(script);
-    let end = if clients.operations.is_empty() {
-        1000 * MILLISECOND
+/// Runs `check` on a script, and returns its diagnosis.
+///
+/// The test is taken to fail after 1 s, or after 30 s if the script has client operations.
+fn diagnose_script(
+    check: impl Fn(&CheckerInput<'_, '_>) -> Option<Diagnosis>,
+    script: &str,
+) -> Option<Diagnosis> {
+    let mut recording = recording_from_script(script);
+    add_client_steps(&mut recording, script);
+    recording.end = Duration::from_secs(if recording.operations.is_empty() {
+        1
     } else {
-        30_000 * MILLISECOND
+        30
+    });
+
+    // Every operation counts as wrong, except for those that returned the missing value.
+    let test = &recording.test;
+    let returns_missing_value = |operation: &HistoryEntry| {
+        !test.sought.is_empty()
+            && !test.is_repeated
+            && operation
+                .ret
+                .as_ref()
+                .is_some_and(|(result, _)| result.contains(&test.sought))
     };
-    let refused = clients
+    let mut analysis = Analysis::new(&recording);
+    analysis.related_operations = (0..recording.operations.len()).collect();
+    analysis.wrong_operation_ids = recording
         .operations
         .iter()
-        .filter(|seen| clients.is_wrong(seen))
-        .map(|seen| seen.id)
+        .filter(|operation| !returns_missing_value(operation))
+        .map(|operation| operation.id)
         .collect();
-    let about = (0..clients.operations.len()).collect();
-    let Clients {
-        operations,
-        requests,
-        sought,
-        is_repeated,
-    } = clients;
-    let test = Test {
-        sought,
-        is_repeated,
-        ..Test::default()
-    };
-    let trace = Recording {
-        operations,
-        requests,
-        test,
-        end,
-        ..recording_from_script(script)
-    };
-    let case = Analysis {
-        about,
-        refused,
-        ..Analysis::new(&trace)
-    };
-    judge(&Evidence::of(&case)).map_or(String::new(), |verdict| verdict.why)
+    check(&CheckerInput::new(&analysis))
 }
 
 #[test]
-fn mistakes_are_found_and_nothing_else() {
-    let judges = [RULES, DOUBTS, CLERKS, SLOW].concat();
+fn each_checker_gives_the_expected_diagnosis_for_its_scripts() {
     let cases = include_str!("cases.txt").replace(";\n", "; ");
-    let (mut one, mut tried, mut wrong) = (None, BTreeSet::new(), Vec::new());
+    let mut current_checker = None;
+    let mut tested_checkers = BTreeSet::new();
+    let mut failures = Vec::new();
     for line in cases
         .lines()
         .filter(|line| !line.is_empty() && !line.starts_with('#'))
     {
-        let Some((script, part)) = line.split_once(" ->") else {
-            one = judges.iter().find(|(name, _)| *name == line);
+        let Some((script, expected)) = line.split_once(" ->") else {
+            current_checker = all_checkers().find(|checker| checker.name == line);
             continue;
         };
-        let (name, one) = one.unwrap_or_else(|| panic!("no judge is named above {line}"));
-        tried.insert(name);
-        let (why, part) = (judge(*one, script), part.trim());
-        if !why.contains(part) || why.is_empty() != part.is_empty() {
-            wrong.push(format!("{name}: {line}\n{why}"));
+        let checker = current_checker.unwrap_or_else(|| panic!("no known checker above: {line}"));
+        tested_checkers.insert(checker.name);
+        let actual = diagnose_script(checker.check, script).map(|diagnosis| diagnosis.text);
+        let expected = expected.trim();
+        let is_expected = match &actual {
+            Some(text) => !expected.is_empty() && text.contains(expected),
+            None => expected.is_empty(),
+        };
+        if !is_expected {
+            failures.push(format!("{}: {line}\n{actual:?}", checker.name));
         }
     }
-    assert!(wrong.is_empty(), "{}", wrong.join("\n\n"));
-    assert_eq!(
-        tried.len(),
-        judges.len(),
-        "each judge has scripts: {tried:?}"
-    );
+    assert!(failures.is_empty(), "{}", failures.join("\n\n"));
+    for checker in all_checkers() {
+        assert!(
+            tested_checkers.contains(checker.name),
+            "{} has no test cases",
+            checker.name
+        );
+    }
 }
 
 #[test]
-fn the_page_lists_all_mistakes() {
-    let page = concat!(
+fn manual_lists_every_checker() {
+    let path = concat!(
         env!("CARGO_MANIFEST_DIR"),
         "/../../../docs/reading-failures.md"
     );
-    let page = std::fs::read_to_string(page).unwrap();
-    let missing: Vec<_> = MISTAKES
-        .iter()
-        .map(|told| format!("-{told}"))
-        .filter(|line| !page.contains(line))
+    let manual = std::fs::read_to_string(path).unwrap();
+    let missing: Vec<String> = all_checkers()
+        .map(|checker| format!("- {}", checker.manual_entry))
+        .filter(|line| !manual.contains(line))
         .collect();
     assert!(
         missing.is_empty(),
-        "docs/reading-failures.md lacks these lines:\n{}",
+        "add these lines to docs/reading-failures.md:\n{}",
         missing.join("\n")
     );
 }
 
 #[test]
-fn what_is_slow_explains_no_panic_of_a_server() {
-    let script = "0 put x 9; 5 start 0 2 x 1; 90 apply 1 1 x";
-    let judged = |is_servers| judge(|case| Some(of(case, is_servers)?.1), script);
-    let why = judged(false);
-    assert!(why.contains("returns index 2"), "{why}");
-    assert_eq!(judged(true), "");
+fn liveness_checkers_are_skipped_when_a_server_thread_panicked() {
+    let diagnose = |server_thread_failed| {
+        diagnose_script(
+            |input| Some(diagnose_failure(input, server_thread_failed)?.diagnosis),
+            "0 put x 9; 5 start 0 2 x 1; 90 apply 1 1 x",
+        )
+    };
+    let text = diagnose(false).unwrap().text;
+    assert!(text.contains("returns index 2"), "{text}");
+    assert!(diagnose(true).is_none());
 }

@@ -1,0 +1,16 @@
+//! Limits that separate a liveness bug from bad luck.
+
+use std::time::Duration;
+
+/// This many consecutive rejections or retries are not a coincidence.
+pub(super) const MIN_REPEATED_RPCS: usize = 20;
+
+/// This many consecutive elections or heartbeats with the same problem are not a coincidence.
+pub(super) const MIN_REPEATED_ROUNDS: usize = 6;
+
+/// How long a correct server may take to act on a message, or to send one that it has prepared.
+/// This must be longer than any stall that the hunt injects.
+pub(super) const MAX_REACTION_TIME: Duration = Duration::from_millis(1200);
+
+/// An upper bound for the time between two heartbeats. Leaders send about ten per second.
+pub(super) const MAX_HEARTBEAT_INTERVAL: Duration = Duration::from_millis(250);

@@ -1,0 +1,193 @@
+//! Decodes the log entries in an AppendEntries request.
+//!
+//! A command is an encoded value of a type that only the student's service knows. It is therefore
+//! summarized by the strings found in its bytes, such as a key and a value.
+
+use crate::analysis::raft_rpc::SentEntry;
+use labgob::{Field, Scalar};
+use std::mem::discriminant;
+
+/// Decodes the first top-level list of a request as log entries. Their commands are left empty
+/// unless `with_commands` is set.
+pub(super) fn decode_entries(fields: &[Field], with_commands: bool) -> Vec<SentEntry> {
+    let is_list = |field: &Field| field.depth == 1 && matches!(field.value, Scalar::Length(_));
+    let Some(list_position) = fields.iter().position(is_list) else {
+        return Vec::new();
+    };
+    let list_name = fields[list_position].name;
+    let rest = &fields[list_position + 1..];
+    let list_fields = &rest[..rest.iter().take_while(|field| field.depth > 1).count()];
+
+    // The fields are flattened. A new entry starts wherever the list's first field appears again.
+    let signature = |field: &Field| (field.name, field.depth, discriminant(&field.value));
+    list_fields
+        .chunk_by(|_, next| signature(next) != signature(&list_fields[0]))
+        .map(|entry| SentEntry {
+            term: find_entry_term(entry, list_name),
+            command: if with_commands {
+                summarize_command(entry)
+            } else {
+                String::new()
+            },
+        })
+        .collect()
+}
+
+/// Returns the nesting depth of an entry's direct fields.
+fn entry_depth(entry: &[Field]) -> Option<usize> {
+    entry.iter().map(|field| field.depth).min()
+}
+
+/// Returns the term of an entry, which is an integer with "term" in its name or else the only
+/// integer of a tuple. Tuple fields have no names, so they are reported under `list_name`.
+fn find_entry_term(entry: &[Field], list_name: &str) -> Option<u64> {
+    let depth = entry_depth(entry);
+    let mut integers = entry.iter().filter_map(|field| match field.value {
+        Scalar::Number(number) if Some(field.depth) == depth => Some((field.name, number)),
+        _ => None,
+    });
+    let mentions_term = |name: &str| {
+        name.as_bytes()
+            .windows(4)
+            .any(|part| part.eq_ignore_ascii_case(b"term"))
+    };
+    if let Some((_, term)) = integers.clone().find(|(name, _)| mentions_term(name)) {
+        return u64::try_from(term).ok();
+    }
+    match (integers.next(), integers.next()) {
+        (Some((name, term)), None) if name == list_name => u64::try_from(term).ok(),
+        _ => None,
+    }
+}
+
+/// Returns the strings in an entry's command, joined by spaces.
+fn summarize_command(entry: &[Field]) -> String {
+    let depth = entry_depth(entry);
+    let mut strings = Vec::new();
+    // A command of type `Vec<u8>` appears as one nested integer per byte.
+    let mut loose_bytes = Vec::new();
+    for field in entry {
+        match &field.value {
+            Scalar::Number(_) if Some(field.depth) == depth => {}
+            Scalar::Number(number) => loose_bytes.extend(u8::try_from(*number)),
+            Scalar::Text(text) => strings.push(text.clone()),
+            Scalar::Bytes(bytes) => strings.extend(extract_strings(bytes)),
+            Scalar::Bool(_) | Scalar::Length(_) => {}
+        }
+    }
+    strings.extend(extract_strings(&loose_bytes));
+    strings.join(" ")
+}
+
+/// Finds the printable strings in a labgob-encoded value of unknown type.
+///
+/// A short string is preceded by its length in one byte. The bytes 251, 252 and 253 introduce an
+/// integer of two, four and eight bytes, which is skipped.
+fn extract_strings(mut bytes: &[u8]) -> Vec<String> {
+    let mut strings = Vec::new();
+    while let Some((&first, rest)) = bytes.split_first() {
+        let mut consumed = 0;
+        if (251..=253).contains(&first) {
+            consumed = 2 << (first - 251);
+        } else if let Some(text) = printable_prefix(rest, first)
+            && let Some(&next) = text.first()
+        {
+            // If the next byte is the length of a longer string, `first` was an enum tag.
+            let is_enum_tag = next > first && printable_prefix(&rest[1..], next).is_some();
+            if !is_enum_tag {
+                strings.push(String::from_utf8_lossy(text).into_owned());
+                consumed = text.len();
+            }
+        }
+        bytes = rest.get(consumed..).unwrap_or_default();
+    }
+    strings
+}
+
+/// Returns the first `length` bytes if they exist and are all printable ASCII.
+fn printable_prefix(bytes: &[u8], length: u8) -> Option<&[u8]> {
+    let prefix = bytes.get(..usize::from(length))?;
+    prefix
+        .iter()
+        .all(|byte| matches!(byte, b' '..=b'~'))
+        .then_some(prefix)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use serde::{Deserialize, Serialize};
+
+    #[derive(Serialize, Deserialize)]
+    struct AppendArgs<E> {
+        term: u64,
+        log: Vec<E>,
+        leader_commit: u64,
+    }
+
+    /// Encodes a request with these entries, and decodes the entries again.
+    fn round_trip<E: Serialize + Deserialize<'static>>(log: Vec<E>) -> Vec<SentEntry> {
+        let args = AppendArgs {
+            term: 300,
+            log,
+            leader_commit: 1,
+        };
+        let bytes = labgob::encode(&args).unwrap();
+        decode_entries(&labgob::fields::<AppendArgs<E>>(&bytes), true)
+    }
+
+    #[test]
+    fn enum_tag_is_not_read_as_a_string_length() {
+        let value = "x 0 12 y ".repeat(6);
+        let command = labgob::encode(&(5, "k", 1_u8, &value)).unwrap();
+        assert_eq!(extract_strings(&command), ["k", &value]);
+    }
+
+    #[test]
+    fn struct_and_tuple_entries_are_decoded() {
+        #[derive(Serialize, Deserialize)]
+        struct StructEntry {
+            command: labgob::Bytes,
+            index: u64,
+            term: u64,
+        }
+        fn assert_decodes<E: Serialize + Deserialize<'static>>(new_entry: fn(u64, Vec<u8>) -> E) {
+            let command = |value| labgob::encode(&(u64::MAX - 1, 300, "x", 7, value)).unwrap();
+            let log = vec![
+                new_entry(2, command("a \"b\"")),
+                new_entry(300, command("y")),
+            ];
+            let expected = [
+                SentEntry {
+                    term: Some(2),
+                    command: "x a \"b\"".to_string(),
+                },
+                SentEntry {
+                    term: Some(300),
+                    command: "x y".to_string(),
+                },
+            ];
+            assert_eq!(round_trip(log), expected);
+        }
+        assert_decodes(|term, command| StructEntry {
+            command: command.into(),
+            index: 9,
+            term,
+        });
+        assert_decodes(|term, command| (term, labgob::Bytes::from(command)));
+        assert_decodes(|term, command| (command, term));
+    }
+
+    #[test]
+    fn integer_with_another_name_is_not_read_as_the_entry_term() {
+        #[derive(Serialize, Deserialize)]
+        struct EntryWithoutTerm {
+            index: u64,
+        }
+        let expected = [SentEntry {
+            term: None,
+            command: String::new(),
+        }];
+        assert_eq!(round_trip(vec![EntryWithoutTerm { index: 9 }]), expected);
+    }
+}

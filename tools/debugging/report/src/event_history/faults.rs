@@ -1,0 +1,228 @@
+//! Events for crashes, partitions and other injected faults.
+
+use crate::analysis::event::{Anchor, Event};
+use crate::partitions::{SAME_EVENT_WINDOW, format_server_list, partition_events};
+use record::actions::{Action, Step, Steps};
+use record::{ClusterEvents, Focus, LifecycleEvent};
+use std::collections::HashSet;
+use std::time::Duration;
+
+/// Returns the events for all faults, unsorted. Faults that affect a single server are included
+/// only if that server satisfies `is_relevant`.
+pub(super) fn fault_events(
+    servers: &ClusterEvents,
+    steps: &Steps,
+    is_relevant: &dyn Fn(usize) -> bool,
+) -> Vec<Event> {
+    let mut events: Vec<Event> = group_lifecycle_events(servers, is_relevant)
+        .iter()
+        .map(|group| group.to_event(servers, steps))
+        .collect();
+    events.extend(partition_events(servers));
+    events.extend(network_events(servers));
+    events.extend(
+        steps
+            .as_slice()
+            .iter()
+            .filter_map(|step| step_event(step, is_relevant)),
+    );
+    events
+}
+
+/// Returns the event for an injected action, unless it is irrelevant or has an event of another
+/// kind.
+fn step_event(step: &Step, is_relevant: &dyn Fn(usize) -> bool) -> Option<Event> {
+    let Step { at, act: action } = step;
+    let anchor = match action.referenced_servers()[..] {
+        [server] if is_relevant(server) => Anchor::Focus(Focus::Server(server)),
+        [_] => return None,
+        _ => Anchor::Partition,
+    };
+    let until = match action {
+        Action::CrashAt(..) => return None,
+        Action::Pause(_, duration) | Action::Stall(_, duration) => *at + *duration,
+        // Any other action can have consequences much later.
+        _ => Duration::MAX,
+    };
+    Some(Event::new(*at, anchor, action.describe()?).lasting_until(until))
+}
+
+/// Returns an event for each change in the network's reliability after the initial setting.
+fn network_events(servers: &ClusterEvents) -> Vec<Event> {
+    let settings: Vec<_> = servers.networks.iter().collect();
+    let mut events = Vec::new();
+    for position in 1..settings.len() {
+        let (_, previous) = settings[position - 1];
+        let &(at, current) = settings[position];
+        let next_change = settings
+            .get(position + 1)
+            .map_or(Duration::MAX, |(next, _)| *next);
+        let (description, until) = if current.is_unreliable && !previous.is_unreliable {
+            ("the network becomes unreliable", next_change)
+        } else if current.reorders {
+            ("the network holds replies back from now on", next_change)
+        } else {
+            ("the network becomes reliable", at)
+        };
+        events.push(Event::new(at, Anchor::Network, description).lasting_until(until));
+    }
+    events
+}
+
+/// The ways in which a server can go down or come up.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum LifecycleChange {
+    Crash,
+    Start,
+    /// A crash that is immediately followed by a start.
+    Restart,
+}
+
+/// Servers that crashed, started or restarted at practically the same time.
+struct LifecycleGroup {
+    at: Duration,
+    change: LifecycleChange,
+    servers: Vec<usize>,
+}
+
+/// Groups the simultaneous crashes and starts of relevant servers. Initial starts are skipped.
+fn group_lifecycle_events(
+    servers: &ClusterEvents,
+    is_relevant: &dyn Fn(usize) -> bool,
+) -> Vec<LifecycleGroup> {
+    let mut started_servers = HashSet::new();
+    let mut groups: Vec<LifecycleGroup> = Vec::new();
+    for &LifecycleEvent { at, server, is_up } in servers.lives.iter() {
+        let is_initial_start = started_servers.insert(server);
+        if is_initial_start || !is_relevant(server) {
+            continue;
+        }
+        let is_simultaneous = |group: &LifecycleGroup| at <= group.at + SAME_EVENT_WINDOW;
+        let has_just_crashed = groups.last().is_some_and(|last| {
+            last.change == LifecycleChange::Crash
+                && last.servers == [server]
+                && is_simultaneous(last)
+        });
+        let change = if !is_up {
+            LifecycleChange::Crash
+        } else if has_just_crashed {
+            groups.pop();
+            LifecycleChange::Restart
+        } else {
+            LifecycleChange::Start
+        };
+        match groups.last_mut() {
+            Some(last) if last.change == change && is_simultaneous(last) => {
+                last.servers.push(server)
+            }
+            _ => groups.push(LifecycleGroup {
+                at,
+                change,
+                servers: vec![server],
+            }),
+        }
+    }
+    groups
+}
+
+impl LifecycleGroup {
+    fn to_event(&self, cluster: &ClusterEvents, steps: &Steps) -> Event {
+        let description = self.describe(steps);
+        let first_server = self.servers[0];
+        if self.change != LifecycleChange::Crash {
+            return Event::new(self.at, Anchor::Start(first_server), description)
+                .lasting_until(self.at);
+        }
+        let next_start = cluster.lives.iter().find(|event| {
+            event.is_up && event.at > self.at && self.servers.contains(&event.server)
+        });
+        let until = next_start.map_or(Duration::MAX, |start| start.at);
+        Event::new(self.at, Anchor::Crash(first_server), description).lasting_until(until)
+    }
+
+    fn describe(&self, steps: &Steps) -> String {
+        let (singular, plural) = match self.change {
+            LifecycleChange::Crash => ("crashes", "crash"),
+            LifecycleChange::Start => ("starts again", "start again"),
+            LifecycleChange::Restart => ("restarts", "restart"),
+        };
+        let [server] = self.servers[..] else {
+            return format!("servers {} {plural}", format_server_list(&self.servers));
+        };
+        if self.change == LifecycleChange::Crash
+            && let Some(description) = describe_crash_point(steps, server, self.at)
+        {
+            return description;
+        }
+        format!("server {server} {singular}")
+    }
+}
+
+/// If the crash of `server` at `time` was injected at a crash point, returns that step's
+/// description.
+fn describe_crash_point(steps: &Steps, server: usize, time: Duration) -> Option<String> {
+    let step = steps.as_slice().iter().find(|step| {
+        matches!(step.act, Action::CrashAt(target, _) if target == server)
+            && (step.at..step.at + SAME_EVENT_WINDOW).contains(&time)
+    })?;
+    step.act.describe()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::analysis::test_fixtures::MILLISECOND;
+
+    #[test]
+    fn fault_events_last_until_the_fault_ends() {
+        let mut servers = ClusterEvents::default();
+        servers.count = 3;
+        for (one, other) in [(0, 1), (0, 2), (1, 2)] {
+            servers.record_link(Duration::ZERO, one, other, true);
+        }
+        for server in 0..3 {
+            servers.record_lifecycle(Duration::ZERO, server, true);
+        }
+        servers.record_lifecycle(10 * MILLISECOND, 0, false);
+        servers.record_lifecycle(20 * MILLISECOND, 0, true);
+        for (at, is_connected) in [(30, false), (40, true), (50, false)] {
+            servers.record_link(at * MILLISECOND, 0, 2, is_connected);
+            servers.record_link(at * MILLISECOND, 1, 2, is_connected);
+        }
+        for (at, is_unreliable) in [(0, false), (60, true), (70, false)] {
+            servers.update_network_faults(at * MILLISECOND, |faults| {
+                faults.is_unreliable = is_unreliable;
+            });
+        }
+
+        let events = fault_events(&servers, &Steps::NONE, &|_| true);
+        let actual: Vec<_> = events
+            .iter()
+            .map(|event| {
+                (
+                    event.at.as_millis(),
+                    event.until,
+                    event.description.as_str(),
+                )
+            })
+            .collect();
+        let isolation = "server 2 is cut off from the others";
+        let expected = [
+            (10, 20 * MILLISECOND, "server 0 crashes"),
+            (20, 20 * MILLISECOND, "server 0 starts again"),
+            (30, 40 * MILLISECOND, isolation),
+            (40, 40 * MILLISECOND, "all servers reach each other again"),
+            (50, Duration::MAX, isolation),
+            (60, 70 * MILLISECOND, "the network becomes unreliable"),
+            (70, 70 * MILLISECOND, "the network becomes reliable"),
+        ];
+        assert_eq!(actual, expected);
+
+        let events = fault_events(&servers, &Steps::NONE, &|server| server == 1);
+        assert_eq!(
+            events.len(),
+            5,
+            "the crash and restart of server 0 should be omitted"
+        );
+    }
+}

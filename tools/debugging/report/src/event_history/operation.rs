@@ -1,0 +1,137 @@
+//! Events for an operation that returned a wrong result, and for the writes before it.
+
+use crate::analysis::client_requests::{ClientRequest, final_request, return_time};
+use crate::analysis::event::{Anchor, Event, format_time};
+use crate::analysis::handling::HandlerRun;
+use crate::analysis::inference::Analysis;
+use record::{Focus, HistoryEntry, Invocation};
+use std::time::Duration;
+
+/// How many acknowledged writes are shown before a wrong get.
+const MAX_SHOWN_WRITES: usize = 2;
+
+/// Returns the events for the operation at `position`, which returned `result` at `returned_at`.
+/// They cover the preceding writes, the call, the server's reply and the return.
+pub(super) fn completed_operation_events(
+    analysis: &Analysis<'_>,
+    position: usize,
+    result: &str,
+    returned_at: Duration,
+) -> Vec<Event> {
+    let operation = &analysis.operations[position];
+    let Invocation { who, what, at } = &operation.call;
+    let anchor = Anchor::Focus(Focus::Operation(operation.id));
+    let mut events: Vec<Event> = select_preceding_writes(analysis, operation)
+        .iter()
+        .map(|write| write.to_event(analysis))
+        .collect();
+    events.push(Event::new(*at, anchor, format!("{who} calls {what}")));
+    if let Some(handler) = final_handler(&requests_for(analysis, position), returned_at) {
+        let role = handler.role_phrase(analysis.role_changes());
+        let description = format!("server {} answers it{role}", handler.server);
+        events.push(Event::new(
+            handler.answered,
+            Anchor::Message(handler.server),
+            description,
+        ));
+    }
+    let separator = if result.is_empty() { "" } else { " " };
+    events.push(Event::new(
+        returned_at,
+        anchor,
+        format!("{who}: {what} returns{separator}{result}"),
+    ));
+    events
+}
+
+/// Returns the requests that were sent for the operation at `position`.
+fn requests_for<'a>(analysis: &'a Analysis<'_>, position: usize) -> Vec<&'a ClientRequest> {
+    analysis
+        .requests
+        .iter()
+        .filter(|request| request.operation == position)
+        .collect()
+}
+
+/// Returns the handler run whose reply completed an operation with these `requests`.
+fn final_handler(requests: &[&ClientRequest], returned_at: Duration) -> Option<HandlerRun> {
+    HandlerRun::from_request(final_request(requests, returned_at)?)
+}
+
+/// A put or append that returned to its client.
+struct AcknowledgedWrite<'a> {
+    /// The position of `operation` in the list of operations.
+    position: usize,
+    operation: &'a HistoryEntry,
+    returned_at: Duration,
+}
+
+/// Selects the last few relevant writes that were acknowledged before `read` was invoked.
+///
+/// A write is relevant if it has the value that the test complained about, or if it is in the same
+/// linearizability counterexample as `read`. Without a counterexample, it must have the same key.
+fn select_preceding_writes<'a>(
+    analysis: &'a Analysis<'_>,
+    read: &HistoryEntry,
+) -> Vec<AcknowledgedWrite<'a>> {
+    let counterexample = analysis
+        .servers
+        .findings
+        .iter()
+        .find(|example| example.part.contains(&read.id));
+    let key = read.call.what.key();
+    let is_relevant = |write: &HistoryEntry| {
+        let is_related = match counterexample {
+            Some(example) => example.part.contains(&write.id),
+            None => key.is_some() && write.call.what.key() == key,
+        };
+        is_related || analysis.writes_focused_text(write)
+    };
+    let mut writes = Vec::new();
+    for (position, operation) in analysis.operations.iter().enumerate() {
+        if operation.id != read.id
+            && operation.call.what.written_value().is_some()
+            && let Some(returned_at) = return_time(operation)
+            && returned_at <= read.call.at
+            && is_relevant(operation)
+        {
+            writes.push(AcknowledgedWrite {
+                position,
+                operation,
+                returned_at,
+            });
+        }
+    }
+    writes.sort_by_key(|write| write.returned_at);
+    // The value that the test complained about is always shown, however long ago it was written.
+    if let Some(focused) = writes
+        .iter()
+        .rposition(|write| analysis.writes_focused_text(write.operation))
+    {
+        writes[focused..].rotate_left(1);
+    }
+    writes.split_off(writes.len().saturating_sub(MAX_SHOWN_WRITES))
+}
+
+impl AcknowledgedWrite<'_> {
+    fn to_event(&self, analysis: &Analysis<'_>) -> Event {
+        let Invocation { who, what, at } = &self.operation.call;
+        let requests = requests_for(analysis, self.position);
+        let mut description = format!("{who}: {what} is acknowledged");
+        if let Some(handler) = final_handler(&requests, self.returned_at) {
+            description += &handler.acknowledged_by_phrase(analysis.role_changes());
+        }
+        if requests.len() > 1 {
+            description += &format!(
+                ", after {} requests since {}",
+                requests.len(),
+                format_time(*at)
+            );
+        }
+        Event::new(
+            self.returned_at,
+            Anchor::Focus(Focus::Operation(self.operation.id)),
+            description,
+        )
+    }
+}
