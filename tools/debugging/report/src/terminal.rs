@@ -95,8 +95,8 @@ pub fn format_event_history(
         text += &format!("\n  {number:2}. {time:>9} s  {}", event.description);
     }
     if history.needs_naming_hints {
-        text += "\nThe messages between the servers have other names than in Figure 2 of the \
-                 paper, so less can be proved (docs/reading-failures.md).";
+        text += "\nSome RPC methods or fields are not named as in Figure 2 of the paper, so fewer \
+                 bugs can be diagnosed. See docs/reading-failures.md.";
         for hint in &analysis.naming.hints {
             text += &format!("\n  {hint}.");
         }
@@ -107,7 +107,7 @@ pub fn format_event_history(
         .max_by_key(|(number, event, _)| (event.is_cause, *number));
     if let (Some((number, event, server)), Some(command)) = (breakpoint, debug_command) {
         let time = format_seconds(event.at);
-        text += &format!("\nThis stops there in a debugger ({number}.):");
+        text += &format!("\nTo stop at event {number} in a debugger, run:");
         text += &format!("\n  {command} AT={time} SERVER={server}");
     }
     text

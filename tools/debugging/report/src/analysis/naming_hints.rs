@@ -110,8 +110,8 @@ impl MethodSample<'_> {
         let kind = self.rpcs[0].decoded.kind;
         if kind == RpcKind::Unknown {
             return vec![format!(
-                "Nothing tells what {method} is for. If it brings entries, call it AppendEntries; \
-                 if it brings a snapshot, InstallSnapshot"
+                "The purpose of {method} is unclear from its name. Call it AppendEntries if it \
+                 carries entries, or InstallSnapshot if it carries a snapshot"
             )];
         }
         let is_append = kind == RpcKind::Append;
@@ -224,20 +224,20 @@ impl MethodSample<'_> {
 /// Formats the advice that `subject` lacks one or two `missing` fields of Figure 2. `candidates`
 /// are the existing fields that the student may have meant.
 fn format_hint(subject: &str, missing: &[&str], candidates: &[&str]) -> String {
-    let problem = format!("{subject} has no field {}", missing.join(" and no "));
+    let problem = format!("{subject} has no field named {}", missing.join(" or "));
     let attribute = |name: &str| format!("#[serde(rename = \"{name}\")]");
     if candidates.is_empty() {
-        format!("{problem}: add what is missing")
+        format!("{problem}. Add the missing data, using the names from Figure 2")
     } else if let [first, second] = missing {
         format!(
-            "{problem}. If they are among `{}`, write {} above the one, and {} above the other",
+            "{problem}. If two of `{}` hold these values, add {} to one and {} to the other",
             candidates.join("`, `"),
             attribute(first),
             attribute(second)
         )
     } else {
         format!(
-            "{problem}. If `{}` is it, write {} above that field",
+            "{problem}. If `{}` holds this value, add {} to that field",
             candidates.join("` or `"),
             attribute(missing[0])
         )
@@ -296,8 +296,8 @@ mod tests {
         assert_eq!(
             hints_for(method, |_| append_fields("term", "before"), standard_reply),
             [
-                "Raft.AppendEntries has no field prev_log_index. If `before` is it, write \
-              #[serde(rename = \"prev_log_index\")] above that field"
+                "Raft.AppendEntries has no field named prev_log_index. If `before` holds this \
+                 value, add #[serde(rename = \"prev_log_index\")] to that field"
             ]
         );
         assert_eq!(
@@ -306,20 +306,20 @@ mod tests {
                 Scalar::Bool(true)
             )]),
             [
-                "The reply of Raft.AppendEntries has no field success. If `fine` is it, write \
-              #[serde(rename = \"success\")] above that field"
+                "The reply of Raft.AppendEntries has no field named success. If `fine` holds this \
+                 value, add #[serde(rename = \"success\")] to that field"
             ]
         );
         assert_eq!(
             hints_for(method, |_| append_fields("time", "before"), standard_reply),
             [
-                "Raft.AppendEntries has no field term and no prev_log_index. If they are among \
-              `time`, `before`, write #[serde(rename = \"term\")] above the one, and \
-              #[serde(rename = \"prev_log_index\")] above the other"
+                "Raft.AppendEntries has no field named term or prev_log_index. If two of `time`, \
+                 `before` hold these values, add #[serde(rename = \"term\")] to one and \
+                 #[serde(rename = \"prev_log_index\")] to the other"
             ]
         );
         let hints = hints_for("Raft.Sync", standard_args, standard_reply);
-        assert!(hints[0].contains("call it AppendEntries"), "{hints:?}");
+        assert!(hints[0].contains("Call it AppendEntries"), "{hints:?}");
     }
 
     #[test]

@@ -587,7 +587,8 @@ pub(super) fn find_clerk_never_trying_leader(analysis: &Analysis<'_>) -> Option<
         }
         let reply_count = futile_requests.iter().filter(|request| request.has_reply).count();
         let names: Vec<String> = servers.iter().map(|server| format!("server {server}")).collect();
-        let action = format!("begins to send {} to {} alone", operation.call.what, names.join(" and "));
+        let names = names.join(" and ");
+let action = format!("begins to send {} to {names} alone", operation.call.what);
         let details = format!(
             ": it has done so {} times, and got {reply_count} replies; server {leader} leads since \
              {}",
@@ -612,7 +613,8 @@ pub(super) fn find_stuck_handler(analysis: &Analysis<'_>) -> Option<Diagnosis> {
         let cause = find_commit_as_follower(analysis, server, arrived)
             .or_else(|| find_commit_as_leader(analysis, server, arrived))?;
         let incarnation = |time| analysis.incarnations.running_at(server, time);
-        if incarnation(arrived) != incarnation(analysis.end) || !is_stuck_since(analysis, call, cause.at) {
+        let has_crashed = incarnation(arrived) != incarnation(analysis.end);
+if has_crashed || !is_stuck_since(analysis, call, cause.at) {
             return None;
         }
         let details = format!(

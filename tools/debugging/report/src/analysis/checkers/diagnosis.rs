@@ -17,11 +17,11 @@ pub(crate) struct Diagnosis {
 impl Diagnosis {
     /// Creates a diagnosis whose text is "{cause} at {time}{details}. {rule}". Unless `details` is
     /// empty, it must therefore start with punctuation or a space.
-    pub(super) fn new<const N: usize>(
+    pub(super) fn new<const EVIDENCE_COUNT: usize>(
         cause: Event,
         details: &str,
         rule: &str,
-        evidence: [Event; N],
+        evidence: [Event; EVIDENCE_COUNT],
     ) -> Diagnosis {
         let text = format!(
             "{} at {}{details}. {rule}",

@@ -247,7 +247,8 @@ pub(super) fn find_double_vote(analysis: &Analysis<'_>) -> Option<Diagnosis> {
         if let Some(restart) = analysis.last_restart(vote.voter, evidence.at, cause.at) {
             details += &format!("; it restarted at {}", format_time(restart));
         }
-        let rule = "A server has one vote in a term, also after a restart: a candidate gives it to itself.";
+        let rule = "A server has one vote in a term, also after a restart: a candidate gives it to \
+                    itself.";
         return Some(Diagnosis::new(cause, &details, rule, [evidence]));
     }
     None
