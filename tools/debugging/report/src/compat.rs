@@ -11,9 +11,9 @@ use std::time::Duration;
 #[deprecated(note = "renamed to `Analysis`")]
 pub type Case<'a> = Analysis<'a>;
 
+// This is a re-export because variants cannot be imported through a type alias.
 #[doc(hidden)]
-#[deprecated(note = "renamed to `Artifacts`")]
-pub type Drawing = Artifacts;
+pub use crate::Artifacts as Drawing;
 
 #[doc(hidden)]
 #[deprecated(note = "renamed to `ReportInput`")]

@@ -17,9 +17,9 @@ use std::time::Duration;
 #[deprecated(note = "renamed to `Submission`")]
 pub type Handin = Submission;
 
+// This is a re-export because variants cannot be imported through a type alias.
 #[doc(hidden)]
-#[deprecated(note = "renamed to `ExtraTestPolicy`")]
-pub type Extra = ExtraTestPolicy;
+pub use crate::ExtraTestPolicy as Extra;
 
 #[doc(hidden)]
 #[deprecated(note = "renamed to `TestScore`")]

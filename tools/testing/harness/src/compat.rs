@@ -27,21 +27,21 @@ pub use {
 #[deprecated(note = "renamed to `StallGuard`")]
 pub type Held = StallGuard;
 
+// This is a re-export because variants cannot be imported through a type alias.
 #[doc(hidden)]
-#[deprecated(note = "renamed to `Launcher`")]
-pub type Launch = Launcher;
+pub use crate::Launcher as Launch;
 
+// This is a re-export because variants cannot be imported through a type alias.
 #[doc(hidden)]
-#[deprecated(note = "renamed to `LeakPolicy`")]
-pub type LeftThreads = LeakPolicy;
+pub use crate::LeakPolicy as LeftThreads;
 
 #[doc(hidden)]
 #[deprecated(note = "renamed to `LockMonitor`")]
 pub type LockWatch = LockMonitor;
 
+// This is a re-export because variants cannot be imported through a type alias.
 #[doc(hidden)]
-#[deprecated(note = "renamed to `TrustLevel`")]
-pub type Trust = TrustLevel;
+pub use crate::TrustLevel as Trust;
 
 #[doc(hidden)]
 #[deprecated(note = "renamed to `begin_test`")]
