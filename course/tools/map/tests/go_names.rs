@@ -12,7 +12,7 @@ fn handout_source(crate_name: &str) -> String {
     let pathspecs = ["src", "tests"].map(|folder| format!(":(glob){crate_name}/{folder}/*.rs"));
     let mut source = String::new();
     for path in tracked_files(&[&pathspecs[0], &pathspecs[1]]) {
-        let text = match lab::FILES.iter().find(|file| file.path == path) {
+        let text = match lab::STUDENT_FILES.iter().find(|file| file.path == path) {
             Some(student_file) => read_file(format!("course/starter/{}", student_file.name)),
             None => read_file(path),
         };

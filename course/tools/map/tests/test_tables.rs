@@ -1,7 +1,7 @@
 //! Checks that the manual agrees with the rubric in the `lab` crate on the tests, their points and
 //! their durations. Each failure shows the text that the page should contain.
 
-use lab::{Part, Test};
+use lab::{GradedTest, Part};
 use map::{assert_no_problems, read_file, tracked_files};
 
 /// Each assignment page, with the lab whose tests it lists.
@@ -9,12 +9,12 @@ const ASSIGNMENTS: [(&str, Part); 2] = [("docs/lab2.md", Part::Lab2), ("docs/lab
 
 const BOTH_LABS: [Part; 2] = [Part::Lab2, Part::Lab3];
 
-fn total_points<'a>(tests: impl IntoIterator<Item = &'a Test>) -> f64 {
+fn total_points<'a>(tests: impl IntoIterator<Item = &'a GradedTest>) -> f64 {
     tests.into_iter().map(|test| test.points).sum()
 }
 
 /// Returns the number at the start of a problem name such as "01 initial election".
-fn test_number(test: &Test) -> usize {
+fn test_number(test: &GradedTest) -> usize {
     let (number, _) = test.problem.split_once(' ').expect("a number and a name");
     number.parse().expect("graded tests have a plain number")
 }
@@ -70,7 +70,7 @@ fn manual_lists_every_extra_test_and_whether_it_is_simulated() {
 }
 
 /// Formats the row of the points table for consecutive tests that are worth the same.
-fn points_row(group: &[Test]) -> String {
+fn points_row(group: &[GradedTest]) -> String {
     let first = &group[0];
     let mut label = format!("{}: {}", first.part, test_number(first));
     if let [_, .., last] = group {
@@ -180,11 +180,11 @@ fn advertised_run_times_match_the_rubric() {
 fn tests_page_states_every_time_limit() {
     let mut sentences = vec![format!(
         "longer than {} seconds fails",
-        lab::LIMIT.as_secs()
+        lab::DEFAULT_TIME_LIMIT.as_secs()
     )];
     for lab in BOTH_LABS {
         for test in lab.tests().iter().chain(lab.extra_tests()) {
-            if test.limit != lab::LIMIT {
+            if test.limit != lab::DEFAULT_TIME_LIMIT {
                 let seconds = test.limit.as_secs();
                 sentences.push(format!("`{}` may take {seconds} seconds", test.function));
             }
@@ -203,8 +203,8 @@ fn documentation_files() -> Vec<String> {
 /// A test can have its own time limit, and only docs/tests.md lists the exceptions.
 #[test]
 fn no_other_page_states_the_time_limit() {
-    let phrases =
-        ["s", "seconds", "virtual"].map(|unit| format!(" {} {unit}", lab::LIMIT.as_secs()));
+    let phrases = ["s", "seconds", "virtual"]
+        .map(|unit| format!(" {} {unit}", lab::DEFAULT_TIME_LIMIT.as_secs()));
     let mut pages = documentation_files();
     pages.retain(|page| {
         let text = read_file(page).replace('\n', " ");

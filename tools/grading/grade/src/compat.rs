@@ -2,7 +2,7 @@
 
 use crate::cli::CLASS_RUN_ENV_VAR;
 use crate::late_policy::{LATE_PENALTY_PERCENT_PER_DAY, MAX_LATE_DAYS};
-use crate::options::{ExtraTestPolicy, Options, forwarded_args, parse_positive_number};
+use crate::options::{Options, forwarded_args, parse_positive_number};
 use crate::results::{GradingResult, REVIEW_MARKER, Reason, TestScore};
 use crate::sanitize::{escape_html, replace_control_chars};
 use crate::submission::{Submission, read_submission};
@@ -19,7 +19,7 @@ pub type Handin = Submission;
 
 // This is a re-export because variants cannot be imported through a type alias.
 #[doc(hidden)]
-pub use crate::ExtraTestPolicy as Extra;
+pub use crate::options::ExtraTestPolicy as Extra;
 
 #[doc(hidden)]
 #[deprecated(note = "renamed to `TestScore`")]

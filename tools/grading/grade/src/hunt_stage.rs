@@ -6,7 +6,7 @@
 use crate::reaper;
 use crate::time_budget::MAX_SHRINK_TIME;
 use anyhow::Result;
-use hunt::{Found, Outcome, Search, Trial};
+use hunt::{Search, SearchResult, Trial, TrialOutcome};
 use parking_lot::Mutex;
 use std::time::{Duration, Instant};
 
@@ -19,7 +19,7 @@ const MAX_WORKERS: usize = 2;
 const MIN_TRIAL_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// A function that runs one trial with the given timeout.
-type TrialRunner<'a> = dyn Fn(&Trial, Duration) -> Result<Outcome> + Sync + 'a;
+type TrialRunner<'a> = dyn Fn(&Trial, Duration) -> Result<TrialOutcome> + Sync + 'a;
 
 /// Configures a hunt that searches for the `requested` time and ends within `time_left`.
 ///
@@ -46,7 +46,7 @@ pub fn plan_search(
 ///
 /// # Errors
 /// Fails if the grader could not run a trial, which is not the submission's fault.
-pub fn run_search(run_trial: &TrialRunner<'_>, search: &Search) -> Result<Found> {
+pub fn run_search(run_trial: &TrialRunner<'_>, search: &Search) -> Result<SearchResult> {
     let deadline = Instant::now() + search.time + search.shrinking;
     let first_error = Mutex::new(None);
     let run_once = |trial: &Trial| {
@@ -56,15 +56,15 @@ pub fn run_search(run_trial: &TrialRunner<'_>, search: &Search) -> Result<Found>
             Err(error) => {
                 first_error.lock().get_or_insert(error);
                 // Report a failure, because that stops the search.
-                Outcome {
+                TrialOutcome {
                     failure: Some("the grader failed".to_string()),
-                    ..Outcome::default()
+                    ..TrialOutcome::default()
                 }
             }
         }
     };
     let run_confirmed = |trial: &Trial| run_and_confirm_failure(&|| run_once(trial));
-    let search_result = search.search(&run_confirmed, &|_| ());
+    let search_result = search.run(&run_confirmed, &|_| ());
     reaper::kill_descendants();
     match first_error.into_inner() {
         Some(error) => Err(error),
@@ -73,19 +73,19 @@ pub fn run_search(run_trial: &TrialRunner<'_>, search: &Search) -> Result<Found>
 }
 
 /// Runs a trial, and reruns it if it fails. A failure that does not recur becomes a warning.
-fn run_and_confirm_failure(run_trial: &dyn Fn() -> Outcome) -> Outcome {
+fn run_and_confirm_failure(run_trial: &dyn Fn() -> TrialOutcome) -> TrialOutcome {
     let first_outcome = run_trial();
     let Some(message) = &first_outcome.failure else {
         return first_outcome;
     };
     match run_trial().failure {
         Some(repeated) if first_line(&repeated) == first_line(message) => first_outcome,
-        _ => Outcome {
+        _ => TrialOutcome {
             warning: Some(format!(
                 "a trial failed once but not when repeated, so it costs no points: {}",
                 first_line(message)
             )),
-            ..Outcome::default()
+            ..TrialOutcome::default()
         },
     }
 }
@@ -95,7 +95,7 @@ fn first_line(message: &str) -> &str {
 }
 
 /// Summarizes a finished hunt in one line, and notes if it was shorter than `requested`.
-pub fn summarize_search(result: &Found, requested: Duration) -> String {
+pub fn summarize_search(result: &SearchResult, requested: Duration) -> String {
     let trials = result.runs;
     let seconds = result.took.as_secs_f64();
     if result.failure.is_some() {
@@ -131,14 +131,14 @@ mod tests {
     }
 
     /// Runs a fake trial whose first and second run fail with the given messages, or pass.
-    fn run_fake_trial(failures: [Option<&str>; 2]) -> Outcome {
+    fn run_fake_trial(failures: [Option<&str>; 2]) -> TrialOutcome {
         let runs = Cell::new(0);
         run_and_confirm_failure(&|| {
             let failure = failures[runs.get()];
             runs.set(runs.get() + 1);
-            Outcome {
+            TrialOutcome {
                 failure: failure.map(str::to_string),
-                ..Outcome::default()
+                ..TrialOutcome::default()
             }
         })
     }

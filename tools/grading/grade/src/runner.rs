@@ -8,7 +8,7 @@ use crate::sandbox::{self, ProcessKind, SandboxPolicy};
 use crate::sanitize;
 use anyhow::Result;
 use harness::{LeakPolicy, PassedLine, SimulatedRun, TestFailure, TestPass, TestRun, TrustLevel};
-use hunt::{Outcome, Trial};
+use hunt::{Trial, TrialOutcome};
 use lab::{Lab, Part};
 use rustix::process::{Signal, getuid};
 use std::os::unix::process::ExitStatusExt;
@@ -83,7 +83,8 @@ impl TestRunner<'_> {
             Ok(finished) => finished.result.map_err(|failure| failure.to_string()),
             Err(error) => Err(error.to_string()),
         };
-        let inefficiencies = cost::wastes(package, part_uses_snapshots(part), 1, measure);
+        let inefficiencies =
+            cost::find_inefficiencies(package, part_uses_snapshots(part), 1, measure);
         reaper::kill_descendants();
         inefficiencies.unwrap_or_else(|error| vec![format!("the measurement failed: {error}")])
     }
@@ -91,7 +92,7 @@ impl TestRunner<'_> {
     /// Runs one trial of the hunt. The runner's binary must be the one that was built for `--hunt`.
     ///
     /// Several threads may call this at once, so it is up to the caller to kill leftover processes.
-    pub fn run_hunt_trial(&self, trial: &Trial, timeout: Duration) -> Result<Outcome> {
+    pub fn run_hunt_trial(&self, trial: &Trial, timeout: Duration) -> Result<TrialOutcome> {
         let simulation = SimulatedRun {
             seed: trial.seed,
             strategy: trial.scenario.strategy,
@@ -106,12 +107,12 @@ impl TestRunner<'_> {
             self.run_sandboxed(function, timeout, Some(simulation), LeakPolicy::Ignore)?;
         if let Err(timed_out @ TestFailure::Hung(_)) = &result {
             // Running out of real time proves nothing about the submission.
-            return Ok(Outcome {
+            return Ok(TrialOutcome {
                 warning: Some(timed_out.to_string()),
-                ..Outcome::default()
+                ..TrialOutcome::default()
             });
         }
-        let (outcome, _) = Outcome::of(result, output.as_bytes());
+        let (outcome, _) = TrialOutcome::from_test_result(result, output.as_bytes());
         Ok(outcome)
     }
 

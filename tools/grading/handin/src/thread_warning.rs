@@ -8,7 +8,7 @@ const DEFAULT_WARNING_THRESHOLD: usize = 100;
 
 /// Advice for a solution in which most threads are waiting for RPC replies.
 const RPC_THREAD_ADVICE: &str =
-    "One thread can wait for many replies. See \"Calls without threads\" in docs/go-to-rust.md.";
+    "One thread can wait for many replies. See \"RPCs without threads\" in docs/rust-primer.md.";
 
 /// Advice for a solution in which most threads are RPC handlers. It lists several causes, because
 /// the threads' names do not reveal which one applies.

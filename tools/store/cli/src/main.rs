@@ -84,7 +84,7 @@ fn run() -> Result<()> {
         me,
         storm,
     } = Settings::parse();
-    let snapshots = match Part::chosen(&lab)? {
+    let snapshots = match Part::from_lab_variable(&lab)? {
         Some(Part::Lab3A) => 0,
         Some(Part::Lab3B | Part::Lab3) if storm.is_some() => OFTEN,
         Some(Part::Lab3B | Part::Lab3) => SNAPSHOTS_AT,
@@ -166,9 +166,9 @@ fn serve(processes: &Arc<Processes>, own: Range<usize>, ends: Vec<ClientEnd>) ->
                 }
             }
             _ => match format!("0 {line}").parse::<Steps>() {
-                Ok(steps) => match steps.check(n) {
+                Ok(steps) => match steps.check_server_numbers(n) {
                     Ok(()) => {
-                        for step in steps.list() {
+                        for step in steps.as_slice() {
                             processes.perform(&step.act)?;
                         }
                     }

@@ -84,7 +84,7 @@ impl Processes {
 
     /// Does what a step of `make play` says, if it is possible with processes.
     pub fn perform(self: &Arc<Processes>, act: &Action) -> Result<()> {
-        record::did(act.clone());
+        record::record_action(act.clone());
         let slots = &mut self.slots.lock()[..];
         match *act {
             Action::Crash(i) => slots[i].crash(i),
@@ -92,7 +92,7 @@ impl Processes {
                 slots[i].crash(i);
                 slots[i].process = Some(self.start(i)?);
                 slots[i].must_run = true;
-                record::up(i);
+                record::server_started(i);
             }
             Action::CrashAt(i, moment @ (CrashPoint::BeforeSave | CrashPoint::AfterSave)) => {
                 slots[i].must_run = false;
@@ -134,7 +134,7 @@ impl Processes {
                 } else {
                     "- ".to_string()
                 };
-                record::link(i, j, groups[i] == *group);
+                record::link_changed(i, j, groups[i] == *group);
             }
             slot.order(&order);
         }
@@ -173,7 +173,7 @@ impl Slot {
     fn crash(&mut self, i: usize) {
         self.must_run = false;
         if let Some(mut process) = self.process.take() {
-            record::down(i);
+            record::server_crashed(i);
             // Ignore the errors: it may have ended.
             let _ = process.kill();
             let _ = process.wait();

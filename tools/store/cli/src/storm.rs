@@ -8,10 +8,10 @@ use history::History;
 use kvraft::make_clerk;
 use labrpc::ClientEnd;
 use linearizability::{CheckResult, KvInput, KvOp};
-use lines::{LogLine, State};
+use lines::{LogLine, ServerState};
 use rand::random_range;
 use rand::seq::SliceRandom;
-use report::{Case, Outcome, Story, Trace};
+use report::{Analysis, EventHistory, Recording, ReportInput};
 use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
@@ -69,9 +69,9 @@ pub fn protect_users_data(folder: &std::path::Path, servers: usize) -> Result<()
 /// Starts the servers, and disturbs them for so long.
 pub fn storm(processes: &Arc<Processes>, ends: Vec<ClientEnd>, time: Duration) -> Result<()> {
     let n = ends.len();
-    record::start();
+    record::enable();
     record::set_title("Storm");
-    record::servers(n);
+    record::set_server_count(n);
     for i in 0..n {
         // Ignore the errors: there may have been no storm before.
         let _ = std::fs::remove_file(processes.log(i).with_extension(""));
@@ -106,12 +106,12 @@ pub fn storm(processes: &Arc<Processes>, ends: Vec<ClientEnd>, time: Duration) -
     while !clients.iter().all(|client| client.is_finished()) && healed.elapsed() < PATIENCE {
         sleep(Duration::from_millis(10));
     }
-    let acts = record::acts().list().len();
+    let acts = record::recorded_steps().as_slice().len();
     let (result, count) = history.check(PATIENCE);
     match result {
         CheckResult::Illegal => bail!("{}", failure(processes, n, &history)),
         _ if !clients.iter().all(|client| client.is_finished()) => {
-            let (seconds, pending) = (PATIENCE.as_secs(), report::operations());
+            let (seconds, pending) = (PATIENCE.as_secs(), report::format_operations());
             bail!(
                 "all servers run and reach each other, but operations have not ended after {seconds} s:\n{pending}"
             )
@@ -133,7 +133,7 @@ pub fn storm(processes: &Arc<Processes>, ends: Vec<ClientEnd>, time: Duration) -
 /// A client: writes and reads until the storm is over, and then reads each key once more.
 fn work(client: usize, history: &History, ends: Vec<ClientEnd>, is_over: &AtomicBool) {
     let (mut clerk, mut count) = (make_clerk(ends), 0);
-    let newest = || history.now() as u64 / NEW_KEY.as_nanos() as u64 + KEYS;
+    let newest = || history.elapsed_nanos() as u64 / NEW_KEY.as_nanos() as u64 + KEYS;
     let mut run = |op, key: u64| {
         count += 1;
         let value = if op == KvOp::Get {
@@ -246,7 +246,7 @@ fn disturb(processes: &Arc<Processes>, n: usize) -> Result<()> {
 
 /// Waits until clients have done something, or for several elections.
 fn progress() {
-    let ended = || record::operations(|operations| operations.ended());
+    let ended = || record::with_operations(|operations| operations.ended_count());
     let (before, begun) = (ended(), Instant::now());
     while ended() < before + PROGRESS && begun.elapsed() < Duration::from_secs(2) {
         sleep(Duration::from_millis(1));
@@ -259,8 +259,8 @@ fn failure(processes: &Processes, n: usize, history: &History) -> String {
         "no order of the operations explains all results{}",
         history.explain()
     );
-    let focus = record::focus(None);
-    let seen = record::operations(|operations| operations.seen());
+    let focus = record::failure_focus(None);
+    let seen = record::with_operations(|operations| operations.history());
     let broken = seen
         .iter()
         .find(|seen| focus == Some(Focus::Operation(seen.id)));
@@ -269,7 +269,7 @@ fn failure(processes: &Processes, n: usize, history: &History) -> String {
         .unwrap_or_else(record::elapsed);
     text += &format!(
         "\nBefore: {}\n",
-        record::acts().within(end.saturating_sub(BEFORE)..end)
+        record::recorded_steps().within(end.saturating_sub(BEFORE)..end)
     );
     for i in 0..n {
         let log = std::fs::read_to_string(processes.log(i)).unwrap_or_default();
@@ -287,24 +287,30 @@ fn failure(processes: &Processes, n: usize, history: &History) -> String {
                 .strip_prefix("leads in term ")
                 .and_then(|term| term.parse().ok())
             {
-                record::with_servers(|servers| {
-                    servers.see(
+                record::with_cluster_events(|servers| {
+                    servers.record_state(
                         line.at,
                         line.at,
                         i,
-                        State {
+                        ServerState {
                             term,
                             is_leader: true,
                         },
                     )
                 });
             }
-            record::keep(line);
+            record::push_log_line(line);
         }
     }
-    let (trace, story) = (Trace::read(record::elapsed(), focus), Story::default());
-    let outcome = Outcome::failed("storm", &text, &story);
-    format!("{text}{}", report::draw(&Case::of(&trace), &outcome))
+    let (trace, story) = (
+        Recording::capture(record::elapsed(), focus),
+        EventHistory::default(),
+    );
+    let outcome = ReportInput::failed("storm", &text, &story);
+    format!(
+        "{text}{}",
+        report::write_artifacts(&Analysis::new(&trace), &outcome)
+    )
 }
 
 #[cfg(test)]

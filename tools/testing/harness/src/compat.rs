@@ -1,7 +1,7 @@
 //! Deprecated names that keep programs written against earlier releases compiling.
 
 use crate::child::{self, LockMonitor, StallGuard};
-use crate::parent::{self, Launcher, TrustLevel};
+use crate::parent::{self};
 use crate::protocol::LeakPolicy;
 use crate::test::Test;
 use crate::{entry_points, environment, terminal, thread_limit};
@@ -29,7 +29,7 @@ pub type Held = StallGuard;
 
 // This is a re-export because variants cannot be imported through a type alias.
 #[doc(hidden)]
-pub use crate::Launcher as Launch;
+pub use crate::parent::Launcher as Launch;
 
 // This is a re-export because variants cannot be imported through a type alias.
 #[doc(hidden)]
@@ -41,7 +41,7 @@ pub type LockWatch = LockMonitor;
 
 // This is a re-export because variants cannot be imported through a type alias.
 #[doc(hidden)]
-pub use crate::TrustLevel as Trust;
+pub use crate::parent::TrustLevel as Trust;
 
 #[doc(hidden)]
 #[deprecated(note = "renamed to `begin_test`")]

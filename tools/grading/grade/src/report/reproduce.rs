@@ -32,7 +32,7 @@ pub fn hunt_failure_instructions(part: Part, failure: &Failure) -> String {
     let lab_arg = format!("LAB={part}");
     let hunt_command = smallest.scenario.hunt_command(&lab_arg);
     let replay_command = smallest
-        .simulated(&lab_arg)
+        .to_simulated_run(&lab_arg)
         .hunt_make_command("hunt")
         .unwrap_or_default();
     text += &format!(

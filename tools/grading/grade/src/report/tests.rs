@@ -7,7 +7,7 @@ use crate::hunt_stage::summarize_search;
 use crate::results::{GradingResult, HuntResult, PassedRun, Reason};
 use crate::scoring::{Scoreboard, TestProgress};
 use harness::PassedLine;
-use hunt::{Failure, Found, Trial};
+use hunt::{Failure, SearchResult, Trial};
 use lab::{Lab, Part};
 use serde_json::{Value, json};
 use std::time::Duration;
@@ -56,7 +56,7 @@ fn build_failure_result() -> GradingResult {
 
 /// Returns the sample scoreboard with a hunt that was meant to take 20 s and took `seconds`.
 fn scoreboard_with_hunt(trials: u64, seconds: u64, failure: Option<Failure>) -> Scoreboard {
-    let search_result = Found {
+    let search_result = SearchResult {
         runs: trials,
         took: Duration::from_secs(seconds),
         warning: None,
