@@ -72,8 +72,9 @@ impl TrialBatch<'_> {
 
 /// The number of trials to run in parallel on this machine.
 ///
-/// A trial spends part of its time waiting for its process to start and exit. Two trials per core
-/// keep every core busy, which gives a third more trials per second than one.
+/// A trial spends part of its time waiting for its process to start and exit. Running two trials
+/// per core keeps every core busy, and completes a third more trials per second than running one
+/// per core.
 pub(crate) fn default_worker_count() -> usize {
     std::thread::available_parallelism().map_or(2, |cores| 2 * cores.get())
 }

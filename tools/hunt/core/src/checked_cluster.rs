@@ -22,7 +22,8 @@ pub struct CheckedCluster {
     /// The trial's scenario.
     pub scenario: Scenario,
     inner: Arc<AnyCluster>,
-    /// The latest `Split`, `Block` or `Heal` action. It is applied again when a server restarts.
+    /// The current network partition, as the latest `Split`, `Block` or `Heal` action. The action
+    /// is applied again when a server restarts.
     topology: Mutex<Action>,
     /// The servers that each client cannot reach. A client without an entry can reach all of them.
     unreachable_servers: Mutex<BTreeMap<usize, Vec<usize>>>,
@@ -37,7 +38,8 @@ impl Deref for CheckedCluster {
     }
 }
 
-/// The load that the nemesis currently wants from the clients.
+/// The nemesis's current instruction to the clients: work as usual, pause, or send a burst of
+/// commands.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum WorkloadMode {
     /// Each client issues operations at its own pace.
@@ -64,7 +66,8 @@ fn base_latency() -> Latency {
 }
 
 impl CheckedCluster {
-    /// Starts and connects the scenario's servers, on a network that has its continuous faults.
+    /// Starts and connects the scenario's servers, and turns on the network faults that last for
+    /// the whole fault phase, such as message loss.
     pub fn new(driver: impl NodeDriver, scenario: Scenario) -> Arc<CheckedCluster> {
         let inner = AnyCluster::new(scenario.servers, base_latency(), driver);
         CheckedCluster::wrap_and_start(inner, scenario)
@@ -144,7 +147,8 @@ impl CheckedCluster {
 
     /// Returns the mode that the calling client should follow next.
     ///
-    /// Only one client gets each [`WorkloadMode::Rush`]. The mode then changes to `Quiet`.
+    /// Returning [`WorkloadMode::Rush`] changes the mode to `Quiet`, so that only one client sends
+    /// the burst.
     pub fn next_workload_mode(&self) -> WorkloadMode {
         let mut mode = self.workload_mode.lock();
         match *mode {
@@ -175,7 +179,8 @@ impl CheckedCluster {
     }
 
     /// Returns server `i`'s term and whether it believes that it is the leader, or `None` if it is
-    /// down. A leader is checked with [`CheckedCluster::record_leader`].
+    /// down. If the server is a leader, this also checks Election Safety with
+    /// [`CheckedCluster::record_leader`].
     pub fn state(&self, i: usize) -> Option<(u64, bool)> {
         let (term, is_leader) = self.inner.state(i)?;
         if is_leader {
@@ -227,8 +232,8 @@ impl CheckedCluster {
         self.check_term_persisted(i);
     }
 
-    /// Fails the trial if server `i` restarted with a lower term than one in which it was the
-    /// leader.
+    /// Fails the trial if server `i` was once the leader of some term, but has restarted with a
+    /// lower term. That means that it did not persist its term.
     ///
     /// A correct solution passes even if it requests votes before persisting its new term, because
     /// its vote for itself counts only once that vote and the term are persisted.

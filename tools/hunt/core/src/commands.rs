@@ -63,8 +63,8 @@ pub(crate) fn replay_trial(runner: &TrialRunner, trial: &Trial) -> ExitCode {
 }
 
 /// Reruns a failing trial to record the nemesis's actions, and returns a scenario that has those
-/// actions as scripted steps. Only the continuous faults remain. Returns `None` if there were no
-/// actions.
+/// actions as scripted steps. Of the scenario's random faults, only the continuous ones, such as
+/// message loss, are kept. Returns `None` if there were no actions.
 fn to_scripted_scenario(runner: &TrialRunner, trial: &Trial) -> Option<Scenario> {
     // Outside this interval, the only actions are the starts of servers, which every trial
     // performs.

@@ -22,7 +22,8 @@ pub struct HuntTarget {
     pub test: Test,
     /// The argument that selects this target in `make hunt`, such as "LAB=2".
     pub lab: &'static str,
-    /// The argument that selects it with snapshots enabled, or `None` if it does not support them.
+    /// The `make hunt` argument that selects this target with snapshots enabled, such as "LAB=3B".
+    /// It is `None` if the target does not support snapshots.
     pub lab_with_snapshots: Option<&'static str>,
 }
 
@@ -34,7 +35,7 @@ pub(crate) struct RunnerConfig {
     pub(crate) snapshots: bool,
     /// The point at which to stop in a debugger.
     pub(crate) breakpoint: Option<DebuggerStop>,
-    /// The file for the `--sites` option.
+    /// The file that lists the preemption points that the run reaches, from the `--sites` option.
     pub(crate) sites_file: Option<PathBuf>,
 }
 
@@ -42,9 +43,9 @@ pub(crate) struct RunnerConfig {
 pub(crate) struct TrialRunner {
     config: RunnerConfig,
     idle_fork_servers: Mutex<Vec<ForkServer>>,
-    /// Whether any trial has produced a warning. From then on, trials skip the check for leaked
-    /// threads. Only the first such warning is shown, and locating the threads takes as long as
-    /// the trial itself.
+    /// Whether any trial has produced a warning. Once one has, later trials skip the check for
+    /// leaked threads, because only the first leak warning is shown, and locating leaked threads
+    /// takes as long as the trial itself.
     has_warned: AtomicBool,
 }
 

@@ -56,8 +56,8 @@ impl Scenario {
 
     /// Whether an operation's latency reflects the solution's speed.
     ///
-    /// That is true only for the uniform strategy. The others pause or starve threads, which can
-    /// delay an operation as much as waiting for a heartbeat does.
+    /// That is true only with the uniform scheduling strategy. The other strategies pause or starve
+    /// threads, which can delay an operation as much as waiting for a heartbeat does.
     pub(crate) fn allows_speed_check(&self) -> bool {
         self.strategy == Strategy::Uniform
     }

@@ -16,14 +16,17 @@ use std::str::FromStr;
 
 // One element of each list is chosen uniformly, so repeating a value makes it more likely.
 
-/// Seven servers cost twice as much as three, and rarely find more bugs.
+/// The cluster sizes to choose from. Seven servers cost twice as much as three, and rarely find
+/// more bugs.
 const SERVER_COUNT_CHOICES: [usize; 20] =
     [3, 3, 3, 3, 3, 3, 3, 3, 3, 3, 3, 5, 5, 5, 5, 5, 5, 5, 5, 7];
 
-/// Bugs in Raft itself need few clients, and each client costs time.
+/// The numbers of clients to choose from in a hunt without snapshots. Few clients are needed to
+/// expose bugs in Raft itself, and each client costs time.
 const CLIENT_COUNT_CHOICES: [usize; 4] = [1, 1, 2, 3];
 
-/// Bugs in the key/value service need several clients.
+/// The numbers of clients to choose from in a hunt with snapshots. Several clients are needed to
+/// expose bugs in the key/value service.
 const CLIENT_COUNT_CHOICES_WITH_SNAPSHOTS: [usize; 4] = [2, 3, 3, 4];
 
 const STRATEGY_CHOICES: [Strategy; 8] = [
@@ -39,10 +42,12 @@ const STRATEGY_CHOICES: [Strategy; 8] = [
 
 const SNAPSHOT_THRESHOLD_CHOICES: [usize; 7] = [100, 100, 100, 200, 200, 200, 400];
 
-/// A trial has few kinds of faults, because one kind can mask the bug that another would expose.
+/// The choices for how many kinds of faults a trial has. The numbers are small, because one kind
+/// can mask the bug that another would expose.
 const FAULT_COUNT_CHOICES: [usize; 13] = [1, 1, 1, 1, 2, 2, 2, 2, 3, 3, 3, 4, 6];
 
-/// The default weight of trials that have only randomly chosen faults.
+/// The default sampling weight of [`FaultFocus::Unfocused`], which is a trial whose faults are all
+/// chosen uniformly at random.
 const DEFAULT_UNFOCUSED_WEIGHT: u32 = 20;
 
 /// The fault that a trial is guaranteed to have.
@@ -58,9 +63,10 @@ enum FaultFocus {
 
 /// The relative frequencies with which trials focus on each kind of fault.
 ///
-/// The text form is a list such as "thread pause 1 2, late message 0 1, any 1". A fault's two
-/// numbers are its weights alone and combined with other faults. "any" is the weight of having no
-/// focus.
+/// The text form is a list such as "thread pause 1 2, late message 0 1, any 1". The first number
+/// after a fault is the weight of trials that have only that fault. The second is the weight of
+/// trials that combine it with random other faults. The number after "any" is the weight of trials
+/// whose faults are all random.
 #[derive(Clone, Debug)]
 pub(crate) struct FaultWeights {
     per_fault: Vec<(Fault, [u32; 2])>,
@@ -174,7 +180,8 @@ impl Scenario {
         scenario
     }
 
-    /// Adds the crashes, servers and clients without which some of the faults would have no effect.
+    /// Adjusts the scenario so that each of its faults can take effect. For example, slow restarts
+    /// need a fault that crashes servers, and some faults need more servers or clients.
     fn meet_fault_prerequisites(&mut self) {
         let has_any = |faults: &[Fault]| faults.iter().any(|fault| self.faults.contains(fault));
         let needs_crash = has_any(&[Fault::CrashAtRestart, Fault::SlowRestarts]);

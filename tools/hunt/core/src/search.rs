@@ -44,7 +44,8 @@ pub struct SearchResult {
     pub runs: u64,
     /// The time that those trials took, which does not include shrinking.
     pub took: Duration,
-    /// The first warning of each kind. Every warning but the first starts a line with "warning: ".
+    /// The trials' warnings, with one example of each kind. They are joined by a newline and
+    /// "warning: ", so the caller has to print that prefix only once, at the start.
     pub warning: Option<String>,
     /// The failure, or `None` if all trials passed.
     pub failure: Option<Failure>,
@@ -65,7 +66,8 @@ impl Search {
     /// Like [`Search::run`], but shrinking has a second stage if there is time left for it.
     ///
     /// In that stage, `to_scripted` converts the smallest trial to a scenario with scripted steps
-    /// in place of random faults. If that reproduces the failure, it is shrunk in turn.
+    /// in place of random faults. If the scripted scenario reproduces the failure, then that
+    /// scenario is shrunk too.
     pub(crate) fn run_with_scripting(
         &self,
         run_trial: &(dyn Fn(&Trial) -> TrialOutcome + Sync),

@@ -36,7 +36,7 @@ pub(crate) struct Shrinker<'a> {
     pub(crate) deadline: Instant,
     pub(crate) clock: Clock<'a>,
     pub(crate) run_trial: &'a (dyn Fn(&Trial) -> TrialOutcome + Sync),
-    /// Gets the number of trials that shrinking has run so far.
+    /// A callback that receives the number of trials that shrinking has run so far.
     pub(crate) on_progress: &'a (dyn Fn(u64) + Sync),
     pub(crate) trial_count: AtomicU64,
 }
@@ -47,8 +47,8 @@ impl Shrinker<'_> {
         (self.clock)() < self.deadline
     }
 
-    /// Tries each of the `candidates` in turn. As soon as one reproduces the failure, it becomes
-    /// the smallest trial, and the process repeats with that trial's own candidates.
+    /// Tries each of the `candidates` in turn. As soon as a candidate reproduces the failure, its
+    /// trial is stored in `failure.smallest`, and shrinking starts again from that trial.
     pub(crate) fn shrink(&self, failure: &mut Failure, candidates: Vec<Scenario>) {
         let mut candidates = candidates.into_iter();
         while self.has_time_left()

@@ -2,8 +2,8 @@
 
 /// Identifies a kind of failure or warning, regardless of the servers, terms and indexes involved.
 ///
-/// It has to be derived from the message, because any panic in the solution is a failure, and a
-/// panic has nothing but a message.
+/// The signature has to be derived from the failure message, because any panic in the solution is a
+/// failure, and a panic has nothing but a message.
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct FailureSignature(String);
 

@@ -31,13 +31,15 @@ const SPEED_CHECK_OPERATIONS: usize = 31;
 /// reproduce Figures 7 and 8 of the Raft paper.
 const DEFAULT_PLAYBACK_SERVERS: usize = 5;
 
-/// A playback lasts at least as long as if its last step happened at this time.
+/// Sets the minimum length of a playback in `make play`. If the last step is earlier than this
+/// time, or there are no steps, the playback ends as if a step happened at this time.
 const MIN_LAST_STEP_TIME: Duration = Duration::from_secs(1);
 
 /// How long a playback continues after its last step. This is enough to elect a new leader.
 const PLAYBACK_TAIL_DURATION: Duration = Duration::from_secs(2);
 
-/// The longest time that the clients keep running once there is a leader after the last fault.
+/// The longest time that the clients keep running after the faults have ended and a leader has been
+/// elected.
 const MAX_LOAD_AFTER_FAULTS: Duration = Duration::from_millis(400);
 
 /// Sleeps between two polls, for an eighth of the time since `wait_started`, clamped to 1 to 20 ms.
@@ -190,8 +192,8 @@ impl TrialRun {
     /// Calls `check` repeatedly, each time with a different minority of the servers isolated.
     ///
     /// The first rounds isolate random followers, and the later ones isolate the current leader.
-    /// This exposes a server whose state is damaged, which otherwise goes unnoticed until it is
-    /// needed for a majority or becomes the leader. A correct solution passes, because a
+    /// This exposes a server whose state is damaged. Such damage otherwise goes unnoticed until the
+    /// server is needed for a majority or becomes the leader. A correct solution passes, because a
     /// majority always remains.
     pub fn with_each_majority(&self, mut check: impl FnMut()) {
         let cluster = &self.cluster;
@@ -224,8 +226,8 @@ impl TrialRun {
         }
     }
 
-    /// Returns a sorted, random minority of the largest possible size that does not include
-    /// `leader`.
+    /// Picks as many random servers as a minority can have, and returns them in ascending order.
+    /// `leader` is never picked.
     fn random_minority(&self, leader: Option<usize>) -> Vec<usize> {
         let n = self.cluster.n;
         let mut minority: Vec<usize> = (0..n).filter(|i| Some(*i) != leader).collect();

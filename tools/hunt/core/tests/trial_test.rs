@@ -59,8 +59,9 @@ fn links_are_fast_after_the_last_fault() {
     }
 }
 
-/// Both servers are armed to crash after a request, but only server 0 sends one. It must crash and
-/// restart, and server 1 must not.
+/// "Crash after a request" crashes only the server that sends a request. Both servers are set to
+/// crash in that way, but only server 0 sends a request. Server 0 must crash and restart, and
+/// server 1 must not.
 fn crash_after_request_affects_only_the_sender() {
     let scenario = "2 servers, 1 client, 500 ms, uniform: 0.1 crash 0 after a request; 0.1 crash 1 \
                     after a request";
@@ -100,8 +101,9 @@ fn crash_after_request_affects_only_the_sender() {
 
 const LEAKED_THREADS_PER_SERVER: usize = 10;
 
-/// The scenario crashes and restarts all three servers about thirty times. If killed servers leak
-/// their threads, as Go-style solutions may, the nemesis must stop crashing them at 300 threads.
+/// If killed servers leak their threads, as Go-style solutions may, the nemesis must stop crashing
+/// servers once there are 300 threads. Without leaks, this scenario crashes and restarts all three
+/// servers about thirty times.
 fn crashes_stop_when_too_many_threads_leak() {
     let with_leaks = count_server_starts(LEAKED_THREADS_PER_SERVER);
     let without_leaks = count_server_starts(0);

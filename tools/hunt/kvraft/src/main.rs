@@ -124,8 +124,9 @@ fn is_finished(task: &Task<()>) -> bool {
     !task.result().is_empty()
 }
 
-/// Uses a new client to check linearizability, first with all servers and then with various
-/// majorities. Finally, checks the speed of appends.
+/// Reads every key with a new client, and checks that the history is linearizable. This is done
+/// first with all servers connected, and then with various minorities isolated. Finally, checks the
+/// speed of appends.
 fn run_final_checks(run: &TrialRun, history: &Arc<History>) {
     let client = RecordedClient::new(&run.cluster, FINAL_CLIENT_NAME.to_string());
     let client = Arc::new(Mutex::new(client));

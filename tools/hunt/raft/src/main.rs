@@ -38,7 +38,8 @@ const HEAVY_LOAD: LoadProfile = LoadProfile {
     max_think_time: Duration::from_millis(30),
 };
 
-/// A load that finds most bugs as often as [`HEAVY_LOAD`], in two thirds of the CPU time.
+/// A load with small, infrequent batches. It finds most bugs as often as [`HEAVY_LOAD`] does, and
+/// takes two thirds of the CPU time.
 const LIGHT_LOAD: LoadProfile = LoadProfile {
     batch_sizes: &[(1..2, 11), (2..4, 5)],
     max_think_time: Duration::from_millis(120),
@@ -117,7 +118,8 @@ fn hunt_raft() {
     run.finish();
 }
 
-/// Starts commands directly on the servers. Every command is a unique number.
+/// A test client that submits commands by calling `start` directly on the Raft servers. Every
+/// command is a unique number.
 struct Client {
     cluster: Arc<CheckedCluster>,
     ledger: Arc<Ledger>,
@@ -174,8 +176,8 @@ impl Client {
         last
     }
 
-    /// Waits until the server that accepted a command reaches its index or crashes, but gives up
-    /// after a short random time.
+    /// Waits until the server that accepted a command has either applied an entry at that command's
+    /// index or crashed. Gives up after a short random time.
     fn wait_until_applied(&self, started: &Started) {
         let timeout = Duration::from_millis(rand::rng().random_range(1..300));
         let wait_started = Instant::now();
