@@ -12,10 +12,12 @@ use std::time::{Duration, Instant};
 /// How long the `elect` step waits for its server to win. This spans several election timeouts.
 const FORCED_ELECTION_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// How many times to try to pause a server at a moment when none of its threads holds its lock.
+/// The maximum number of attempts to pause a server. An attempt fails if one of the paused threads
+/// holds the server's lock.
 const MAX_PAUSE_ATTEMPTS: usize = 50;
 
-/// How many times the `stall` step tries to stall a thread that does not hold its server's lock.
+/// The maximum number of attempts that the `stall` step makes to stall a thread. An attempt fails
+/// if no thread can be stalled, or if the stalled thread holds its server's lock.
 const MAX_STALL_ATTEMPTS: usize = 12;
 
 /// The longest time that a server's threads need to hand their messages to the network.
@@ -30,8 +32,9 @@ const RESPONSIVENESS_TIMEOUT: Duration = Duration::from_millis(2);
 impl AnyCluster {
     /// Makes the harness perform this run's scripted steps, if it has any, on this cluster.
     ///
-    /// Each action is first offered to `perform_client_action`, which must perform it and return
-    /// true if it is a client's action, and return false otherwise.
+    /// Each action is first passed to `perform_client_action`. If the action is a client's, that
+    /// function must perform it and return true. Otherwise it must return false, and the cluster
+    /// performs the action.
     pub fn enable_scripted_steps(
         &self,
         perform_client_action: impl Fn(&'static Action) -> bool + Send + Sync + 'static,
@@ -103,7 +106,8 @@ impl AnyCluster {
         true
     }
 
-    /// Makes server `i` the leader, provided that the servers it can reach may vote for it.
+    /// Makes server `i` the leader, provided that enough of the servers that it can reach grant it
+    /// their votes.
     ///
     /// Until it wins, the other servers are paused except for their RPC handlers, and cannot send
     /// requests. That way, only server `i`'s election timer can fire.

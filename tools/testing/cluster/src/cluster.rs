@@ -52,15 +52,17 @@ impl<D: NodeDriver> Cluster<D> {
 /// A set of servers of any type, and the network between them. Its methods are thread-safe.
 ///
 /// This type is deliberately not generic, so it is compiled once rather than in every binary that
-/// runs servers. That also keeps its locks from being instrumented as points at which the hunt can
-/// stall a thread. Only the solution's code should have such points.
+/// runs servers. It is therefore also compiled without the hunt's instrumentation, so the hunt
+/// cannot stall a thread at one of the cluster's locks. Threads should be stalled only in the
+/// solution's code.
 pub struct AnyCluster {
     /// The number of servers.
     pub n: usize,
     /// The network, in which the servers are named 0 to `n - 1`.
     pub net: Network,
     pub(crate) driver: Arc<dyn AnyNodeDriver>,
-    /// Never hold this lock while calling into a server.
+    /// The state of each server, indexed by server number. Never hold this lock while calling into
+    /// a server.
     pub(crate) nodes: Mutex<Vec<Node>>,
     /// The first server that was seen as the leader of each term. Crashes do not clear this.
     pub(crate) leaders: Mutex<BTreeMap<u64, usize>>,
@@ -68,8 +70,9 @@ pub struct AnyCluster {
     pub(crate) start_count: AtomicUsize,
     pub(crate) client_count: AtomicUsize,
     pub(crate) interceptions: Arc<Mutex<Vec<Interception>>>,
-    /// Each server's armed crash point. The lock is held from checking a crash point until the
-    /// crash is complete, so no server can crash after [`AnyCluster::clear_faults`] returns.
+    /// For each server, the crash that is waiting for it to reach a crash point, if any. The lock
+    /// is held from checking a crash point until the crash is complete, so no server can crash
+    /// after [`AnyCluster::clear_faults`] returns.
     pub(crate) armed_crashes: Arc<Mutex<Vec<Option<ArmedCrash>>>>,
     /// The number of requests that have left each server since [`AnyCluster::watch_departures`].
     pub(crate) departed_requests: Vec<AtomicUsize>,
@@ -87,7 +90,7 @@ pub struct AnyCluster {
 
 /// The cluster's state for one server number. It outlives the server's crashes.
 pub(crate) struct Node {
-    /// `None` while the server is down or still starting.
+    /// The running server, or `None` while it is down or still starting.
     pub(crate) server: Option<ErasedHandle>,
     pub(crate) incarnation: Incarnation,
     pub(crate) disk: ErasedHandle,
@@ -114,7 +117,7 @@ pub(crate) struct Interception {
 #[derive(Clone, Copy)]
 pub(crate) struct ArmedCrash {
     pub(crate) point: CrashPoint,
-    /// How many more times the server may pass the point unharmed.
+    /// How many more times the server passes the crash point without crashing.
     pub(crate) skips_left: u32,
 }
 

@@ -22,8 +22,9 @@ impl AnyCluster {
         }
     }
 
-    /// Crashes server `i` immediately after it next persists its state for the `nth` time, before
-    /// it can send any message about that. If this takes more than a second, crashes it anyway.
+    /// Lets server `i` persist its state `nth` more times, and then crashes it immediately, before
+    /// it can send any message about the new state. If the server does not persist that often
+    /// within a second, it is crashed anyway.
     pub fn crash_at_save(&self, i: usize, nth: u32) {
         self.arm_crash_point(i, CrashPoint::AfterSave, nth - 1);
         let started = Instant::now();
@@ -55,8 +56,9 @@ impl AnyCluster {
         }
     }
 
-    /// Called whenever server `i` reaches `point`. Crashes the server if that point is armed and
-    /// has no skips left.
+    /// Crashes server `i` if [`AnyCluster::arm_crash_point`] scheduled a crash at `point`, unless
+    /// that crash has skips left, in which case one skip is used up. This is called whenever the
+    /// server reaches `point`.
     pub(crate) fn crash_if_armed(&self, i: usize, point: CrashPoint) {
         let mut armed_crashes = self.armed_crashes.lock();
         match &mut armed_crashes[i] {

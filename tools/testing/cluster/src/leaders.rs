@@ -57,7 +57,8 @@ impl AnyCluster {
     /// Records that server `i` was seen as the leader of `term`.
     ///
     /// If a different server was recorded for this term earlier, returns that server. This violates
-    /// Election Safety (Figure 3 of the Raft paper), even if the two were never leaders at once.
+    /// Election Safety (Figure 3 of the Raft paper), even if the two servers were never leaders at
+    /// the same moment.
     pub fn record_leader(&self, i: usize, term: u64) -> Option<usize> {
         let first = *self.leaders.lock().entry(term).or_insert(i);
         record::leader_observed(i, term);

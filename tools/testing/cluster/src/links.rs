@@ -68,7 +68,8 @@ impl AnyCluster {
         );
     }
 
-    /// Connects server `i` to every server that is not disconnected.
+    /// Connects server `i` to the other servers, except for those that are down or were cut off
+    /// with [`AnyCluster::disconnect`].
     pub fn connect(&self, i: usize) {
         // Only a disconnected or crashed server has no link to itself.
         let is_connected: Vec<bool> = (0..self.n)

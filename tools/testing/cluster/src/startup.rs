@@ -64,7 +64,8 @@ impl AnyCluster {
         self.kill_server(i, &server);
     }
 
-    /// Returns a disk hook that crashes this incarnation of server `i` if `point` is armed.
+    /// Returns a callback for the disk to run before or after each save. The callback crashes this
+    /// incarnation of server `i` if a crash is scheduled at `point`.
     fn crash_point_hook(&self, i: usize, incarnation: &Incarnation, point: CrashPoint) -> SaveHook {
         let weak_cluster = self.weak_self.clone();
         let incarnation = incarnation.clone();
