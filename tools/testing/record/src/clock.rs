@@ -22,7 +22,8 @@ pub fn elapsed() -> Duration {
     TEST_START.get().map_or(Duration::ZERO, Instant::elapsed)
 }
 
-/// Returns the time since the test began, but at least a nanosecond more than the previous call.
+/// Returns the time since the test began, adjusted if necessary so that each call returns at least
+/// a nanosecond more than the previous call did.
 ///
 /// Virtual time does not advance while a thread computes, so many events happen at the same time.
 /// Strictly increasing timestamps preserve their order.

@@ -107,8 +107,8 @@ pub struct NetworkFaults {
 pub struct CommandEvent {
     /// The ID by which a [`Focus`](crate::Focus) refers to this event.
     pub id: u64,
-    /// When the call of `start` began. Equal to `at` if that is unknown, or if the command was
-    /// applied.
+    /// When the call of `start` began. It equals `at` if that time is unknown, or if this event is
+    /// the applying of a command.
     pub since: Duration,
     /// When the event was recorded.
     pub at: Duration,
@@ -200,8 +200,8 @@ impl ClusterEvents {
     /// Records that `server` was in `state` at some time between `asked` and `at`. Pass zero for
     /// `asked` if it is unknown.
     ///
-    /// An unchanged state is skipped, unless it supplies the `asked` time that the server's
-    /// previous observation lacked.
+    /// Normally, nothing is recorded if the server's state has not changed. The exception is when
+    /// `asked` is known now, but was unknown in the server's previous observation.
     pub fn record_state(
         &mut self,
         asked: Duration,

@@ -10,8 +10,8 @@ use std::cell::Cell;
 use std::cmp::Reverse;
 use std::time::Duration;
 
-/// A thread's last activity becomes the focus only if it ended at most this long before the
-/// failure.
+/// A failure report may highlight the failing thread's last operation or command. It does not do so
+/// if that activity ended longer than this before the failure.
 const MAX_ACTIVITY_AGE: Duration = Duration::from_millis(200);
 
 thread_local! {
@@ -32,18 +32,21 @@ pub enum Focus {
     Server(usize),
 }
 
-/// Sets the focus of the failure that the calling thread is about to report.
+/// Chooses the operation, command or server that the failure report highlights. Call this on the
+/// thread that is about to fail the test.
 pub fn set_failure_focus(focus: Focus) {
     EXPLICIT_FOCUS.set(Some(focus));
 }
 
-/// Makes `server` the focus of the failure that the calling thread is about to report.
+/// Makes the failure report highlight `server`. Call this on the thread that is about to fail the
+/// test.
 pub fn focus_on_server(server: usize) {
     set_failure_focus(Focus::Server(server));
 }
 
-/// Makes the command at log index `index` the focus of the failure that the calling thread is about
-/// to report. Prefers the latest event in which `server` started or applied that command.
+/// Makes the failure report highlight the command at log index `index`, preferably the latest event
+/// in which `server` started or applied that command. Call this on the thread that is about to fail
+/// the test.
 pub fn focus_on_index(server: usize, index: usize) {
     let event_id = with_cluster_events(|events| {
         // If the server skipped the index, its event at the next higher index shows the gap.
@@ -57,8 +60,8 @@ pub fn focus_on_index(server: usize, index: usize) {
     set_failure_focus(event_id.map_or(Focus::Server(server), Focus::Mark));
 }
 
-/// Makes a client's latest operation the focus of the failure that the calling thread is about to
-/// report.
+/// Makes the failure report highlight a client's latest operation. Call this on the thread that is
+/// about to fail the test.
 pub fn focus_on_client(name: &str) {
     if let Some(id) = with_operations(|operations| operations.latest_by_client(name)) {
         set_failure_focus(Focus::Operation(id));
@@ -87,7 +90,8 @@ pub(crate) fn set_last_activity(activity: Focus) {
     LAST_ACTIVITY.set(Some(activity));
 }
 
-/// Returns whether the calling thread's last activity is an operation that has not returned yet.
+/// Returns whether the last event that the calling thread recorded is the start of a client
+/// operation that has not returned yet.
 pub(crate) fn is_in_pending_operation() -> bool {
     match LAST_ACTIVITY.get() {
         Some(Focus::Operation(id)) => with_operations(|operations| operations.is_pending(id)),
@@ -114,7 +118,8 @@ fn first_nonlinearizable_operation() -> Option<Focus> {
     })
 }
 
-/// Returns the calling thread's last activity, unless it is too old or belongs to an earlier task.
+/// Returns the operation or command event that the calling thread recorded last. Returns `None` if
+/// it is older than [`MAX_ACTIVITY_AGE`], or belongs to a task that this thread ran earlier.
 ///
 /// Threads are reused. If the thread now belongs to `server`, then a client operation or another
 /// server's command event must come from an earlier task.

@@ -19,8 +19,8 @@ const BUDGET_WINDOW: Duration = Duration::from_millis(50);
 /// The time that buffering lines may take in one [`BUDGET_WINDOW`]. This is 1% of one core.
 const TIME_BUDGET: Duration = Duration::from_micros(500);
 
-/// The most time that one line is charged against the budget. If a line takes longer, the thread
-/// must have been preempted.
+/// The most that buffering one line can count against [`TIME_BUDGET`]. If a line takes longer than
+/// this, the thread must have been preempted, so the extra time was not spent on logging.
 const MAX_CHARGE_PER_LINE: Duration = Duration::from_micros(20);
 
 /// The newest lines of the debug log.

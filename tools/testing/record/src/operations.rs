@@ -114,7 +114,8 @@ impl Operations {
         }
     }
 
-    /// Starts keeping as many ended operations as a failure report needs. Forgets earlier ones.
+    /// Raises the number of ended operations that are kept to [`HISTORY_CAPACITY`], for a failure
+    /// report. Operations that ended before this call are discarded.
     pub(crate) fn keep_full_history(&mut self) {
         self.ended = Ring::new(HISTORY_CAPACITY);
     }

@@ -28,7 +28,7 @@ pub(crate) static RECORDING: Recording = Recording {
 
 /// Everything that is recorded about a test. Each part has its own lock.
 pub(crate) struct Recording {
-    /// If false, only client operations are recorded.
+    /// Whether [`enable`] has been called. Until then, only client operations are recorded.
     is_enabled: AtomicBool,
     pub(crate) test_info: Mutex<TestInfo>,
     operations: Mutex<Operations>,

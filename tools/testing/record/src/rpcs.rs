@@ -12,7 +12,7 @@ const RPC_CAPACITY: usize = 600_000;
 /// The maximum total size of the kept payloads. A payload is an encoded request or reply.
 const PAYLOAD_CAPACITY_BYTES: usize = 32 << 20;
 
-/// A longer payload is truncated to this size.
+/// The maximum number of bytes that are kept of one encoded request or reply.
 const MAX_PAYLOAD_BYTES: usize = 1000;
 
 /// Two RPCs count as consecutive if the second is sent within this time after the first ends.
@@ -141,13 +141,14 @@ pub struct Method {
 
 /// The newest RPCs of a test. RPCs have consecutive IDs, starting at zero.
 pub struct RecordedRpcs {
-    /// Allocated at full capacity for the first RPC, because growing it would delay a sender.
+    /// The RPCs, oldest first. The full capacity is allocated when the first RPC is recorded,
+    /// because growing the buffer later would delay a sender.
     rpcs: VecDeque<Rpc>,
     /// The ID of the oldest RPC in `rpcs`.
     first_id: u64,
     /// The total size of the kept payloads.
     payload_bytes: usize,
-    /// The payloads of all RPCs with lower IDs have been evicted.
+    /// The ID of the oldest RPC whose encoded request and reply have not been evicted.
     first_id_with_payload: u64,
     /// The methods that were registered or called.
     pub methods: Vec<Method>,
@@ -212,8 +213,8 @@ impl RecordedRpcs {
 
     /// Records a request that is sent through `endpoint` to `server`, and returns the RPC's ID.
     ///
-    /// `client_thread` is the name of the sending thread if it is a client's. Unless the endpoint
-    /// belongs to a server, that name identifies the sender.
+    /// `client_thread` is the name of the sending thread if it is a client's. That name is recorded
+    /// as the sender, unless the endpoint belongs to a server.
     pub fn record_request(
         &mut self,
         at: Duration,

@@ -7,7 +7,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-/// A server counts as unresponsive once a probe has been waiting for it this long.
+/// A server counts as unresponsive once a call of its `get_state()` has been blocked for this long.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// A function that calls `get_state()` on the server with the given number.

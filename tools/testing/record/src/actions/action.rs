@@ -27,8 +27,8 @@ pub enum Action {
     /// Disconnects the client with this number from the listed servers, and connects it to all
     /// others.
     CutClient(usize, Vec<usize>),
-    /// Makes a server the leader, provided that the others may vote for it. Until it wins, the
-    /// others are paused and receive messages only from it.
+    /// Makes a server the leader, provided that enough servers grant it their votes. Until it wins,
+    /// the other servers are paused and cannot send requests.
     Elect(usize),
     /// Pauses all threads of a server for this long.
     Pause(usize, Duration),
@@ -46,9 +46,11 @@ pub enum Action {
     /// Makes a client run a key/value operation. The fields are the client's number, the operation,
     /// the key and the value. The value is empty for a get.
     Operate(usize, Verb, String, String),
-    /// Sets the number of servers. This is allowed only at time 0, in `make play` without a test.
+    /// Sets the number of servers. This step must be at time 0, and is allowed only in a `make
+    /// play` run that has no test.
     Servers(usize),
-    /// Does nothing. This extends a run without a test, which ends shortly after its last step.
+    /// Does nothing. A `make play` run that has no test ends shortly after its last step, so adding
+    /// this step makes the run last longer.
     Wait,
 }
 
@@ -87,8 +89,9 @@ pub enum Endpoint {
 }
 
 impl Action {
-    /// Returns the longest time by which this action can delay a message beyond the end of a run's
-    /// faults. This is zero for pauses and stalls, because they are released when the faults end.
+    /// Returns the longest delay that this action can add to a message. Such a message may still be
+    /// in flight after a run's faults have ended. The result is zero for pauses and stalls, because
+    /// the affected threads are released when the faults end.
     pub fn max_message_delay(&self) -> Duration {
         match self {
             Action::Decide(_, _, Fate::Late(delay) | Fate::GivenUp(delay))

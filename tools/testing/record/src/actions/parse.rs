@@ -211,7 +211,8 @@ fn parse_server_pair(words: &[&str]) -> Option<(usize, usize)> {
     }
 }
 
-/// Accepts only short words that need no quoting, in a shell or anywhere else.
+/// Parses the key or the value of a client operation. It must be a short word that needs no
+/// quoting, in a shell or anywhere else.
 fn parse_key_or_value(text: &str) -> Option<String> {
     let is_plain = text
         .chars()

@@ -41,8 +41,8 @@ impl Steps {
         &self.0
     }
 
-    /// Appends an action and returns its index. The time is rounded down, so that a replay performs
-    /// the action before any event that it preceded originally.
+    /// Appends an action and returns its index. The time is rounded down, so that a replay never
+    /// performs the action later than the original run did.
     pub(crate) fn push(&mut self, now: Duration, action: Action) -> usize {
         self.0.push(Step {
             at: round_down(now),
@@ -80,7 +80,7 @@ impl Steps {
     /// Checks that the steps refer only to servers that exist in a cluster of this size.
     ///
     /// # Errors
-    /// Returns the first step that refers to another server.
+    /// Returns an error for the first step that refers to a server outside `0..server_count`.
     pub fn check_server_numbers(&self, server_count: usize) -> Result<(), InvalidStep> {
         for step in &self.0 {
             let servers = step.act.referenced_servers();

@@ -16,7 +16,7 @@ use std::time::Duration;
 /// Records the size of the cluster. All servers start out stopped and disconnected.
 ///
 /// # Panics
-/// If `count` is greater than 16.
+/// Panics if `count` is greater than 16.
 pub fn set_server_count(count: usize) {
     assert!(
         count <= MAX_SERVERS,
@@ -118,8 +118,9 @@ pub fn leader_observed(server: usize, term: u64) {
 
 /// Records that `start(command)` on `server` returned this index and term.
 ///
-/// If the calling thread's last [`on_server`](crate::on_server) call went to the same server, it
-/// is assumed to be the call of `start`, and its start time is recorded too.
+/// The time at which `start` was called is recorded too, if it is known. That time comes from the
+/// calling thread's last [`on_server`](crate::on_server) call, provided that the call went to the
+/// same server.
 pub fn command_started(server: usize, index: usize, term: u64, command: impl fmt::Display) {
     record_command_event(server, CommandStage::Started(term), index, &command);
 }

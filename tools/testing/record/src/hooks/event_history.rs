@@ -31,7 +31,8 @@ pub fn add_history_note(text: &'static str) {
     with_cluster_events(|events| events.notes.push((elapsed(), text)));
 }
 
-/// Adds an event on `server` that probably made the test hang to the event history.
+/// Adds a line to the event history that describes a likely cause of a hang, such as `server`
+/// sending an RPC while it holds its lock.
 pub fn add_hang_suspect(at: Duration, server: usize, description: String) {
     with_cluster_events(|events| events.suspects.push((at, server, description)));
 }
