@@ -12,8 +12,8 @@ pub enum ReadAnomaly<'a> {
     Repeated(&'a str),
 }
 
-/// Returns the reason why `get` is wrong, if the writes to its key are enough to prove one.
-/// `same_key` holds all operations on that key.
+/// Checks whether `get` missed an acknowledged write or read a duplicated value. `same_key` holds
+/// all operations on the get's key. A result of `None` does not prove that the get is correct.
 pub fn find_read_anomaly<'a>(
     same_key: &[&'a KvOperation],
     get: &'a KvOperation,
@@ -50,8 +50,9 @@ fn find_unseen_write<'a>(writes: &[&'a KvOperation], get: &KvOperation) -> Optio
 
 /// Returns a value that occurs several times in `result`, and more times than it was written.
 ///
-/// This requires splitting `result` into the written values. The split is unambiguous only if every
-/// value ends with the same character and contains it nowhere else. Otherwise, returns `None`.
+/// This requires splitting `result` into the written values. For the split to be unambiguous, every
+/// value must end with the same character, and must contain that character only once. If the values
+/// are not of that form, this returns `None`.
 fn find_repeated_value<'a>(writes: &[&KvOperation], result: &'a str) -> Option<&'a str> {
     let values: Vec<&str> = writes
         .iter()

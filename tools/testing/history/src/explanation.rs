@@ -43,8 +43,10 @@ pub(crate) fn explain_violations(
     text
 }
 
-/// Describes the operation that cannot follow `prefix`, the longest valid order of the operations
-/// on one key. `clock_offset` is the time from the start of the test to the start of the history.
+/// Describes why the operations on one key are not linearizable. `prefix` is the longest sequence
+/// of those operations that the checker could linearize, and the description blames a get that
+/// cannot come next. `clock_offset` is the time from the start of the test to the start of the
+/// history.
 fn describe_violation(
     operations: &[KvOperation],
     part: &PartExplanation,

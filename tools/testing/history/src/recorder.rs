@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 
 /// The checker's timeout in `make hunt` and `make play`, in virtual time. It is effectively
 /// infinite, which is safe because their histories are short and take milliseconds to check.
-const SIMULATED_CHECK_TIMEOUT: Duration = Duration::from_secs(100_000);
+const SIMULATED_LINEARIZABILITY_TIMEOUT: Duration = Duration::from_secs(100_000);
 
 /// The operations of all clients, each with its result and the times of its call and return.
 pub struct History {
@@ -109,7 +109,7 @@ impl History {
     /// passed. Only the results of operations count, so a correct solution passes whether it reads
     /// through the log or with ReadIndex, and however often its clerks resend a request.
     pub fn assert_linearizable(&self, context: &str) {
-        let (result, count) = self.check(SIMULATED_CHECK_TIMEOUT);
+        let (result, count) = self.check(SIMULATED_LINEARIZABILITY_TIMEOUT);
         match result {
             CheckResult::Ok => {}
             CheckResult::Illegal => harness::fail(&format!(

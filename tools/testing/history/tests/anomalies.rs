@@ -3,7 +3,7 @@
 use history::{History, ReadAnomaly, find_read_anomaly};
 use linearizability::{CheckResult, KvInput, KvOp, KvOutput, Operation};
 
-fn operation(op: KvOp, value: &str, call: i64, ret: i64) -> Operation<KvInput, KvOutput> {
+fn make_operation(op: KvOp, value: &str, call: i64, ret: i64) -> Operation<KvInput, KvOutput> {
     let written = if op == KvOp::Get { "" } else { value };
     let read = if op == KvOp::Get { value } else { "" };
     let input = KvInput {
@@ -23,12 +23,12 @@ fn operation(op: KvOp, value: &str, call: i64, ret: i64) -> Operation<KvInput, K
 
 /// Describes the anomaly in a get that runs from time 50 to time 60 and returns `result`. Each
 /// write is given as its kind, its value, its call time and its return time.
-fn anomaly(writes: &[(KvOp, &str, i64, i64)], result: &str) -> Option<String> {
+fn describe_get_anomaly(writes: &[(KvOp, &str, i64, i64)], result: &str) -> Option<String> {
     let writes: Vec<_> = writes
         .iter()
-        .map(|(op, value, call, ret)| operation(*op, value, *call, *ret))
+        .map(|(op, value, call, ret)| make_operation(*op, value, *call, *ret))
         .collect();
-    let get = operation(KvOp::Get, result, 50, 60);
+    let get = make_operation(KvOp::Get, result, 50, 60);
     let same_key: Vec<&Operation<KvInput, KvOutput>> = writes.iter().chain([&get]).collect();
     find_read_anomaly(&same_key, &get).map(|anomaly| match anomaly {
         ReadAnomaly::Unseen(write) => format!("unseen {}", write.input.value),
@@ -40,11 +40,11 @@ fn anomaly(writes: &[(KvOp, &str, i64, i64)], result: &str) -> Option<String> {
 fn missing_acknowledged_write_is_reported() {
     use KvOp::{Append, Put};
     assert_eq!(
-        anomaly(&[(Append, "1.", 0, 10)], "").as_deref(),
+        describe_get_anomaly(&[(Append, "1.", 0, 10)], "").as_deref(),
         Some("unseen 1.")
     );
     assert_eq!(
-        anomaly(
+        describe_get_anomaly(
             &[
                 (Put, "9.", 0, 5),
                 (Put, "11.", 10, 20),
@@ -56,42 +56,45 @@ fn missing_acknowledged_write_is_reported() {
         Some("unseen 11.")
     );
     // If several writes are missing, the latest is reported.
-    let both = anomaly(&[(Append, "1.", 0, 10), (Append, "2.", 11, 20)], "");
+    let both = describe_get_anomaly(&[(Append, "1.", 0, 10), (Append, "2.", 11, 20)], "");
     assert_eq!(both.as_deref(), Some("unseen 2."));
 }
 
 #[test]
-fn write_that_may_be_invisible_is_not_reported() {
+fn write_that_a_get_may_legally_miss_is_not_reported() {
     use KvOp::{Append, Put};
     // The write is visible, or was not acknowledged in time, or may have been overwritten by a put.
-    assert_eq!(anomaly(&[(Append, "1.", 0, 10)], "1."), None);
-    assert_eq!(anomaly(&[(Append, "1.", 0, 50)], ""), None);
+    assert_eq!(describe_get_anomaly(&[(Append, "1.", 0, 10)], "1."), None);
+    assert_eq!(describe_get_anomaly(&[(Append, "1.", 0, 50)], ""), None);
     assert_eq!(
-        anomaly(&[(Append, "1.", 0, 10), (Put, "", 5, 100)], ""),
+        describe_get_anomaly(&[(Append, "1.", 0, 10), (Put, "", 5, 100)], ""),
         None
     );
     assert_eq!(
-        anomaly(&[(Append, "1.", 0, 10), (Put, "2.", 40, 100)], "2."),
+        describe_get_anomaly(&[(Append, "1.", 0, 10), (Put, "2.", 40, 100)], "2."),
         None
     );
     // A put before the write, or after the get, cannot have overwritten it.
-    assert!(anomaly(&[(Append, "1.", 10, 20), (Put, "2.", 0, 9)], "2.").is_some());
-    assert!(anomaly(&[(Append, "1.", 10, 20), (Put, "2.", 61, 70)], "2.").is_some());
+    assert!(describe_get_anomaly(&[(Append, "1.", 10, 20), (Put, "2.", 0, 9)], "2.").is_some());
+    assert!(describe_get_anomaly(&[(Append, "1.", 10, 20), (Put, "2.", 61, 70)], "2.").is_some());
 }
 
 #[test]
 fn duplicated_value_is_reported() {
     use KvOp::Append;
     let writes = [(Append, "1.", 0, 10), (Append, "21.", 0, 10)];
-    assert_eq!(anomaly(&writes, "1.21.1.").as_deref(), Some("repeated 1."));
-    assert_eq!(anomaly(&writes, "21.1."), None);
+    assert_eq!(
+        describe_get_anomaly(&writes, "1.21.1.").as_deref(),
+        Some("repeated 1.")
+    );
+    assert_eq!(describe_get_anomaly(&writes, "21.1."), None);
     // The value really was written twice, or the boundaries between values are ambiguous.
     assert_eq!(
-        anomaly(&[(Append, "1.", 0, 10), (Append, "1.", 0, 10)], "1.1."),
+        describe_get_anomaly(&[(Append, "1.", 0, 10), (Append, "1.", 0, 10)], "1.1."),
         None
     );
     assert_eq!(
-        anomaly(&[(Append, "1", 0, 10), (Append, "11", 0, 10)], "111"),
+        describe_get_anomaly(&[(Append, "1", 0, 10), (Append, "11", 0, 10)], "111"),
         None
     );
 }
