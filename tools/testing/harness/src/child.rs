@@ -43,7 +43,8 @@ use crate::test::Test;
 use std::process::ExitCode;
 use std::time::Duration;
 
-/// Runs the test that the parent requests. `default_limit` applies if it is not in the rubric.
+/// Runs the test that the parent requests. `default_limit` is the time limit if the grading rubric
+/// does not set one for that test.
 pub(crate) fn run(default_limit: Duration, tests: &[Test]) -> ExitCode {
     record::start_clock();
     // std allocates the stdout buffer on first use. If that happened inside the simulation, a run

@@ -19,7 +19,8 @@ pub fn run_with_simulated(tests: &'static [Test], simulated: &'static [Test]) ->
     run_with_time_limit(lab::DEFAULT_TIME_LIMIT, tests, simulated)
 }
 
-/// Like [`run_with_simulated`], with a custom time limit for tests that are not in the rubric.
+/// Like [`run_with_simulated`], but uses `default_limit` as the time limit of any test for which
+/// the grading rubric sets none.
 pub fn run_with_time_limit(
     default_limit: Duration,
     tests: &'static [Test],

@@ -25,11 +25,13 @@ pub struct Variable {
     pub is_for_simulations: bool,
     /// Whether the variable is documented in the section for maintainers.
     pub is_for_maintainers: bool,
-    apply: ApplyValue,
+    apply: ApplyVariableFn,
 }
 
-/// Parses a variable's value into the settings. Not called for values that turn the variable off.
-type ApplyValue = fn(&mut Environment, &mut SimulationSettings, &str) -> Result<(), InvalidValue>;
+/// A function that parses an environment variable's value and stores it in the settings. It is not
+/// called for values that turn the variable off, such as `0`.
+type ApplyVariableFn =
+    fn(&mut Environment, &mut SimulationSettings, &str) -> Result<(), InvalidValue>;
 
 /// The reason why a variable's value was rejected.
 enum InvalidValue {
@@ -305,7 +307,8 @@ fn warn_if_misspelled(name: &str) {
     }
 }
 
-/// Returns whether `name` is one edit or transposition away from `known`, or has it as a prefix.
+/// Returns whether `name` looks like a misspelling of `known`. It does if the two are one edit or
+/// transposition apart, or if `name` starts with `known`.
 fn is_typo(name: &str, known: &str) -> bool {
     strsim::osa_distance(name, known) <= 1 || name.starts_with(known)
 }

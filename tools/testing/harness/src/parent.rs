@@ -31,7 +31,8 @@ use std::process::{Command, ExitCode};
 use std::time::Duration;
 use workspace_tests::FilterMatch;
 
-/// How long a child may run past its time limit, to report the hang, before it is killed.
+/// The extra time that a child gets to report a hang after its test's time limit has passed. The
+/// parent then kills the child.
 const HANG_REPORT_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The exit code if a filter matches no test. cargo-nextest uses the same code.
@@ -109,8 +110,9 @@ pub(crate) fn run(
     })
 }
 
-/// Returns an error message for each filter that matches no test, either in this binary or in
-/// another one that cargo runs with the same filters. Returns an empty string if all filters match.
+/// Returns an error message for each filter that matches no test. A match in another test binary
+/// counts too, if cargo runs that binary with the same filters. Returns an empty string if all
+/// filters match.
 fn unmatched_filter_errors(arguments: &Arguments, names: &[&str]) -> String {
     let package = report::package_name().unwrap_or_else(|| "PACKAGE".to_string());
     let mut errors = String::new();

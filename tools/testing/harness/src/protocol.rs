@@ -21,12 +21,14 @@ pub(crate) const CHILD_ENV_VAR: &str = "HARNESS_CHILD";
 /// The exit code for an invalid command line, environment variable or [`RunRequest`].
 pub(crate) const USAGE_EXIT_CODE: u8 = 2;
 
-/// Lines that are longer than this are split when they are read.
+/// The maximum length of a line that the parent and the child read from each other. A longer line
+/// is split into pieces.
 pub(crate) const MAX_LINE_BYTES: u64 = 1 << 19;
 
-/// Longer text in a message is truncated. A text of this size fits in one line even if JSON escapes
-/// every byte as six bytes, as in `\u001f`.
-const MAX_TEXT_BYTES: usize = 1 << 16;
+/// The length at which a failure message or warning is truncated before it is sent to the parent.
+/// Text of this length fits in [`MAX_LINE_BYTES`] even if JSON escapes every byte as six bytes, as
+/// in `\u001f`.
+const MAX_MESSAGE_TEXT_BYTES: usize = 1 << 16;
 
 /// Tells the child which test to run, and how.
 #[derive(Clone, Serialize, Deserialize)]
@@ -108,8 +110,8 @@ pub enum LeakPolicy {
 impl LeakPolicy {
     /// Returns the lab's policy for the test with this name.
     ///
-    /// Leaks fail the extra tests, and all tests if `is_strict` is set. They are ignored in
-    /// `make play` sessions, which may end while an operation is pending.
+    /// Leaked threads fail a test if its name ends in `_extra`, or if `is_strict` is set. They are
+    /// ignored in `make play` sessions, which may end while an operation is pending.
     pub fn for_test(test: &str, is_strict: bool) -> LeakPolicy {
         if test.starts_with("play_") {
             LeakPolicy::Ignore
@@ -143,8 +145,8 @@ pub(crate) enum ChildMessage {
         message: String,
         /// The bug that a checker identified as the cause, if any.
         mistake: Option<Mistake>,
-        /// Whether the test ran out of threads because the user's other processes had used them
-        /// up.
+        /// Whether the test ran out of threads because the user's other processes had exhausted
+        /// the system's thread limit.
         #[serde(rename = "lacks_threads")]
         out_of_threads: bool,
         #[serde(rename = "is_last")]
@@ -175,9 +177,9 @@ impl ChildMessage {
         if let ChildMessage::Failed { message: text, .. }
         | ChildMessage::Warning { text }
         | ChildMessage::LatePanic { text } = &mut self
-            && text.len() > MAX_TEXT_BYTES
+            && text.len() > MAX_MESSAGE_TEXT_BYTES
         {
-            text.truncate(floor_char_boundary(text, MAX_TEXT_BYTES));
+            text.truncate(floor_char_boundary(text, MAX_MESSAGE_TEXT_BYTES));
             text.push_str("...");
         }
         encode_line(&self)

@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 const REDRAW_INTERVAL: Duration = Duration::from_millis(500);
 
 /// How often a new line is printed if the line cannot be redrawn, as in a log file.
-const APPEND_INTERVAL: Duration = Duration::from_secs(10);
+const NEW_LINE_INTERVAL: Duration = Duration::from_secs(10);
 
 /// The escape sequence that moves the cursor to the start of the line and erases the line.
 const ERASE_LINE: &str = "\r\x1b[K";
@@ -29,15 +29,15 @@ struct DisplayState {
 }
 
 impl StatusLine {
-    /// Creates a status line. Set `prints_log` if other output also goes to standard error, which
-    /// rules out redrawing in place.
+    /// Creates a status line. Set `prints_log` if other output also goes to standard error. Each
+    /// update is then printed on a new line, instead of being redrawn in place.
     pub fn new(prints_log: bool) -> StatusLine {
         let redraws_in_place =
             std::io::stderr().is_terminal() && is_capable_terminal() && !prints_log;
         let interval = if redraws_in_place {
             REDRAW_INTERVAL
         } else {
-            APPEND_INTERVAL
+            NEW_LINE_INTERVAL
         };
         StatusLine {
             redraws_in_place,
@@ -62,7 +62,7 @@ impl StatusLine {
             state.next_update = Instant::now() + REDRAW_INTERVAL;
         } else {
             write_stderr(&format!("{}\n", text()));
-            state.next_update = Instant::now() + APPEND_INTERVAL;
+            state.next_update = Instant::now() + NEW_LINE_INTERVAL;
         }
     }
 

@@ -10,7 +10,7 @@ use textwrap::{Options, WordSplitter};
 const DEFAULT_WIDTH_COLUMNS: usize = 80;
 
 /// Lines with these prefixes are commands or paths. They are not wrapped, so they can be copied.
-const UNWRAPPED_PREFIXES: [&str; 4] = ["make ", "LAB_SIM=", "log: ", "picture: "];
+const COPYABLE_LINE_PREFIXES: [&str; 4] = ["make ", "LAB_SIM=", "log: ", "picture: "];
 
 /// Wraps `text` to the width of the terminal `output`, and colors the word "FAILED".
 ///
@@ -52,7 +52,7 @@ pub(crate) fn terminal_width(terminal: impl AsFd) -> usize {
 /// Wraps a line at word boundaries, with a hanging indent.
 fn wrap_line(line: &str, width: usize) -> String {
     let content = line.trim_start();
-    let is_copyable = UNWRAPPED_PREFIXES
+    let is_copyable = COPYABLE_LINE_PREFIXES
         .iter()
         .any(|prefix| content.starts_with(prefix));
     if line.chars().count() <= width || is_copyable {

@@ -3,11 +3,12 @@
 use labrpc::cgroup_limit;
 use rustix::process::{Resource, getrlimit, getuid};
 
-/// No test needs this many threads, so a limit this high is treated as no limit.
+/// If the process may start at least this many more threads, labrpc's pool is left unlimited,
+/// because no test needs that many.
 const UNLIMITED_THREADS_THRESHOLD: u64 = 4096;
 
 /// The number of threads that are reserved for uses other than labrpc's thread pool.
-const RESERVED_THREADS: u64 = 6;
+const THREADS_RESERVED_OUTSIDE_POOL: u64 = 6;
 
 /// Returns how many threads labrpc's pool can have, or `None` if there is no known limit.
 ///
@@ -22,7 +23,12 @@ pub(crate) fn max_pool_threads() -> Option<usize> {
     if headroom >= UNLIMITED_THREADS_THRESHOLD {
         return None;
     }
-    usize::try_from(headroom.saturating_sub(RESERVED_THREADS).max(1)).ok()
+    usize::try_from(
+        headroom
+            .saturating_sub(THREADS_RESERVED_OUTSIDE_POOL)
+            .max(1),
+    )
+    .ok()
 }
 
 /// Returns how many more threads the user may start, or `None` if there is no known limit.
@@ -51,8 +57,9 @@ pub fn user_thread_count(user: u32) -> u64 {
         let Ok(status) = std::fs::read_to_string(process.path().join("status")) else {
             continue;
         };
-        if status_field(&status, "Uid:") == Some(&user) {
-            let threads = status_field(&status, "Threads:").and_then(|count| count.parse().ok());
+        if proc_status_field(&status, "Uid:") == Some(&user) {
+            let threads =
+                proc_status_field(&status, "Threads:").and_then(|count| count.parse().ok());
             total += threads.unwrap_or(0);
         }
     }
@@ -60,7 +67,7 @@ pub fn user_thread_count(user: u32) -> u64 {
 }
 
 /// Returns the first value after `label` in the contents of a `/proc/PID/status` file.
-fn status_field<'a>(status: &'a str, label: &str) -> Option<&'a str> {
+fn proc_status_field<'a>(status: &'a str, label: &str) -> Option<&'a str> {
     let values = status.lines().find_map(|line| line.strip_prefix(label))?;
     values.split_whitespace().next()
 }

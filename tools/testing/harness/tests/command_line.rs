@@ -222,7 +222,7 @@ fn filter_hint_takes_the_package_name_from_its_manifest() {
 }
 
 #[test]
-fn filter_must_match_in_the_package_whose_folder_cargo_runs_in() {
+fn filter_must_match_in_the_current_folders_package() {
     let workspace = FakeWorkspace::create();
     let root = workspace.temp_dir.path();
     std::os::unix::fs::symlink(root.join("lab"), root.join("link")).unwrap();

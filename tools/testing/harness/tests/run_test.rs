@@ -17,12 +17,12 @@ use support::sample_command;
 const WRITE_50_KB_SCRIPT: &str = "{ head -c 50000 /dev/zero | tr '\\0' x; }";
 
 /// Returns the settings with which the grader would run a sample test.
-fn graded_sample(test: &str) -> TestRun<'_> {
-    graded_run(sample_command(&[]), test)
+fn graded_run_of_sample(test: &str) -> TestRun<'_> {
+    graded_run_of_command(sample_command(&[]), test)
 }
 
 /// Returns the settings with which the grader would run a test in the binary that `command` starts.
-fn graded_run(command: Command, test: &str) -> TestRun<'_> {
+fn graded_run_of_command(command: Command, test: &str) -> TestRun<'_> {
     TestRun {
         launch: command.into(),
         test,
@@ -48,7 +48,9 @@ fn run_and_capture(run: TestRun<'_>) -> (Result<TestPass, TestFailure>, String) 
     (result, String::from_utf8(output).unwrap())
 }
 
-/// Runs a test and checks a transcript that consists of its output and an `Ok:` or `Err:` line.
+/// Runs a test, and asserts that its transcript contains each of the `expected` strings. The
+/// transcript is the test's output, followed by its result on a line that starts with `Ok:` or
+/// `Err:`.
 #[track_caller]
 fn assert_transcript_contains(run: TestRun<'_>, expected: &[&str]) {
     let transcript = match run_and_capture(run) {
@@ -108,18 +110,21 @@ fn fake_test_binary(script: &str) -> Command {
 fn result_has_the_passed_line_or_the_failure_message() {
     let line = "PassedLine { seconds: 0.0, servers: 3, rpcs: 12, rpc_width: 5, operations: 1 }";
     assert_transcript_contains(
-        graded_sample("passes"),
+        graded_run_of_sample("passes"),
         &["Test: sample ...\n", line, "remarks: []"],
     );
     // "FAILED" is printed to standard error, which is captured too.
     assert_transcript_contains(
-        graded_sample("panics"),
+        graded_run_of_sample("panics"),
         &[
             "FAILED",
             "\nErr: thread \"panics\": expected one leader, got none",
         ],
     );
-    assert_transcript_contains(graded_sample("no such test"), &["before the test did"]);
+    assert_transcript_contains(
+        graded_run_of_sample("no such test"),
+        &["before the test did"],
+    );
 }
 
 #[test]
@@ -131,7 +136,7 @@ fn leak_policy_decides_the_result_of_a_leaking_test() {
     ] {
         let run = TestRun {
             left_threads,
-            ..graded_sample("leaves_a_thread_extra")
+            ..graded_run_of_sample("leaves_a_thread_extra")
         };
         assert_transcript_contains(run, &[expected]);
     }
@@ -146,7 +151,7 @@ fn simulation_ignores_the_childs_environment() {
     command.env("LAB_SEED", "5").env("LAB_PICTURE", "yes");
     let run = TestRun {
         simulation: Some(simulation_with_seed(7)),
-        ..graded_run(command, "passes")
+        ..graded_run_of_command(command, "passes")
     };
     assert_transcript_contains(run, &["(virtual time, seed 7)\n"]);
 }
@@ -161,7 +166,7 @@ fn raft_rules_are_checked_only_on_request() {
             judged,
             ..simulation_with_seed(7)
         }),
-        ..graded_sample("elects_two_leaders")
+        ..graded_run_of_sample("elects_two_leaders")
     };
     assert_transcript_contains(
         run(false),
@@ -188,7 +193,7 @@ fn late_panic_is_returned_as_a_warning_only_in_a_hunt_trial() {
                 ..simulation_with_seed(7)
             }),
             left_threads: LeakPolicy::Ignore,
-            ..graded_sample("leaves_a_thread_that_panics")
+            ..graded_run_of_sample("leaves_a_thread_that_panics")
         };
         run_and_capture(run).0.unwrap().remarks
     };
@@ -206,7 +211,7 @@ fn child_that_prints_forever_is_killed_at_the_limit() {
     let started = Instant::now();
     let run = TestRun {
         limit: Duration::from_secs(1),
-        ..graded_sample("prints_without_end")
+        ..graded_run_of_sample("prints_without_end")
     };
     let failure = run_test(run, &mut |_| {}).unwrap_err().to_string();
     assert_eq!(
@@ -218,7 +223,7 @@ fn child_that_prints_forever_is_killed_at_the_limit() {
 
 #[test]
 fn oversized_failure_message_is_truncated_instead_of_lost() {
-    let (result, _) = run_and_capture(graded_sample("panics_at_length"));
+    let (result, _) = run_and_capture(graded_run_of_sample("panics_at_length"));
     let Err(TestFailure::Failed { message, .. }) = result else {
         panic!("{result:?}");
     };
@@ -233,7 +238,7 @@ fn panic_message_is_reported_even_if_symbolizing_the_backtrace_hangs() {
     let binary = support::SampleBinaryCopy::create();
     let run = TestRun {
         limit: Duration::from_secs(3),
-        ..graded_run(binary.command(), "panics_without_its_file")
+        ..graded_run_of_command(binary.command(), "panics_without_its_file")
     };
     let failure = run_and_capture(run).0.unwrap_err().to_string();
     let expected = "thread \"panics_without_its_file\": commit index went back\n";
@@ -247,7 +252,7 @@ fn processes_started_by_the_test_are_killed() {
         ("leaves_a_process_and_exits", false),
     ] {
         let started = Instant::now();
-        let (result, output) = run_and_capture(graded_sample(test));
+        let (result, output) = run_and_capture(graded_run_of_sample(test));
         assert_eq!(result.is_ok(), should_pass, "{result:?}");
         assert_finished_within(started, 10);
         let (_, rest) = output.split_once("left: ").unwrap();
@@ -256,12 +261,13 @@ fn processes_started_by_the_test_are_killed() {
     }
 }
 
-/// The time that a process needs to exit depends on the machine, so it must not affect the result.
+/// A child that has reported a pass still passes if it then has to be killed. The time that a
+/// process needs to exit depends on the machine, so it must not affect the result.
 #[test]
 fn child_that_does_not_exit_after_reporting_a_pass_still_passes() {
     let started = Instant::now();
     let command = fake_test_binary("echo first; pass; echo last; sleep 600");
-    let (result, output) = run_and_capture(graded_run(command, "lingers"));
+    let (result, output) = run_and_capture(graded_run_of_command(command, "lingers"));
     let warning = "the test passed, but its process did not exit within 1 s and was killed";
     assert_eq!(result.unwrap().remarks, [warning]);
     assert_eq!(output, format!("first\nlast\nwarning: {warning}\n"));
@@ -287,7 +293,7 @@ fn leaked_threads_cannot_prevent_a_pass() {
             let simulation = seed.map(simulation_with_seed);
             let (result, output) = run_and_capture(TestRun {
                 simulation,
-                ..graded_sample(test)
+                ..graded_run_of_sample(test)
             });
             let context = format!("{test}, seed {seed:?}: {result:?}: {output}");
             let pass = result.expect(&context);
@@ -317,7 +323,7 @@ fn result_counts_even_if_the_parent_reads_it_after_the_limit() {
     ));
     let run = TestRun {
         limit,
-        ..graded_run(command, "passes")
+        ..graded_run_of_command(command, "passes")
     };
     // Block the parent in its output callback, as if it were starved of CPU time.
     let result = run_test(run, &mut |_| {
@@ -337,7 +343,7 @@ fn buffered_output_and_result_are_read_after_the_child_has_exited() {
         "echo $$; {WRITE_50_KB_SCRIPT}; {WRITE_50_KB_SCRIPT} >&0; echo >&0; pass; exit"
     ));
     let mut output = Vec::new();
-    let result = run_test(graded_run(command, "passes"), &mut |bytes| {
+    let result = run_test(graded_run_of_command(command, "passes"), &mut |bytes| {
         // The first line is the child's process ID. Block the parent until the child has exited.
         if output.is_empty() {
             let pid = std::str::from_utf8(bytes).unwrap().trim();
@@ -352,7 +358,8 @@ fn buffered_output_and_result_are_read_after_the_child_has_exited() {
     assert!(output.ends_with(&[b'x'; 50_000]), "{} bytes", output.len());
 }
 
-/// The escaped process is in another process group, and keeps writing to the pipe and the socket.
+/// The parent still gets the test's result if the child leaves behind a process that it cannot
+/// kill. That process is in another process group, and keeps writing to the pipe and the socket.
 #[cfg(target_os = "linux")]
 #[test]
 fn escaped_process_does_not_hide_the_result() {
@@ -368,7 +375,7 @@ fn escaped_process_does_not_hide_the_result() {
             exit",
             marker_file.display()
         ));
-        let (result, output) = run_and_capture(graded_run(command, "escapes"));
+        let (result, output) = run_and_capture(graded_run_of_command(command, "escapes"));
         assert_eq!(result.is_ok(), should_pass, "{result:?}");
         assert!(
             output.starts_with("tick\n") && output.contains("last\n"),
@@ -392,7 +399,7 @@ fn safe_code_cannot_read_the_token() {
     if rustix::process::getuid().is_root() {
         command.uid(UNPRIVILEGED_USER_ID).gid(UNPRIVILEGED_USER_ID);
     }
-    let (result, output) = run_and_capture(graded_run(command, "looks_for_the_token"));
+    let (result, output) = run_and_capture(graded_run_of_command(command, "looks_for_the_token"));
     assert!(result.unwrap_err().to_string().contains("looked"));
     assert!(output.contains("the memory is closed"), "{output}");
     // Nothing else in the output consists of exactly 32 hexadecimal digits.

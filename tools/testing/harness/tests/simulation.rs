@@ -59,7 +59,8 @@ fn output_matches_the_case_file() {
     support::run_case_file(include_str!("cases/simulation.txt"));
 }
 
-/// If the two differed, the failures that the hunt finds could not be replayed.
+/// A seed gives the same run in a forked process as in a newly started one. The hunt finds failures
+/// in forks but replays them in new processes, so it depends on this.
 #[test]
 fn run_in_a_fork_matches_the_run_in_a_new_process() {
     let output =
@@ -277,7 +278,8 @@ fn failure_counts_even_if_the_recorded_rerun_passes() {
     }
 }
 
-/// Each report can take several megabytes.
+/// If several seeds fail, an HTML report is written only for the lowest one, because each report
+/// can take several megabytes.
 #[test]
 fn only_the_lowest_failed_seed_gets_an_html_report() {
     let binary = SampleBinaryCopy::create();

@@ -60,7 +60,9 @@ struct OutputCase<'a> {
     /// The case as it is written in the file, for error messages.
     source: &'a str,
     exit_code: i32,
-    /// The `*` or `+` after the keyword, or an empty string.
+    /// The suffix of the case's keyword, which selects how the case is run. `+` means in the
+    /// simulator, `*` means both in real time and in the simulator, and an empty string adds no
+    /// settings to those in the case.
     mode_suffix: &'a str,
     env: Vec<(&'a str, &'a str)>,
     args: Vec<&'a str>,
@@ -250,17 +252,17 @@ impl RunOutput {
     /// Reads the HTML report whose path the test printed.
     #[track_caller]
     pub fn read_html_report(&self) -> String {
-        self.read_printed_path("  picture: ")
+        self.read_file_at_printed_path("  picture: ")
     }
 
     /// Reads the log file whose path the test printed.
     #[track_caller]
     pub fn read_log_file(&self) -> String {
-        self.read_printed_path("  log: ")
+        self.read_file_at_printed_path("  log: ")
     }
 
     #[track_caller]
-    fn read_printed_path(&self, prefix: &str) -> String {
+    fn read_file_at_printed_path(&self, prefix: &str) -> String {
         let Some(path) = self.text.lines().find_map(|line| line.strip_prefix(prefix)) else {
             panic!("no line starts with {prefix:?} in: {}", self.text);
         };

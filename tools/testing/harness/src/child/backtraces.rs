@@ -20,7 +20,8 @@ pub(super) struct SourceLine {
 }
 
 impl SourceLine {
-    /// Converts a frame, or returns `None` if it is in a library or in the test infrastructure.
+    /// Converts a stack frame to its file, line and function. Returns `None` if the frame is in a
+    /// library or in the test infrastructure.
     pub(super) fn from_frame(workspace: &Path, frame: &sim::Frame) -> Option<SourceLine> {
         let file = source_files::relative_to_workspace(workspace, &frame.file)?;
         if source_files::is_infrastructure_file(file) {
@@ -81,31 +82,32 @@ fn frame_from_symbol(symbol: &BacktraceSymbol) -> Option<sim::Frame> {
 
 /// Formats the frames that are in the lab's code, one per line.
 pub(super) fn format_lab_frames(frames: &[sim::Frame]) -> String {
-    let lines = lab_lines(frames);
+    let lines = lab_source_lines(frames);
     if lines.is_empty() {
         NO_LAB_FRAMES_NOTE.to_string()
     } else {
-        format_lines(&lines)
+        format_source_lines(&lines)
     }
 }
 
-/// Formats the backtrace of a panic. `has_location` says whether the panic's own source location is
-/// being shown, in which case an empty backtrace needs no explanation.
+/// Formats the backtrace of a panic. If no frame is in the lab's code, the result is a note that
+/// says so. That note is left out if `has_location` is true, which means that the caller already
+/// shows the panic's file and line.
 pub(super) fn format_panic_backtrace(backtrace: &Backtrace, has_location: bool) -> String {
     format_panic_frames(&symbolized_frames(backtrace), has_location)
 }
 
 fn format_panic_frames(frames: &[sim::Frame], has_location: bool) -> String {
-    let mut lines = lab_lines(frames);
+    let mut lines = lab_source_lines(frames);
     if lines.is_empty() && !has_location {
         return NO_LAB_FRAMES_NOTE.to_string();
     }
     // A shared test helper explains the problem in its message, and the bug is never in the helper.
     lines.retain(|line| !source_files::is_test_support_file(&line.file));
-    format_lines(&lines)
+    format_source_lines(&lines)
 }
 
-fn lab_lines(frames: &[sim::Frame]) -> Vec<SourceLine> {
+fn lab_source_lines(frames: &[sim::Frame]) -> Vec<SourceLine> {
     let Some(workspace) = source_files::workspace_dir() else {
         return Vec::new();
     };
@@ -115,7 +117,7 @@ fn lab_lines(frames: &[sim::Frame]) -> Vec<SourceLine> {
         .collect()
 }
 
-fn format_lines(lines: &[SourceLine]) -> String {
+fn format_source_lines(lines: &[SourceLine]) -> String {
     lines.iter().map(|line| format!("    {line}\n")).collect()
 }
 

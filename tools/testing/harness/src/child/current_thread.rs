@@ -10,7 +10,8 @@ thread_local! {
     static IS_STATE_POLLER: Cell<bool> = const { Cell::new(false) };
 }
 
-/// Returns the current thread's task name, if it is running a labrpc task or a server started it.
+/// Returns the current thread's task name, such as "server 1: ticker". A thread has one if it is
+/// running a labrpc task, or if a server started the thread with `std::thread`.
 pub(super) fn task_name() -> Option<TaskName> {
     labrpc::current_task().or_else(|| sim::unsimulated(thread_owners::own_task_name))
 }

@@ -9,7 +9,7 @@ use std::thread::ThreadId;
 pub(super) struct Deadlock {
     /// The names and backtraces of the threads.
     pub(super) description: String,
-    /// The server of the first listed thread that belongs to one.
+    /// The first server that owns one of the listed threads, or `None` if no server owns any.
     pub(super) server: Option<usize>,
 }
 
@@ -43,7 +43,8 @@ pub(super) fn find_deadlock() -> Option<Deadlock> {
             let frames = backtraces::symbolized_frames(thread.backtrace());
             let backtrace = backtraces::format_lab_frames(&frames);
             blocked.push(BlockedThread {
-                server: find_task(&tasks, thread.thread_id()).and_then(|task| task.name.server()),
+                server: find_task_on_thread(&tasks, thread.thread_id())
+                    .and_then(|task| task.name.server()),
                 description: format!(
                     "  thread \"{name}\" waits for a lock{holder_clause} at\n{backtrace}"
                 ),
@@ -62,12 +63,12 @@ pub(super) fn find_deadlock() -> Option<Deadlock> {
     })
 }
 
-fn find_task(tasks: &[Running], thread: ThreadId) -> Option<&Running> {
+fn find_task_on_thread(tasks: &[Running], thread: ThreadId) -> Option<&Running> {
     tasks.iter().find(|task| task.thread == Some(thread))
 }
 
 fn thread_name(tasks: &[Running], thread: ThreadId) -> String {
-    match find_task(tasks, thread) {
+    match find_task_on_thread(tasks, thread) {
         Some(task) => task.name.to_string(),
         None => format!("{thread:?}"),
     }

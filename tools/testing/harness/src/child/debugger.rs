@@ -5,14 +5,16 @@ use backtrace::Backtrace;
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
-/// How long before the requested time the debugger starts to break. The user copies that time from
-/// the event history, where it is the rounded time of a reply, and the handler runs shortly before.
+/// How much earlier than the requested time the debugger may stop. The user copies the requested
+/// time from the event history, which shows the rounded time of an RPC's reply. The handler that
+/// the user wants to see runs shortly before that reply.
 const BREAK_LEAD_TIME: Duration = Duration::from_micros(100);
 
 /// The name of the thread in which the debugger most recently stopped.
 static LAST_STOPPED_THREAD: Mutex<Option<String>> = Mutex::new(None);
 
-/// The break condition, which the simulator evaluates at each instrumented point in the code.
+/// Decides whether the debugger should stop now. The simulator calls this at each instrumented
+/// point in the code.
 ///
 /// Returns true, and prints the time and the thread's name, once the requested time has come and a
 /// thread of the requested server is in the student's code. It does not stop the same thread twice
@@ -44,9 +46,9 @@ pub(super) fn break_if_due() -> bool {
     true
 }
 
-/// Returns whether the instrumented function was written in `raft` or `kvraft`. Generic library
-/// functions and derived trait implementations are compiled into those crates too, but do not
-/// count.
+/// Returns whether the function that reached the current preemption point was written in `raft` or
+/// `kvraft`. Generic library functions and derived trait implementations are compiled into those
+/// crates too, but do not count.
 fn is_in_student_function() -> bool {
     let backtrace = Backtrace::new();
     let caller = backtrace

@@ -9,7 +9,8 @@ use report::{Analysis, Artifacts, EventHistory, Recording, ReportInput};
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
-/// Locked by the first thread that fails the test, and never unlocked.
+/// Ensures that only one failure is reported. The first thread that fails the test takes this lock
+/// and never releases it.
 static FIRST_FAILURE_LOCK: Mutex<()> = Mutex::new(());
 
 /// Tells the parent that the test has passed, in case the process dies before [`report_pass`].
@@ -78,8 +79,8 @@ pub(super) struct FailureClaim {
 }
 
 impl FailureClaim {
-    /// Acquires the claim, or blocks forever if another thread already has it. `server` is the
-    /// server whose thread failed, if any.
+    /// Acquires the exclusive right to report the test's failure, or blocks forever if another
+    /// thread has already acquired it. `server` is the server whose thread failed, if any.
     pub(super) fn acquire(server: Option<usize>) -> FailureClaim {
         std::mem::forget(
             FIRST_FAILURE_LOCK

@@ -26,12 +26,13 @@ pub(super) struct HangReport {
 
 /// The order of the groups in a thread dump, with the most relevant first.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
-enum DumpPriority {
+enum ThreadDumpPriority {
     LockHolder,
     BlockedOnLockOrSend,
     ClientAwaitingReply,
     Other,
-    /// These come last, because their RPCs are usually just addressed to disconnected servers.
+    /// A server's threads that wait for an RPC reply. They come last, because their RPCs are
+    /// usually just addressed to disconnected servers.
     ServerAwaitingReply,
 }
 
@@ -87,18 +88,20 @@ fn wait_reason(group: &ThreadGroup) -> Option<WaitReason> {
     group.status.as_ref().map(|status| status.wait_reason)
 }
 
-fn dump_priority(group: &ThreadGroup, held_locks: &[HeldLock]) -> DumpPriority {
+fn dump_priority(group: &ThreadGroup, held_locks: &[HeldLock]) -> ThreadDumpPriority {
     let is_holder = held_locks
         .iter()
         .any(|held| group.single_server() == Some(held.server) && held.holder == group.name);
     if is_holder {
-        return DumpPriority::LockHolder;
+        return ThreadDumpPriority::LockHolder;
     }
     match wait_reason(group) {
-        Some(WaitReason::Lock | WaitReason::ChannelSend) => DumpPriority::BlockedOnLockOrSend,
-        Some(WaitReason::RpcReply) if group.servers.is_empty() => DumpPriority::ClientAwaitingReply,
-        Some(WaitReason::RpcReply) => DumpPriority::ServerAwaitingReply,
-        _ => DumpPriority::Other,
+        Some(WaitReason::Lock | WaitReason::ChannelSend) => ThreadDumpPriority::BlockedOnLockOrSend,
+        Some(WaitReason::RpcReply) if group.servers.is_empty() => {
+            ThreadDumpPriority::ClientAwaitingReply
+        }
+        Some(WaitReason::RpcReply) => ThreadDumpPriority::ServerAwaitingReply,
+        _ => ThreadDumpPriority::Other,
     }
 }
 

@@ -29,7 +29,7 @@ pub(super) fn connect_to_parent() -> Result<Option<&'static RunRequest>> {
         return Ok(None);
     };
     if request.is_untrusted {
-        protect_memory().map_err(|error| {
+        make_process_memory_unreadable().map_err(|error| {
             anyhow!("cannot prevent other processes from reading this one's memory: {error}")
         })?;
     }
@@ -39,15 +39,16 @@ pub(super) fn connect_to_parent() -> Result<Option<&'static RunRequest>> {
     Ok(Some(&connection.request))
 }
 
-/// Prevents the token from being read through `/proc/self/mem` or by the user's other processes.
-/// Root can still read it.
-fn protect_memory() -> std::io::Result<()> {
+/// Prevents the secret token, which the child needs to report a pass, from being read through
+/// `/proc/self/mem` or by the user's other processes. Root can still read it.
+fn make_process_memory_unreadable() -> std::io::Result<()> {
     #[cfg(target_os = "linux")]
     rustix::process::set_dumpable_behavior(rustix::process::DumpableBehavior::NotDumpable)?;
     Ok(())
 }
 
-/// Starts a thread that exits the process at the end of standard input, when the parent has died.
+/// Starts a thread that exits this process if the parent dies. The thread detects that by reading
+/// standard input until it is closed.
 fn spawn_parent_monitor() -> Result<()> {
     let (started_sender, started) = std::sync::mpsc::channel();
     std::thread::Builder::new()

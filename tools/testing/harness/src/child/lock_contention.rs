@@ -28,7 +28,8 @@ impl LockMonitor {
 
     /// Stops recording, and describes the worst contention in a sentence without a final period.
     ///
-    /// Returns `None` if threads waited for less than half of the time, or the holders are unknown.
+    /// Returns `None` if threads were waiting for locks during less than half of the recorded
+    /// period, or if the locks' holders are unknown.
     pub fn finish(self) -> Option<String> {
         let waits = sim::take_lock_waits();
         // If the simulator's buffer filled up, only the time until then was observed.
@@ -42,7 +43,8 @@ impl LockMonitor {
     }
 }
 
-/// The key by which lock waits are grouped.
+/// A kind of lock contention, identified by the code that waits and by what the lock's holder is
+/// doing. Lock waits of the same kind are added up.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 struct ContentionKind {
     /// The function that waits, such as `start()`, or else the waiting thread's name in quotes.
@@ -56,7 +58,7 @@ struct ContentionKind {
 }
 
 /// Statistics for the lock waits of one [`ContentionKind`].
-struct WaitStats {
+struct LockWaitStats {
     total: Duration,
     shortest: Duration,
     longest: Duration,
@@ -64,8 +66,8 @@ struct WaitStats {
     longest_holder: String,
 }
 
-impl WaitStats {
-    const EMPTY: WaitStats = WaitStats {
+impl LockWaitStats {
+    const EMPTY: LockWaitStats = LockWaitStats {
         total: Duration::ZERO,
         shortest: Duration::MAX,
         longest: Duration::ZERO,
@@ -95,12 +97,12 @@ impl WaitStats {
 /// Describes the kind of contention with the most waiting time. `waits` must be in order of their
 /// start times, and `observed` is the length of the period in which they were recorded.
 fn describe_worst_contention(waits: &[LockWait], observed: Duration) -> Option<String> {
-    let mut stats_by_kind: BTreeMap<ContentionKind, WaitStats> = BTreeMap::new();
+    let mut stats_by_kind: BTreeMap<ContentionKind, LockWaitStats> = BTreeMap::new();
     // The time during which at least one thread was waiting. Overlapping waits count once.
     let mut contended = Duration::ZERO;
     let mut counted_until = Duration::ZERO;
     for wait in waits {
-        let Some(kind) = classify_wait(wait) else {
+        let Some(kind) = classify_lock_wait(wait) else {
             continue;
         };
         contended += wait.until.saturating_sub(wait.since.max(counted_until));
@@ -108,7 +110,7 @@ fn describe_worst_contention(waits: &[LockWait], observed: Duration) -> Option<S
         let (holder, _) = &wait.holder;
         stats_by_kind
             .entry(kind)
-            .or_insert(WaitStats::EMPTY)
+            .or_insert(LockWaitStats::EMPTY)
             .add(wait.until - wait.since, holder);
     }
     if contended.as_secs_f64() < observed.as_secs_f64() * MIN_CONTENDED_FRACTION {
@@ -127,8 +129,9 @@ fn describe_worst_contention(waits: &[LockWait], observed: Duration) -> Option<S
     ))
 }
 
-/// Classifies a lock wait, or returns `None` unless both threads are in the student's code.
-fn classify_wait(wait: &LockWait) -> Option<ContentionKind> {
+/// Returns the kind of contention that a lock wait belongs to. Returns `None` if the waiting thread
+/// or the lock's holder is not in the student's code.
+fn classify_lock_wait(wait: &LockWait) -> Option<ContentionKind> {
     let (waiter_name, waiter_frames) = &wait.waiter;
     let (holder_name, holder_frames) = &wait.holder;
     let waiter = ThreadStatus::from_frames(waiter_frames, None)?;
@@ -139,7 +142,7 @@ fn classify_wait(wait: &LockWait) -> Option<ContentionKind> {
     let holder = ThreadStatus::from_frames(holder_frames, None)?;
     let holder_location = holder.solution_lines().first()?.file_and_line();
 
-    let function = entry_function(&waiter_lines);
+    let function = outermost_function_in_lock_file(&waiter_lines);
     // Tests poll `get_state` constantly, but delaying those calls does not slow the solution down.
     if function == Some("get_state") && TaskName::from(waiter_name).server().is_none() {
         return None;
@@ -157,7 +160,7 @@ fn classify_wait(wait: &LockWait) -> Option<ContentionKind> {
 
 /// Returns the outermost named function in the file that takes the lock, without its module path.
 /// `lines` must be innermost first.
-fn entry_function<'a>(lines: &[&'a SourceLine]) -> Option<&'a str> {
+fn outermost_function_in_lock_file<'a>(lines: &[&'a SourceLine]) -> Option<&'a str> {
     let lock_file = &lines.first()?.file;
     let entry = lines
         .iter()

@@ -15,7 +15,7 @@ use std::io::Write as _;
 use std::time::Duration;
 
 /// The length at which a recorded message is truncated.
-const MAX_MESSAGE_BYTES: usize = 400;
+const MAX_RECORDED_MESSAGE_BYTES: usize = 400;
 
 /// The suffix of a truncated message.
 const TRUNCATION_MARKER: &str = "...";
@@ -71,13 +71,15 @@ pub(super) fn install(options: LoggerOptions) {
 struct Logger {
     records_lines: bool,
     traces_lines: bool,
-    /// Used only to decide which records `RUST_LOG` selects.
+    /// The filter that decides which records `RUST_LOG` selects. This logger never prints
+    /// anything.
     env_filter: env_logger::Logger,
     /// The most verbose level that `RUST_LOG` selects for any target.
     max_printed_level: LevelFilter,
     /// The most verbose level that is printed, recorded or traced.
     max_handled_level: LevelFilter,
-    /// A handle that bypasses std's lock, which a descheduled simulated thread could be holding.
+    /// A duplicate of standard error. Writing to it bypasses std's lock, which a descheduled
+    /// simulated thread could be holding.
     stderr: File,
 }
 
@@ -156,8 +158,8 @@ impl Log for Logger {
 
 /// Combines a record's `text` with the current thread's server, state and topic.
 ///
-/// The result must not share memory with the code under test, because a simulated run depends on
-/// when that memory is freed.
+/// The result must not share memory with the code under test. Sharing would change when that memory
+/// is freed, and that would change a simulated run.
 fn build_log_line(time: Duration, record: &Record<'_>, text: String) -> LogLine {
     let task = current_thread::task_name();
     // A test thread that is inside `record::on_server` logs on behalf of that server.
@@ -181,35 +183,38 @@ fn build_log_line(time: Duration, record: &Record<'_>, text: String) -> LogLine 
         at: time,
         who: source,
         state: server.and_then(record::latest_state),
-        topic: choose_topic(record, task.as_ref()),
+        topic: choose_log_topic(record, task.as_ref()),
         level,
         text,
     }
 }
 
-/// Returns the one-word topic of a log line. It is the record's explicit target if there is one,
-/// otherwise the task's purpose, and otherwise the name of the module.
-fn choose_topic(record: &Record<'_>, task: Option<&TaskName>) -> String {
+/// Returns the word for the topic column of a log line.
+///
+/// If the logging macro was given a `target:`, the topic is that target. Otherwise it comes from
+/// the thread's name, as in "ticker" for "server 1: ticker". If the thread belongs to no server,
+/// the topic is the name of the module that logged the line.
+fn choose_log_topic(record: &Record<'_>, task: Option<&TaskName>) -> String {
     let purpose = match task {
         // Shorten "Raft.AppendEntries" to "AppendEntries".
-        Some(TaskName::Handler { svc_meth, .. }) => last_segment(svc_meth, '.'),
+        Some(TaskName::Handler { svc_meth, .. }) => last_path_segment(svc_meth, '.'),
         Some(TaskName::OfServer { purpose, .. }) => purpose,
         Some(TaskName::Other(_)) | None => "",
     };
     let has_explicit_target = record.target() != record.module_path().unwrap_or_default();
     let topic = if has_explicit_target || purpose.is_empty() {
-        last_segment(record.target(), ':')
+        last_path_segment(record.target(), ':')
     } else {
         purpose
     };
     topic.replace(char::is_whitespace, "-")
 }
 
-fn last_segment(path: &str, separator: char) -> &str {
+fn last_path_segment(path: &str, separator: char) -> &str {
     path.rsplit(separator).next().unwrap_or(path)
 }
 
-/// The first [`MAX_MESSAGE_BYTES`] bytes of a log message. The rest is never formatted.
+/// The first [`MAX_RECORDED_MESSAGE_BYTES`] bytes of a log message. The rest is never formatted.
 struct TruncatedMessage {
     text: String,
     /// Whether the whole message fit.
@@ -219,7 +224,7 @@ struct TruncatedMessage {
 impl TruncatedMessage {
     fn from_record(record: &Record<'_>) -> TruncatedMessage {
         let mut message = TruncatedMessage {
-            text: String::with_capacity(MAX_MESSAGE_BYTES + TRUNCATION_MARKER.len()),
+            text: String::with_capacity(MAX_RECORDED_MESSAGE_BYTES + TRUNCATION_MARKER.len()),
             is_complete: false,
         };
         message.is_complete = write!(message, "{}", record.args()).is_ok();
@@ -230,7 +235,7 @@ impl TruncatedMessage {
 impl fmt::Write for TruncatedMessage {
     /// Appends `text`. Once the limit is reached, it returns an error to stop the formatting.
     fn write_str(&mut self, text: &str) -> fmt::Result {
-        let available = MAX_MESSAGE_BYTES.saturating_sub(self.text.len());
+        let available = MAX_RECORDED_MESSAGE_BYTES.saturating_sub(self.text.len());
         if text.len() <= available {
             self.text.push_str(text);
             return Ok(());

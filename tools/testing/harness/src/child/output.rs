@@ -8,7 +8,8 @@ use std::fs::File;
 use std::io::Write;
 use std::os::fd::AsFd;
 
-/// Writes to standard output. A partial line in std's buffer appears later or not at all.
+/// Writes to standard output. This bypasses std's buffer, so an unfinished line from `print!` may
+/// appear after this text, or never.
 pub(super) fn write_stdout(text: &str) {
     if let Ok(stdout) = std::io::stdout().as_fd().try_clone_to_owned() {
         let _ = File::from(stdout).write_all(text.as_bytes());

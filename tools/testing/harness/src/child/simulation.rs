@@ -48,8 +48,8 @@ pub fn scenario() -> Option<&'static str> {
     ipc::simulation_settings()?.scenario.as_deref()
 }
 
-/// Prepares this process for [`Launcher::Copy`](crate::Launcher::Copy). Call this before starting
-/// any thread.
+/// Prepares this process to run simulated tests in forks of itself, with
+/// [`Launcher::Copy`](crate::Launcher::Copy). Call this before starting any thread.
 pub fn prepare_to_fork() {
     sim::prepare_fork(SIM_HOOKS);
 }
@@ -151,7 +151,8 @@ fn create_trace_file(path: &Path) -> File {
     })
 }
 
-/// Opens or creates the `LAB_SITES` file, which the first run writes and later runs read.
+/// Opens or creates the file that `LAB_SITES` names. The first run writes its preemption points to
+/// that file, and later runs read them in order to replay it.
 fn open_preemption_points_file(path: &Path) -> File {
     let file = File::options()
         .read(true)

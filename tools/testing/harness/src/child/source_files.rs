@@ -18,7 +18,7 @@ const TOP_LEVEL_DIRS: [&str; 7] = [
     "course",
 ];
 
-/// The folders of code that runs in every test but is neither a test nor code under test. Frames in
+/// The folders of the test infrastructure, such as the harness and the simulator. Frames in
 /// them are hidden, because they do not help with finding a bug.
 const INFRASTRUCTURE_DIRS: [&str; 8] = [
     "labrpc/src/go",
@@ -43,7 +43,7 @@ const TEST_SUPPORT_FILES: [&str; 7] = [
 ];
 
 /// The files in the students' crates that the handout provides in finished form.
-const PROVIDED_FILES: [&str; 2] = ["raft/src/persister.rs", "raft/src/util.rs"];
+const HANDOUT_PROVIDED_FILES: [&str; 2] = ["raft/src/persister.rs", "raft/src/util.rs"];
 
 /// Returns the root of the workspace that contains the code under test, if it can be found.
 pub(super) fn workspace_dir() -> Option<&'static Path> {
@@ -98,7 +98,7 @@ pub(super) fn is_solution_file(file: &str) -> bool {
     file.contains("/src/")
         && !file.starts_with("tools/")
         && !file.contains("/tests/")
-        && !PROVIDED_FILES
+        && !HANDOUT_PROVIDED_FILES
             .iter()
             .any(|provided| file.contains(provided))
 }
@@ -129,7 +129,7 @@ mod tests {
     #[test]
     fn all_listed_paths_exist() {
         let workspace = workspace_dir().unwrap();
-        for path in INFRASTRUCTURE_DIRS.iter().chain(&PROVIDED_FILES) {
+        for path in INFRASTRUCTURE_DIRS.iter().chain(&HANDOUT_PROVIDED_FILES) {
             assert!(workspace.join(path).exists(), "{path} does not exist");
         }
         for name in TEST_SUPPORT_FILES {

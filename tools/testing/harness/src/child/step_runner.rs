@@ -8,8 +8,9 @@ use std::time::Duration;
 /// Applies an action to the cluster, or returns false if this test does not support it.
 type StepHandler = dyn Fn(&'static Action) -> bool + Send + Sync;
 
-/// The test's step handler. It is locked only outside the simulation. The mutex comes from `std`,
-/// because `parking_lot` keeps global state that the locks of simulated threads use too.
+/// The function that the test passed to [`set_step_handler`]. This mutex is locked only inside
+/// `sim::unsimulated`. The mutex comes from `std`, because `parking_lot` keeps global state that
+/// the locks of simulated threads use too.
 static STEP_HANDLER: Mutex<Option<Arc<StepHandler>>> = Mutex::new(None);
 
 /// Returns the steps that the user added to this run.
@@ -20,8 +21,8 @@ pub fn steps() -> &'static Steps {
 
 /// Sets the function that applies each step's action when the step is due.
 ///
-/// Steps are applied one at a time. The test fails if `handler` returns false, which means that the
-/// action is not supported, or if a step refers to a server outside `0..server_count`.
+/// Steps are applied one at a time. `handler` returns false if it does not support an action, and
+/// the test then fails. The test also fails if a step refers to a server outside `0..server_count`.
 pub fn set_step_handler(
     server_count: usize,
     handler: impl Fn(&'static Action) -> bool + Send + Sync + 'static,
@@ -30,12 +31,12 @@ pub fn set_step_handler(
         watchdog::fail(&error.to_string());
     }
     let handler: Arc<StepHandler> = Arc::new(handler);
-    let previous = sim::unsimulated(|| lock_handler().replace(handler));
+    let previous = sim::unsimulated(|| lock_step_handler().replace(handler));
     // Drop the previous handler inside the simulation, because doing so may wake other threads.
     drop(previous);
 }
 
-fn lock_handler() -> MutexGuard<'static, Option<Arc<StepHandler>>> {
+fn lock_step_handler() -> MutexGuard<'static, Option<Arc<StepHandler>>> {
     STEP_HANDLER.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
@@ -57,7 +58,7 @@ fn run_steps() {
     sim::mark_daemon();
     for step in steps().as_slice() {
         std::thread::sleep(step.at.saturating_sub(record::elapsed()));
-        let handler = wait_for_handler();
+        let handler = wait_for_step_handler();
         if !handler(&step.act) {
             watchdog::fail(&format!("the step \"{step}\" is not possible in this run"));
         }
@@ -68,9 +69,9 @@ fn run_steps() {
 }
 
 /// Blocks until the test has called [`set_step_handler`].
-fn wait_for_handler() -> Arc<StepHandler> {
+fn wait_for_step_handler() -> Arc<StepHandler> {
     loop {
-        if let Some(handler) = sim::unsimulated(|| lock_handler().clone()) {
+        if let Some(handler) = sim::unsimulated(|| lock_step_handler().clone()) {
             return handler;
         }
         std::thread::sleep(Duration::from_millis(1));

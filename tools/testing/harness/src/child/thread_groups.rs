@@ -26,15 +26,19 @@ pub(super) struct ThreadEntry {
 impl ThreadEntry {
     /// Returns the name to display, such as "server 1: ticker".
     fn full_name(&self) -> String {
-        format!("{}{}", self.task, self.origin_note())
+        format!("{}{}", self.task, self.std_thread_name_suffix())
     }
 
     /// Returns the name to display without its server, such as "ticker".
     fn name_without_server(&self) -> String {
-        format!("{}{}", task_purpose(&self.task), self.origin_note())
+        format!(
+            "{}{}",
+            task_purpose(&self.task),
+            self.std_thread_name_suffix()
+        )
     }
 
-    fn origin_note(&self) -> &'static str {
+    fn std_thread_name_suffix(&self) -> &'static str {
         if self.is_std_thread {
             " (started by std::thread)"
         } else {
@@ -68,7 +72,8 @@ pub(super) fn entries_for_tasks(tasks: Vec<Running>, threads: &[ThreadInfo]) -> 
 
 /// Threads with the same name and backtrace. Displays as one line of a thread dump.
 pub(super) struct ThreadGroup {
-    /// The threads' name. It omits the server or client number if the group has several.
+    /// The threads' name, such as "server 1: ticker". If the threads belong to several servers or
+    /// clients, the number is left out, as in "ticker".
     pub(super) name: String,
     pub(super) servers: BTreeSet<usize>,
     /// The client numbers, for threads with names such as "client thread 3".
@@ -168,8 +173,8 @@ impl ThreadGroup {
         }
     }
 
-    /// Returns a clause that says where the threads are, or else where they were started. It is
-    /// empty if neither is known.
+    /// Returns a clause with the source line that the threads have reached. If that is unknown, the
+    /// clause gives the line that started them. It is empty if both lines are unknown.
     fn describe_location(&self) -> String {
         if let Some(status) = &self.status {
             format!("; {status}")

@@ -22,7 +22,7 @@ const HARNESS_THREAD_PREFIX: &str = "harness-";
 pub(super) struct ThreadLeak {
     /// The names and source locations of the threads.
     pub(super) description: String,
-    /// The server of the first thread that belongs to one.
+    /// The first server that owns one of the leaked threads, or `None` if no server owns any.
     pub(super) server: Option<usize>,
 }
 
@@ -44,10 +44,10 @@ impl BaselineThreads {
     /// describes any that do not.
     pub(super) fn wait_for_other_threads(&self, grace_period: Duration) -> Option<ThreadLeak> {
         let deadline = Instant::now() + grace_period;
-        let mut remaining = self.other_threads();
+        let mut remaining = self.list_leaked_threads();
         while !remaining.is_empty() && Instant::now() < deadline {
             std::thread::sleep(LEAK_POLL_INTERVAL);
-            remaining = self.other_threads();
+            remaining = self.list_leaked_threads();
         }
         if remaining.is_empty() {
             return None;
@@ -58,8 +58,9 @@ impl BaselineThreads {
         })
     }
 
-    /// Lists the threads that are not in the baseline, not the harness's, and not idle in the pool.
-    fn other_threads(&self) -> Vec<ThreadEntry> {
+    /// Lists the threads that would count as leaked right now. This leaves out threads that existed
+    /// before the test, the harness's own threads, and idle threads in labrpc's pool.
+    fn list_leaked_threads(&self) -> Vec<ThreadEntry> {
         // A task could start a thread just after the threads are listed, and then finish. To avoid
         // missing that thread, count any task that was running before or after the listing.
         let tasks_before = labrpc::running();

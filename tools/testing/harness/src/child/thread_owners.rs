@@ -31,8 +31,10 @@ fn lock_ignoring_poison<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// The spawn hook. If the current thread belongs to a server, returns a closure with which the new
-/// thread registers itself as belonging to the same server.
+/// Makes a new thread belong to the same server as the thread that starts it.
+///
+/// This is called on the starting thread. It returns a closure that the new thread must run, or
+/// `None` if the starting thread belongs to no server.
 pub(super) fn inherit_owner() -> Option<sim::ThreadInit> {
     let task = task_name_for_new_thread()?;
     Some(Box::new(|id| {
@@ -85,7 +87,9 @@ pub(super) fn task_name_for_thread(thread: &ThreadInfo) -> Option<TaskName> {
     Some(prefer_thread_name(inherited, thread_name))
 }
 
-/// Combines an inherited task name with the name that the student gave the thread, if any.
+/// Returns the task name for a thread that a server started with `std::thread`. If the student
+/// named the thread, that name is used, and the server's number is added if it is missing.
+/// Otherwise the result is `inherited`.
 fn prefer_thread_name(inherited: &TaskName, thread_name: Option<&str>) -> TaskName {
     let (Some(server), Some(thread_name)) = (inherited.server(), thread_name) else {
         return inherited.clone();

@@ -7,8 +7,9 @@ use labrpc::TaskName;
 use parking_lot::Mutex;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-/// A kind of task is omitted if the most common kind has more than this many times as many threads.
-const RARE_TASK_RATIO: usize = 10;
+/// Decides which kinds of task are too rare to list. With a ratio of 10, a kind is listed only if
+/// it has at least a tenth as many threads as the most common kind.
+const MAX_RATIO_TO_MOST_COMMON_TASK: usize = 10;
 
 /// The maximum number of kinds of task that are listed.
 const MAX_LISTED_TASK_KINDS: usize = 4;
@@ -19,7 +20,7 @@ const MAX_HARNESS_THREADS: usize = 30;
 /// The largest number of kernel threads that [`sample_kernel_threads`] has seen.
 static PEAK_KERNEL_THREADS: AtomicUsize = AtomicUsize::new(0);
 
-static BUSIEST_SAMPLE: Mutex<TaskSample> = Mutex::new(TaskSample {
+static BUSIEST_TASK_SAMPLE: Mutex<TaskSample> = Mutex::new(TaskSample {
     task_count: 0,
     common_tasks: Vec::new(),
 });
@@ -41,21 +42,22 @@ pub(super) fn sample_kernel_threads() {
 /// Samples the running tasks, and keeps the sample if it is the largest so far.
 pub(super) fn sample_tasks() {
     let tasks = labrpc::running();
-    if tasks.len() > BUSIEST_SAMPLE.lock().task_count {
+    if tasks.len() > BUSIEST_TASK_SAMPLE.lock().task_count {
         let common_tasks = summarize_tasks(tasks.iter().map(|task| &task.name));
-        *BUSIEST_SAMPLE.lock() = TaskSample {
+        *BUSIEST_TASK_SAMPLE.lock() = TaskSample {
             task_count: tasks.len(),
             common_tasks,
         };
     }
 }
 
-/// Samples the running tasks if the simulation has many more threads than the largest sample.
+/// Samples the running tasks if the simulation's peak number of threads is well above the number of
+/// tasks in the largest sample so far.
 ///
 /// This is called before each thread starts, because a burst could end before the next regular
 /// sample.
 pub(super) fn sample_if_growing() {
-    let sampled = sim::unsimulated(|| BUSIEST_SAMPLE.lock().task_count);
+    let sampled = sim::unsimulated(|| BUSIEST_TASK_SAMPLE.lock().task_count);
     let threshold = sampled + sampled / 8 + MAX_HARNESS_THREADS;
     if ipc::counts_threads() && sim::peak_thread_count() > threshold {
         sim::with_sim_clock_only(sample_tasks);
@@ -68,18 +70,19 @@ pub(super) fn thread_stats() -> ThreadStats {
         peak: PEAK_KERNEL_THREADS
             .load(Ordering::Relaxed)
             .max(sim::peak_thread_count()),
-        busy: BUSIEST_SAMPLE.lock().common_tasks.clone(),
+        busy: BUSIEST_TASK_SAMPLE.lock().common_tasks.clone(),
     }
 }
 
-/// Counts tasks by purpose, ignoring the numbers in their names, and lists the most common ones.
+/// Counts tasks by name, and lists the most common names with their counts. Numbers in the names
+/// are ignored, so "server 0: append to 1" and "server 1: append to 2" give "2 append to …".
 fn summarize_tasks<'a>(tasks: impl Iterator<Item = &'a TaskName>) -> Vec<String> {
     let counts = sum_by_name(tasks.map(|task| (mask_numbers(&task_purpose(task)), 1)));
     let highest = counts.first().map_or(0, |(_, count)| *count);
     counts
         .into_iter()
         .take(MAX_LISTED_TASK_KINDS)
-        .filter(|(_, count)| count * RARE_TASK_RATIO >= highest)
+        .filter(|(_, count)| count * MAX_RATIO_TO_MOST_COMMON_TASK >= highest)
         .map(|(purpose, count)| format!("{count} {purpose}"))
         .collect()
 }

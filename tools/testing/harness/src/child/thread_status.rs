@@ -68,7 +68,7 @@ impl ThreadStatus {
         if let Some(site) = spawn_site
             && callers
                 .last()
-                .is_some_and(|line| is_merged_closure(workspace, line, site))
+                .is_some_and(|line| is_frame_of_merged_closure(workspace, line, site))
         {
             callers.pop();
         }
@@ -86,7 +86,8 @@ impl ThreadStatus {
         std::iter::once(&self.current_line).chain(&self.callers)
     }
 
-    /// Returns the innermost few callers, leaving out the tests, which do not explain a wait.
+    /// Returns the innermost few callers. Frames in test files are left out, because they do not
+    /// explain why the thread is waiting.
     pub(super) fn displayed_callers(&self) -> impl Iterator<Item = &SourceLine> {
         self.callers
             .iter()
@@ -106,7 +107,11 @@ impl ThreadStatus {
 ///
 /// That frame should be in the closure that was passed to `labrpc::go`, which follows the call in
 /// the same file. If it is elsewhere, the compiler has merged two closures with identical code.
-fn is_merged_closure(workspace: &Path, outermost: &SourceLine, site: SpawnSite<'_>) -> bool {
+fn is_frame_of_merged_closure(
+    workspace: &Path,
+    outermost: &SourceLine,
+    site: SpawnSite<'_>,
+) -> bool {
     let site_file = source_files::relative_to_workspace(workspace, site.file).unwrap_or(site.file);
     let follows_call = Path::new(&outermost.file) == site_file && outermost.line >= site.line;
     outermost.function.is_empty() && !follows_call

@@ -71,7 +71,8 @@ const BLOCKING_CALLS: [FramePattern; 13] = [
 ];
 
 impl WaitReason {
-    /// Classifies the library frames that were called from a thread's innermost line of lab code.
+    /// Infers why a thread is waiting from `library_frames`, which are the stack frames of the
+    /// library call that the thread is in.
     pub(super) fn from_frames(library_frames: &[sim::Frame]) -> WaitReason {
         if library_frames.is_empty() {
             return WaitReason::Running;

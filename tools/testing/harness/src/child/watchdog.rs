@@ -15,15 +15,16 @@ use std::time::Duration;
 /// How often to check for a deadlock or a timeout.
 pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
-/// How long threads may take to exit after the test if a leak would fail the test. They may be
-/// sleeping for a whole election timeout.
+/// How long to wait for threads to exit after a test in which a leaked thread is a failure. The
+/// wait is long because a thread may be sleeping for a whole election timeout.
 const STRICT_LEAK_GRACE_PERIOD: Duration = Duration::from_secs(5);
 
-/// How long threads may take to exit after the test if a leak causes only a warning.
+/// How long to wait for threads to exit after a test in which a leaked thread only causes a
+/// warning.
 const LEAK_GRACE_PERIOD: Duration = Duration::from_secs(1);
 
 /// The maximum number of frames that are shown for a stack overflow.
-const MAX_OVERFLOW_FRAMES: usize = 8;
+const MAX_STACK_OVERFLOW_FRAMES: usize = 8;
 
 /// Returns whether the test has passed its checks and background threads can no longer fail it.
 pub(super) fn has_passed() -> bool {
@@ -79,7 +80,7 @@ pub(super) fn fail_with_stack_overflow(mut frames: Vec<sim::Frame>) -> ! {
         None => "a thread".to_string(),
     };
     frames.retain(|frame| !frame.file.starts_with("/rustc"));
-    frames.truncate(MAX_OVERFLOW_FRAMES);
+    frames.truncate(MAX_STACK_OVERFLOW_FRAMES);
     let backtrace = backtraces::format_lab_frames(&frames);
     fail_for_server(
         task.as_ref().and_then(TaskName::server),
@@ -182,7 +183,7 @@ fn fail_with_timeout(limit: Duration) -> ! {
         diagnosis,
         thread_dump,
     } = hang::analyze_hang();
-    let throughput = describe_throughput();
+    let throughput = describe_operation_and_rpc_counts();
     // The diagnosis comes first, because some readers see only the first lines of a failure.
     fail(&format!(
         "{} {} seconds\n{diagnosis}{throughput}{operations}{thread_dump}",
@@ -192,7 +193,7 @@ fn fail_with_timeout(limit: Duration) -> ! {
 }
 
 /// Returns a line with the numbers of operations and RPCs, or nothing if no RPC was recorded.
-fn describe_throughput() -> String {
+fn describe_operation_and_rpc_counts() -> String {
     let operations = record::with_operations(|operations| operations.ended_count());
     let rpcs = record::with_rpcs(|rpcs, _| rpcs.dropped() + rpcs.iter().count() as u64);
     if rpcs == 0 {

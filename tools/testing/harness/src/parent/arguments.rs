@@ -116,7 +116,8 @@ impl Arguments {
         Ok(arguments)
     }
 
-    /// Parses the option `arg`. If it needs a value and has no `=`, the value is taken from `rest`.
+    /// Parses the option `arg`. If the option needs a value and `arg` contains no `=`, the next
+    /// argument from `rest` is the value.
     fn parse_option(&mut self, arg: &str, rest: &mut impl Iterator<Item = String>) -> Result<()> {
         let (option, attached_value) = match arg.split_once('=') {
             Some((option, value)) => (option, Some(value.to_string())),

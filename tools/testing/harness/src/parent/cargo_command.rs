@@ -12,7 +12,7 @@ pub(super) struct CargoCommand {
 impl CargoCommand {
     /// Returns the command line of the parent process, or `None` if the parent is not cargo.
     pub(super) fn from_parent_process() -> Option<CargoCommand> {
-        let args = parent_command_line()?;
+        let args = parent_process_command_line()?;
         let program = Path::new(args.first()?).file_name()?;
         let is_cargo = program.to_string_lossy().starts_with("cargo");
         is_cargo.then(|| CargoCommand::new(args))
@@ -26,8 +26,8 @@ impl CargoCommand {
 
     /// Returns whether this command tests `package`.
     ///
-    /// `runs_in_other_package` says that cargo was started inside another package's folder, where
-    /// it tests only that package by default.
+    /// `runs_in_other_package` is true if cargo was started inside the folder of a different
+    /// package. By default, cargo then tests only the package in that folder.
     pub(super) fn selects_package(&self, package: &str, runs_in_other_package: bool) -> bool {
         let is_excluded = self.option_values(&["--exclude"]).contains(&package);
         if self
@@ -65,7 +65,7 @@ impl CargoCommand {
     }
 }
 
-fn parent_command_line() -> Option<Vec<String>> {
+fn parent_process_command_line() -> Option<Vec<String>> {
     let parent = std::os::unix::process::parent_id();
     if let Ok(cmdline) = std::fs::read(format!("/proc/{parent}/cmdline")) {
         let cmdline = String::from_utf8_lossy(&cmdline);

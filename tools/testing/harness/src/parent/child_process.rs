@@ -16,16 +16,18 @@ use std::time::{Duration, Instant};
 
 /// How often to check whether the child has exited. Waiting for EOF is not enough, because a
 /// process that the child started may keep the pipe open.
-const EXIT_POLL_INTERVAL: Duration = Duration::from_millis(20);
+const CHILD_EXIT_POLL_INTERVAL: Duration = Duration::from_millis(20);
 
-/// How often to check once the child has closed its pipe and socket, and so is about to exit.
-const EXIT_POLL_INTERVAL_AFTER_EOF: Duration = Duration::from_millis(1);
+/// How often to check whether the child has exited, once it has closed its pipe and socket. The
+/// interval is short because the child is then about to exit.
+const CHILD_EXIT_POLL_INTERVAL_AFTER_EOF: Duration = Duration::from_millis(1);
 
 /// The process that runs one test.
 pub(super) struct ChildProcess {
     pid: Pid,
     output: LineReader<PipeReader>,
-    /// Must stay open, because the child takes EOF on it to mean that the parent has died.
+    /// The socket on which the child sends its messages. It must stay open, because the child
+    /// takes EOF to mean that the parent has died.
     socket: LineReader<UnixStream>,
     pub(super) results: ChildResults,
 }
@@ -83,9 +85,9 @@ impl ChildProcess {
         let poll_fds = [self.output.poll_fd(), self.socket.poll_fd()];
         let mut open_fds: Vec<PollFd<'_>> = poll_fds.into_iter().flatten().collect();
         let interval = if open_fds.is_empty() {
-            EXIT_POLL_INTERVAL_AFTER_EOF
+            CHILD_EXIT_POLL_INTERVAL_AFTER_EOF
         } else {
-            EXIT_POLL_INTERVAL
+            CHILD_EXIT_POLL_INTERVAL
         };
         let timeout = Timespec::try_from(interval.min(max_wait)).ok();
         // Errors such as EINTR are harmless, because the caller loops.

@@ -25,8 +25,8 @@ pub(super) struct ChildResults {
     token: String,
     /// The first final result. Later ones are ignored.
     pub(super) final_result: Option<ReportedResult>,
-    /// The result that counts if the child dies before sending a final one. The first failure
-    /// overrides everything else.
+    /// The result that counts if the child dies before sending a final one. A provisional failure
+    /// replaces a provisional pass, and is itself never replaced.
     pub(super) provisional_result: Option<ReportedResult>,
     pub(super) warnings: Vec<String>,
     /// The warning about the first thread that panicked after the test passed.

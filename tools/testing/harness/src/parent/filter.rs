@@ -40,8 +40,8 @@ pub(super) fn matching_names<'a>(filter: &str, exact: bool, names: &[&'a str]) -
 
 /// Returns the names that are most similar to `filter`, or none if no name is close.
 pub(super) fn similar_names<'a>(filter: &str, names: &[&'a str]) -> Vec<&'a str> {
-    let filter = normalize_name(filter);
-    let distance_to = |name: &str| substring_edit_distance(&filter, &normalize_name(name));
+    let filter = normalize_test_name(filter);
+    let distance_to = |name: &str| substring_edit_distance(&filter, &normalize_test_name(name));
     let Some(best) = names.iter().map(|name| distance_to(name)).min() else {
         return Vec::new();
     };
@@ -56,10 +56,11 @@ pub(super) fn similar_names<'a>(filter: &str, names: &[&'a str]) -> Vec<&'a str>
     closest.take(MAX_SUGGESTIONS).collect()
 }
 
-/// Returns whether `name` matches one alternative of a Go pattern. An empty one matches nothing.
+/// Returns whether the test name `name` matches `pattern`, which is one of the `|`-separated parts
+/// of a `go test -run` pattern. An empty pattern matches nothing.
 fn matches_go_pattern(name: &str, pattern: &str, exact: bool) -> bool {
-    let name = normalize_name(name);
-    let text = normalize_name(pattern);
+    let name = normalize_test_name(name);
+    let text = normalize_test_name(pattern);
     if text.is_empty() {
         return false;
     }
@@ -77,8 +78,8 @@ fn matches_go_pattern(name: &str, pattern: &str, exact: bool) -> bool {
 ///
 /// For example, `TestOnePartition3A` became three tests named `test_one_partition_..._3a`.
 fn is_split_from_go_test(name: &str, go_name: &str) -> bool {
-    let name = normalize_name(name);
-    let go_name = normalize_name(go_name);
+    let name = normalize_test_name(name);
+    let go_name = normalize_test_name(go_name);
     let Some(part_start) = go_name.len().checked_sub("3a".len()) else {
         return false;
     };
@@ -93,7 +94,7 @@ fn is_split_from_go_test(name: &str, go_name: &str) -> bool {
 
 /// Lowercases a name or pattern and removes underscores and anchors, so that `TestBasic3A` and
 /// `test_basic_3a` both become `testbasic3a`.
-fn normalize_name(name: &str) -> String {
+fn normalize_test_name(name: &str) -> String {
     name.chars()
         .filter(|c| !"_^$".contains(*c))
         .flat_map(char::to_lowercase)
@@ -126,7 +127,7 @@ mod tests {
     ];
 
     #[track_caller]
-    fn assert_matches(filter: &str, expected: &[&str]) {
+    fn assert_filter_selects(filter: &str, expected: &[&str]) {
         assert_eq!(
             matching_names(filter, false, &TEST_NAMES),
             expected,
@@ -136,8 +137,8 @@ mod tests {
 
     #[test]
     fn literal_substring_match_takes_precedence() {
-        assert_matches("basic", &["test_basic_3a"]);
-        assert_matches(
+        assert_filter_selects("basic", &["test_basic_3a"]);
+        assert_filter_selects(
             "_2",
             &[
                 "test_persist1_2c",
@@ -149,21 +150,21 @@ mod tests {
 
     #[test]
     fn matches_go_names_and_patterns() {
-        assert_matches("TestBasic3A", &["test_basic_3a"]);
-        assert_matches("TestPersist12C", &["test_persist1_2c"]);
-        assert_matches("TestSnapshotRPC3B", &["test_snapshot_rpc_3b"]);
-        assert_matches("TestFigure82C", &["test_figure8_2c"]);
-        assert_matches("3A", &TEST_NAMES[..4]);
-        assert_matches("Basic", &["test_basic_3a"]);
-        assert_matches(
+        assert_filter_selects("TestBasic3A", &["test_basic_3a"]);
+        assert_filter_selects("TestPersist12C", &["test_persist1_2c"]);
+        assert_filter_selects("TestSnapshotRPC3B", &["test_snapshot_rpc_3b"]);
+        assert_filter_selects("TestFigure82C", &["test_figure8_2c"]);
+        assert_filter_selects("3A", &TEST_NAMES[..4]);
+        assert_filter_selects("Basic", &["test_basic_3a"]);
+        assert_filter_selects(
             "TestBasic3A|TestConcurrent",
             &["test_basic_3a", "test_concurrent_3a"],
         );
-        assert_matches(
+        assert_filter_selects(
             "^TestFigure8",
             &["test_figure8_2c", "test_figure8_unreliable_2c"],
         );
-        assert_matches(
+        assert_filter_selects(
             "2C$",
             &[
                 "test_persist1_2c",
@@ -171,9 +172,9 @@ mod tests {
                 "test_figure8_unreliable_2c",
             ],
         );
-        assert_matches("TestOnePartition3A", &TEST_NAMES[2..4]);
-        assert_matches("TestNothing3A", &[]);
-        assert_matches("^", &[]);
+        assert_filter_selects("TestOnePartition3A", &TEST_NAMES[2..4]);
+        assert_filter_selects("TestNothing3A", &[]);
+        assert_filter_selects("^", &[]);
     }
 
     #[test]

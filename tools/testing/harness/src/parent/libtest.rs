@@ -43,13 +43,13 @@ impl TestCase {
         TestCase { is_ignored, ..self }
     }
 
-    fn execute(self, runs_ignored: bool) -> CaseResult {
+    fn execute(self, runs_ignored: bool) -> TestCaseResult {
         if self.is_ignored && !runs_ignored {
-            return CaseResult::Ignored;
+            return TestCaseResult::Ignored;
         }
         match (self.run)() {
-            Ok(()) => CaseResult::Passed,
-            Err(message) => CaseResult::Failed(message),
+            Ok(()) => TestCaseResult::Passed,
+            Err(message) => TestCaseResult::Failed(message),
         }
     }
 }
@@ -80,13 +80,13 @@ pub(super) struct LibtestOptions {
 }
 
 /// The result of one test case.
-enum CaseResult {
+enum TestCaseResult {
     Passed,
     Ignored,
     Failed(FailureMessage),
 }
 
-/// The totals for the end of a run.
+/// The test counts and failures that are printed at the end of a run.
 #[derive(Default)]
 struct RunSummary {
     passed: usize,
@@ -97,11 +97,11 @@ struct RunSummary {
 }
 
 impl RunSummary {
-    fn add(&mut self, name: &'static str, result: CaseResult) {
+    fn add(&mut self, name: &'static str, result: TestCaseResult) {
         match result {
-            CaseResult::Passed => self.passed += 1,
-            CaseResult::Ignored => self.ignored += 1,
-            CaseResult::Failed(message) => self.failures.push((name, message)),
+            TestCaseResult::Passed => self.passed += 1,
+            TestCaseResult::Ignored => self.ignored += 1,
+            TestCaseResult::Failed(message) => self.failures.push((name, message)),
         }
     }
 }
@@ -172,7 +172,7 @@ fn run_in_parallel(
     cases: Vec<TestCase>,
     workers: usize,
     runs_ignored: bool,
-    on_result: &mut dyn FnMut(&'static str, CaseResult),
+    on_result: &mut dyn FnMut(&'static str, TestCaseResult),
 ) {
     // None of the sends can fail, because the receivers outlive the senders.
     let (case_sender, queue) = crossbeam_channel::unbounded();
@@ -230,11 +230,11 @@ impl ResultPrinter {
         }
     }
 
-    fn print_result(&self, name: &str, result: &CaseResult) {
+    fn print_result(&self, name: &str, result: &TestCaseResult) {
         let (word, symbol, color) = match result {
-            CaseResult::Passed => ("ok", ".", ANSI_GREEN),
-            CaseResult::Failed(_) => ("FAILED", "F", ANSI_RED),
-            CaseResult::Ignored => ("ignored", "i", ANSI_YELLOW),
+            TestCaseResult::Passed => ("ok", ".", ANSI_GREEN),
+            TestCaseResult::Failed(_) => ("FAILED", "F", ANSI_RED),
+            TestCaseResult::Ignored => ("ignored", "i", ANSI_YELLOW),
         };
         match self.format {
             OutputFormat::Pretty => print_text(&format!("{}\n", self.colorize(word, color))),
@@ -242,7 +242,7 @@ impl ResultPrinter {
             OutputFormat::Json => {
                 let event = word.to_lowercase();
                 let mut fields = format!(r#""type": "test", "name": "{name}", "event": "{event}""#);
-                if let CaseResult::Failed(message) = result {
+                if let TestCaseResult::Failed(message) = result {
                     let stdout = format!("Error: \"{message}\"\n");
                     // Serializing a string cannot fail.
                     let stdout = serde_json::to_string(&stdout).unwrap_or_default();

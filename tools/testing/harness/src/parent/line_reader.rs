@@ -14,7 +14,7 @@ pub(super) struct LineReader<F> {
     source: F,
     /// The start of a line whose newline has not arrived yet.
     partial_line: Vec<u8>,
-    /// False once all writers have closed their ends.
+    /// Whether more input can arrive. It becomes false once all writers have closed their ends.
     is_open: bool,
 }
 
@@ -63,7 +63,8 @@ impl<F: Read + AsFd> LineReader<F> {
 
     /// Reads the input that is already buffered, including a last line that has no newline.
     ///
-    /// It does not read until the end of input, because an escaped process could write forever.
+    /// This does not wait for the end of the input, because a process that has left the test's
+    /// process group survives the test and could write forever.
     pub(super) fn drain(&mut self, on_line: &mut dyn FnMut(&[u8])) {
         let mut remaining = ioctl_fionread(&self.source).unwrap_or(u64::MAX);
         while remaining > 0 {

@@ -16,13 +16,14 @@ use std::time::{Duration, Instant};
 
 /// How long a child may take to exit after sending its final result, before it is killed. Coverage
 /// tools need this time, because they write their files at exit.
-const EXIT_TIMEOUT: Duration = Duration::from_secs(1);
+const CHILD_EXIT_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// How long a child may take to write the failure report and exit. The result is already final, so
-/// an overloaded machine can cause only the report to be lost.
+/// How long a child may take to write the failure report and exit. The test's result is already
+/// final by then, so exceeding this limit loses the report but does not change the result.
 const REPORT_WRITE_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// How much of a simulation's output is held back until its result is known.
+/// The maximum size of a simulation's buffered output. Output is buffered because, if the test
+/// fails, the output of a recorded rerun is shown instead.
 const MAX_BUFFERED_OUTPUT_BYTES: usize = 64 << 20;
 
 /// The note that is printed if a failed simulation does not fail again when it is rerun to record
@@ -36,8 +37,8 @@ pub struct TestRun<'a> {
     pub launch: Launcher,
     /// The name of the test function.
     pub test: &'a str,
-    /// The child is killed if it has not reported a result after this time. It should be longer
-    /// than the test's own limit ([`lab::GradedTest::limit`]), at which the child explains the
+    /// How long to wait for a result before killing the child. This should be longer than the
+    /// test's own time limit ([`lab::GradedTest::limit`]), so that the child has time to explain a
     /// hang.
     pub limit: Duration,
     /// How far the code under test is trusted.
@@ -150,7 +151,8 @@ fn simulate_and_record_failure(
     first_result
 }
 
-/// Like [`run_test`], but never reruns the test. It generates the token for `request`.
+/// Like [`run_test`], but never reruns the test. This function generates the secret token with
+/// which the child reports a pass, and stores it in `request`.
 pub(super) fn run_once(
     launcher: &mut Launcher,
     trust: TrustLevel,
@@ -197,7 +199,7 @@ pub(super) fn run_once(
                 let warning = format!(
                     "the test passed, but its process {fate} during the check for leaked threads"
                 );
-                add_warning(&mut results, warning, on_output);
+                print_and_store_warning(&mut results, warning, on_output);
             }
             ReportedResult::Failed { message, .. } => {
                 on_output(format!("  ... FAILED -- {message}\n").as_bytes());
@@ -216,7 +218,7 @@ pub(super) fn run_once(
 fn wait_for_exit(child: &mut ChildProcess, is_untrusted: bool, on_output: &mut dyn FnMut(&[u8])) {
     let has_passed = matches!(child.results.final_result, Some(ReportedResult::Passed(_)));
     let timeout = if has_passed || is_untrusted {
-        EXIT_TIMEOUT
+        CHILD_EXIT_TIMEOUT
     } else {
         REPORT_WRITE_TIMEOUT
     };
@@ -226,17 +228,22 @@ fn wait_for_exit(child: &mut ChildProcess, is_untrusted: bool, on_output: &mut d
         let warning = format!(
             "the test passed, but its process did not exit within {seconds} s and was killed"
         );
-        add_warning(&mut child.results, warning, on_output);
+        print_and_store_warning(&mut child.results, warning, on_output);
     }
 }
 
 /// Appends a warning from the parent to both the test's output and its results.
-fn add_warning(results: &mut ChildResults, warning: String, on_output: &mut dyn FnMut(&[u8])) {
+fn print_and_store_warning(
+    results: &mut ChildResults,
+    warning: String,
+    on_output: &mut dyn FnMut(&[u8]),
+) {
     on_output(format!("warning: {warning}\n").as_bytes());
     results.warnings.push(warning);
 }
 
-/// Combines the result that counts with everything else that the child reported.
+/// Builds the return value of [`run_test`] from the child's pass or failure and its other messages,
+/// such as warnings and metrics.
 fn build_test_result(
     result: ReportedResult,
     results: ChildResults,

@@ -80,7 +80,8 @@ struct SeedResults {
 }
 
 impl SeedResults {
-    /// Adds a failure. Only the lowest failed seed keeps its output, because no other is printed.
+    /// Adds a failure. The output of all failed seeds except the lowest is discarded, because it is
+    /// never printed.
     fn add_failure(&mut self, mut failure: SeedFailure) {
         match self.failures.iter_mut().min_by_key(|failure| failure.seed) {
             Some(lowest) if lowest.seed < failure.seed => failure.output = Vec::new(),
@@ -171,7 +172,7 @@ impl SeedRunner {
 
         let output = match failures.first_mut() {
             Some(failure) => {
-                if failure.was_reported_by_child && !self.records_first_run() {
+                if failure.was_reported_by_child && !self.should_record_first_run() {
                     self.rerun_with_recording(name, failure);
                 }
                 [b"\n", &failure.output[..]].concat()
@@ -191,7 +192,7 @@ impl SeedRunner {
             return Ok(());
         };
         self.add_replay_command(name, first_failure.seed);
-        Err(failure_message(&failures, seeds_run))
+        Err(format_seed_failures(&failures, seeds_run))
     }
 
     /// Runs a test's seeds in parallel. Unless `LAB_KEEP_GOING` is set, no more seeds are started
@@ -208,7 +209,7 @@ impl SeedRunner {
                 let seed = self.first_seed + offset;
                 let results = &results;
                 scope.spawn(move || {
-                    let result = self.run_seed(name, seed, self.records_first_run());
+                    let result = self.run_seed(name, seed, self.should_record_first_run());
                     self.progress.finish_seed(result.is_err());
                     match result {
                         Ok(output) => results.lock().last_pass_output = output,
@@ -222,12 +223,12 @@ impl SeedRunner {
         results.into_inner()
     }
 
-    /// Returns whether a seed is recorded the first time that it runs, instead of in a rerun after
-    /// a failure.
+    /// Returns whether to record a simulation's RPCs and log lines during its first run. If not,
+    /// the seed is run again with recording if it fails.
     ///
     /// A user who asks for a report, a log, a trace or a debugger wants to see the first run. With
     /// many seeds, however, recording all of them would be slow and could fill the disk.
-    fn records_first_run(&self) -> bool {
+    fn should_record_first_run(&self) -> bool {
         let settings = &self.settings;
         let is_inspected = settings.trace_dir.is_some()
             || settings.checks_determinism
@@ -246,9 +247,10 @@ impl SeedRunner {
         }
     }
 
-    /// Runs a test with one seed, twice if `LAB_TWICE` is set, and returns its output.
+    /// Runs a test with one seed, and returns its output. If `LAB_TWICE` is set, the seed is run
+    /// twice to check that the run is deterministic.
     fn run_seed(&self, name: &str, seed: u64, is_recorded: bool) -> Result<Vec<u8>, SeedFailure> {
-        let request = self.build_request(name, seed, is_recorded);
+        let request = self.build_run_request(name, seed, is_recorded);
         let trace_name = format!("{name}-{seed}");
         let mut output = Vec::new();
         let result = if self.settings.checks_determinism {
@@ -273,8 +275,8 @@ impl SeedRunner {
         })
     }
 
-    /// Runs one seed twice and fails if the traces differ. The runs use different methods of
-    /// switching threads, and only the first one is recorded.
+    /// Runs one seed twice and fails if the traces differ. The two runs use different methods of
+    /// switching threads. Only the first run is recorded.
     fn check_determinism(
         &self,
         request: RunRequest,
@@ -312,7 +314,7 @@ impl SeedRunner {
         comparison
     }
 
-    fn build_request(&self, name: &str, seed: u64, is_recorded: bool) -> RunRequest {
+    fn build_run_request(&self, name: &str, seed: u64, is_recorded: bool) -> RunRequest {
         let mut request = RunRequest::new(name, self.environment.options.clone());
         request.is_recorded = is_recorded;
         request.simulation = Some(SimulatedRun {
@@ -379,7 +381,7 @@ impl SeedRunner {
 }
 
 /// Describes a test's failures, which must be sorted by seed and must not be empty.
-fn failure_message(failures: &[SeedFailure], seeds_run: u64) -> FailureMessage {
+fn format_seed_failures(failures: &[SeedFailure], seeds_run: u64) -> FailureMessage {
     let mut text = failures[0].summary.trim_end().to_string();
     if seeds_run > 1 {
         text += &format!("\n{} of {seeds_run} seeds failed:", failures.len());

@@ -40,8 +40,8 @@ pub enum TestFailure {
         drawing: Option<Artifacts>,
         /// The actions that were applied to the servers.
         acts: Steps,
-        /// Whether the test ran out of threads because the user's other processes had used them
-        /// up.
+        /// Whether the test ran out of threads because the user's other processes had exhausted
+        /// the system's thread limit.
         lacks_threads: bool,
     },
     /// The child exited without reporting a result.

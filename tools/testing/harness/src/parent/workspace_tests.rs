@@ -91,8 +91,9 @@ struct TestFunction {
 }
 
 impl TestFunction {
-    /// Returns whether libtest would select this test with `filter`. Its name for a unit test
-    /// starts with the module path, and its name for a doctest starts with the file's path.
+    /// Returns whether libtest would select this test with `filter`. The filter may also name a
+    /// module or a file, because libtest prefixes a unit test's name with its module path, and a
+    /// doctest's name with its file's path.
     fn matches(&self, filter: &str, exact: bool) -> bool {
         let module_path = self
             .file

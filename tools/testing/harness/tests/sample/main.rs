@@ -103,7 +103,8 @@ fn run_sample(test: fn()) {
     harness::mark_passed(PASSED_LINE);
 }
 
-/// Passes. It shares the prefix `dies` with two samples that fail, for the tests of filters.
+/// A sample test that passes. Its name starts with `dies`, like the names of two samples that fail,
+/// so that the harness's tests can check which of the three a filter selects.
 fn dies_not() {
     passes();
 }
@@ -215,22 +216,22 @@ impl ForwardingServer {
 }
 
 /// A server whose only handler takes the server's lock.
-struct LockedServer(Mutex<u64>);
+struct LockingServer(Mutex<u64>);
 
-impl LockedServer {
+impl LockingServer {
     fn touch(&self, _: &(), reply: &mut u64) {
         *reply = *self.0.lock();
     }
 }
 
 /// Starts servers 0 and 1, and returns each one with an endpoint that is connected to it.
-fn start_locked_servers(net: &Network) -> [(Arc<LockedServer>, ClientEnd); 2] {
+fn start_locking_servers(net: &Network) -> [(Arc<LockingServer>, ClientEnd); 2] {
     [0, 1].map(|number| {
-        let locked = Arc::new(LockedServer(Mutex::new(0)));
+        let locked = Arc::new(LockingServer(Mutex::new(0)));
         add_server(
             net,
             number,
-            Service::new("Sample").method("Touch", &locked, LockedServer::touch),
+            Service::new("Sample").method("Touch", &locked, LockingServer::touch),
         );
         (
             locked,
@@ -253,10 +254,10 @@ fn connect_endpoint(net: &Network, name: &str, to: usize) -> ClientEnd {
     end
 }
 
-/// Two servers call each other while holding their own locks.
+/// Hangs because two servers call each other while holding their own locks.
 fn holds_a_lock_across_an_rpc() {
     let net = Network::new();
-    let [(first, to_first), (second, to_second)] = start_locked_servers(&net);
+    let [(first, to_first), (second, to_second)] = start_locking_servers(&net);
     record::set_server_count(2);
     (0..2).for_each(record::server_started);
     record::register_server_endpoint("to 0", 1);
@@ -274,10 +275,11 @@ fn holds_a_lock_across_an_rpc() {
     sleep(LONG_WAIT);
 }
 
-/// A server sends on a channel while holding its lock, which the receiver needs before it receives.
+/// Hangs because a server sends on a channel while holding its lock. The receiving thread first
+/// makes an RPC whose handler needs that lock.
 fn sends_with_the_lock_held() {
     let net = Network::new();
-    let [(server, end), _] = start_locked_servers(&net);
+    let [(server, end), _] = start_locking_servers(&net);
     let (apply_ch, applied) = bounded::<u64>(0);
     let (locked_sender, locked) = bounded::<()>(0);
     labrpc::go("server 0: applier", move || {
@@ -427,9 +429,9 @@ fn panics_at_length() {
     panic!("{}", "\u{1f}".repeat(100_000));
 }
 
-/// Panics after arranging for symbolization to block forever. Once the binary is deleted, the
-/// kernel reports its path with " (deleted)" appended, and this puts a FIFO without a writer at
-/// that path.
+/// Panics in such a way that symbolizing the panic's backtrace blocks forever.
+///
+/// This sample deletes its own binary, after which the kernel reports the binary's path with " (deleted)" appended. It then creates a FIFO at that path. The symbolizer blocks when it opens the FIFO, because there is no writer.
 fn panics_without_its_file() {
     let program = std::env::current_exe().expect("the program has a file");
     std::fs::remove_file(&program).expect("the file can be removed");
@@ -565,9 +567,9 @@ fn shares_a_lock() {
 }
 
 /// A value whose `Display` implementation takes a lock.
-struct DisplayUnderLock(&'static Mutex<u32>);
+struct LocksWhenDisplayed(&'static Mutex<u32>);
 
-impl fmt::Display for DisplayUnderLock {
+impl fmt::Display for LocksWhenDisplayed {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}", self.0.lock())
     }
@@ -583,7 +585,7 @@ fn logs_what_is_locked() {
             *number += 1;
         }
     });
-    let number = DisplayUnderLock(&SHARED_COUNTER);
+    let number = LocksWhenDisplayed(&SHARED_COUNTER);
     for _ in 0..20 {
         log::debug!("server 1: {number}");
         sleep(Duration::from_micros(100));
@@ -591,7 +593,8 @@ fn logs_what_is_locked() {
     client.wait();
 }
 
-/// Deadlocks at the moment when the last runnable thread exits.
+/// Waits for a message that is never sent, while the only other thread exits. The deadlock
+/// therefore begins at a thread's exit.
 fn leaves_nobody() {
     let (tx, rx) = bounded::<()>(1);
     std::thread::spawn(|| log::debug!("server 1: ends"));

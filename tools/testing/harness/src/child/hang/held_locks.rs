@@ -13,7 +13,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 /// The maximum number of source lines that a diagnosis lists for the waiting threads.
-const MAX_WAIT_LOCATIONS: usize = 4;
+const MAX_LISTED_WAIT_LOCATIONS: usize = 4;
 
 /// Identifies a lock by the source code that takes it.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -37,7 +37,8 @@ impl LockId {
         })
     }
 
-    /// Returns whether the backtrace of `group` passes through the file that takes this lock.
+    /// Guesses whether a thread in `group` could be holding this lock. It could if its backtrace
+    /// has a frame in the source file in which the lock is taken.
     fn could_be_held_by(&self, group: &ThreadGroup) -> bool {
         group
             .status
@@ -90,7 +91,8 @@ impl LockWaiters<'_> {
             .any(|group| group.lock_holder.as_ref() == Some(&holder.name))
     }
 
-    /// Returns whether the lock's holder is either `holder` or unknown.
+    /// Returns whether these threads could be waiting for `holder`. They could if the simulator
+    /// reported it as the lock's holder, or if the lock's holder is unknown.
     fn may_wait_for(&self, holder: &ThreadGroup) -> bool {
         self.are_known_to_wait_for(holder)
             || self.groups.iter().any(|group| group.lock_holder.is_none())
@@ -112,8 +114,8 @@ pub(super) fn find_held_locks(
     held_locks
 }
 
-/// Checks whether `holder` is blocked on an RPC or a send while its server's threads wait for a
-/// lock.
+/// Returns the lock that `holder` is known or suspected to hold. A thread is a suspect if it is
+/// blocked on an RPC or a channel send while other threads of its server wait for a lock.
 fn find_lock_held_by(
     holder: &ThreadGroup,
     groups: &[ThreadGroup],
@@ -180,7 +182,8 @@ fn waiters_by_lock(server: usize, groups: &[ThreadGroup]) -> Vec<LockWaiters<'_>
         .collect()
 }
 
-/// The facts from which the text about a [`HeldLock`] is written.
+/// The evidence that a blocked thread is holding a lock. It is used to write the diagnosis and the
+/// event history entries of a [`HeldLock`].
 struct HeldLockEvidence<'a> {
     server: usize,
     holder_name: &'a str,
@@ -266,7 +269,7 @@ pub(super) fn format_wait_locations(groups: &[&ThreadGroup]) -> String {
     });
     let locations: Vec<String> = sum_by_name(counts)
         .into_iter()
-        .take(MAX_WAIT_LOCATIONS)
+        .take(MAX_LISTED_WAIT_LOCATIONS)
         .map(|(location, _)| location)
         .collect();
     locations.join(" and ")

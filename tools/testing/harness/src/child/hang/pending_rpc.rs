@@ -10,8 +10,8 @@ pub(super) struct PendingRpc {
     /// The server that is handling the RPC.
     pub(super) target: usize,
     pub(super) sent_at: Duration,
-    /// If the sender stopped answering `get_state` during an earlier RPC, and has been sending
-    /// RPCs back to back ever since, this is that earlier RPC.
+    /// The earlier RPC during which the sender stopped answering `get_state`. It is set only if
+    /// the sender has been sending RPCs back to back ever since.
     pub(super) first_in_series: Option<CompletedRpc>,
 }
 

@@ -1,5 +1,5 @@
-//! Detects a distributed deadlock, in which each server holds its lock across an RPC to the next
-//! one, whose handler needs the lock that this next server is holding.
+//! Detects a distributed deadlock. For example, servers 0 and 1 each hold their own lock while they
+//! call the other server. Each RPC handler needs its server's lock, so neither call returns.
 
 use super::held_locks::{HeldLock, LockId};
 use crate::child::thread_groups::ThreadGroup;

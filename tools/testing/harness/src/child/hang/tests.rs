@@ -43,11 +43,11 @@ fn thread_group(
     }
 }
 
-fn waiting_for_raft_lock(name: &str) -> ThreadGroup {
+fn group_waiting_for_raft_lock(name: &str) -> ThreadGroup {
     thread_group(name, WaitReason::Lock, &[(RAFT_FILE, 7)], 3)
 }
 
-fn waiting_for_reply(name: &str) -> ThreadGroup {
+fn group_waiting_for_rpc_reply(name: &str) -> ThreadGroup {
     thread_group(name, WaitReason::RpcReply, &[(RAFT_FILE, 40)], 1)
 }
 
@@ -76,7 +76,7 @@ fn dump_names_the_holders_of_two_nested_locks() {
             &[(RAFT_FILE, 8), (SERVICE_FILE, 3)],
             1,
         ),
-        waiting_for_reply("server 2: main loop"),
+        group_waiting_for_rpc_reply("server 2: main loop"),
     ];
     let held_locks = held_locks_without_rpcs(&groups);
     assert_eq!(held_locks.len(), 1);
@@ -104,8 +104,8 @@ fn dump_names_the_holders_of_two_nested_locks() {
 #[test]
 fn events_start_with_the_first_rpc_in_a_series() {
     let groups = [
-        waiting_for_raft_lock("server 1: voter"),
-        waiting_for_reply("server 1: ticker"),
+        group_waiting_for_raft_lock("server 1: voter"),
+        group_waiting_for_rpc_reply("server 1: ticker"),
     ];
     let held_locks = find_held_locks(&groups, |_| {
         let ms = Duration::from_millis;
@@ -131,9 +131,9 @@ fn events_start_with_the_first_rpc_in_a_series() {
 }
 
 #[test]
-fn thread_blocked_on_a_send_is_suspected() {
+fn thread_blocked_on_a_send_is_suspected_of_holding_the_lock() {
     let groups = [
-        waiting_for_raft_lock("server 1: voter"),
+        group_waiting_for_raft_lock("server 1: voter"),
         thread_group(
             "server 1: applier",
             WaitReason::ChannelSend,
@@ -146,10 +146,10 @@ fn thread_blocked_on_a_send_is_suspected() {
 
 #[test]
 fn rpc_is_not_suspected_without_a_lock_waiter_on_the_same_server() {
-    assert!(held_locks_without_rpcs(&[waiting_for_reply("server 1: ticker")]).is_empty());
+    assert!(held_locks_without_rpcs(&[group_waiting_for_rpc_reply("server 1: ticker")]).is_empty());
     let groups = [
-        waiting_for_raft_lock("server 1: voter"),
-        waiting_for_reply("server 2: ticker"),
+        group_waiting_for_raft_lock("server 1: voter"),
+        group_waiting_for_rpc_reply("server 2: ticker"),
     ];
     assert!(held_locks_without_rpcs(&groups).is_empty());
 }
@@ -157,9 +157,9 @@ fn rpc_is_not_suspected_without_a_lock_waiter_on_the_same_server() {
 #[test]
 fn dump_does_not_guess_between_two_possible_holders() {
     let groups = [
-        waiting_for_raft_lock("server 1: voter"),
-        waiting_for_reply("server 1: ticker"),
-        waiting_for_reply("server 1: ticker"),
+        group_waiting_for_raft_lock("server 1: voter"),
+        group_waiting_for_rpc_reply("server 1: ticker"),
+        group_waiting_for_rpc_reply("server 1: ticker"),
     ];
     let dump = format_thread_dump(&groups, &held_locks_without_rpcs(&groups));
     assert!(!dump.contains("seems"), "{dump}");
@@ -169,12 +169,12 @@ fn dump_does_not_guess_between_two_possible_holders() {
 fn known_holder_takes_precedence_over_guessing() {
     let blocked_by = |holder: &str| ThreadGroup {
         lock_holder: Some(holder.to_string()),
-        ..waiting_for_raft_lock("server 1: voter")
+        ..group_waiting_for_raft_lock("server 1: voter")
     };
     let groups = [
         blocked_by("server 1: ticker"),
-        waiting_for_reply("server 1: ticker"),
-        waiting_for_reply("server 1: sender"),
+        group_waiting_for_rpc_reply("server 1: ticker"),
+        group_waiting_for_rpc_reply("server 1: sender"),
     ];
     let held_locks = held_locks_without_rpcs(&groups);
     assert_eq!(held_locks.len(), 1);
@@ -190,7 +190,7 @@ fn known_holder_takes_precedence_over_guessing() {
 
     let groups = [
         blocked_by("server 1: applier"),
-        waiting_for_reply("server 1: ticker"),
+        group_waiting_for_rpc_reply("server 1: ticker"),
     ];
     assert!(held_locks_without_rpcs(&groups).is_empty());
 }
@@ -218,10 +218,10 @@ fn cycle_requires_servers_that_wait_for_each_others_handlers() {
     // Servers 0 and 2 each hold their lock across an RPC, and server 0's handler is blocked.
     let has_cycle = |blocked_on_server_2: &str, pending_rpc: fn(usize) -> Option<PendingRpc>| {
         let groups = [
-            waiting_for_raft_lock("server 0: Raft.RequestVote handler"),
-            waiting_for_reply("server 0: candidate"),
-            waiting_for_raft_lock(blocked_on_server_2),
-            waiting_for_reply("server 2: candidate"),
+            group_waiting_for_raft_lock("server 0: Raft.RequestVote handler"),
+            group_waiting_for_rpc_reply("server 0: candidate"),
+            group_waiting_for_raft_lock(blocked_on_server_2),
+            group_waiting_for_rpc_reply("server 2: candidate"),
         ];
         describe_rpc_cycle(&groups, &find_held_locks(&groups, pending_rpc)).is_some()
     };

@@ -62,7 +62,8 @@ impl Progress {
         counts.failed += u64::from(has_failed);
     }
 
-    /// Removes a test and its skipped seeds from the display, and prints the test's output.
+    /// Marks a test as finished and prints its output. `skipped_seeds`, the number of seeds that
+    /// never ran because an earlier one failed, is subtracted from the total.
     pub(super) fn finish_test(&self, test: &str, skipped_seeds: u64, output: &[u8]) {
         let mut counts = self.counts.lock();
         counts.total = counts.total.saturating_sub(skipped_seeds);
