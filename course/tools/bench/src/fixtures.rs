@@ -33,7 +33,7 @@ impl labrpc::Receiver for JunkServer {
 
 /// Creates a reliable network with one [`JunkServer`]. Returns the network and `endpoint_count`
 /// endpoints that are connected to that server.
-pub fn start_rpc_server(endpoint_count: usize) -> (Network, Vec<ClientEnd>) {
+pub fn start_junk_rpc_server(endpoint_count: usize) -> (Network, Vec<ClientEnd>) {
     let network = Network::new();
     let mut server = Server::new();
     server.add_service(make_service(Arc::new(JunkServer)));

@@ -1,7 +1,7 @@
 //! Rust versions of the Go workloads in `course/compare`, which `make compare` runs side by side.
 
 use crate::fixtures::{
-    KV_SERVER_COUNT, call_concurrently, connect_clerk, start_kv_cluster, start_rpc_server,
+    KV_SERVER_COUNT, call_concurrently, connect_clerk, start_junk_rpc_server, start_kv_cluster,
 };
 use std::time::Instant;
 
@@ -9,7 +9,7 @@ use std::time::Instant;
 /// threads.
 pub fn run_rpc_workload(caller_count: usize) {
     const RPC_COUNT: usize = 100_000;
-    let (_network, endpoints) = start_rpc_server(caller_count);
+    let (_network, endpoints) = start_junk_rpc_server(caller_count);
     let started = Instant::now();
     call_concurrently(&endpoints, RPC_COUNT / caller_count);
     print_passed_line(started, 1, RPC_COUNT, RPC_COUNT);

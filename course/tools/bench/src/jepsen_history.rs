@@ -31,8 +31,9 @@ enum ProcessEvent<I, O> {
     Return(O),
 }
 
-/// Matches each completion with its process's invocation. Operations that never complete are made
-/// to return `pending_output` at the end of the history.
+/// Converts parsed lines to the checker's events, giving each call and its return the same
+/// operation ID. An operation that never completed gets a return event with `pending_output` at the
+/// end of the history.
 fn build_history<'a, I, O: Clone>(
     lines: impl Iterator<Item = HistoryLine<'a, I, O>>,
     pending_output: O,

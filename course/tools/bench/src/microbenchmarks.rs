@@ -2,7 +2,7 @@
 
 use crate::fixtures::{
     CONCURRENT_CALLER_COUNT, KV_SERVER_COUNT, RaftCluster, call_concurrently, connect_clerk,
-    start_kv_cluster, start_rpc_server,
+    start_junk_rpc_server, start_kv_cluster,
 };
 use kvraft::Clerk;
 use labgob::Bytes;
@@ -15,7 +15,7 @@ use std::time::{Duration, Instant};
 
 /// The number of batches that are timed for each measurement. It is odd, so that the median is one
 /// of the samples.
-const BATCH_COUNT: usize = 301;
+const TIMED_BATCH_COUNT: usize = 301;
 
 /// The number of iterations in a batch, for operations that are too fast to time individually.
 const ITERATIONS_PER_BATCH: usize = 100;
@@ -27,20 +27,20 @@ pub fn run_all() {
     bench_thread_wakeups();
     bench_rpcs();
     bench_encoding();
-    bench_agreement();
+    bench_raft_agreement();
     bench_kv_service();
 }
 
 /// Times `run_batch` repeatedly, and prints the median time per operation.
-fn print_median_time(label: &str, operations_per_batch: usize, mut run_batch: impl FnMut()) {
-    let mut times = Vec::with_capacity(BATCH_COUNT);
-    for _ in 0..BATCH_COUNT {
+fn time_and_print_median(label: &str, operations_per_batch: usize, mut run_batch: impl FnMut()) {
+    let mut times = Vec::with_capacity(TIMED_BATCH_COUNT);
+    for _ in 0..TIMED_BATCH_COUNT {
         let started = Instant::now();
         run_batch();
         times.push(started.elapsed());
     }
     times.sort_unstable();
-    let time_per_operation = times[BATCH_COUNT / 2] / operations_per_batch as u32;
+    let time_per_operation = times[TIMED_BATCH_COUNT / 2] / operations_per_batch as u32;
     println!(
         "{label:40} {:>8.2} us",
         time_per_operation.as_secs_f64() * 1e6
@@ -54,7 +54,8 @@ fn bench_thread_wakeups() {
     static CURRENT_TURN: Mutex<usize> = Mutex::new(0);
     static TURN_CHANGED: Condvar = Condvar::new();
 
-    /// Waits until it is the turn of thread `me`, and then wakes the other thread.
+    /// Waits until it is the turn of thread `me` (0 or 1). Then passes the turn to the other thread
+    /// and wakes it.
     fn take_turn(me: usize) {
         let turn = CURRENT_TURN.lock().expect("no thread panics");
         let mut turn = TURN_CHANGED
@@ -70,7 +71,7 @@ fn bench_thread_wakeups() {
             take_turn(1);
         }
     });
-    print_median_time("two threads wake each other", ITERATIONS_PER_BATCH, || {
+    time_and_print_median("two threads wake each other", ITERATIONS_PER_BATCH, || {
         for _ in 0..ITERATIONS_PER_BATCH {
             take_turn(0);
         }
@@ -82,8 +83,8 @@ fn bench_rpcs() {
         ("RPC, sequential", 1),
         ("RPC, 20 callers", CONCURRENT_CALLER_COUNT),
     ] {
-        let (_network, endpoints) = start_rpc_server(caller_count);
-        print_median_time(label, ITERATIONS_PER_BATCH * caller_count, || {
+        let (_network, endpoints) = start_junk_rpc_server(caller_count);
+        time_and_print_median(label, ITERATIONS_PER_BATCH * caller_count, || {
             call_concurrently(&endpoints, ITERATIONS_PER_BATCH);
         });
     }
@@ -112,12 +113,12 @@ fn bench_encoding() {
             labgob::encode::<SampleAppendEntries>(message).expect("the message is serializable")
         };
         let encoded = encode(&message);
-        print_median_time(&format!("encode {label}"), ITERATIONS_PER_BATCH, || {
+        time_and_print_median(&format!("encode {label}"), ITERATIONS_PER_BATCH, || {
             for _ in 0..ITERATIONS_PER_BATCH {
                 drop(encode(black_box(&message)));
             }
         });
-        print_median_time(&format!("decode {label}"), ITERATIONS_PER_BATCH, || {
+        time_and_print_median(&format!("decode {label}"), ITERATIONS_PER_BATCH, || {
             for _ in 0..ITERATIONS_PER_BATCH {
                 let _ = black_box(labgob::decode::<SampleAppendEntries>(black_box(&encoded)));
             }
@@ -126,12 +127,12 @@ fn bench_encoding() {
 }
 
 /// Measures the time from calling `start` on the leader until the leader applies the command.
-fn bench_agreement() {
+fn bench_raft_agreement() {
     for peers in [3, 5] {
         let cluster = RaftCluster::start(peers);
         // Keep the first election out of the measurement.
         cluster.replicate("");
-        print_median_time(&format!("from start to applied, {peers} peers"), 1, || {
+        time_and_print_median(&format!("from start to applied, {peers} peers"), 1, || {
             cluster.replicate("command");
         });
     }

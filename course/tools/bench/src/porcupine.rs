@@ -13,7 +13,8 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
-/// Each history is checked repeatedly until this much time has passed.
+/// The minimum time to spend measuring one history. The checker runs on that history repeatedly
+/// until this time has passed.
 const MIN_MEASUREMENT_TIME: Duration = Duration::from_millis(100);
 
 /// The total time that each checker took for the histories in one row of the table.

@@ -4,7 +4,7 @@
 use map::{assert_no_problems, read_file, tracked_files};
 use std::collections::BTreeSet;
 
-const LIBRARIES: [&str; 5] = ["labgob", "labrpc", "raft", "kvraft", "linearizability"];
+const LAB_CRATE_NAMES: [&str; 5] = ["labgob", "labrpc", "raft", "kvraft", "linearizability"];
 
 /// Returns the source of a crate and its tests as they appear in the handout, without comment
 /// lines.
@@ -83,13 +83,14 @@ fn every_go_name_has_a_rust_counterpart() {
     assert_no_problems("see course/tools/map/go-names.txt", &problems);
 }
 
-/// The doctests check the examples. This test checks paths such as `Raft::start` in the prose.
+/// Every path such as `Raft::start` in the prose of the porting guide and the Rust primer names an
+/// item that exists. The code examples in those pages are checked by doctests instead.
 #[test]
 fn rust_paths_in_the_guides_exist() {
-    let source = LIBRARIES.map(handout_source).concat();
+    let source = LAB_CRATE_NAMES.map(handout_source).concat();
     let known_names = normalized_identifiers(&source);
     let words: Vec<&str> = identifiers(&source).collect();
-    let mut our_prefixes = BTreeSet::from(LIBRARIES);
+    let mut our_prefixes = BTreeSet::from(LAB_CRATE_NAMES);
     for pair in words.windows(2) {
         if ["struct", "enum", "trait"].contains(&pair[0]) {
             our_prefixes.insert(pair[1]);

@@ -91,7 +91,8 @@ fn the_book_includes_every_page_of_the_manual() {
     assert_no_problems("add these pages to docs/SUMMARY.md", &missing);
 }
 
-/// Messages and comments refer to pages by their path, which the test of links does not see.
+/// Every page of the manual that a message or a comment mentions by its path exists. The test of
+/// Markdown links does not cover these mentions.
 #[test]
 fn pages_that_source_files_mention_exist() {
     let mut problems = Vec::new();

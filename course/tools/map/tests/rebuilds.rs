@@ -23,10 +23,10 @@ const STUDENT_PACKAGES: [&str; 12] = [
 /// Maps a dependency, such as "serde v1.0.229", to its feature lists, such as "alloc,derive,std".
 ///
 /// There can be two lists, because cargo resolves features separately for procedural macros.
-type FeatureSets = BTreeMap<String, BTreeSet<String>>;
+type FeaturesByDependency = BTreeMap<String, BTreeSet<String>>;
 
 /// Asks cargo which features it enables in each dependency when it builds the selected packages.
-fn resolve_features(package_selection: &[&str]) -> FeatureSets {
+fn resolve_features(package_selection: &[&str]) -> FeaturesByDependency {
     let output = Command::new(env!("CARGO"))
         .args(["tree", "--locked", "--offline", "--edges=normal,build,dev"])
         .args(["--no-dedupe", "--prefix=none", "--format={p}|{f}"])
@@ -39,7 +39,7 @@ fn resolve_features(package_selection: &[&str]) -> FeatureSets {
         "cargo tree failed: {}",
         String::from_utf8_lossy(&output.stderr)
     );
-    let mut feature_sets = FeatureSets::new();
+    let mut feature_sets = FeaturesByDependency::new();
     for line in String::from_utf8_lossy(&output.stdout).lines() {
         if let Some((dependency, features)) = line.split_once('|') {
             feature_sets
@@ -51,7 +51,8 @@ fn resolve_features(package_selection: &[&str]) -> FeatureSets {
     feature_sets
 }
 
-/// If the features differed, cargo would build the dependency and everything that uses it once for
+/// Building one package enables the same features in each dependency as building the whole
+/// workspace does. Otherwise, cargo would build the dependency and everything that uses it once for
 /// `make lab3a` and again for `make test` or `make grade`.
 #[test]
 fn every_package_enables_the_same_features_as_the_workspace() {
@@ -70,8 +71,9 @@ fn every_package_enables_the_same_features_as_the_workspace() {
     assert_no_problems("list these features in the root Cargo.toml", &problems);
 }
 
-/// Cargo records an absolute path for a file outside the package. The grader builds each submission
-/// in a new folder, so it would have to rebuild such a crate and its dependents every time.
+/// No crate uses `include_str!` or `include_bytes!` on a file outside its own package. Cargo
+/// records an absolute path for such a file. The grader builds each submission in a new folder, so
+/// it would have to rebuild such a crate and its dependents every time.
 #[test]
 fn crates_include_only_files_from_their_own_package() {
     let mut problems = Vec::new();

@@ -1,13 +1,13 @@
 //! Checks that editors can find the tests that the lab's own harness runs.
 //!
 //! These tests are registered in a list instead of with `#[test]`. rust-analyzer, and the harness's
-//! search for tests in other packages, recognize them only by [`TEST_ATTRIBUTE`].
+//! search for tests in other packages, recognize them only by [`EDITOR_TEST_ATTRIBUTE`].
 
 use map::{assert_no_problems, read_file, tracked_files};
 
-const TEST_ATTRIBUTE: &str = "#[cfg_attr(rust_analyzer, test)]";
+const EDITOR_TEST_ATTRIBUTE: &str = "#[cfg_attr(rust_analyzer, test)]";
 
-/// Returns the name of the top-level function that `line` starts, if it starts one.
+/// If `line` begins the definition of a top-level function, returns that function's name.
 fn function_name(line: &str) -> Option<&str> {
     let signature = line.trim_start_matches("pub ").strip_prefix("fn ")?;
     signature.split('(').next()
@@ -32,7 +32,7 @@ fn every_registered_test_has_the_editor_attribute() {
             // The name is a separate word in the list, but not in its own signature.
             if name.starts_with("test_") && words.contains(&name) {
                 registered_count += 1;
-                if previous_line != TEST_ATTRIBUTE {
+                if previous_line != EDITOR_TEST_ATTRIBUTE {
                     problems.push(format!("{folder}: {name}"));
                 }
             }
@@ -42,5 +42,8 @@ fn every_registered_test_has_the_editor_attribute() {
             "found only {registered_count} tests in {folder}"
         );
     }
-    assert_no_problems(&format!("add {TEST_ATTRIBUTE} to these tests"), &problems);
+    assert_no_problems(
+        &format!("add {EDITOR_TEST_ATTRIBUTE} to these tests"),
+        &problems,
+    );
 }

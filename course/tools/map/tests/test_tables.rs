@@ -5,7 +5,8 @@ use lab::{GradedTest, Part};
 use map::{assert_no_problems, read_file, tracked_files};
 
 /// Each assignment page, with the lab whose tests it lists.
-const ASSIGNMENTS: [(&str, Part); 2] = [("docs/lab2.md", Part::Lab2), ("docs/lab3.md", Part::Lab3)];
+const ASSIGNMENT_PAGES: [(&str, Part); 2] =
+    [("docs/lab2.md", Part::Lab2), ("docs/lab3.md", Part::Lab3)];
 
 const BOTH_LABS: [Part; 2] = [Part::Lab2, Part::Lab3];
 
@@ -30,7 +31,7 @@ fn table_cells(line: &str) -> Vec<&str> {
 #[test]
 fn assignments_list_the_graded_tests_in_order() {
     let mut problems = Vec::new();
-    for (page, lab) in ASSIGNMENTS {
+    for (page, lab) in ASSIGNMENT_PAGES {
         let text = read_file(page);
         let rows: Vec<Vec<&str>> = text
             .lines()
@@ -69,8 +70,9 @@ fn manual_lists_every_extra_test_and_whether_it_is_simulated() {
     assert_no_problems("docs/tests.md needs rows that start with", &missing);
 }
 
-/// Formats the row of the points table for consecutive tests that are worth the same.
-fn points_row(group: &[GradedTest]) -> String {
+/// Formats one row of an assignment's points table. `group` is a run of consecutive tests that are
+/// each worth the same number of points.
+fn format_points_row(group: &[GradedTest]) -> String {
     let first = &group[0];
     let mut label = format!("{}: {}", first.part, test_number(first));
     if let [_, .., last] = group {
@@ -84,11 +86,11 @@ fn points_row(group: &[GradedTest]) -> String {
 
 #[test]
 fn assignments_state_the_points_of_each_test() {
-    for (page, lab) in ASSIGNMENTS {
+    for (page, lab) in ASSIGNMENT_PAGES {
         let groups = lab.tests().chunk_by(|a, b| {
             a.part == b.part && a.points == b.points && a.is_extra_credit == b.is_extra_credit
         });
-        let expected: Vec<String> = groups.map(points_row).collect();
+        let expected: Vec<String> = groups.map(format_points_row).collect();
 
         let text = read_file(page);
         let (_, section) = text.split_once("\n## Points\n").expect("a Points section");
@@ -136,7 +138,8 @@ fn instructor_guide_states_the_test_count_and_points_of_each_part() {
     assert!(row_count > 4, "found only {row_count} rows for parts");
 }
 
-/// `grade folder` ignores `LAB`, so an example without `--part` would silently grade 3A.
+/// Every `grade folder` command in the instructor guide passes `--part`. That command ignores the
+/// `LAB` variable, so without `--part` it would silently grade 3A.
 #[test]
 fn class_commands_in_the_instructor_guide_name_the_part() {
     let text = read_file("course/docs/instructor.md").replace("\\\n", "");
@@ -200,7 +203,9 @@ fn documentation_files() -> Vec<String> {
     tracked_files(&["*.md", "*akefile", "*.mk"])
 }
 
-/// A test can have its own time limit, and only docs/tests.md lists the exceptions.
+/// Only docs/tests.md and the options reference state the default time limit. Elsewhere the number
+/// could mislead, because a test can have its own limit, and only docs/tests.md lists those
+/// exceptions.
 #[test]
 fn no_other_page_states_the_time_limit() {
     let phrases = ["s", "seconds", "virtual"]
@@ -234,8 +239,9 @@ fn graded_tests_that_the_go_lab_lacks_are_listed_as_differences() {
     }
 }
 
-/// Whether three consecutive words are like "fifteen graded tests" or "tests 10 to".
-fn is_test_count(words: &[&str]) -> bool {
+/// Returns whether three consecutive words state a number or a range of tests, as in "fifteen
+/// graded tests" or "tests 10 to".
+fn is_test_count_phrase(words: &[&str]) -> bool {
     const NUMBER_WORDS: &str =
         "five six seven eight nine ten twelve fifteen seventeen eighteen twenty";
     let starts_with_number = NUMBER_WORDS.split(' ').any(|number| number == words[0]);
@@ -243,7 +249,8 @@ fn is_test_count(words: &[&str]) -> bool {
     is_range || (starts_with_number && words[1..].contains(&"tests"))
 }
 
-/// Such counts would go out of date whenever a course adds a test.
+/// The documentation never says how many tests there are, because such a count would go out of date
+/// whenever a course adds a test.
 #[test]
 fn prose_does_not_count_the_tests() {
     let mut problems = Vec::new();
@@ -251,7 +258,7 @@ fn prose_does_not_count_the_tests() {
         for line in read_file(&page).lines() {
             let lowercase = line.to_lowercase();
             let words: Vec<&str> = lowercase.split(|c: char| !c.is_alphanumeric()).collect();
-            if words.windows(3).any(is_test_count) {
+            if words.windows(3).any(is_test_count_phrase) {
                 problems.push(format!("{page}: {line}"));
             }
         }

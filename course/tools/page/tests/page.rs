@@ -16,7 +16,7 @@ use std::process::{Command, Output};
 const CHROMIUM_NAMES: [&str; 4] = ["chromium", "chromium-browser", "google-chrome", "chrome"];
 
 /// The syntax and the functions that Safari 15.0 lacks.
-const UNSUPPORTED_FEATURES: [&str; 12] = [
+const FEATURES_MISSING_IN_SAFARI_15_0: [&str; 12] = [
     // Lookbehind in regular expressions.
     "(?<=",
     "(?<!",
@@ -53,7 +53,7 @@ fn find_chromium() -> PathBuf {
 }
 
 /// Opens an HTML file in Chromium, which prints the document to stdout after its scripts have run.
-fn dump_document(html_file: &Path, profile_folder: &Path) -> Output {
+fn dump_dom_with_chromium(html_file: &Path, profile_folder: &Path) -> Output {
     Command::new(find_chromium())
         .args([
             "--headless",
@@ -77,7 +77,7 @@ fn dump_document(html_file: &Path, profile_folder: &Path) -> Output {
 
 /// Runs a sample test that fails, and returns the HTML of its report.
 #[track_caller]
-fn report_for_sample(sample: &str, environment: &[(&str, &str)]) -> String {
+fn run_sample_and_read_report(sample: &str, environment: &[(&str, &str)]) -> String {
     let output = Command::new(env!("CARGO_BIN_EXE_page-samples"))
         .args(["--exact", sample])
         .envs(environment.iter().copied())
@@ -105,7 +105,7 @@ fn assert_script_passes(report: &str, test_script: &str) {
     let support = include_str!("test_support.js");
     let scripts = format!("<script>{support}</script>\n<script>{test_script}</script>\n</html>");
     fs::write(&html_file, report.replace("</html>", &scripts)).unwrap();
-    let output = dump_document(&html_file, &folder.path().join("profile"));
+    let output = dump_dom_with_chromium(&html_file, &folder.path().join("profile"));
     // This can fail, because the browser's child processes may still be writing to the folder.
     let _ = folder.close();
 
@@ -128,13 +128,15 @@ fn assert_script_passes(report: &str, test_script: &str) {
     assert!(results.contains("ok: "), "the script checked nothing");
 }
 
-/// Replaces the JSON in the report's script element with this ID.
+/// Returns a copy of `report` in which the `<script>` element whose ID is `id` contains `json`
+/// instead of its original data.
 fn replace_json_block(report: &str, id: &str, json: &str) -> String {
     let (before, rest) = report.split_once(&format!(" id=\"{id}\">")).unwrap();
     let (_, after) = rest.split_once("</script>").unwrap();
     format!("{before} id=\"{id}\">{json}</script>{after}")
 }
 
+/// The HTML, CSS and JavaScript that students' browsers get use no feature that Safari 15.0 lacks.
 /// A single unsupported feature can leave the whole page blank.
 #[test]
 fn web_sources_use_only_features_of_safari_15_0() {
@@ -148,7 +150,7 @@ fn web_sources_use_only_features_of_safari_15_0() {
                 continue;
             }
             let source = fs::read_to_string(&path).unwrap();
-            for feature in UNSUPPORTED_FEATURES {
+            for feature in FEATURES_MISSING_IN_SAFARI_15_0 {
                 assert!(
                     !source.contains(feature),
                     "{} uses {feature}",
@@ -178,14 +180,14 @@ fn reports_of_samples_respond_to_keyboard_and_mouse() {
             include_str!("hang_test.js"),
         ),
     ] {
-        assert_script_passes(&report_for_sample(sample, environment), script);
+        assert_script_passes(&run_sample_and_read_report(sample, environment), script);
     }
 }
 
 #[test]
 #[ignore = "needs chromium; make page-check runs it"]
 fn report_displays_synthetic_data_correctly() {
-    let report = report_for_sample("breaks_a_history", &[]);
+    let report = run_sample_and_read_report("breaks_a_history", &[]);
     let report = replace_json_block(&report, "data", include_str!("synthetic_data.json"));
     let report = replace_json_block(&report, "messages", include_str!("synthetic_rpcs.json"));
     assert_script_passes(&report, include_str!("synthetic_test.js"));
@@ -196,7 +198,7 @@ fn report_displays_synthetic_data_correctly() {
 fn report_opens_at_the_failure() {
     let assert_on_open = |sample: &str, environment: &[(&str, &str)], condition: &str| {
         let script = format!("runTests(() => check(`{sample}`, {condition}));");
-        assert_script_passes(&report_for_sample(sample, environment), &script);
+        assert_script_passes(&run_sample_and_read_report(sample, environment), &script);
     };
     assert_on_open(
         "panics_in_a_go_statement",

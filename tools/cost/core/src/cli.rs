@@ -25,7 +25,8 @@ struct Arguments {
 }
 
 /// The entry point of a cost binary. `test` must call [`measure`](crate::measure) on servers from
-/// `package`. The exit code is 2 if the solution fails, so that nothing can be measured.
+/// `package`. If the solution fails during the workload, nothing can be measured and the exit code
+/// is 2.
 pub fn main(package: &str, test: &'static Test) -> ExitCode {
     if harness::is_child() {
         return harness::run_with_time_limit(RUN_TIME_LIMIT, std::slice::from_ref(test), &[]);
@@ -48,7 +49,8 @@ pub fn main(package: &str, test: &'static Test) -> ExitCode {
     ExitCode::SUCCESS
 }
 
-/// Runs `test` in a new process of this binary. An error has the failure and the test's output.
+/// Runs `test` in a new process of this binary. If the test fails, the error contains the failure
+/// message followed by the test's output.
 fn run_in_child_process(test: &Test, simulation: SimulatedRun) -> Result<TestPass, String> {
     let binary = std::env::current_exe().map_err(|error| error.to_string())?;
     // Outside a workspace, the measurements still work, but may not name source lines.

@@ -1,23 +1,26 @@
 //! Starts a short and a long run of the workload, and compares the results with correct solutions.
 
-use crate::metrics::{Measurement, format_number, reference_range};
+use crate::metrics::{MetricValue, format_number, reference_range};
 use crate::workload::WorkloadOptions;
 use harness::{SimulatedRun, TestPass};
 
-/// The [`WorkloadOptions::scale`] of the long run. That of the short run is 1.
+/// How many times as many operations the long run performs as the short run. See
+/// [`WorkloadOptions::scale`].
 const LONG_RUN_SCALE: usize = 10;
 
-/// The scales of the two runs. Comparing the runs reveals costs that grow with the log.
+/// The workload's size factors for the short run and the long run. Comparing the two runs reveals
+/// costs that grow with the log.
 pub(crate) const RUN_SCALES: [usize; 2] = [1, LONG_RUN_SCALE];
 
 /// The measurements of the two runs, in the order of [`RUN_SCALES`].
-pub(crate) type RunResults = [Vec<Measurement>; 2];
+pub(crate) type ShortAndLongResults = [Vec<MetricValue>; 2];
 
-/// Measures a solution, and returns a note for each metric in which it is much worse than correct
-/// solutions. `run_test` must run the cost binary's test as the given simulation.
+/// Measures a solution, and returns a warning for each metric in which it is much worse than
+/// correct solutions. `run_test` must simulate the test of `cost-raft` or `cost-kvraft` with the
+/// settings that it is given.
 ///
 /// # Errors
-/// Returns the failure message if the solution fails, so that it cannot be measured.
+/// Returns the test's failure message if the solution fails during the workload.
 pub fn find_inefficiencies(
     package: &str,
     snapshots: bool,
@@ -35,12 +38,13 @@ pub(crate) fn configuration_name(package: &str, snapshots: bool) -> String {
     format!("{package}{suffix}")
 }
 
-/// Performs the short and the long run in parallel.
+/// Simulates the workload twice in parallel, once short and once long, and returns the metric
+/// values of both runs.
 pub(crate) fn measure_both_runs(
     seed: u64,
     snapshots: bool,
     run_test: impl Fn(SimulatedRun) -> Result<TestPass, String> + Sync,
-) -> Result<RunResults, String> {
+) -> Result<ShortAndLongResults, String> {
     let measure_at_scale = |scale: usize| {
         let pass = run_test(SimulatedRun {
             seed,
@@ -58,24 +62,27 @@ pub(crate) fn measure_both_runs(
     Ok([short?, long?])
 }
 
-/// Returns a note for each metric that is much worse than in correct solutions. Only the long run
-/// is considered, because its results depend less on chance.
-pub(crate) fn describe_inefficiencies(configuration: &str, results: &RunResults) -> Vec<String> {
+/// Returns a warning for each metric whose value is much worse than in correct solutions. It
+/// considers only the long run of the workload, because its results depend less on chance.
+pub(crate) fn describe_inefficiencies(
+    configuration: &str,
+    results: &ShortAndLongResults,
+) -> Vec<String> {
     let [_, long_run] = results;
-    let mut notes = Vec::new();
+    let mut warnings = Vec::new();
     for measurement in long_run {
         let metric = measurement.metric;
         let Some(range) = reference_range(configuration, LONG_RUN_SCALE, metric) else {
             continue;
         };
         // A small difference may be a matter of design, so report it only if its cause is known.
-        let is_worth_a_note = if measurement.is_cause_certain {
+        let is_worth_a_warning = if measurement.is_cause_certain {
             metric.is_worse(measurement.value, range)
         } else {
             metric.is_much_worse(measurement.value, range)
         };
-        if is_worth_a_note {
-            notes.push(format!(
+        if is_worth_a_warning {
+            warnings.push(format!(
                 "{}: {}, compared with {range} for correct solutions. {}.",
                 metric.label(),
                 format_number(measurement.value),
@@ -83,5 +90,5 @@ pub(crate) fn describe_inefficiencies(configuration: &str, results: &RunResults)
             ));
         }
     }
-    notes
+    warnings
 }

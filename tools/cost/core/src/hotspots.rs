@@ -3,16 +3,17 @@
 //! Each function returns a sentence without its final period, or an empty string if the profiler
 //! has no suitable samples.
 
-use crate::profiler::{Hotspot, Resource, find_hotspot};
+use crate::profiler::{Hotspot, ProfiledResource, find_hotspot};
 use harness::WaitReason;
 use labrpc::TaskName;
 
 /// Explains why operations are slow.
 ///
-/// If the handlers of client requests spend most of their waiting time asleep or on a lock, names
-/// that line. Otherwise they are waiting for Raft, so names the line that sends the log entries.
+/// If the handlers of client requests spend most of their waiting time asleep or on a lock, the
+/// explanation names the line at which they wait. Otherwise the handlers are waiting for Raft, and
+/// the explanation names the line that sends the log entries.
 pub(crate) fn explain_latency() -> String {
-    if let Some(hotspot) = find_hotspot(Resource::WaitNanos, is_client_request_handler)
+    if let Some(hotspot) = find_hotspot(ProfiledResource::WaitNanos, is_client_request_handler)
         && matches!(
             hotspot.location.wait_reason,
             WaitReason::Sleep | WaitReason::Lock
@@ -26,35 +27,37 @@ pub(crate) fn explain_latency() -> String {
             hotspot.amount as f64 / 1e9
         );
     }
-    explain_traffic(Resource::EntriesSent, "entries")
+    explain_traffic(ProfiledResource::EntriesSent, "entries")
 }
 
-/// Names the line at which the servers send the most of `resource`. `unit` is its plural noun.
-pub(crate) fn explain_traffic(resource: Resource, unit: &str) -> String {
+/// Returns a sentence that names the source line at which the servers send the most of `resource`.
+/// `unit` is the word for what is sent, such as "bytes" or "entries".
+pub(crate) fn explain_traffic(resource: ProfiledResource, unit: &str) -> String {
     let hotspot = find_hotspot(resource, may_belong_to_server);
     describe_hotspot(hotspot, "sent", unit)
 }
 
 /// Names the line that causes the most scheduler steps, which is typically a polling loop.
 pub(crate) fn explain_scheduler_steps() -> String {
-    let hotspot = find_hotspot(Resource::SchedulerSteps, |_| true);
+    let hotspot = find_hotspot(ProfiledResource::SchedulerSteps, |_| true);
     describe_hotspot(hotspot, "checked for work", "times")
 }
 
 /// Names the line that allocated the most memory that has not been freed.
 pub(crate) fn explain_retained_memory() -> String {
-    let hotspot = find_hotspot(Resource::RetainedBytes, |_| true);
+    let hotspot = find_hotspot(ProfiledResource::RetainedBytes, |_| true);
     describe_hotspot(hotspot, "allocated", "bytes that were not freed")
 }
 
-/// Names the most common task among the running threads.
+/// Returns a sentence that says which task name is the most common among the running threads, and
+/// how many threads have it.
 pub(crate) fn explain_thread_count() -> String {
-    let mut purposes: Vec<String> = labrpc::running()
+    let mut task_names: Vec<String> = labrpc::running()
         .iter()
-        .map(|task| task_purpose(&task.name))
+        .map(|task| task_name_without_server(&task.name))
         .collect();
-    purposes.sort();
-    let largest_group = purposes
+    task_names.sort();
+    let largest_group = task_names
         .chunk_by(|a, b| a == b)
         .max_by_key(|group| group.len());
     match largest_group {
@@ -79,7 +82,8 @@ fn is_client_request_handler(task: &TaskName) -> bool {
     matches!(task, TaskName::Handler { svc_meth, .. } if !svc_meth.starts_with("Raft."))
 }
 
-/// Whether the task belongs to a server, or is unnamed. Clients always have names.
+/// Returns whether `task` may be running a server's code. An unnamed task counts as a server's,
+/// because the workload names all of its client threads.
 fn may_belong_to_server(task: &TaskName) -> bool {
     match task {
         TaskName::Handler { .. } | TaskName::OfServer { .. } => true,
@@ -87,8 +91,9 @@ fn may_belong_to_server(task: &TaskName) -> bool {
     }
 }
 
-/// Returns a task's name without its server, such as "applier".
-fn task_purpose(task: &TaskName) -> String {
+/// Returns a task's name without the server number. For example, the name for server 2's applier is
+/// "applier".
+fn task_name_without_server(task: &TaskName) -> String {
     match task {
         TaskName::Handler { svc_meth, .. } => format!("{svc_meth} handler"),
         TaskName::OfServer { purpose, .. } => purpose.clone(),
@@ -99,7 +104,7 @@ fn task_purpose(task: &TaskName) -> String {
 /// Returns a task's name for use in a sentence, such as "server 2's applier".
 fn describe_task(task: &TaskName) -> String {
     match task.server() {
-        Some(server) => format!("server {server}'s {}", task_purpose(task)),
+        Some(server) => format!("server {server}'s {}", task_name_without_server(task)),
         None => task.to_string(),
     }
 }

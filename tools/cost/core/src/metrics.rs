@@ -8,13 +8,17 @@ use std::fmt;
 /// Each line has a configuration name, the run's scale, a [`Metric::key`], a minimum and a maximum.
 const REFERENCE_RANGES: &str = include_str!("../ranges");
 
-/// A value counts as much worse if it is worse than every correct solution by this factor.
+/// The factor by which a metric's value must be worse than that of every correct solution to count
+/// as "much worse".
 const MUCH_WORSE_FACTOR: f64 = 2.0;
 
-/// Replaces [`MUCH_WORSE_FACTOR`] for the speedup, which varies little among correct solutions.
+/// The factor by which the speedup from concurrent clients must be lower than that of every correct
+/// solution to count as "much worse". It is smaller than [`MUCH_WORSE_FACTOR`], because the speedup
+/// varies little among correct solutions.
 const MUCH_WORSE_SPEEDUP_FACTOR: f64 = 1.5;
 
-/// The bytes per operation that may seem to be retained by chance, because the log can be longer at
+/// The extra memory growth, in bytes per operation, that is allowed before a solution counts as
+/// much worse than correct ones. Some growth happens by chance, because the log can be longer at
 /// the end of a run than at its start.
 const RETAINED_BYTES_TOLERANCE: f64 = 10.0;
 
@@ -45,7 +49,7 @@ pub(crate) enum Metric {
 
 /// The value of one metric in one run.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub(crate) struct Measurement {
+pub(crate) struct MetricValue {
     #[serde(rename = "figure")]
     pub(crate) metric: Metric,
     pub(crate) value: f64,
@@ -57,9 +61,9 @@ pub(crate) struct Measurement {
     pub(crate) is_cause_certain: bool,
 }
 
-impl Measurement {
-    pub(crate) fn new(metric: Metric, value: f64, explanation: String) -> Measurement {
-        Measurement {
+impl MetricValue {
+    pub(crate) fn new(metric: Metric, value: f64, explanation: String) -> MetricValue {
+        MetricValue {
             metric,
             value,
             explanation,

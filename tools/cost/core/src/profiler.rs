@@ -14,14 +14,14 @@ use std::time::Duration;
 
 // The average intervals between two samples.
 const STEPS_PER_SAMPLE: usize = 32;
-const REQUESTS_PER_SAMPLE: usize = 8;
+const RPCS_PER_SAMPLE: usize = 8;
 const ALLOCATED_BYTES_PER_SAMPLE: usize = 4096;
 
 static PROFILER: LazyLock<Profiler> = LazyLock::new(Profiler::default);
 
 /// A cost that the profiler attributes to call sites.
 #[derive(Clone, Copy)]
-pub(crate) enum Resource {
+pub(crate) enum ProfiledResource {
     SchedulerSteps,
     WaitNanos,
     Requests,
@@ -31,7 +31,7 @@ pub(crate) enum Resource {
     RetainedBytes,
 }
 
-const RESOURCE_COUNT: usize = Resource::RetainedBytes as usize + 1;
+const RESOURCE_KIND_COUNT: usize = ProfiledResource::RetainedBytes as usize + 1;
 
 /// The profiler's global state.
 ///
@@ -48,23 +48,24 @@ struct Profiler {
 /// The counters and samples collected so far.
 #[derive(Default)]
 struct Profile {
-    counters: Counters,
+    counters: ActivityTotals,
     requests_until_sample: usize,
     bytes_until_sample: usize,
-    /// The state of the generator for sampling intervals. It is separate from the simulation's.
+    /// The state of the random number generator that picks the sampling intervals. It is separate
+    /// from the simulation's generator.
     rng_state: usize,
     /// The decoder for the arguments of each RPC method.
     field_decoders: HashMap<String, Fields>,
-    call_sites: Vec<CallSite>,
+    call_sites: Vec<SampledCallSite>,
     /// Maps a thread's name and return addresses to an index into `call_sites`.
     call_site_indexes: HashMap<(String, Vec<usize>), usize>,
     /// The sampled allocations that have not been freed, by address.
     live_allocations: HashMap<usize, SampledAllocation>,
 }
 
-/// Exact totals over all threads.
+/// The exact totals of scheduler steps, RPC traffic and memory use, summed over all threads.
 #[derive(Clone, Copy, Default)]
-pub(crate) struct Counters {
+pub(crate) struct ActivityTotals {
     pub(crate) scheduler_steps: usize,
     pub(crate) requests: usize,
     /// The size of all RPC arguments and replies.
@@ -77,11 +78,11 @@ pub(crate) struct Counters {
 }
 
 /// A thread and backtrace at which samples were taken.
-struct CallSite {
+struct SampledCallSite {
     task: TaskName,
     return_addresses: Vec<usize>,
-    /// The estimated use of each [`Resource`] at this site.
-    usage: [usize; RESOURCE_COUNT],
+    /// The estimated use of each [`ProfiledResource`] at this site.
+    usage: [usize; RESOURCE_KIND_COUNT],
 }
 
 struct SampledAllocation {
@@ -92,50 +93,51 @@ struct SampledAllocation {
 
 /// The line of the solution that used the most of some resource.
 pub(crate) struct Hotspot {
-    /// The task that used the most at this line.
+    /// The task that used the largest share of the resource at this line.
     pub(crate) task: TaskName,
     pub(crate) location: SolutionLocation,
-    /// The estimated use by all matching tasks at this line.
+    /// The estimated amount of the resource that all counted tasks together used at this line.
     pub(crate) amount: usize,
 }
 
-/// Starts counting. Call this before starting any server, so that its RPCs can be decoded.
+/// Installs the profiler, which starts counting scheduler steps, RPCs and allocations. Call this
+/// before starting any server, so that the profiler can decode that server's RPCs.
 pub(crate) fn install() {
     sim::unsimulated(|| LazyLock::force(&PROFILER));
     labrpc::set_observer(&*PROFILER);
     sim::set_profiler(&*PROFILER);
 }
 
-/// Discards all samples and starts taking new ones. The [`Counters`] are not reset.
+/// Discards all samples and starts taking new ones. The [`ActivityTotals`] are not reset.
 pub(crate) fn restart_sampling() {
     sim::unsimulated(|| {
         let mut profile = PROFILER.lock_profile();
         profile.live_allocations.clear();
         for site in &mut profile.call_sites {
-            site.usage = [0; RESOURCE_COUNT];
+            site.usage = [0; RESOURCE_KIND_COUNT];
         }
         PROFILER.is_sampling.store(true, Relaxed);
     });
 }
 
 /// Returns the totals since [`install`].
-pub(crate) fn counters() -> Counters {
-    sim::unsimulated(|| Counters {
+pub(crate) fn counters() -> ActivityTotals {
+    sim::unsimulated(|| ActivityTotals {
         scheduler_steps: PROFILER.scheduler_steps.load(Relaxed),
         ..PROFILER.lock_profile().counters
     })
 }
 
-/// Returns the line of the solution at which the tasks that `is_included` selects have used the
-/// most of `resource` since [`restart_sampling`].
+/// Returns the source line in the solution that has used the most of `resource` since the last call
+/// to [`restart_sampling`]. Only the tasks for which `is_included` returns true are counted.
 pub(crate) fn find_hotspot(
-    resource: Resource,
+    resource: ProfiledResource,
     is_included: fn(&TaskName) -> bool,
 ) -> Option<Hotspot> {
     sim::unsimulated(|| {
         let profile = PROFILER.lock_profile();
         let mut symbol_cache = HashMap::new();
-        let mut lines: Vec<LineUsage<'_>> = Vec::new();
+        let mut lines: Vec<SourceLineUsage<'_>> = Vec::new();
         for site in &profile.call_sites {
             let amount = site.usage[resource as usize];
             if amount == 0 || !is_included(&site.task) {
@@ -148,7 +150,7 @@ pub(crate) fn find_hotspot(
             let index = lines.iter().position(|line| line.is_at(&location));
             let index = index.unwrap_or_else(|| {
                 let by_task = Vec::new();
-                lines.push(LineUsage { location, by_task });
+                lines.push(SourceLineUsage { location, by_task });
                 lines.len() - 1
             });
             lines[index].add(&site.task, amount);
@@ -177,12 +179,12 @@ fn symbolize_cached(
 }
 
 /// The use of one resource at one line of the solution, broken down by task.
-struct LineUsage<'a> {
+struct SourceLineUsage<'a> {
     location: SolutionLocation,
     by_task: Vec<(&'a TaskName, usize)>,
 }
 
-impl<'a> LineUsage<'a> {
+impl<'a> SourceLineUsage<'a> {
     fn is_at(&self, location: &SolutionLocation) -> bool {
         self.location.source_line == location.source_line
             && self.location.wait_reason == location.wait_reason
@@ -240,16 +242,16 @@ impl Profile {
             .collect();
         let key = (task.to_string(), return_addresses.clone());
         *self.call_site_indexes.entry(key).or_insert_with(|| {
-            self.call_sites.push(CallSite {
+            self.call_sites.push(SampledCallSite {
                 task,
                 return_addresses,
-                usage: [0; RESOURCE_COUNT],
+                usage: [0; RESOURCE_KIND_COUNT],
             });
             self.call_sites.len() - 1
         })
     }
 
-    fn add_usage(&mut self, call_site: usize, resource: Resource, amount: usize) {
+    fn add_usage(&mut self, call_site: usize, resource: ProfiledResource, amount: usize) {
         self.call_sites[call_site].usage[resource as usize] += amount;
     }
 }
@@ -268,14 +270,14 @@ impl sim::Profiler for Profiler {
         let interval = profile.random_interval(STEPS_PER_SAMPLE);
         self.steps_until_sample.store(interval - 1, Relaxed);
         let site = profile.current_call_site();
-        profile.add_usage(site, Resource::SchedulerSteps, STEPS_PER_SAMPLE);
+        profile.add_usage(site, ProfiledResource::SchedulerSteps, STEPS_PER_SAMPLE);
         Some(site)
     }
 
     fn waited(&self, site: usize, time: Duration) {
         let estimate = time.as_nanos() as usize * STEPS_PER_SAMPLE;
         self.lock_profile()
-            .add_usage(site, Resource::WaitNanos, estimate);
+            .add_usage(site, ProfiledResource::WaitNanos, estimate);
     }
 
     fn allocated(&self, address: usize, size: usize) {
@@ -291,7 +293,7 @@ impl sim::Profiler for Profiler {
         profile.bytes_until_sample = profile.random_interval(ALLOCATED_BYTES_PER_SAMPLE);
         let call_site = profile.current_call_site();
         let weight = size.max(ALLOCATED_BYTES_PER_SAMPLE);
-        profile.add_usage(call_site, Resource::RetainedBytes, weight);
+        profile.add_usage(call_site, ProfiledResource::RetainedBytes, weight);
         let sample = SampledAllocation { call_site, weight };
         profile.live_allocations.insert(address, sample);
     }
@@ -301,7 +303,7 @@ impl sim::Profiler for Profiler {
         profile.counters.live_bytes = profile.counters.live_bytes.saturating_sub(size);
         if let Some(sample) = profile.live_allocations.remove(&address) {
             let usage = &mut profile.call_sites[sample.call_site].usage;
-            usage[Resource::RetainedBytes as usize] -= sample.weight;
+            usage[ProfiledResource::RetainedBytes as usize] -= sample.weight;
         }
     }
 }
@@ -334,11 +336,19 @@ impl Observer for Profiler {
                 profile.requests_until_sample = profile.requests_until_sample.saturating_sub(1);
                 return;
             }
-            profile.requests_until_sample = profile.random_interval(REQUESTS_PER_SAMPLE) - 1;
+            profile.requests_until_sample = profile.random_interval(RPCS_PER_SAMPLE) - 1;
             let site = profile.current_call_site();
-            profile.add_usage(site, Resource::Requests, REQUESTS_PER_SAMPLE);
-            profile.add_usage(site, Resource::BytesSent, REQUESTS_PER_SAMPLE * args.len());
-            profile.add_usage(site, Resource::EntriesSent, REQUESTS_PER_SAMPLE * entries);
+            profile.add_usage(site, ProfiledResource::Requests, RPCS_PER_SAMPLE);
+            profile.add_usage(
+                site,
+                ProfiledResource::BytesSent,
+                RPCS_PER_SAMPLE * args.len(),
+            );
+            profile.add_usage(
+                site,
+                ProfiledResource::EntriesSent,
+                RPCS_PER_SAMPLE * entries,
+            );
         });
         // The profiler does not follow individual RPCs, so they all get the same ID.
         0

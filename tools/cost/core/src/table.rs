@@ -1,24 +1,25 @@
 //! Prints the measurements, next to the reference ranges and the results of the previous
 //! invocation.
 
-use crate::comparison::{RUN_SCALES, RunResults, describe_inefficiencies};
-use crate::metrics::{Measurement, Metric, format_number, reference_range};
+use crate::comparison::{RUN_SCALES, ShortAndLongResults, describe_inefficiencies};
+use crate::metrics::{Metric, MetricValue, format_number, reference_range};
 use std::fs;
 use std::path::PathBuf;
 
 const LABEL_COLUMN_WIDTH: usize = 36;
 
 /// Prints one line per measurement. The reference ranges are computed from such lines.
-pub(crate) fn print_machine_readable(configuration: &str, results: &RunResults) {
+pub(crate) fn print_machine_readable(configuration: &str, results: &ShortAndLongResults) {
     for (scale, measurements) in RUN_SCALES.iter().zip(results) {
-        for Measurement { metric, value, .. } in measurements {
+        for MetricValue { metric, value, .. } in measurements {
             println!("{configuration} {scale} {} {value:.3}", metric.key());
         }
     }
 }
 
-/// Prints the table and the notes below it, then saves the results for the next invocation.
-pub(crate) fn print_table(configuration: &str, seed: u64, results: &RunResults) {
+/// Prints the table of metrics, followed by a warning for each inefficiency. Then saves the
+/// results, so that the next `make cost` can show them in its "before" column.
+pub(crate) fn print_table(configuration: &str, seed: u64, results: &ShortAndLongResults) {
     let previous = load_previous_results(configuration);
     // The "before" column is omitted if there are no previous results.
     let format_cells = |now: &str, before: &str, range: &str| match previous {
@@ -39,9 +40,9 @@ pub(crate) fn print_table(configuration: &str, seed: u64, results: &RunResults) 
     for metric in results[0].iter().map(|measurement| measurement.metric) {
         print!("{:LABEL_COLUMN_WIDTH$}", metric.label());
         for (run, scale) in RUN_SCALES.into_iter().enumerate() {
-            let now = format_value(&results[run], metric);
+            let now = format_metric_value(&results[run], metric);
             let before = match &previous {
-                Some(previous) => format_value(&previous[run], metric),
+                Some(previous) => format_metric_value(&previous[run], metric),
                 None => String::new(),
             };
             let range = match reference_range(configuration, scale, metric) {
@@ -67,21 +68,21 @@ pub(crate) fn print_table(configuration: &str, seed: u64, results: &RunResults) 
 }
 
 /// Formats the value of `metric`, or returns "-" if it was not measured.
-fn format_value(measurements: &[Measurement], metric: Metric) -> String {
+fn format_metric_value(measurements: &[MetricValue], metric: Metric) -> String {
     match measurements.iter().find(|other| other.metric == metric) {
         Some(measurement) => format_number(measurement.value),
         None => "-".to_string(),
     }
 }
 
-fn load_previous_results(configuration: &str) -> Option<RunResults> {
+fn load_previous_results(configuration: &str) -> Option<ShortAndLongResults> {
     let json = fs::read(saved_results_path(configuration)?).ok()?;
     serde_json::from_slice(&json).ok()
 }
 
-/// Saves the results for the next table's "before" column. Errors are ignored, because they only
-/// cost that column.
-fn save_results(configuration: &str, results: &RunResults) {
+/// Saves the results for the next table's "before" column. Errors are ignored, because the only
+/// consequence is that the column is missing or out of date.
+fn save_results(configuration: &str, results: &ShortAndLongResults) {
     let Some(path) = saved_results_path(configuration) else {
         return;
     };

@@ -7,8 +7,8 @@ use crate::hotspots::{
     explain_latency, explain_retained_memory, explain_scheduler_steps, explain_thread_count,
     explain_traffic,
 };
-use crate::metrics::{Measurement, Metric};
-use crate::profiler::{self, Counters, Resource};
+use crate::metrics::{Metric, MetricValue};
+use crate::profiler::{self, ActivityTotals, ProfiledResource};
 use cluster::{AnyCluster, Cluster, NodeDriver};
 use harness::LockMonitor;
 use labrpc::Latency;
@@ -22,22 +22,26 @@ const CLIENT_COUNT: usize = 5;
 /// The operations that each client performs before anything is measured.
 const WARM_UP_OPERATIONS: usize = 50;
 
-/// The operations that a single client performs on its own, at scale 1.
+/// The number of operations that one client performs alone in the short run. The long run
+/// multiplies this number by its scale.
 const SEQUENTIAL_OPERATIONS: usize = 100;
 
-/// The total operations that all clients perform concurrently, at scale 1.
+/// The total number of operations that all clients perform concurrently in the short run. The long
+/// run multiplies this number by its scale.
 const CONCURRENT_OPERATIONS: usize = 300;
 
 const IDLE_PHASE_DURATION: Duration = Duration::from_secs(5);
 
-/// The operations that a follower misses each time that it is down, at scale 1.
-const MISSED_OPERATIONS: usize = 60;
+/// The number of operations that a follower misses during each crash in the short run. The long run
+/// multiplies this number by its scale.
+const OPERATIONS_MISSED_PER_CRASH: usize = 60;
 
 /// The number of times that the catch-up time is measured.
 const CATCH_UP_ROUNDS: usize = 5;
 
 /// A client of the workload. Each call performs one operation and returns when it has completed.
-/// The argument counts the operations, so that the client can vary them.
+/// The argument is the operation's sequence number, which the client can use to vary its
+/// operations.
 pub type Client = Box<dyn FnMut(usize) + Send>;
 
 /// The parameters that the parent process passes to the workload, in the simulation's scenario
@@ -93,7 +97,7 @@ pub fn measure<D: NodeDriver>(driver: D, make_client: impl Fn(&Arc<Cluster<D>>) 
 }
 
 /// Measures the speed and the cost of operations, first with one client and then with all of them.
-fn measure_under_load(clients: &mut [Client], scale: usize) -> Vec<Measurement> {
+fn measure_under_load(clients: &mut [Client], scale: usize) -> Vec<MetricValue> {
     let sequential_operations = scale * SEQUENTIAL_OPERATIONS;
     let concurrent_operations = scale * CONCURRENT_OPERATIONS;
     let operations = sequential_operations + concurrent_operations;
@@ -110,13 +114,13 @@ fn measure_under_load(clients: &mut [Client], scale: usize) -> Vec<Measurement> 
     let concurrent_rate = concurrent_operations as f64 / concurrent_time.as_secs_f64();
     let is_cause_certain = lock_diagnosis.is_some();
     let speed_explanation = lock_diagnosis.unwrap_or_else(explain_latency);
-    let speed = |metric, value| Measurement {
+    let speed = |metric, value| MetricValue {
         metric,
         value,
         explanation: speed_explanation.clone(),
         is_cause_certain,
     };
-    let per_operation = |counter: fn(&Counters) -> usize| {
+    let per_operation = |counter: fn(&ActivityTotals) -> usize| {
         counter(&after).saturating_sub(counter(&before)) as f64 / operations as f64
     };
 
@@ -126,15 +130,15 @@ fn measure_under_load(clients: &mut [Client], scale: usize) -> Vec<Measurement> 
             Metric::ConcurrencySpeedup,
             concurrent_rate / sequential_rate,
         ),
-        Measurement::new(
+        MetricValue::new(
             Metric::RpcsPerOperation,
             per_operation(|counters| counters.requests),
-            explain_traffic(Resource::Requests, "requests"),
+            explain_traffic(ProfiledResource::Requests, "requests"),
         ),
-        Measurement::new(
+        MetricValue::new(
             Metric::BytesPerOperation,
             per_operation(|counters| counters.bytes_sent),
-            explain_traffic(Resource::BytesSent, "bytes"),
+            explain_traffic(ProfiledResource::BytesSent, "bytes"),
         ),
     ];
 
@@ -146,25 +150,25 @@ fn measure_under_load(clients: &mut [Client], scale: usize) -> Vec<Measurement> 
             0 => operations,
             count => count,
         };
-        measurements.push(Measurement::new(
+        measurements.push(MetricValue::new(
             Metric::EntriesPerCommit,
             entries_sent as f64 / entries_committed as f64,
-            explain_traffic(Resource::EntriesSent, "entries"),
+            explain_traffic(ProfiledResource::EntriesSent, "entries"),
         ));
     }
 
     measurements.extend([
-        Measurement::new(
+        MetricValue::new(
             Metric::SchedulerStepsPerOperation,
             per_operation(|counters| counters.scheduler_steps),
             explain_scheduler_steps(),
         ),
-        Measurement::new(
+        MetricValue::new(
             Metric::PeakThreads,
             sim::peak_thread_count() as f64,
             explain_thread_count(),
         ),
-        Measurement::new(
+        MetricValue::new(
             Metric::RetainedBytesPerOperation,
             per_operation(|counters| counters.live_bytes),
             explain_retained_memory(),
@@ -174,29 +178,29 @@ fn measure_under_load(clients: &mut [Client], scale: usize) -> Vec<Measurement> 
 }
 
 /// Measures how many bytes per second the servers send while no client is active.
-fn measure_idle_bandwidth() -> Measurement {
+fn measure_idle_bandwidth() -> MetricValue {
     profiler::restart_sampling();
     let before = profiler::counters().bytes_sent;
     std::thread::sleep(IDLE_PHASE_DURATION);
     let bytes_sent = profiler::counters().bytes_sent - before;
-    Measurement::new(
+    MetricValue::new(
         Metric::IdleBandwidth,
         bytes_sent as f64 / IDLE_PHASE_DURATION.as_secs_f64(),
-        explain_traffic(Resource::BytesSent, "bytes"),
+        explain_traffic(ProfiledResource::BytesSent, "bytes"),
     )
 }
 
 /// Measures the average time that a restarted follower needs to catch up with the leader.
-fn measure_catch_up(cluster: &AnyCluster, client: &mut Client, scale: usize) -> Measurement {
+fn measure_catch_up(cluster: &AnyCluster, client: &mut Client, scale: usize) -> MetricValue {
     profiler::restart_sampling();
     let mut total = Duration::ZERO;
     for _ in 0..CATCH_UP_ROUNDS {
-        total += time_one_catch_up(cluster, client, scale * MISSED_OPERATIONS);
+        total += time_one_catch_up(cluster, client, scale * OPERATIONS_MISSED_PER_CRASH);
     }
-    Measurement::new(
+    MetricValue::new(
         Metric::CatchUpMillis,
         total.as_secs_f64() * 1e3 / CATCH_UP_ROUNDS as f64,
-        explain_traffic(Resource::EntriesSent, "entries"),
+        explain_traffic(ProfiledResource::EntriesSent, "entries"),
     )
 }
 

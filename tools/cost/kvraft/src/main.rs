@@ -7,8 +7,8 @@ use kvraft::make_clerk;
 use servers::KvServers;
 use std::process::ExitCode;
 
-/// The size of Raft's state at which servers take a snapshot. It allows logs that are long enough
-/// for the cost of sending a whole log to show.
+/// The size of Raft's state at which servers take a snapshot. It is large enough that a solution
+/// which sends its whole log in each RPC is measurably more expensive.
 const SNAPSHOT_THRESHOLD_BYTES: usize = 10_000;
 
 fn main() -> ExitCode {

@@ -3,8 +3,8 @@
 use lines::{LogLine, LogSource};
 use std::io::{self, BufRead, ErrorKind};
 
-/// A line whose server number is this large is not treated as a log message. No test has that many
-/// servers, and each one would need a column.
+/// The limit on server numbers. A line whose server number is at least this large is not treated as
+/// a log message, because no test has that many servers and each server would need a column.
 const MAX_SERVERS: usize = 100;
 
 const BYTE_ORDER_MARK: char = '\u{feff}';

@@ -165,7 +165,8 @@ impl ColumnView {
         )
     }
 
-    /// Returns the last digit of the number of the server in `column`, in that server's color.
+    /// Returns a one-digit label for the server that `column` shows, in that server's color. The
+    /// label is the last digit of the server's number.
     fn server_digit(&self, column: usize) -> String {
         let digit = self.column_servers[column] % 10;
         self.colorize(&digit.to_string(), self.column_color(column))

@@ -82,7 +82,8 @@ fn lines_can_be_filtered_by_topic_and_server() {
     );
 }
 
-/// PowerShell's `>` operator writes UTF-16.
+/// A log in UTF-16 is displayed just like the same log in UTF-8. PowerShell's `>` operator writes
+/// UTF-16.
 #[test]
 fn utf16_logs_are_decoded() {
     // In UTF-16, one of the two bytes of 'Ċ' (U+010A) has the same value as a newline.

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 /// The time after which an unused connection is closed. Browsers open a connection in advance of
 /// the next click, and close it after about 10 s.
-const IDLE_TIMEOUT: Duration = Duration::from_secs(15);
+const IDLE_CONNECTION_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// Serves requests forever, with one thread per connection.
 pub fn serve(listener: &TcpListener, secret: &str, session: &Session) -> Result<()> {
@@ -31,7 +31,7 @@ fn handle_connection(
     secret: &str,
     session: &Session,
 ) -> Result<()> {
-    stream.set_read_timeout(Some(IDLE_TIMEOUT))?;
+    stream.set_read_timeout(Some(IDLE_CONNECTION_TIMEOUT))?;
     // Close an unused connection silently. The browser would treat anything written to it as the
     // response to its next request.
     if !matches!(stream.peek(&mut [0]), Ok(1)) {

@@ -20,7 +20,7 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 /// Reads a request up to the end of its headers, and returns the run that it asks for.
 ///
 /// # Errors
-/// If the request is malformed, too long, too slow or not authorized.
+/// Fails if the request is malformed, too long or not authorized, or if it arrives too slowly.
 pub fn read_run_request(stream: &mut TcpStream, port: u16, secret: &str) -> Result<RunParameters> {
     let mut received = Vec::new();
     let deadline = Instant::now() + REQUEST_TIMEOUT;

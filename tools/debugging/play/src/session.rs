@@ -36,7 +36,8 @@ impl RunParameters {
     }
 }
 
-/// The test that one invocation of `make play` simulates, with varying seeds and steps.
+/// The settings that stay fixed while `make play` is running: which test to simulate, and the
+/// binary that contains it. Each page request simulates this test with its own seed and steps.
 pub struct Session {
     pub binary: TestBinary,
     /// The package with the student's code, which is `raft` or `kvraft`.
@@ -46,9 +47,9 @@ pub struct Session {
     mode: SessionMode,
 }
 
-/// The source of a run's activity, other than the user's steps.
+/// What the cluster does during a run, in addition to performing the steps that the user adds.
 enum SessionMode {
-    /// There is no other activity.
+    /// The cluster has no workload, and performs only the user's steps.
     IdleCluster,
     /// One of the lab's tests runs as written.
     LabTest,
@@ -181,7 +182,8 @@ impl Session {
         })
     }
 
-    /// Returns the style sheet, the settings and the script of the controls.
+    /// Returns the HTML that adds the fault-injection controls to a report. It consists of a style
+    /// sheet, the run's settings as JSON, and a script.
     fn controls_html(&self, run: &RunParameters) -> String {
         let steps: Vec<String> = run
             .steps

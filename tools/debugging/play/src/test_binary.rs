@@ -43,7 +43,7 @@ impl TestBinary {
         })
     }
 
-    /// Returns the package name that belongs in the commands that replay a run.
+    /// Returns the name of the cargo package to show in the command that replays a run.
     pub fn package(&self) -> &str {
         match &self.target {
             BuildTarget::CargoTest { package, .. } => package,
@@ -63,7 +63,8 @@ impl TestBinary {
         self.build_if_outdated(Stdio::piped())
     }
 
-    /// Returns whether the binary was built from the current sources. False during a build.
+    /// Returns whether the binary was built from the current sources. Returns false while a build
+    /// is in progress.
     pub fn is_up_to_date(&self) -> bool {
         let Ok(last_build) = self.last_build.try_lock() else {
             return false;

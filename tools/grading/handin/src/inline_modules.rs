@@ -13,10 +13,12 @@ use std::path::{Path, PathBuf};
 /// The maximum size of one file in a submission, including its inlined modules.
 pub const MAX_FILE_BYTES: u64 = 1 << 20;
 
-/// Replaces the semicolon of an inlined module's declaration. The module's path follows it.
+/// The text that opens an inlined module. It replaces the semicolon of `mod name;`, and is followed
+/// by the path of the module's file.
 const MODULE_START_MARKER: &str = " { // file ";
 
-/// Starts the line after an inlined module's text. The module's path follows it.
+/// The text that closes an inlined module. It starts a new line, and is followed by the path of the
+/// module's file.
 const MODULE_END_MARKER: &str = "} // end of file ";
 
 /// A callback that returns the text of a source file, or `None` if there is no such file.
@@ -97,10 +99,10 @@ fn inline_recursively(load: SourceLoader<'_>, file: &SourceFile, depth: usize) -
         }
         output += &format!("{MODULE_END_MARKER}{path}\n");
         // Check early, because a few small files that declare each other can grow exponentially.
-        check_size(&file.location, &output)?;
+        check_inlined_size(&file.location, &output)?;
     }
     output += &file.text[copied_up_to..];
-    check_size(&file.location, &output)?;
+    check_inlined_size(&file.location, &output)?;
     Ok(output)
 }
 
@@ -138,7 +140,7 @@ fn load_module(
     Ok(None)
 }
 
-fn check_size(file: &Path, inlined_text: &str) -> Result<()> {
+fn check_inlined_size(file: &Path, inlined_text: &str) -> Result<()> {
     ensure!(
         inlined_text.len() as u64 <= MAX_FILE_BYTES,
         "{} has {} bytes with its modules; the grader's limit is {MAX_FILE_BYTES}",
@@ -151,8 +153,9 @@ fn check_size(file: &Path, inlined_text: &str) -> Result<()> {
 /// Reverses [`read_with_inlined_modules`]. Returns the path and text of the file at `path`,
 /// followed by those of its modules.
 ///
-/// `text` may be untrusted. Every module's path is inside the directory that is named like `path`
-/// without `.rs`, and markers that name any other path are left in the text.
+/// `text` may be untrusted. Every returned module path is inside the module directory of `path`,
+/// such as `raft/src/raft/` for `raft/src/raft.rs`. Markers that name any other path are left in
+/// the text.
 pub fn split_inlined_modules(path: &str, text: &str) -> Vec<(String, String)> {
     let mut own_text = String::new();
     let mut files = Vec::new();
@@ -195,7 +198,8 @@ fn find_inlined_module<'a>(parent_path: &str, text: &'a str) -> Option<InlinedMo
         })
 }
 
-/// Whether `path` is `parent_path` extended by module names, as `raft/log.rs` extends `raft.rs`.
+/// Returns whether `path` is a valid file path for a submodule, at any depth, of the file
+/// `parent_path`. For example, `raft/log.rs` is valid for `raft.rs`.
 fn is_submodule_path(parent_path: &str, path: &str) -> bool {
     let is_identifier =
         |name: &str| !name.is_empty() && name.chars().all(|c| c.is_alphanumeric() || c == '_');
@@ -314,8 +318,8 @@ mod tests {
         );
     }
 
-    /// A submission is untrusted, so its markers must not create files outside the module
-    /// directory.
+    /// The comments that mark inlined modules cannot make the grader create a file outside the
+    /// module directory. This matters because a student can forge those comments.
     #[test]
     fn forged_markers_cannot_escape_the_module_directory() {
         for path in [

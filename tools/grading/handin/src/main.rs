@@ -24,7 +24,8 @@ use std::path::Path;
 use std::process::{Command, ExitCode};
 use std::time::SystemTime;
 
-/// The directory in which the student's files are compiled if other handout files were modified.
+/// The directory for a clean copy of the handout. If the student has modified any handout file that
+/// is not submitted, the student's files are compiled in this copy.
 const PRISTINE_BUILD_DIR: &str = "target/handin";
 
 /// The workspace root. An empty path refers to the current directory, and keeps the paths in
@@ -36,7 +37,7 @@ fn main() -> ExitCode {
     let mut arguments = std::env::args().skip(1);
     let first = arguments.next().unwrap_or_default();
     let result = match (first.as_str(), arguments.next()) {
-        ("--check", _) => read_checked_solution(Lab::Three).map(drop),
+        ("--check", _) => read_solution_and_check_rules(Lab::Three).map(drop),
         ("--fold", Some(file)) => print_packed_file(&file),
         (lab_variable, _) => pack_submission(lab_variable)
             .map_err(|error| anyhow::anyhow!("{error:#}; nothing was packed")),
@@ -57,7 +58,7 @@ fn print_packed_file(path: &str) -> Result<()> {
 fn pack_submission(lab_variable: &str) -> Result<()> {
     let selected_part = Part::from_lab_variable(lab_variable)?;
     let part = selected_part.unwrap_or(Part::Lab3);
-    let solution = read_checked_solution(part.lab())?;
+    let solution = read_solution_and_check_rules(part.lab())?;
     check_compiles(&solution)?;
 
     let now = SystemTime::now()
@@ -86,7 +87,7 @@ fn pack_submission(lab_variable: &str) -> Result<()> {
 
 /// Reads the student's files from the workspace. If they contain forbidden code, prints each
 /// violation and fails.
-fn read_checked_solution(lab: Lab) -> Result<Solution> {
+fn read_solution_and_check_rules(lab: Lab) -> Result<Solution> {
     let mut files = Vec::new();
     for file in lab.files() {
         let path = Path::new(file.path);

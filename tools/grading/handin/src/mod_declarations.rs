@@ -21,8 +21,8 @@ pub(crate) struct PathAttribute {
     pub(crate) byte_range: Range<usize>,
 }
 
-/// Returns the `mod name;` declarations in `source`, in order. Returns none if the text cannot be
-/// tokenized, and leaves it to the compiler to report that.
+/// Returns the `mod name;` declarations in `source`, in order. Returns an empty list if `source`
+/// cannot be tokenized, because the compiler will report that error.
 pub(crate) fn find_mod_declarations(source: &str) -> Vec<ModDeclaration> {
     let mut declarations = Vec::new();
     if let Ok(stream) = source.parse() {

@@ -3,8 +3,9 @@
 use lab::{Part, ThreadStats};
 use std::process::{Command, Stdio};
 
-/// The thread count above which to warn, unless the `PROCESSES` variable sets another.
-const DEFAULT_WARNING_THRESHOLD: usize = 100;
+/// The default thread count above which `make handin` prints a warning. The `PROCESSES` variable
+/// overrides it.
+const DEFAULT_THREAD_WARNING_THRESHOLD: usize = 100;
 
 /// Advice for a solution in which most threads are waiting for RPC replies.
 const RPC_THREAD_ADVICE: &str =
@@ -27,7 +28,7 @@ pub(crate) fn warn_if_many_threads(cargo: Command, part: Part) {
     let threshold = std::env::var("PROCESSES")
         .ok()
         .and_then(|value| value.parse().ok())
-        .unwrap_or(DEFAULT_WARNING_THRESHOLD);
+        .unwrap_or(DEFAULT_THREAD_WARNING_THRESHOLD);
     let test = most_thread_intensive_test(part);
     let Some(stats) = measure_threads(cargo, part, test) else {
         return;

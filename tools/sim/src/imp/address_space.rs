@@ -30,8 +30,9 @@ pub(crate) const ARENA_RANGE: Range<usize> = if cfg!(target_arch = "aarch64") {
 /// it.
 pub(crate) const MAX_PAGE_BYTES: usize = 64 << 10;
 
-/// Returns whether the last page of each fixed range can be mapped. Those pages are safe to probe,
-/// because the simulator uses them only when a range is full.
+/// Returns whether the last page of each fixed range can be mapped. The fixed ranges hold the
+/// simulated stacks and heap. Their last pages are safe to probe, because the simulator uses those
+/// pages only when a range is full.
 pub(crate) fn can_map_fixed_ranges() -> bool {
     can_map_last_page(&STACKS_RANGE) && can_map_last_page(&ARENA_RANGE)
 }

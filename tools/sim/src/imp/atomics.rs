@@ -29,7 +29,8 @@ extern "C" fn __tsan_init() {
     IS_INSTRUMENTED.store(true, SeqCst);
 }
 
-/// The probable purpose of an atomic operation.
+/// A guess at whether an atomic operation acquires a lock or channel slot, releases one, or does
+/// neither.
 ///
 /// A thread may be paused for a long time before an `Acquire` or after a `Release`. Pausing at any
 /// other operation is no more useful than pausing at the next preemption point, and would make
@@ -43,7 +44,9 @@ enum AtomicRole {
 }
 
 impl AtomicRole {
-    /// Classifies a swap or compare-and-swap by the value that it stores. Zero means "free".
+    /// Classifies a swap or compare-and-swap by the value that it stores. Storing zero counts as a
+    /// release, because zero marks a lock as free. Storing any other value counts as an
+    /// acquisition.
     #[inline]
     fn from_stored_value(value: u64) -> AtomicRole {
         if value == 0 {

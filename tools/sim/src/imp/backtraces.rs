@@ -9,13 +9,13 @@ use std::sync::PoisonError;
 
 /// Returns the description and backtrace of `thread`, which must not have exited. The calling
 /// thread, `me`, must be registered as the simulation's `backtrace_collector`.
-pub(crate) fn request(
+pub(crate) fn request_from_thread(
     me: &Thread,
     thread: &Thread,
     describe: fn() -> Option<String>,
 ) -> Option<CapturedBacktrace> {
     if thread.id == me.id {
-        capture_own(me, describe);
+        capture_own_backtrace(me, describe);
     } else {
         switcher::switch_to(me, thread, Wakeup::CaptureBacktrace);
     }
@@ -27,7 +27,7 @@ pub(crate) fn request(
 }
 
 /// Captures the description and backtrace of the calling thread, and stores them in `me`.
-pub(crate) fn capture_own(me: &Thread, describe: fn() -> Option<String>) {
+pub(crate) fn capture_own_backtrace(me: &Thread, describe: fn() -> Option<String>) {
     let captured = CapturedBacktrace {
         description: describe(),
         backtrace: Backtrace::new_unresolved(),

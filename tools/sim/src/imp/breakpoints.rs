@@ -12,7 +12,7 @@ static BREAK_CONDITION: OnceLock<fn() -> bool> = OnceLock::new();
 
 /// A counter that is never read. Incrementing it is a side effect that keeps the compiler from
 /// merging `lab_stop` with other empty functions, and from turning calls to it into tail calls.
-static DUMMY_COUNTER: AtomicUsize = AtomicUsize::new(0);
+static OPTIMIZATION_BARRIER: AtomicUsize = AtomicUsize::new(0);
 
 /// Sets the condition under which `make debug` stops in the debugger. Only the first call has any
 /// effect.
@@ -27,7 +27,7 @@ pub fn set_break_condition(condition: fn() -> bool) {
 pub fn break_at_failure() {
     if BREAK_CONDITION.get().is_some() {
         lab_stop();
-        DUMMY_COUNTER.fetch_add(1, Ordering::Relaxed);
+        OPTIMIZATION_BARRIER.fetch_add(1, Ordering::Relaxed);
     }
 }
 
@@ -35,7 +35,7 @@ pub fn break_at_failure() {
 #[unsafe(no_mangle)]
 #[inline(never)]
 extern "C" fn lab_stop() {
-    DUMMY_COUNTER.fetch_add(1, Ordering::Relaxed);
+    OPTIMIZATION_BARRIER.fetch_add(1, Ordering::Relaxed);
 }
 
 /// Called by SanitizerCoverage on every control-flow edge.
@@ -47,7 +47,7 @@ extern "C" fn __sanitizer_cov_trace_pc_guard(_guard: *mut u32) {
     {
         lab_stop();
         // Prevent a tail call, because gdb.py expects to step out of both functions in turn.
-        DUMMY_COUNTER.fetch_add(1, Ordering::Relaxed);
+        OPTIMIZATION_BARRIER.fetch_add(1, Ordering::Relaxed);
     }
 }
 

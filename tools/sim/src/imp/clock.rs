@@ -10,17 +10,20 @@ const MONOTONIC_START_NS: u64 = 1_000_000_000 * NANOS_PER_SECOND;
 /// The wall-clock time at the start of a simulation.
 const WALL_START_NS: u64 = 1_800_000_000 * NANOS_PER_SECOND;
 
-/// The cost of a scheduling step, in which the scheduler chooses the next thread.
+/// The virtual time that one scheduling step takes. In each step, the scheduler chooses the next
+/// thread.
 pub(crate) const STEP_COST_NS: u64 = 5_000;
 pub(crate) const CLOCK_READ_COST_NS: u64 = 50;
 pub(crate) const YIELD_COST_NS: u64 = 500;
 pub(crate) const ALLOCATION_COST_NS: u64 = 100;
-/// A large allocation costs one nanosecond per this many bytes, to model the time to fill it.
+/// The simulated speed of filling newly allocated memory, in bytes per nanosecond. A large
+/// allocation advances the virtual clock by its size divided by this speed.
 ///
 /// Without this cost, a service that encodes its whole log each time it persists would complete
 /// more operations than it does in real time, and its log would grow even longer.
 pub(crate) const BYTES_FILLED_PER_NS: u64 = 2;
-/// The total cost of the atomic operations between two preemptions in instrumented code.
+/// The virtual time that is charged each time a thread is preempted at an atomic operation. It
+/// stands for all the atomic operations since the previous such preemption.
 pub(crate) const ATOMIC_BATCH_COST_NS: u64 = 1_000;
 
 /// The virtual monotonic clock. All times are in nanoseconds.

@@ -19,7 +19,8 @@ pub(crate) struct DeadlockedThread {
 pub(crate) fn fail_with_report(me: &Thread, threads: &[DeadlockedThread], hooks: Hooks) -> ! {
     let mut report = "deadlock: every thread waits, and no wait has a time limit\n".to_string();
     for deadlocked in threads {
-        let Some(captured) = backtraces::request(me, deadlocked.thread, hooks.describe) else {
+        let Some(captured) = backtraces::request_from_thread(me, deadlocked.thread, hooks.describe)
+        else {
             continue;
         };
         let name = captured.description.as_ref().unwrap_or(&deadlocked.name);

@@ -74,7 +74,7 @@ pub(crate) fn register_key(key: libc::pthread_key_t, destructor: Option<Destruct
 
 /// Runs the calling thread's destructors: first those of its thread-local values, from newest to
 /// oldest, and then those of its pthread keys.
-pub(crate) fn run_all() {
+pub(crate) fn run_thread_exit_destructors() {
     while let Some(node) = pop_newest_destructor() {
         // SAFETY: the code that registered the destructor guarantees that it can be called once
         // with this value.

@@ -60,7 +60,7 @@ pub(crate) unsafe fn prepare_fiber(
 
 /// Creates fibers with stacks of the default size until there are `count` of them. Errors are
 /// ignored, because a missing fiber is created on demand.
-pub(crate) fn preallocate(count: usize) {
+pub(crate) fn preallocate_up_to(count: usize) {
     let mut fibers = FIBER_THREAD_POINTERS
         .lock()
         .unwrap_or_else(PoisonError::into_inner);
@@ -77,7 +77,8 @@ pub(crate) fn preallocate(count: usize) {
     }
 }
 
-/// The values that a donor thread reports to the thread that is creating a fiber.
+/// The values that a donor thread reports to the thread that is creating a fiber. A donor thread is
+/// a short-lived kernel thread whose stack and thread-local storage become the fiber's.
 struct DonorThreadInfo {
     thread_pointer: AtomicUsize,
     kernel_id: AtomicI32,
@@ -85,8 +86,8 @@ struct DonorThreadInfo {
     is_running: AtomicU32,
 }
 
-/// Creates a fiber on `stack`, waits until its donor thread is gone, and returns the fiber's thread
-/// pointer.
+/// Creates a fiber on `stack`, and returns the fiber's thread pointer. This starts a kernel thread
+/// (the donor) so that libc initializes thread-local storage, and waits until that thread is gone.
 fn create_fiber(stack: Stack) -> Result<usize, c_int> {
     let donor = DonorThreadInfo {
         thread_pointer: AtomicUsize::new(0),

@@ -13,7 +13,7 @@ const PREALLOCATED_FIBER_COUNT: usize = 40;
 
 /// Creates fibers in the parent process, so that each forked child does not have to.
 pub(crate) fn preallocate_fibers() {
-    fiber_pool::preallocate(PREALLOCATED_FIBER_COUNT);
+    fiber_pool::preallocate_up_to(PREALLOCATED_FIBER_COUNT);
 }
 
 /// Runs `f` in a forked child process, and returns the child's process ID.

@@ -14,16 +14,16 @@ pub(crate) enum Wakeup {
     ReportDeadlock = 3,
 }
 
-/// The value of an empty inbox.
-const NO_MESSAGE: u32 = 0;
+/// The value that a [`WakeupSlot`] holds while it is empty.
+const NO_WAKEUP: u32 = 0;
 
 /// Holds at most one [`Wakeup`] message for a thread. A thread is sent a message only while it is
 /// waiting for one, so messages are never overwritten.
-pub(crate) struct Inbox(AtomicU32);
+pub(crate) struct WakeupSlot(AtomicU32);
 
-impl Inbox {
-    pub(crate) fn new() -> Inbox {
-        Inbox(AtomicU32::new(NO_MESSAGE))
+impl WakeupSlot {
+    pub(crate) fn new() -> WakeupSlot {
+        WakeupSlot(AtomicU32::new(NO_WAKEUP))
     }
 
     /// Stores a message. The receiver will see all of the calling thread's earlier writes.
@@ -32,23 +32,23 @@ impl Inbox {
         self.0.store(wakeup as u32, Ordering::Release);
     }
 
-    /// Wakes the kernel thread that is blocked in [`Inbox::wait_for_message`].
+    /// Wakes the kernel thread that is blocked in [`WakeupSlot::wait_until_filled`].
     pub(crate) fn wake_receiver(&self) {
         real_libc::futex_wake(&self.0);
     }
 
-    /// Blocks the calling kernel thread until the inbox holds a message.
-    pub(crate) fn wait_for_message(&self) {
-        while self.0.load(Ordering::Acquire) == NO_MESSAGE {
-            real_libc::futex_wait(&self.0, NO_MESSAGE);
+    /// Blocks the calling kernel thread until the slot holds a message.
+    pub(crate) fn wait_until_filled(&self) {
+        while self.0.load(Ordering::Acquire) == NO_WAKEUP {
+            real_libc::futex_wait(&self.0, NO_WAKEUP);
         }
     }
 
-    /// Removes and returns the message. The inbox must not be empty.
+    /// Removes and returns the message. The slot must not be empty.
     #[inline]
     pub(crate) fn take(&self) -> Wakeup {
         let value = self.0.load(Ordering::Acquire);
-        self.0.store(NO_MESSAGE, Ordering::Relaxed);
+        self.0.store(NO_WAKEUP, Ordering::Relaxed);
         match value {
             value if value == Wakeup::CaptureBacktrace as u32 => Wakeup::CaptureBacktrace,
             value if value == Wakeup::ReportDeadlock as u32 => Wakeup::ReportDeadlock,

@@ -126,11 +126,12 @@ fn nanos_to_timespec(nanos: u64) -> libc::timespec {
     }
 }
 
-/// Returns the count of unsimulated threads that may be waiting in the kernel on the futex at
-/// `address`. Futexes whose addresses have the same hash share a counter.
-fn real_waiter_count(address: c_long) -> &'static AtomicU32 {
-    static REAL_WAITER_COUNTS: [AtomicU32; 256] = [const { AtomicU32::new(0) }; 256];
-    &REAL_WAITER_COUNTS[(address >> 2 ^ address >> 10) as usize % REAL_WAITER_COUNTS.len()]
+/// Returns the counter that tracks how many unsimulated threads may be waiting in the kernel on the
+/// futex at `address`. Futexes whose addresses have the same hash share a counter.
+fn unsimulated_futex_waiter_count(address: c_long) -> &'static AtomicU32 {
+    static UNSIMULATED_WAITER_COUNTS: [AtomicU32; 256] = [const { AtomicU32::new(0) }; 256];
+    &UNSIMULATED_WAITER_COUNTS
+        [(address >> 2 ^ address >> 10) as usize % UNSIMULATED_WAITER_COUNTS.len()]
 }
 
 /// Simulates futex waits and wakes, and forwards all other system calls to libc.
@@ -164,7 +165,7 @@ unsafe extern "C" fn syscall(
                     let time = unsafe { timespec_to_nanos(timeout) };
                     // The timeout is relative for FUTEX_WAIT and absolute for FUTEX_WAIT_BITSET.
                     if operation == libc::FUTEX_WAIT {
-                        Some(syscalls::time_after(time))
+                        Some(syscalls::virtual_time_after(time))
                     } else if uses_wall_clock {
                         Some(clock::wall_to_monotonic(time))
                     } else {
@@ -189,17 +190,17 @@ unsafe extern "C" fn syscall(
                 // If no simulated thread was waiting, the wakeup may be meant for an unsimulated
                 // thread. In that case, fall through to the real system call.
                 fence(Ordering::SeqCst);
-                if woken > 0 || real_waiter_count(a1).load(Ordering::SeqCst) == 0 {
+                if woken > 0 || unsimulated_futex_waiter_count(a1).load(Ordering::SeqCst) == 0 {
                     return woken as c_long;
                 }
             }
             _ => {}
         }
     } else if number == libc::SYS_futex {
-        real_waiter_count(a1).fetch_add(1, Ordering::SeqCst);
+        unsimulated_futex_waiter_count(a1).fetch_add(1, Ordering::SeqCst);
         // SAFETY: the caller guarantees that the arguments are valid.
         let result = unsafe { real_libc::syscall()(number, a1, a2, a3, a4, a5, a6) };
-        real_waiter_count(a1).fetch_sub(1, Ordering::SeqCst);
+        unsimulated_futex_waiter_count(a1).fetch_sub(1, Ordering::SeqCst);
         return result;
     }
     // SAFETY: the caller guarantees that the arguments are valid. The kernel ignores extra ones.
@@ -240,7 +241,7 @@ unsafe fn clock_gettime_slow(clock: libc::clockid_t, time: *mut libc::timespec) 
     let monotonic = if CLOCK_GETTIME.count_if_intercepted() {
         syscalls::read_clock()
     } else if current_if_clock_only().is_some() {
-        syscalls::time_after(0)
+        syscalls::virtual_time_after(0)
     } else {
         // SAFETY: the caller guarantees that the arguments are valid.
         return unsafe { real_libc::clock_gettime()(clock, time) };
@@ -269,7 +270,7 @@ unsafe extern "C" fn nanosleep(
         return unsafe { real_libc::nanosleep()(duration, remaining) };
     };
     // SAFETY: the caller guarantees that the pointer is valid.
-    let deadline = syscalls::time_after(unsafe { timespec_to_nanos(duration) });
+    let deadline = syscalls::virtual_time_after(unsafe { timespec_to_nanos(duration) });
     syscalls::block(me, ThreadState::Sleeping, Some(deadline));
     0
 }
@@ -292,7 +293,7 @@ unsafe extern "C" fn clock_nanosleep(
     // SAFETY: the caller guarantees that the pointer is valid.
     let time = unsafe { timespec_to_nanos(time) };
     let deadline = if flags & libc::TIMER_ABSTIME == 0 {
-        syscalls::time_after(time)
+        syscalls::virtual_time_after(time)
     } else if clock == libc::CLOCK_REALTIME {
         clock::wall_to_monotonic(time)
     } else {
@@ -344,7 +345,7 @@ struct SpawnArgs<T> {
 /// otherwise. The spawn hook runs in both cases.
 ///
 /// # Safety
-/// The same requirements apply as for the libc function.
+/// The arguments must meet the requirements of the libc function of the same name.
 #[unsafe(no_mangle)]
 unsafe extern "C" fn pthread_create(
     handle: *mut libc::pthread_t,
@@ -442,14 +443,14 @@ unsafe extern "C" fn simulated_thread_main(args: *mut c_void) {
         unsimulated(|| init(thread.id));
     }
     routine(argument);
-    destructors::run_all();
+    destructors::run_thread_exit_destructors();
     lifecycle::exit_thread(thread);
 }
 
 /// Registers the destructor of a thread-local value.
 ///
 /// # Safety
-/// The same requirements apply as for the libc function.
+/// The arguments must meet the requirements of the libc function of the same name.
 #[unsafe(no_mangle)]
 unsafe extern "C" fn __cxa_thread_atexit_impl(
     destructor: Destructor,
@@ -470,7 +471,7 @@ unsafe extern "C" fn __cxa_thread_atexit_impl(
 /// Creates a key with libc, and records its destructor so that the simulator can run it.
 ///
 /// # Safety
-/// The same requirements apply as for the libc function.
+/// The arguments must meet the requirements of the libc function of the same name.
 #[unsafe(no_mangle)]
 unsafe extern "C" fn pthread_key_create(
     key: *mut libc::pthread_key_t,
@@ -485,10 +486,11 @@ unsafe extern "C" fn pthread_key_create(
     error
 }
 
-/// Waits for a thread to exit. A simulated thread can be joined only in simulated mode.
+/// Waits for a thread to exit. If the target is a simulated thread, the caller must be in simulated
+/// mode, or the call fails with `ESRCH`.
 ///
 /// # Safety
-/// The same requirements apply as for the libc function.
+/// The arguments must meet the requirements of the libc function of the same name.
 #[unsafe(no_mangle)]
 unsafe extern "C" fn pthread_join(handle: libc::pthread_t, result: *mut *mut c_void) -> c_int {
     match (PTHREAD_JOIN.intercept(), thread_id_from_handle(handle)) {
@@ -510,7 +512,7 @@ unsafe extern "C" fn pthread_join(handle: libc::pthread_t, result: *mut *mut c_v
 /// when it exits.
 ///
 /// # Safety
-/// The same requirements apply as for the libc function.
+/// The arguments must meet the requirements of the libc function of the same name.
 #[unsafe(no_mangle)]
 unsafe extern "C" fn pthread_detach(handle: libc::pthread_t) -> c_int {
     if thread_id_from_handle(handle).is_some() {
@@ -524,7 +526,7 @@ unsafe extern "C" fn pthread_detach(handle: libc::pthread_t) -> c_int {
 /// Names a thread. If a simulated thread names itself, the scheduler records the name.
 ///
 /// # Safety
-/// The same requirements apply as for the libc function.
+/// The arguments must meet the requirements of the libc function of the same name.
 #[unsafe(no_mangle)]
 unsafe extern "C" fn pthread_setname_np(handle: libc::pthread_t, name: *const c_char) -> c_int {
     // SAFETY: the function takes no arguments.
@@ -547,7 +549,7 @@ unsafe extern "C" fn pthread_setname_np(handle: libc::pthread_t, name: *const c_
 /// simulator allocated.
 ///
 /// # Safety
-/// The same requirements apply as for the libc function.
+/// The arguments must meet the requirements of the libc function of the same name.
 #[unsafe(no_mangle)]
 unsafe extern "C" fn pthread_getattr_np(
     handle: libc::pthread_t,

@@ -14,24 +14,26 @@ use super::tls::TlsSegment;
 use std::ptr::with_exposed_provenance;
 use std::sync::OnceLock;
 
-/// The offsets from the thread pointer of the fields of parking_lot's thread-local state.
+/// The locations of the fields in parking_lot's thread-local state. Each is a byte offset from the
+/// thread pointer.
 #[derive(Clone, Copy, Debug)]
-struct ParkingLotLayout {
+struct ParkingLotTlsOffsets {
     /// The futex on which the thread parks.
     futex: isize,
     /// The address of the lock that the thread is waiting for, or waited for most recently.
     awaited_lock: isize,
     /// The data pointer of the `Vec` that lists the addresses of the locks that the thread holds.
     held_locks_pointer: isize,
-    /// The length of that `Vec`.
+    /// The length field of the `Vec` that lists the locks that the thread holds.
     held_locks_len: isize,
 }
 
-static PARKING_LOT_LAYOUT: OnceLock<ParkingLotLayout> = OnceLock::new();
+static PARKING_LOT_TLS_OFFSETS: OnceLock<ParkingLotTlsOffsets> = OnceLock::new();
 
 const WORD_BYTES: usize = size_of::<usize>();
 
-/// The number of locks that a thread must hold for [`discover_layout`].
+/// The number of locks that the probing thread must hold during
+/// [`discover_parking_lot_tls_offsets`].
 pub(super) const PROBE_LOCK_COUNT: usize = 7;
 
 /// The capacity of parking_lot's `Vec` of held locks once it has [`PROBE_LOCK_COUNT`] elements. The
@@ -66,24 +68,24 @@ fn find_unique_tls_word(thread: &Thread, predicate: &dyn Fn(usize) -> bool) -> O
 ///
 /// `holder` must hold the locks at the addresses `locks`, and must have taken them in that order.
 /// `waiter` must be parked on `futex`, waiting for the first lock.
-pub(super) fn discover_layout(
+pub(super) fn discover_parking_lot_tls_offsets(
     holder: &Thread,
     locks: [usize; PROBE_LOCK_COUNT],
     waiter: &Thread,
     futex: usize,
 ) {
-    if let Some(layout) = search_for_layout(holder, locks, waiter, futex) {
+    if let Some(layout) = search_for_parking_lot_tls_offsets(holder, locks, waiter, futex) {
         // An error only means that the layout is already known.
-        let _ = PARKING_LOT_LAYOUT.set(layout);
+        let _ = PARKING_LOT_TLS_OFFSETS.set(layout);
     }
 }
 
-fn search_for_layout(
+fn search_for_parking_lot_tls_offsets(
     holder: &Thread,
     locks: [usize; PROBE_LOCK_COUNT],
     waiter: &Thread,
     futex: usize,
-) -> Option<ParkingLotLayout> {
+) -> Option<ParkingLotTlsOffsets> {
     let points_to_lock_list = |address: usize| {
         if !ARENA_RANGE.contains(&address) || !address.is_multiple_of(WORD_BYTES) {
             return false;
@@ -109,7 +111,7 @@ fn search_for_layout(
     let awaited_lock = find_unique_tls_word(waiter, &|word| word == locks[0])?;
     let futex = futex.wrapping_sub(waiter.context.thread_pointer()) as isize;
     let is_futex_in_tls = TlsSegment::for_executable().offset_range().contains(&futex);
-    is_futex_in_tls.then_some(ParkingLotLayout {
+    is_futex_in_tls.then_some(ParkingLotTlsOffsets {
         futex,
         awaited_lock,
         held_locks_pointer,
@@ -120,7 +122,7 @@ fn search_for_layout(
 /// Given a thread that is blocked on `futex`, returns the address of the lock that it is waiting
 /// for. Returns `None` if the futex does not belong to parking_lot.
 pub(super) fn awaited_lock(thread: &Thread, futex: usize) -> Option<usize> {
-    let layout = PARKING_LOT_LAYOUT.get()?;
+    let layout = PARKING_LOT_TLS_OFFSETS.get()?;
     let parking_lot_futex = thread
         .context
         .thread_pointer()
@@ -135,7 +137,7 @@ pub(super) fn awaited_lock(thread: &Thread, futex: usize) -> Option<usize> {
 /// Returns whether `thread` holds any parking_lot lock. The thread must have started and must not
 /// have exited.
 pub(super) fn holds_any_lock(thread: &Thread) -> bool {
-    let Some(layout) = PARKING_LOT_LAYOUT.get() else {
+    let Some(layout) = PARKING_LOT_TLS_OFFSETS.get() else {
         return false;
     };
     // SAFETY: the layout's offsets lie in the executable's TLS segment.
@@ -145,7 +147,7 @@ pub(super) fn holds_any_lock(thread: &Thread) -> bool {
 /// Returns whether `thread` holds the lock at the address `lock`. The thread must have started and
 /// must not have exited.
 pub(super) fn holds_lock(thread: &Thread, lock: usize) -> bool {
-    let Some(layout) = PARKING_LOT_LAYOUT.get() else {
+    let Some(layout) = PARKING_LOT_TLS_OFFSETS.get() else {
         return false;
     };
     // SAFETY: the layout's offsets lie in the executable's TLS segment. The list has `len`

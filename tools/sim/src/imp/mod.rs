@@ -117,7 +117,7 @@ fn run_self_test_once(hooks: Hooks) {
     if SELF_TEST_DONE.swap(true, Ordering::Relaxed) {
         return;
     }
-    self_test::discover_lock_layout(hooks);
+    self_test::probe_parking_lot_tls(hooks);
     self_test::check_determinism(hooks);
 }
 
@@ -153,7 +153,7 @@ pub fn run(options: Options, name: &str, f: impl FnOnce() + Send + 'static) -> O
                 ..
             } = options;
             if let Some(file) = sites
-                && let Err(error) = preemption_points::map_id_file(&file)
+                && let Err(error) = preemption_points::map_point_id_file(&file)
             {
                 (hooks.fail)(&format!(
                     "cannot map the file of preemption points: {error}"
@@ -208,7 +208,7 @@ fn wait_for_outcome(outcome_rx: &Receiver<Outcome>, hooks: Hooks) -> Outcome {
 /// `f` must not wait for another simulated thread, and must not take a lock that is also taken
 /// outside of `unsimulated`.
 pub fn unsimulated<T>(f: impl FnOnce() -> T) -> T {
-    preemption::preserving_counters(|| thread::unsimulated(f))
+    preemption::with_preemption_counters_preserved(|| thread::unsimulated(f))
 }
 
 /// Like [`unsimulated`], but `f` reads the virtual clock and may block on locks.
@@ -216,7 +216,7 @@ pub fn unsimulated<T>(f: impl FnOnce() -> T) -> T {
 /// Use this to call code that you do not control, such as a `Display` implementation in a log
 /// message. `f` affects the run only if it has to wait for a lock.
 pub fn with_sim_clock_only<T>(f: impl FnOnce() -> T) -> T {
-    preemption::preserving_counters(|| thread::with_sim_clock_only(f))
+    preemption::with_preemption_counters_preserved(|| thread::with_sim_clock_only(f))
 }
 
 /// Returns the virtual time since the simulation started, or `None` if it has not started.
@@ -262,16 +262,17 @@ pub fn mark_daemon() {
 /// Prevents the selected threads from running for `duration`, as if they got no CPU time.
 ///
 /// `is_selected` receives each thread's ID and name. The calling thread is never paused. A thread
-/// that is blocked stays blocked, and is paused for the remaining time if it wakes up early. Does
-/// nothing if the calling thread is not simulated.
+/// that is blocked stays blocked. If its wait ends before `duration` has passed, it is paused for
+/// the rest of `duration`. Does nothing if the calling thread is not simulated.
 pub fn pause_threads(duration: Duration, is_selected: impl FnMut(usize, &str) -> bool) {
     if let Some(me) = current_if_intercepted() {
         pausing::pause_threads(me, duration.as_nanos() as u64, is_selected);
     }
 }
 
-/// Restricts the `slow-places` strategy for the rest of the run, so that it pauses only one thread
-/// at a time, for at most a quarter of the time.
+/// Makes the `slow-places` strategy pause threads less for the rest of the run. The strategy then
+/// never pauses two threads at once, and its pauses add up to at most a quarter of the elapsed
+/// virtual time.
 ///
 /// Call this before checking liveness, because Raft can elect a leader only if messages are much
 /// faster than election timeouts (section 5.6 of the Raft paper). Does nothing if the calling
@@ -282,7 +283,8 @@ pub fn limit_pauses() {
     }
 }
 
-/// Stalls one of `server`'s threads at a random preemption point, and returns that thread's ID.
+/// Stalls one of `server`'s threads, and returns that thread's ID. This selects a random set of
+/// preemption points, and stalls the first of the server's threads to reach one of them.
 ///
 /// The thread stays stalled until [`release_thread`] is called or `max_duration` has passed.
 /// Returns `None` if no thread reaches a selected point within 50 ms, or if the calling thread is
@@ -311,7 +313,7 @@ pub fn peak_thread_count() -> usize {
     thread_table::peak_thread_count()
 }
 
-/// Returns the ID of the thread that holds the lock that `thread` is waiting for.
+/// If `thread` is waiting for a lock, returns the ID of the thread that holds that lock.
 ///
 /// IDs are those of [`live_threads`]. Returns `None` if `thread` is not waiting for a parking_lot
 /// lock (std does not track lock owners), or if the calling thread is not simulated.

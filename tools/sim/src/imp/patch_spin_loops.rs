@@ -18,7 +18,7 @@ const PAUSE_INSTRUCTION: [u8; 2] = [0xf3, 0x90];
 const NOP_FIRST_BYTE: u8 = 0x66;
 
 /// The number of bytes before a `pause` that are examined to recognize a spin loop.
-const LOOKBEHIND_BYTES: usize = 6;
+const BYTES_BEFORE_PAUSE: usize = 6;
 
 /// The number of bytes, starting at a `pause`, that are examined to recognize a spin loop.
 const LOOKAHEAD_BYTES: usize = 24;
@@ -93,7 +93,7 @@ fn find_spin_loop_pauses(code: &Range<usize>) -> Vec<usize> {
         std::slice::from_raw_parts(with_exposed_provenance::<u8>(code.start), code.len())
     };
     let mut addresses = Vec::new();
-    let mut offset = LOOKBEHIND_BYTES;
+    let mut offset = BYTES_BEFORE_PAUSE;
     while offset + LOOKAHEAD_BYTES < bytes.len() {
         let rest = &bytes[offset..bytes.len() - LOOKAHEAD_BYTES];
         // `memchr` is ten times as fast as a plain loop.
@@ -109,7 +109,7 @@ fn find_spin_loop_pauses(code: &Range<usize>) -> Vec<usize> {
             break;
         }
         offset = candidate as usize - code.start;
-        if is_spin_loop_pause(&bytes[offset - LOOKBEHIND_BYTES..offset + LOOKAHEAD_BYTES]) {
+        if is_spin_loop_pause(&bytes[offset - BYTES_BEFORE_PAUSE..offset + LOOKAHEAD_BYTES]) {
             addresses.push(candidate as usize);
         }
         offset += 1;
@@ -117,7 +117,7 @@ fn find_spin_loop_pauses(code: &Range<usize>) -> Vec<usize> {
     addresses
 }
 
-/// Returns whether `window` has a spin loop's `pause` instruction at offset [`LOOKBEHIND_BYTES`].
+/// Returns whether `window` has a spin loop's `pause` instruction at offset [`BYTES_BEFORE_PAUSE`].
 ///
 /// The two bytes of `pause` can also occur inside other instructions, so this accepts only two
 /// patterns that occur nowhere else:
@@ -134,7 +134,7 @@ fn is_spin_loop_pause(window: &[u8]) -> bool {
     let is_register_dec = |at: usize| window[at] == 0xff && window[at + 1] & 0xf8 == 0xc8;
     let starts_four_pauses = |first: usize| (0..4).all(|i| is_pause(first + 2 * i));
     let closes_loop = |jump: usize| {
-        let displacement_to_pause = (LOOKBEHIND_BYTES as u8).wrapping_sub(jump as u8 + 2);
+        let displacement_to_pause = (BYTES_BEFORE_PAUSE as u8).wrapping_sub(jump as u8 + 2);
         let jumps_back = matches!(window[jump], JZ_OPCODE | JNZ_OPCODE)
             && window[jump + 1] == displacement_to_pause;
         // std's mutex updates its counter with a three-byte `lea` between the test and the jump.
@@ -143,11 +143,11 @@ fn is_spin_loop_pause(window: &[u8]) -> bool {
                 || is_register_dec(jump - 2)
                 || is_register_test(jump - 5))
     };
-    if !is_pause(LOOKBEHIND_BYTES) {
+    if !is_pause(BYTES_BEFORE_PAUSE) {
         return false;
     }
-    (0..=LOOKBEHIND_BYTES).step_by(2).any(starts_four_pauses)
-        || (LOOKBEHIND_BYTES + 4..LOOKBEHIND_BYTES + LOOKAHEAD_BYTES - 1).any(closes_loop)
+    (0..=BYTES_BEFORE_PAUSE).step_by(2).any(starts_four_pauses)
+        || (BYTES_BEFORE_PAUSE + 4..BYTES_BEFORE_PAUSE + LOOKAHEAD_BYTES - 1).any(closes_loop)
 }
 
 #[cfg(test)]

@@ -15,16 +15,18 @@ use std::sync::atomic::{AtomicU8, AtomicU16, AtomicU64, AtomicUsize, Ordering::R
 /// The number of distinct point IDs. A typical program has a few hundred points.
 const POINT_ID_COUNT: usize = 1 << 13;
 
-/// For each point, a bit mask of the [`Subscriber`]s to consult when a thread reaches it.
+/// For each point, a bit mask of the [`PointSubscriber`]s to consult when a thread reaches it.
 static POINT_SUBSCRIBERS: [AtomicU8; POINT_ID_COUNT] = [const { AtomicU8::new(0) }; POINT_ID_COUNT];
 
-/// For each point, the elapsed virtual time before which the policy does not have to be consulted.
+/// For each preemption point, the time at which its cooldown ends, measured from the start of the
+/// simulation. During the cooldown, the scheduler does not ask the scheduling policy whether to
+/// pause threads at that point.
 static POINT_COOLDOWN_ENDS: [AtomicU64; POINT_ID_COUNT] =
     [const { AtomicU64::new(0) }; POINT_ID_COUNT];
 
 /// The addresses of the last two resources that the running thread has acquired since it was
 /// scheduled, with the most recent one first.
-pub(super) static RECENTLY_ACQUIRED: [AtomicU64; 2] = [const { AtomicU64::new(0) }; 2];
+pub(super) static RECENTLY_ACQUIRED_ADDRESSES: [AtomicU64; 2] = [const { AtomicU64::new(0) }; 2];
 
 /// The memory-mapped contents of [`Options::sites`](crate::Options::sites): the ID of each point
 /// that the run visits, in order. IDs are stored with their lowest bit set, so that 0 can mark an
@@ -40,7 +42,7 @@ const MAX_RECORDED_VISITS: usize = 1 << 26;
 /// A component that may want to pause threads at preemption points. The values are bit flags.
 #[derive(Clone, Copy)]
 #[repr(u8)]
-pub(super) enum Subscriber {
+pub(super) enum PointSubscriber {
     Policy = 1,
     StallTrigger = 2,
 }
@@ -53,12 +55,12 @@ pub(super) fn visit_point(code_offset: usize, acquired: Option<usize>) -> Preemp
     let mut is_reacquire = false;
     if let Some(address) = acquired {
         let address = address as u64;
-        let last = RECENTLY_ACQUIRED[0].load(Relaxed);
-        let second_to_last = RECENTLY_ACQUIRED[1].load(Relaxed);
+        let last = RECENTLY_ACQUIRED_ADDRESSES[0].load(Relaxed);
+        let second_to_last = RECENTLY_ACQUIRED_ADDRESSES[1].load(Relaxed);
         is_reacquire = address == last || address == second_to_last;
         if address != last {
-            RECENTLY_ACQUIRED[0].store(address, Relaxed);
-            RECENTLY_ACQUIRED[1].store(last, Relaxed);
+            RECENTLY_ACQUIRED_ADDRESSES[0].store(address, Relaxed);
+            RECENTLY_ACQUIRED_ADDRESSES[1].store(last, Relaxed);
         }
     }
     // Hash the offset to 12 bits, and leave the lowest bit of the ID free.
@@ -73,8 +75,10 @@ pub(super) fn visit_point(code_offset: usize, acquired: Option<usize>) -> Preemp
     }
 }
 
-/// Returns the ID for the next visit in the recording. Falls back to `own_id` if the calling thread
-/// is not in simulated mode or if the recording is full.
+/// Returns the ID to use for the preemption point that the running thread has just reached. If an
+/// earlier run recorded an ID for this visit, that ID is returned. Otherwise `own_id`, the point's
+/// ID in this build, is recorded and returned. Returns `own_id` without recording it if the calling
+/// thread is not in simulated mode or if the recording is full.
 #[cold]
 fn next_recorded_id(recorded_ids: &[AtomicU16], own_id: u16) -> u16 {
     if current_if_intercepted().is_none() {
@@ -99,7 +103,7 @@ fn get_or_record_id(entry: &AtomicU16, own_id: u16) -> u16 {
 
 /// Starts using `file` to record and replay point IDs. The file is memory-mapped, so it is complete
 /// even if the process exits abruptly.
-pub(super) fn map_id_file(file: &File) -> std::io::Result<()> {
+pub(super) fn map_point_id_file(file: &File) -> std::io::Result<()> {
     let size = MAX_RECORDED_VISITS * size_of::<AtomicU16>();
     file.set_len(size as u64)?;
     let protection = libc::PROT_READ | libc::PROT_WRITE;
@@ -126,25 +130,27 @@ pub(super) fn map_id_file(file: &File) -> std::io::Result<()> {
     Ok(())
 }
 
-/// Returns whether any subscriber has to be consulted when a thread reaches `point` now.
+/// Returns whether the scheduler has to ask the scheduling policy or the stall trigger about
+/// pausing a thread that reaches `point` now.
 #[inline]
-pub(super) fn needs_decision(point: PreemptionPoint) -> bool {
+pub(super) fn needs_pause_decision(point: PreemptionPoint) -> bool {
     match POINT_SUBSCRIBERS[point.id].load(Relaxed) {
         0 => false,
-        subscribers if subscribers == Subscriber::Policy as u8 => {
+        subscribers if subscribers == PointSubscriber::Policy as u8 => {
             POINT_COOLDOWN_ENDS[point.id].load(Relaxed) <= progress::elapsed_nanos().unwrap_or(0)
         }
         _ => true,
     }
 }
 
-/// Records that the policy does not have to be consulted at `point` until the elapsed virtual time
-/// reaches `end_ns`.
+/// Starts a cooldown at `point`, during which the scheduling policy is not asked whether to pause
+/// threads there. The cooldown ends when the elapsed virtual time reaches `end_ns`.
 pub(super) fn set_cooldown(point: PreemptionPoint, end_ns: u64) {
     POINT_COOLDOWN_ENDS[point.id].store(end_ns, Relaxed);
 }
 
-/// Ends all cooldowns, so that the policy is consulted again at every point it is subscribed to.
+/// Ends the cooldown of every preemption point. The scheduling policy is then asked about pauses
+/// again at all the points that it is subscribed to.
 pub(super) fn clear_cooldowns() {
     for cooldown_end in &POINT_COOLDOWN_ENDS {
         // Avoid needless writes, because the first write to a page after a fork is slow.
@@ -154,18 +160,18 @@ pub(super) fn clear_cooldowns() {
     }
 }
 
-pub(super) fn is_subscribed(point: PreemptionPoint, subscriber: Subscriber) -> bool {
+pub(super) fn is_subscribed(point: PreemptionPoint, subscriber: PointSubscriber) -> bool {
     POINT_SUBSCRIBERS[point.id].load(Relaxed) & subscriber as u8 != 0
 }
 
-/// Stops consulting `subscriber` at `point`.
-pub(super) fn unsubscribe(point: PreemptionPoint, subscriber: Subscriber) {
+/// Stops asking `subscriber` whether to pause the threads that reach `point`.
+pub(super) fn unsubscribe(point: PreemptionPoint, subscriber: PointSubscriber) {
     let subscribers = &POINT_SUBSCRIBERS[point.id];
     subscribers.store(subscribers.load(Relaxed) & !(subscriber as u8), Relaxed);
 }
 
-/// Starts consulting `subscriber` at every preemption point.
-pub(super) fn subscribe_to_all(subscriber: Subscriber) {
+/// Makes the scheduler ask `subscriber` whether to pause a thread at every preemption point.
+pub(super) fn subscribe_to_all(subscriber: PointSubscriber) {
     for subscribers in &POINT_SUBSCRIBERS {
         subscribers.store(subscribers.load(Relaxed) | subscriber as u8, Relaxed);
     }

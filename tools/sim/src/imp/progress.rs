@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicI32, AtomicU64, Ordering};
 /// The number of times that a thread has entered the scheduler.
 static SCHEDULER_CALL_COUNT: AtomicU64 = AtomicU64::new(0);
 /// The ID of the kernel thread that the running simulated thread is on.
-static RUNNING_KERNEL_ID: AtomicI32 = AtomicI32::new(0);
+static RUNNING_KERNEL_THREAD_ID: AtomicI32 = AtomicI32::new(0);
 /// The virtual time since the simulation started, or [`NOT_STARTED`].
 static ELAPSED_NS: AtomicU64 = AtomicU64::new(NOT_STARTED);
 /// The value of [`ELAPSED_NS`] before the simulation starts.
@@ -20,17 +20,17 @@ pub(crate) fn scheduler_call_count() -> u64 {
 /// Records that the simulation has made progress. Only the running thread calls this, so no
 /// increment is lost.
 #[inline]
-pub(crate) fn advance() {
+pub(crate) fn count_scheduler_call() {
     SCHEDULER_CALL_COUNT.store(scheduler_call_count() + 1, Ordering::Relaxed);
 }
 
 pub(crate) fn running_kernel_id() -> libc::pid_t {
-    RUNNING_KERNEL_ID.load(Ordering::Relaxed)
+    RUNNING_KERNEL_THREAD_ID.load(Ordering::Relaxed)
 }
 
 #[inline]
 pub(crate) fn set_running_kernel_id(kernel_id: libc::pid_t) {
-    RUNNING_KERNEL_ID.store(kernel_id, Ordering::Relaxed);
+    RUNNING_KERNEL_THREAD_ID.store(kernel_id, Ordering::Relaxed);
 }
 
 pub(crate) fn elapsed_nanos() -> Option<u64> {

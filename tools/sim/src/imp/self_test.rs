@@ -59,7 +59,7 @@ pub(crate) fn check_determinism(hooks: Hooks) {
     let call_counts =
         || INTERPOSED_FUNCTIONS.map(|function| function.call_count.load(Ordering::Relaxed));
     let counts_before = call_counts();
-    let first_run = simulate_sample_program(hooks);
+    let first_run = simulate_self_test_program(hooks);
     let counts_after = call_counts();
     let was_called = |i: usize| counts_after[i] > counts_before[i];
 
@@ -78,7 +78,7 @@ pub(crate) fn check_determinism(hooks: Hooks) {
         }
     }
 
-    let second_run = simulate_sample_program(hooks);
+    let second_run = simulate_self_test_program(hooks);
     if first_run != second_run {
         let reason = format!(
             "two runs of the self-test with the same seed diverged:\n{first_run:?}\n{second_run:?}"
@@ -88,11 +88,11 @@ pub(crate) fn check_determinism(hooks: Hooks) {
     arena::skip_to_fresh_page();
 }
 
-/// Simulates [`sample_program`], and returns the simulation's outcome and the program's output.
-fn simulate_sample_program(hooks: Hooks) -> (Outcome, Vec<u64>) {
+/// Simulates [`self_test_program`], and returns the simulation's outcome and the program's output.
+fn simulate_self_test_program(hooks: Hooks) -> (Outcome, Vec<u64>) {
     let mut output = Vec::new();
     let outcome = lifecycle::simulate(1, Strategy::default(), None, hooks, || {
-        output = sample_program();
+        output = self_test_program();
     });
     progress::clear_elapsed();
     (outcome, output)
@@ -100,7 +100,7 @@ fn simulate_sample_program(hooks: Hooks) -> (Outcome, Vec<u64>) {
 
 /// Finds out where parking_lot stores each thread's lock state, by simulating a thread that holds
 /// several locks while another thread waits for the first of them.
-pub(crate) fn discover_lock_layout(hooks: Hooks) {
+pub(crate) fn probe_parking_lot_tls(hooks: Hooks) {
     const PROBE_DELAY: Duration = Duration::from_millis(1);
     let hold_locks = || {
         let locks: [_; PROBE_LOCK_COUNT] =
@@ -111,7 +111,7 @@ pub(crate) fn discover_lock_layout(hooks: Hooks) {
         // updates a random fairness timer, and that state would leak into the real simulation.
         let waiter = std::thread::spawn(move || drop(contended_lock.try_lock_for(2 * PROBE_DELAY)));
         std::thread::sleep(PROBE_DELAY);
-        inspection::discover_lock_layout(
+        inspection::probe_parking_lot_tls(
             thread::current_if_intercepted().expect("this thread is simulated"),
             locks.each_ref().map(|lock| Arc::as_ptr(lock).addr()),
         );
@@ -145,7 +145,7 @@ thread_local! {
 
 /// Exercises every simulated libc function. Returns values that depend on the schedule, the clocks
 /// and the random numbers.
-fn sample_program() -> Vec<u64> {
+fn self_test_program() -> Vec<u64> {
     let started = Instant::now();
     let shared = Arc::new(Mutex::new(Vec::new()));
     let (tx, rx) = channel();

@@ -19,7 +19,7 @@ static CAPTURED_ADDRESSES: [AtomicUsize; 64] = [const { AtomicUsize::new(0) }; 6
 static IS_CAPTURE_DONE: AtomicBool = AtomicBool::new(false);
 
 /// Serializes backtrace requests, because there is only one buffer for the result.
-static REQUEST_LOCK: Mutex<()> = Mutex::new(());
+static BACKTRACE_REQUEST_LOCK: Mutex<()> = Mutex::new(());
 
 extern "C" fn handle_backtrace_signal(_signal: c_int) {
     capture_own_addresses();
@@ -57,7 +57,9 @@ pub(crate) fn captured_addresses() -> impl Iterator<Item = usize> {
 /// thread does not respond. The handler runs on the alternate signal stack, because the thread's
 /// own stack may be full.
 pub(crate) fn hung_thread_backtrace(kernel_id: libc::pid_t) -> Vec<Frame> {
-    let _guard = REQUEST_LOCK.lock().unwrap_or_else(PoisonError::into_inner);
+    let _guard = BACKTRACE_REQUEST_LOCK
+        .lock()
+        .unwrap_or_else(PoisonError::into_inner);
     request_backtrace(kernel_id, libc::SA_ONSTACK).unwrap_or_default()
 }
 
@@ -66,7 +68,9 @@ pub(crate) fn hung_thread_backtrace(kernel_id: libc::pid_t) -> Vec<Frame> {
 /// The backtrace of a thread that has exited is empty. If a thread does not respond, its backtrace
 /// and all later ones are empty.
 pub(crate) fn kernel_thread_backtraces(kernel_ids: &[usize]) -> Vec<Vec<Frame>> {
-    let _guard = REQUEST_LOCK.lock().unwrap_or_else(PoisonError::into_inner);
+    let _guard = BACKTRACE_REQUEST_LOCK
+        .lock()
+        .unwrap_or_else(PoisonError::into_inner);
     let mut backtraces = Vec::new();
     for id in kernel_ids {
         let Ok(kernel_id) = libc::pid_t::try_from(*id) else {

@@ -8,9 +8,10 @@ static SPAWN_HOOK: OnceLock<fn() -> Option<ThreadInit>> = OnceLock::new();
 /// Installs a hook that runs in the parent thread before each thread is spawned. Only the first
 /// call has any effect.
 ///
-/// If the hook returns a closure, the new thread runs it first, unsimulated, and passes it its own
-/// ID. That is the ID from [`live_threads`](crate::live_threads) for a simulated thread, and the
-/// kernel's thread ID for any other thread.
+/// If the hook returns a closure, the new thread runs that closure, unsimulated, before any other
+/// code. The closure's argument is the new thread's ID, which is the ID from
+/// [`live_threads`](crate::live_threads) for a simulated thread, and the kernel's thread ID for any
+/// other thread.
 pub fn set_spawn_hook(hook: fn() -> Option<ThreadInit>) {
     let _ = SPAWN_HOOK.set(hook);
 }

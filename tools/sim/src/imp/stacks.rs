@@ -18,9 +18,10 @@ const DEFAULT_STACK_STRIDE_BYTES: usize = if cfg!(target_arch = "aarch64") {
     16 << 20
 };
 /// The number of stack size classes. Each class is twice as large as the previous one.
-const SIZE_CLASS_COUNT: usize = 10;
+const STACK_SIZE_CLASS_COUNT: usize = 10;
 /// The amount of address space that is reserved for the stacks of each size class.
-const BYTES_PER_SIZE_CLASS: usize = (STACKS_RANGE.end - STACKS_RANGE.start) / SIZE_CLASS_COUNT;
+const BYTES_PER_SIZE_CLASS: usize =
+    (STACKS_RANGE.end - STACKS_RANGE.start) / STACK_SIZE_CLASS_COUNT;
 /// The maximum number of stacks of the default size that can exist at once.
 pub(crate) const MAX_DEFAULT_SIZE_STACKS: usize = BYTES_PER_SIZE_CLASS / DEFAULT_STACK_STRIDE_BYTES;
 
@@ -100,7 +101,7 @@ impl StackAllocator {
             .max(1)
             .next_power_of_two()
             .trailing_zeros() as usize;
-        if size_class >= SIZE_CLASS_COUNT {
+        if size_class >= STACK_SIZE_CLASS_COUNT {
             return None;
         }
         let size = (DEFAULT_STACK_BYTES << size_class) + bytes_reserved_for_libc();

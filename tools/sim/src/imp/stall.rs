@@ -8,16 +8,19 @@
 use crate::rng::Rng;
 use crate::strategy::policy::{NANOS_PER_MILLI, PauseDecision, PreemptionPoint};
 
-/// Each trigger picks one of these values, N, and selects one in N preemption points. With a small
-/// N, nearly all stalls happen at the points that threads reach first.
+/// The possible odds that a preemption point is selected for a stall. Each stall trigger picks one
+/// of these values, N, and selects one in N points. With a small N, nearly all stalls happen at the
+/// points that threads reach first.
 const POINT_ODDS_CHOICES: [u64; 4] = [3, 10, 30, 100];
 
-/// Replaces [`POINT_ODDS_CHOICES`] for triggers that fire only where a resource is reacquired. The
-/// values are smaller because there are few such points.
+/// The possible odds (one in N) that a point is selected, for stall triggers that fire only where a
+/// thread reacquires a resource. The values are smaller than [`POINT_ODDS_CHOICES`], because there
+/// are few such points.
 const REACQUIRE_POINT_ODDS_CHOICES: [u64; 4] = [1, 2, 4, 8];
 
-/// A trigger expires if it has not fired within this time.
-const TRIGGER_TIMEOUT_NS: u64 = 50 * NANOS_PER_MILLI;
+/// How long a stall trigger waits for a thread to reach a selected preemption point before it
+/// expires.
+const STALL_TRIGGER_TIMEOUT_NS: u64 = 50 * NANOS_PER_MILLI;
 
 /// A one-shot trigger that stalls the first of a server's threads to reach a selected point.
 #[derive(Default)]
@@ -82,7 +85,7 @@ impl StallTrigger {
             server,
             point_odds,
             hash_multiplier: rng.next_u64() | 1,
-            expires_at: now + TRIGGER_TIMEOUT_NS,
+            expires_at: now + STALL_TRIGGER_TIMEOUT_NS,
             max_stall_ns,
             reacquire_only,
         })
@@ -166,10 +169,13 @@ mod tests {
             let mut trigger = trigger_for_server_2(seed);
             assert!(!stalls_at_any_point(
                 &mut trigger,
-                TRIGGER_TIMEOUT_NS,
+                STALL_TRIGGER_TIMEOUT_NS,
                 |_| true
             ));
-            assert_eq!(trigger.status(TRIGGER_TIMEOUT_NS), StallStatus::Expired);
+            assert_eq!(
+                trigger.status(STALL_TRIGGER_TIMEOUT_NS),
+                StallStatus::Expired
+            );
         }
     }
 

@@ -51,9 +51,9 @@ pub(crate) fn switch_to(me: &Thread, next: &Thread, wakeup: Wakeup) -> Wakeup {
 /// another thread resumes `me`, which never happens after `me` has exited.
 #[inline]
 pub(crate) fn transfer_control(me: &Thread, next: &Thread, wakeup: Wakeup) {
-    next.inbox.put(wakeup);
+    next.wakeup_slot.put(wakeup);
     if uses_kernel_threads() {
-        next.inbox.wake_receiver();
+        next.wakeup_slot.wake_receiver();
     } else {
         // SAFETY: `next` is suspended. Either it is also in this function, or it has not started.
         unsafe { context::switch(&me.context, &next.context) };
@@ -64,9 +64,9 @@ pub(crate) fn transfer_control(me: &Thread, next: &Thread, wakeup: Wakeup) {
 #[inline]
 pub(crate) fn wait_for_wakeup(me: &Thread) -> Wakeup {
     if uses_kernel_threads() {
-        me.inbox.wait_for_message();
+        me.wakeup_slot.wait_until_filled();
     }
-    me.inbox.take()
+    me.wakeup_slot.take()
 }
 
 /// Creates the fiber or kernel thread on which `thread` will call `entry(argument)`, using `stack`.

@@ -1,7 +1,7 @@
 //! Simulated threads, and the identity and mode of the calling thread.
 
 use super::context::{self, Context};
-use super::inbox::Inbox;
+use super::inbox::WakeupSlot;
 use backtrace::Backtrace;
 use std::cell::Cell;
 use std::sync::Mutex;
@@ -12,7 +12,7 @@ pub(crate) struct Thread {
     /// The thread's ID. IDs count up from 0 in the order in which threads are spawned.
     pub(crate) id: usize,
     /// Receives the message that wakes the thread while it is suspended.
-    pub(crate) inbox: Inbox,
+    pub(crate) wakeup_slot: WakeupSlot,
     /// The saved state from which the thread resumes, if it runs in a fiber.
     pub(crate) context: Context,
     /// The thread stores its backtrace here when another thread requests it.
@@ -32,13 +32,16 @@ thread_local! {
     static CURRENT_THREAD: Cell<Option<&'static Thread>> = const { Cell::new(None) };
 }
 
-/// The running thread's thread pointer if that thread is in simulated mode, and 0 otherwise.
+/// Identifies the thread whose calls are being intercepted. It holds the running thread's thread
+/// pointer (the address of its thread-local storage) if that thread is in simulated mode, and 0
+/// otherwise.
 ///
 /// Every allocation and clock read checks the mode. Comparing two integers is faster than reading a
 /// thread-local value, for which the compiler has to save registers.
 static INTERCEPTED_THREAD_POINTER: AtomicUsize = AtomicUsize::new(0);
 
-/// The running thread's thread pointer if that thread is in clock-only mode, and 0 otherwise.
+/// Identifies the thread that is inside [`with_sim_clock_only`]. It holds the running thread's
+/// thread pointer if that thread is in clock-only mode, and 0 otherwise.
 static CLOCK_ONLY_THREAD_POINTER: AtomicUsize = AtomicUsize::new(0);
 
 /// The running thread's mode, as a copy of [`INTERCEPTED_THREAD_POINTER`] and
@@ -69,7 +72,7 @@ impl Thread {
     pub(crate) fn new(id: usize) -> &'static Thread {
         Box::leak(Box::new(Thread {
             id,
-            inbox: Inbox::new(),
+            wakeup_slot: WakeupSlot::new(),
             context: Context::new(),
             captured_backtrace: Mutex::new(None),
             kernel_id: AtomicI32::new(0),
@@ -92,8 +95,8 @@ impl Thread {
 
     /// Returns whether the thread has started running.
     ///
-    /// Until then, the simulator must not run any code on it, because std refuses to start a thread
-    /// on which `std::thread::current` has already been called.
+    /// The simulator must not run any code on a thread that has not started, because std refuses to
+    /// start a thread on which `std::thread::current` has already been called.
     pub(crate) fn has_started(&self) -> bool {
         self.kernel_id() != 0
     }
@@ -114,7 +117,8 @@ pub(crate) fn clear_current() {
     mode.store();
 }
 
-/// Returns the calling thread if it belongs to a simulation, whatever its mode.
+/// Returns the calling thread if it belongs to a simulation, even while it is inside
+/// [`unsimulated`] or [`with_sim_clock_only`].
 #[inline]
 pub(crate) fn current_in_any_mode() -> Option<&'static Thread> {
     CURRENT_THREAD.get()

@@ -55,7 +55,8 @@ pub(crate) struct ThreadEntry {
     /// The end time of a pause that was requested while the thread was blocked. The pause takes
     /// effect when the current wait ends.
     pending_pause_end: Option<u64>,
-    /// During a pause, the saved value of `timed_out` for the wait that preceded the pause.
+    /// Whether the wait that preceded the current pause timed out. It is copied back to
+    /// `timed_out` when the pause ends, and is `None` if no such result is being kept.
     timed_out_before_pause: Option<bool>,
     /// The number of yields since the thread last blocked.
     pub(crate) yields: u32,
@@ -70,10 +71,11 @@ pub(crate) struct ThreadEntry {
 }
 
 impl ThreadEntry {
-    /// Returns whether a pending deadline of this thread means that there is no deadlock.
+    /// Returns whether this thread, if it is blocked with a timeout, keeps the simulation from
+    /// counting as deadlocked.
     ///
-    /// A daemon's deadline counts only while the daemon is paused, because it may then hold a lock
-    /// that other threads need.
+    /// This is always true for an ordinary thread. For a daemon thread, it is true only during a
+    /// pause, because a paused daemon may hold a lock that other threads need.
     fn deadline_rules_out_deadlock(&self) -> bool {
         !self.is_daemon || self.state == ThreadState::Paused
     }
@@ -168,8 +170,8 @@ impl ThreadTable {
         self.lock_holder_among(&self.threads_holding_locks(), id)
     }
 
-    /// Returns the threads that hold at least one lock. Even among thousands of threads, there are
-    /// only a few.
+    /// Returns the threads that hold at least one lock. The list is short, even if the simulation
+    /// has thousands of threads.
     fn threads_holding_locks(&self) -> Vec<&'static Thread> {
         self.iter()
             .filter(|entry| entry.is_alive())
@@ -200,11 +202,11 @@ impl ThreadTable {
             return Vec::new();
         }
         self.iter()
-            .filter_map(|entry| self.wait_on_blocked_holder(&holders, entry))
+            .filter_map(|entry| self.find_wait_on_blocked_holder(&holders, entry))
             .collect()
     }
 
-    fn wait_on_blocked_holder(
+    fn find_wait_on_blocked_holder(
         &self,
         holders: &[&Thread],
         waiter: &ThreadEntry,
@@ -329,8 +331,9 @@ impl ThreadTable {
         self.entries[id].stack
     }
 
-    /// Returns the earliest deadline of any blocked thread. Returns `None` if there are no
-    /// deadlines other than those of daemons, which is a deadlock unless a thread is runnable.
+    /// Returns the earliest deadline of any blocked thread. Returns `None` if the only threads with
+    /// deadlines, if any, are daemons that are not paused. In that case, the simulation is
+    /// deadlocked unless a thread is runnable.
     pub(crate) fn next_deadline(&mut self) -> Option<u64> {
         if self.deadline_count == 0 {
             return None;

@@ -23,8 +23,8 @@ pub(crate) struct Watchdog {
 }
 
 impl Watchdog {
-    /// Checks for progress, and returns the running thread's backtrace if there has been none for
-    /// `timeout`. Call this once every `interval`.
+    /// Checks for progress, and returns the running thread's backtrace if the simulation has made
+    /// no progress for `timeout`. Call this once every `interval`.
     pub(crate) fn poll(&mut self, interval: Duration, timeout: Duration) -> Option<Vec<Frame>> {
         let cpu_time = process_cpu_time();
         let call_count = progress::scheduler_call_count();

@@ -4,7 +4,8 @@
 use super::policy::SchedulingPolicy;
 use crate::rng::Rng;
 
-/// On average, one runnable thread gets a new priority once in this many scheduling steps.
+/// The average number of scheduling steps between two priority changes. Each change gives one
+/// runnable thread a new random priority.
 ///
 /// A step takes 5 µs, so with 20 runnable threads each gets a new priority every 30 ms. If threads
 /// starved for longer than they do on a busy machine, correct solutions would miss time limits.

@@ -60,7 +60,8 @@ pub(crate) struct PreemptionPoint {
 pub(crate) enum PauseDecision {
     /// Do not pause this thread or any thread that reaches the point later.
     Never,
-    /// Do not pause this thread or any thread that reaches the point before the given time.
+    /// Do not pause this thread. Until the given time, do not pause any other thread at this point
+    /// either.
     NotBefore(u64),
     /// Pause this thread until the given time.
     PauseUntil(u64),

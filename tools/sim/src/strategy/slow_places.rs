@@ -10,31 +10,34 @@ use super::uniform::UniformPolicy;
 use crate::rng::Rng;
 use std::collections::BTreeMap;
 
-/// Each run picks one of these values, N, and makes one in N preemption points slow.
+/// The possible odds that a preemption point is slow, meaning that threads are paused there. Each
+/// run picks one of these values, N, and makes one in N points slow.
 const SLOW_POINT_ODDS_CHOICES: [u64; 4] = [1, 2, 4, 10];
 
-/// A point where a thread reacquires a resource is this many times as likely to be slow.
-const REACQUIRE_WEIGHT: u64 = 4;
+/// How many times as likely a preemption point is to be chosen for pauses if a thread reacquires a
+/// resource there, compared with any other point.
+const REACQUIRE_SLOWNESS_WEIGHT: u64 = 4;
 
 /// Each run picks one of these values as the upper bound on the length of a pause.
 const MAX_PAUSE_CHOICES_NS: [u64; 2] = [4 * NANOS_PER_MILLI, 20 * NANOS_PER_MILLI];
 
-/// After [`SchedulingPolicy::limit_pauses`], each pause is followed by a cooldown of this many
-/// times its length, during which no thread pauses.
+/// The length of the cooldown that follows a pause, as a multiple of that pause's length. No thread
+/// is paused during a cooldown. These cooldowns apply only after [`SchedulingPolicy::limit_pauses`]
+/// has been called.
 ///
 /// A RequestVote RPC can pass several slow points, and must not take so long that another server
 /// starts an election in the meantime.
-const COOLDOWN_FACTOR: u64 = 3;
+const COOLDOWN_TO_PAUSE_RATIO: u64 = 3;
 
-/// The number of pauses that one point may cause in quick succession. Allowing several means that
-/// two servers that run the same code at the same time both pause.
+/// The number of pauses that one point may cause in quick succession. It is more than one so that,
+/// if two servers run the same code at the same time, both can be paused.
 const PAUSE_BURST_SIZE: u64 = 3;
 
 /// Chooses threads like [`UniformPolicy`], and pauses them at the slow preemption points.
 #[derive(Default)]
 pub(super) struct SlowPlacesPolicy {
-    /// Chosen when a thread first reaches a preemption point.
-    parameters: Option<RunParameters>,
+    /// The run's random parameters, or `None` until a thread first reaches a preemption point.
+    parameters: Option<SlowPlacesParameters>,
     /// The pause budget of each slow point that has been reached, keyed by the point's ID.
     slow_points: BTreeMap<usize, PauseBudget>,
     /// The end of the global cooldown, or `None` if `limit_pauses` has not been called.
@@ -43,7 +46,7 @@ pub(super) struct SlowPlacesPolicy {
 
 /// The strategy's parameters, which are chosen at random once per run.
 #[derive(Clone, Copy)]
-struct RunParameters {
+struct SlowPlacesParameters {
     /// One in this many preemption points is slow.
     slow_point_odds: u64,
     /// The upper bound on the length of a pause, in nanoseconds.
@@ -90,10 +93,10 @@ impl SchedulingPolicy for SlowPlacesPolicy {
         now: u64,
         rng: &mut Rng,
     ) -> PauseDecision {
-        let RunParameters {
+        let SlowPlacesParameters {
             slow_point_odds,
             max_pause,
-        } = *self.parameters.get_or_insert_with(|| RunParameters {
+        } = *self.parameters.get_or_insert_with(|| SlowPlacesParameters {
             slow_point_odds: rng.pick(&SLOW_POINT_ODDS_CHOICES),
             max_pause: rng.pick(&MAX_PAUSE_CHOICES_NS),
         });
@@ -101,7 +104,7 @@ impl SchedulingPolicy for SlowPlacesPolicy {
         // from the map is being reached for the first time.
         let is_first_visit = !self.slow_points.contains_key(&point.id);
         let odds = if point.is_reacquire {
-            slow_point_odds.div_ceil(REACQUIRE_WEIGHT)
+            slow_point_odds.div_ceil(REACQUIRE_SLOWNESS_WEIGHT)
         } else {
             slow_point_odds
         };
@@ -118,9 +121,9 @@ impl SchedulingPolicy for SlowPlacesPolicy {
                 return PauseDecision::NotBefore(earliest);
             }
             let pause = rng.next_below(max_pause);
-            *cooldown_end = now + (1 + COOLDOWN_FACTOR) * pause;
+            *cooldown_end = now + (1 + COOLDOWN_TO_PAUSE_RATIO) * pause;
             // Give every other slow point a turn before this one pauses again.
-            budget.refilled_at = now + slow_point_count * (1 + COOLDOWN_FACTOR) * pause;
+            budget.refilled_at = now + slow_point_count * (1 + COOLDOWN_TO_PAUSE_RATIO) * pause;
             return PauseDecision::PauseUntil(now + pause);
         }
 

@@ -12,7 +12,8 @@ use std::process::ExitCode;
 const USAGE: &str =
     "usage: lab part|name|handin|tests|hunts|costs LAB\n       lab needs-simulation TARGET";
 
-/// Repeats the condition of `sim::SUPPORTED`, so that a query does not have to build the simulator.
+/// Whether the simulator supports this platform. This duplicates the condition of `sim::SUPPORTED`,
+/// so that this program does not have to depend on the simulator.
 const IS_SIMULATION_SUPPORTED: bool = cfg!(all(
     target_os = "linux",
     any(target_arch = "x86_64", target_arch = "aarch64"),
@@ -64,7 +65,8 @@ fn require_simulation(target: &str, is_supported: bool) -> Result<(), String> {
     }
 }
 
-/// Returns the arguments that make `cargo test` run the tests of `part`, or those of both labs.
+/// Returns the arguments that make `cargo test` run the tests of `part`. If `part` is `None`, they
+/// select the tests of both labs.
 fn cargo_test_arguments(part: Option<Part>) -> String {
     let Some(part) = part else {
         return "-p raft -p kvraft --test test_test --no-fail-fast".to_string();
@@ -76,7 +78,8 @@ fn cargo_test_arguments(part: Option<Part>) -> String {
     }
 }
 
-/// Returns one line for each hunt to run. A line has the package to test, then any options.
+/// Returns the arguments of the fault searches that `make hunt` runs for `part`, with one line per
+/// search. Each line has the package to test, followed by any options.
 fn hunt_arguments(part: Option<Part>) -> Result<&'static str, &'static str> {
     match part {
         None => Ok("raft\nkvraft --snapshots"),

@@ -7,7 +7,8 @@ use crate::part::{Lab, Part};
 use std::sync::LazyLock;
 use std::time::Duration;
 
-/// The time limit of a test for which the rubric sets no other (`checkTimeout` in the Go lab).
+/// The time limit of every test that has no limit of its own in the rubric. The Go lab enforces the
+/// same limit in `checkTimeout`.
 pub const DEFAULT_TIME_LIMIT: Duration = Duration::from_secs(120);
 
 /// One test in the rubric.
@@ -45,7 +46,7 @@ const fn scored(
     seconds: f64,
 ) -> GradedTest {
     GradedTest {
-        // `number_tests` fills in the real part, and adds the number to the problem name.
+        // `collect_numbered_tests` fills in the real part, and adds the number to the problem name.
         part: Part::Lab2A,
         function,
         problem: name,
@@ -170,14 +171,14 @@ static RUBRIC: [(Part, &[GradedTest]); 5] = [
 ];
 
 static SCORED_TESTS: LazyLock<Vec<GradedTest>> =
-    LazyLock::new(|| number_tests(|test| !test.is_extra()));
+    LazyLock::new(|| collect_numbered_tests(|test| !test.is_extra()));
 
 static EXTRA_TESTS: LazyLock<Vec<GradedTest>> =
-    LazyLock::new(|| number_tests(GradedTest::is_extra));
+    LazyLock::new(|| collect_numbered_tests(GradedTest::is_extra));
 
 /// Returns the selected rows of the rubric, with their parts and problem numbers filled in. The
 /// numbers start at 1 in each lab.
-fn number_tests(is_selected: fn(&GradedTest) -> bool) -> Vec<GradedTest> {
+fn collect_numbered_tests(is_selected: fn(&GradedTest) -> bool) -> Vec<GradedTest> {
     let mut numbered = Vec::new();
     for lab in [Lab::Two, Lab::Three] {
         let mut number = 0;
@@ -295,7 +296,8 @@ mod tests {
         }
     }
 
-    /// The `TESTS` list of each test binary is authoritative.
+    /// The rubric names the same tests, in the same order, as the `TESTS` list of each test binary.
+    /// If they disagree, the `TESTS` list is authoritative.
     #[test]
     fn rubric_lists_the_same_tests_as_the_test_binaries() {
         let raft_source = include_str!("../../../../raft/tests/test_test.rs");

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 use std::{env, fmt};
 
 /// Files that every copy of the workspace has, including the handout and the grader's copy.
-const MARKER_FILES: [&str; 3] = ["Cargo.toml", "labrpc/Cargo.toml", "raft/Cargo.toml"];
+const WORKSPACE_MARKER_FILES: [&str; 3] = ["Cargo.toml", "labrpc/Cargo.toml", "raft/Cargo.toml"];
 
 /// Returns the root folder of the workspace that the running program belongs to.
 ///
@@ -36,7 +36,9 @@ fn find_workspace_above(
 }
 
 fn is_workspace(folder: &Path) -> bool {
-    MARKER_FILES.iter().all(|file| folder.join(file).is_file())
+    WORKSPACE_MARKER_FILES
+        .iter()
+        .all(|file| folder.join(file).is_file())
 }
 
 /// The error that [`workspace_root`] returns when the program runs outside any workspace.
@@ -57,7 +59,7 @@ mod tests {
     use std::fs;
 
     fn create_workspace(root: &Path) {
-        for file in MARKER_FILES {
+        for file in WORKSPACE_MARKER_FILES {
             let path = root.join(file);
             fs::create_dir_all(path.parent().unwrap()).unwrap();
             fs::write(path, "").unwrap();

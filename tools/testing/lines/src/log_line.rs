@@ -3,7 +3,7 @@
 use std::fmt;
 use std::time::Duration;
 
-/// Starts every line but the first of a multi-line message.
+/// The prefix of the second and later lines of a multi-line log message.
 const CONTINUATION_PREFIX: &str = "             | ";
 
 /// One message in a test's debug log, such as `  1234.567 S2  L5   AppendEntries  text`.
@@ -16,7 +16,7 @@ pub struct LogLine {
     /// The server's last known role and term. `None` if they are unknown or the source is not a
     /// server.
     pub state: Option<ServerState>,
-    /// One word for the logging thread's task, such as "AppendEntries" or "ticker".
+    /// One word that says what the logging thread was doing, such as "AppendEntries" or "ticker".
     pub topic: String,
     /// The severity, or `None` if the message is less severe than a warning.
     pub level: Option<Level>,

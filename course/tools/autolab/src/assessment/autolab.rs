@@ -1,7 +1,7 @@
 //! Writes the assessment tar that an instructor imports into Autolab.
 
 use crate::files::read_bytes;
-use crate::options::{Options, SCORE_MARGIN_SECS};
+use crate::options::{Options, SCORE_REPORTING_MARGIN_SECS};
 use crate::{job, settings, writeup};
 use anyhow::{Context, Result, ensure};
 use handin::tar_writer::TarWriter;
@@ -35,7 +35,10 @@ pub fn write_assessment_tar(options: &Options) -> Result<()> {
 
     let yaml = settings::render_yaml(options, &now, handout_name)?;
     let ruby_module = settings::render_ruby_module(&name, options.grading.max_regular_points()?);
-    let makefile = job::render_makefile(options, options.job_timeout_secs() - SCORE_MARGIN_SECS)?;
+    let makefile = job::render_makefile(
+        options,
+        options.job_timeout_secs() - SCORE_REPORTING_MARGIN_SECS,
+    )?;
     let mut files = vec![
         AssessmentFile::new(&format!("{name}.yml"), yaml),
         AssessmentFile::new(&format!("{name}.rb"), ruby_module),

@@ -9,13 +9,14 @@ use std::io::Write;
 use zip::write::{SimpleFileOptions, ZipWriter};
 
 /// The directory of the scripts that Gradescope runs, relative to the workspace.
-const SCRIPTS_DIR: &str = "course/tools/autolab/gradescope";
+const GRADESCOPE_SCRIPTS_DIR: &str = "course/tools/autolab/gradescope";
 
 const EXECUTABLE_FILE_MODE: u32 = 0o755;
 const REGULAR_FILE_MODE: u32 = 0o644;
 
-/// Writes the zip to `options.out`. It consists of Gradescope's two scripts, the grader's options,
-/// and the same two files that an Autolab job gets.
+/// Writes the Gradescope autograder zip to `options.out`. The zip contains the scripts `setup.sh`
+/// and `run_autograder`, the grader's options, and the Makefile and `autograde.tar` that an Autolab
+/// job also gets.
 pub fn write_autograder_zip(options: &Options) -> Result<()> {
     let write_error = || format!("cannot write {}", options.out.display());
     let mut zip = ZipWriter::new(File::create(&options.out).with_context(write_error)?);
@@ -28,7 +29,7 @@ pub fn write_autograder_zip(options: &Options) -> Result<()> {
 
     let workspace = &options.grading.workspace;
     for script in ["setup.sh", "run_autograder"] {
-        let contents = read_bytes(&workspace.join(SCRIPTS_DIR).join(script))?;
+        let contents = read_bytes(&workspace.join(GRADESCOPE_SCRIPTS_DIR).join(script))?;
         add_file(script, &contents, EXECUTABLE_FILE_MODE)?;
     }
     add_file(

@@ -47,19 +47,19 @@ pub fn build_autograde_tar(workspace: &Path) -> Result<Vec<u8>> {
         .tempdir()
         .context("cannot create a temporary directory; set TMPDIR to a writable directory")?;
     let staging = temp_dir.path();
-    remove_on_interrupt(staging.to_path_buf())?;
+    install_interrupt_cleanup(staging.to_path_buf())?;
     workspace::copy(workspace, staging)?;
     vendor_dependencies(staging)?;
     stub_out_non_linux_dependencies(staging)
         .context("cannot remove the dependencies for other platforms")?;
-    pack_directory(staging).with_context(|| format!("cannot pack {}", staging.display()))
+    pack_as_nested_tar(staging).with_context(|| format!("cannot pack {}", staging.display()))
 }
 
 /// Returns a tar archive whose only entry, `lab.tar.gz`, holds the contents of `directory`.
 ///
-/// The archives are nested because Autolab requires an uncompressed tar, but copies it for every
-/// submission, so it should be small.
-fn pack_directory(directory: &Path) -> io::Result<Vec<u8>> {
+/// The archives are nested because Autolab requires an uncompressed tar, and the inner archive is
+/// compressed because Autolab copies the tar for every submission.
+fn pack_as_nested_tar(directory: &Path) -> io::Result<Vec<u8>> {
     let mut inner = TarWriter::new();
     inner.add_tree(directory)?;
     let mut gzip = GzEncoder::new(Vec::new(), Compression::best());
@@ -69,8 +69,8 @@ fn pack_directory(directory: &Path) -> io::Result<Vec<u8>> {
     outer.finish()
 }
 
-/// Arranges for SIGINT and SIGTERM to delete `directory` before they end the process.
-fn remove_on_interrupt(directory: PathBuf) -> Result<()> {
+/// Installs a signal handler that deletes `directory` and exits the process on SIGINT or SIGTERM.
+fn install_interrupt_cleanup(directory: PathBuf) -> Result<()> {
     let mut signals = Signals::new([SIGINT, SIGTERM]).context("cannot install a signal handler")?;
     std::thread::spawn(move || {
         if let Some(signal) = signals.forever().next() {
@@ -153,11 +153,11 @@ fn linux_dependency_dirs(workspace: &Path) -> Result<BTreeSet<PathBuf>> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::options::parse_test_options;
+    use crate::options::parse_test_command_line;
 
     #[test]
     fn the_makefile_forwards_only_machine_independent_grader_options() {
-        let options = parse_test_options(
+        let options = parse_test_command_line(
             "--part 2A --points 7,2.5 --time simulated --zone Europe/Berlin --hunt-points=1 \
              --hunt 60 --cost --cache x",
         );

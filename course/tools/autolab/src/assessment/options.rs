@@ -10,8 +10,9 @@ use std::path::PathBuf;
 /// The time that a grading job may need for its setup, before the grader starts.
 const JOB_STARTUP_SECS: u64 = 30;
 
-/// The grader prints the scores at least this long before Autolab stops the job.
-pub const SCORE_MARGIN_SECS: u64 = 30;
+/// The time that is reserved at the end of a grading job. The grader prints the scores at least
+/// this many seconds before Autolab would stop the job.
+pub const SCORE_REPORTING_MARGIN_SECS: u64 = 30;
 
 /// The shortest allowed job timeout, which leaves time for one build and one test.
 const MIN_JOB_TIMEOUT_SECS: u64 = 180;
@@ -22,7 +23,7 @@ const MAX_AUTOLAB_TIMEOUT_SECS: u64 = 900;
 /// The longest job timeout that Gradescope allows.
 const MAX_GRADESCOPE_TIMEOUT_SECS: u64 = 2400;
 
-/// Gradescope stops a job after this long unless the instructor changes the setting there.
+/// Gradescope's default time limit for a grading job. The instructor can change it on Gradescope.
 const DEFAULT_GRADESCOPE_TIMEOUT_SECS: u64 = 600;
 
 /// The maximum length of a Docker image name on Autolab.
@@ -131,7 +132,7 @@ impl Options {
             self.gradescope || timeout <= MAX_AUTOLAB_TIMEOUT_SECS,
             "--timeout {timeout}: Autolab allows at most {MAX_AUTOLAB_TIMEOUT_SECS} s"
         );
-        let grading_secs = timeout - SCORE_MARGIN_SECS - JOB_STARTUP_SECS;
+        let grading_secs = timeout - SCORE_REPORTING_MARGIN_SECS - JOB_STARTUP_SECS;
         self.grading
             .with_deadline(grading_secs)
             .validate()
@@ -189,9 +190,10 @@ fn validate_assessment_name(name: &str) -> Result<()> {
     Ok(())
 }
 
-/// Parses whitespace-separated options, with a placeholder for the output file.
+/// Parses a unit test's command line, such as "--part 2A --hunt 60". The program name and a dummy
+/// output file are added in front.
 #[cfg(test)]
-pub fn parse_test_options(args: &str) -> Options {
+pub fn parse_test_command_line(args: &str) -> Options {
     let args = ["assessment", "lab.tar"]
         .into_iter()
         .chain(args.split_whitespace());
@@ -247,7 +249,10 @@ mod tests {
                 "these tests cannot finish in real time within 300 s",
             ),
         ] {
-            let error = format!("{:#}", parse_test_options(args).validate().unwrap_err());
+            let error = format!(
+                "{:#}",
+                parse_test_command_line(args).validate().unwrap_err()
+            );
             assert!(error.starts_with(expected_prefix), "{error}");
         }
     }
@@ -263,13 +268,13 @@ mod tests {
             "--gradescope",
             "--part both --runs 3 --gradescope --timeout 2400",
         ] {
-            parse_test_options(args).validate().unwrap();
+            parse_test_command_line(args).validate().unwrap();
         }
     }
 
     #[test]
     fn the_assessment_name_defaults_to_the_lab_name() {
-        let name = |args| parse_test_options(args).assessment_name();
+        let name = |args| parse_test_command_line(args).assessment_name();
         assert_eq!(name(""), "lab3");
         assert_eq!(name("--part 3B"), "lab3");
         assert_eq!(name("--part 2A --name raft"), "raft");

@@ -26,7 +26,7 @@ pub fn render_yaml(
     handout: Option<&str>,
 ) -> Result<String> {
     let name = options.assessment_name();
-    let title = display_name(options.grading.part);
+    let title = assessment_title(options.grading.part);
     let description = writeup::describe_full_marks(&options.grading)?;
     let submission = options.grading.part.submission_file_name();
     let handout = handout.unwrap_or("''");
@@ -83,7 +83,7 @@ dates:
 }
 
 /// Returns the assessment's title in Autolab.
-fn display_name(part: Part) -> &'static str {
+fn assessment_title(part: Part) -> &'static str {
     match part {
         Part::Lab2A => "Lab 2A: elections",
         Part::Lab2B => "Lab 2B: the log",
@@ -108,14 +108,14 @@ fn render_problem_list(options: &Options) -> Result<String> {
     Ok(problems)
 }
 
-/// Formats a time as in "2026-03-01 23:59:00 +0100". The explicit offset makes it independent of
-/// the Autolab server's time zone.
+/// Formats a time as in "2026-03-01 23:59:00 +0100". The explicit UTC offset makes the result
+/// independent of the Autolab server's time zone.
 fn format_date(time: &ZonedDateTime) -> String {
     time.strftime("%Y-%m-%d %H:%M:%S %z").to_string()
 }
 
-/// Returns the assessment's Ruby module, which sets the maximum score to `full_marks`. Without it,
-/// Autolab would show the sum of all points as the maximum, including extra credit.
+/// Returns the assessment's Ruby module, which sets the maximum score to `full_marks`. Without this
+/// module, Autolab would show the sum of all points as the maximum, including extra credit.
 pub fn render_ruby_module(name: &str, full_marks: f64) -> String {
     // Rails derives the module's name from the assessment's name, so `lab_3a` becomes `Lab3a`.
     let mut module = String::new();
@@ -146,7 +146,7 @@ end
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::options::parse_test_options;
+    use crate::options::parse_test_command_line;
     use jiff::civil::date;
     use jiff::tz::TimeZone;
 
@@ -163,7 +163,7 @@ mod tests {
 
     #[test]
     fn the_yaml_has_the_late_policy_and_dates_in_the_course_time_zone() {
-        let yaml = render_sample_yaml(&parse_test_options("--name lab --timeout 600"));
+        let yaml = render_sample_yaml(&parse_test_command_line("--name lab --timeout 600"));
         for expected in [
             "  handin_filename: lab3-handin.tar\n",
             "  handout: lab.tar\n  writeup: lab3.html\n",
@@ -201,7 +201,7 @@ mod tests {
                 "01 initial election\"\n  description: ''\n  max_score: 7.0",
             ),
         ] {
-            let options = parse_test_options(args);
+            let options = parse_test_command_line(args);
             let yaml = render_sample_yaml(&options);
             for expected in [
                 format!("  display_name: '{title}'\n"),

@@ -6,7 +6,8 @@ use crate::options::Options;
 use anyhow::{Context, Result};
 use pulldown_cmark::{Event, HeadingLevel, Parser, Tag, TagEnd, html};
 
-/// The start of the page, up to the content.
+/// The HTML that precedes the assignment's text: the doctype, the character set and the style
+/// sheet.
 const HTML_HEAD: &str = "<!doctype html>
 <html lang=en>
 <meta charset=utf-8>
@@ -23,8 +24,8 @@ const POINTS_HEADING: &str = "\n## Points\n";
 
 /// Returns the assignment page, with the points that the instructor has configured.
 ///
-/// Autolab shows only this one page, so the submission instructions, which the assignment links to,
-/// are appended as its last section.
+/// The assignment links to the submission instructions, but Autolab can show only one page. The
+/// instructions are therefore appended to the page as its last section.
 pub fn render_page(options: &Options) -> Result<String> {
     let assignment = read_manual_page(options, &options.lab_name())?;
     let assignment = replace_points_section(&assignment, options)?;
@@ -114,7 +115,7 @@ fn demote_heading(mut event: Event<'_>) -> Event<'_> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::options::parse_test_options;
+    use crate::options::parse_test_command_line;
 
     #[test]
     fn the_assignment_mentions_only_the_configured_points() {
@@ -132,7 +133,7 @@ mod tests {
                 "| 02 election after network failure | 2.5 |",
             ),
         ] {
-            let options = parse_test_options(args);
+            let options = parse_test_command_line(args);
             let original = read_manual_page(&options, &options.lab_name()).unwrap();
             let assignment = replace_points_section(&original, &options).unwrap();
             assert!(assignment.contains(expected), "{assignment}");
@@ -156,7 +157,7 @@ mod tests {
     #[test]
     fn both_assignments_end_with_the_submission_instructions() {
         for args in ["--part 2", "--part 3A"] {
-            let page = render_page(&parse_test_options(args)).unwrap();
+            let page = render_page(&parse_test_command_line(args)).unwrap();
             let (_, after_points) = page.split_once("<h2>Points</h2>").unwrap();
             assert!(
                 after_points.contains("<h2>Submitting</h2>"),

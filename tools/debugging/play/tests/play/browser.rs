@@ -25,7 +25,7 @@ fn controls_add_each_kind_of_step_in_a_browser() {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let url = format!("http://{}{}", listener.local_addr().unwrap(), play.path);
         let (results_sender, results_receiver) = mpsc::channel();
-        let proxy = InjectingProxy {
+        let proxy = ScriptInjectingProxy {
             play_port: play.port,
             script: format!("{}{interactions}", include_str!("browser_driver.js")),
             results_sender,
@@ -72,15 +72,16 @@ fn start_chromium(url: &str, profile_folder: &Path) -> Child {
 }
 
 /// An HTTP proxy that adds a test script to each page from `play`, and collects its results.
-struct InjectingProxy {
+struct ScriptInjectingProxy {
     play_port: u16,
     script: String,
     results_sender: Sender<String>,
 }
 
-impl InjectingProxy {
-    /// Opens one connection to `play` for each connection from the browser, and keeps it open just
-    /// as long. The test therefore also covers how `play` treats idle connections.
+impl ScriptInjectingProxy {
+    /// Forwards the browser's connections to `play` forever. Each one gets its own connection to
+    /// `play`, which stays open as long as the browser's does. The test therefore also covers how
+    /// `play` treats idle connections.
     fn serve(&self, listener: &TcpListener) {
         std::thread::scope(|scope| {
             for browser in listener.incoming() {

@@ -33,7 +33,8 @@ fn assert_rejected(port: u16, method_and_path: &str, headers: &str, reason: &str
     );
 }
 
-/// One server is shared by all the checks, because starting it runs cargo.
+/// The web server serves the URL that `play` printed, and rejects unauthorized, invalid and slow
+/// requests. All the checks share one server, because starting a server runs cargo.
 #[test]
 fn server_accepts_only_authorized_and_valid_requests() {
     let play = PlayProcess::start(&["--steps", "1 crash 1", "--servers", "3"]);

@@ -7,10 +7,10 @@ use std::process::{Command, Output};
 use std::time::Duration;
 
 /// Part of the line that is logged if an `elect` step does not produce a leader.
-const FAILED_ELECTION_LOG: &str = "was not elected";
+const FAILED_ELECTION_LOG_TEXT: &str = "was not elected";
 
 /// Part of the line that is logged if a `start` step goes to a follower.
-const REJECTED_COMMAND_LOG: &str = ": not the leader";
+const REJECTED_COMMAND_LOG_TEXT: &str = ": not the leader";
 
 /// Builds an integration test of a package, and returns the path of its executable.
 fn build_test_binary(package: &str, name: &str) -> PathBuf {
@@ -153,7 +153,9 @@ fn replay_exits_with_1_for_a_failed_run_and_2_for_an_invalid_step() {
     );
 }
 
-/// The test of the exercises asserts that these lines are absent, so it relies on their wording.
+/// A failed `elect` step and a `start` step on a follower are each logged with the expected words.
+/// `exercises_in_the_manual_elect_the_intended_leaders` asserts that those words are absent, so it
+/// would miss failures if the wording changed.
 #[test]
 fn failed_election_and_rejected_command_are_logged() {
     let binary = build_test_binary("hunt-raft", "play");
@@ -161,9 +163,9 @@ fn failed_election_and_rejected_command_are_logged() {
         // Server 1 misses a committed entry, so no other server may vote for it.
         (
             "0 elect 0; 1 cut 1; 1 start 0 5; 1.1 heal; 1.1 cut 0; 1.1 elect 1; 6 wait",
-            FAILED_ELECTION_LOG,
+            FAILED_ELECTION_LOG_TEXT,
         ),
-        ("0 elect 0; 1 start 1 5", REJECTED_COMMAND_LOG),
+        ("0 elect 0; 1 start 1 5", REJECTED_COMMAND_LOG_TEXT),
     ] {
         let output = simulation_command(&binary, 7, steps)
             .env("RUST_LOG", "info")

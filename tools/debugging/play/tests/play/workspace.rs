@@ -4,7 +4,8 @@ use crate::play_process::play_command;
 use std::fs;
 use std::net::TcpListener;
 
-/// A copied workspace reuses the `play` binary that was built in the original folder.
+/// In a copy of the workspace, `play` builds the copy's code and not the original's. This could go
+/// wrong because the copy reuses the `play` binary that was built in the original folder.
 #[test]
 fn play_in_a_copied_workspace_builds_the_copy() {
     // The copy's manifests are empty, so cargo fails with an error that names the copy.

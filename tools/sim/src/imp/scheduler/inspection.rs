@@ -45,7 +45,7 @@ pub(crate) fn thread_backtraces(me: &'static Thread, ids: &[usize]) -> Vec<Vec<F
     let describe = with_simulation(|sim| sim.hooks.describe);
     unsimulated(|| {
         for ((index, _), thread) in targets.iter().zip(&threads) {
-            if let Some(captured) = backtraces::request(me, thread, describe) {
+            if let Some(captured) = backtraces::request_from_thread(me, thread, describe) {
                 frames[*index] = symbolize_backtrace(&captured.backtrace);
             }
         }
@@ -55,18 +55,18 @@ pub(crate) fn thread_backtraces(me: &'static Thread, ids: &[usize]) -> Vec<Vec<F
     frames
 }
 
-/// Returns the ID of the thread that holds the lock that thread `id` is waiting for.
+/// If thread `id` is waiting for a lock, returns the ID of the thread that holds that lock.
 pub(crate) fn lock_holder(id: usize) -> Option<usize> {
     with_simulation(|sim| sim.threads.lock_holder(id))
 }
 
 /// Finds out where parking_lot stores each thread's lock state. `me` must hold the locks at the
 /// addresses `held_locks`, and another thread must be waiting for the first of them.
-pub(crate) fn discover_lock_layout(me: &Thread, held_locks: [usize; PROBE_LOCK_COUNT]) {
+pub(crate) fn probe_parking_lot_tls(me: &Thread, held_locks: [usize; PROBE_LOCK_COUNT]) {
     with_simulation(|sim| {
         for entry in sim.threads.iter() {
             if let ThreadState::WaitingOnFutex(futex) = entry.state {
-                lock_owners::discover_layout(me, held_locks, entry.thread, futex);
+                lock_owners::discover_parking_lot_tls_offsets(me, held_locks, entry.thread, futex);
             }
         }
     });

@@ -13,7 +13,8 @@ use crate::strategy::Strategy;
 use std::fs::File;
 use std::time::Duration;
 
-/// A thread that spawns another thread is preempted with a probability of one in this many.
+/// The odds that a thread is preempted right after it spawns another thread. A value of N means a
+/// probability of 1/N.
 const SPAWN_PREEMPTION_ODDS: u64 = 2;
 
 /// Starts a simulation with the calling thread as its root thread, and runs `f` on that thread.
@@ -114,8 +115,9 @@ pub(crate) fn enter_thread(thread: &'static Thread) {
     handle_wakeup(thread, wakeup);
 }
 
-/// Ends the calling thread and switches to the next one. This returns only if the thread has its
-/// own kernel thread, which is no longer simulated afterward.
+/// Ends the calling thread and switches to the next one. On a fiber, this function never returns.
+/// If the thread has its own kernel thread, the function returns, and that kernel thread is no
+/// longer simulated.
 pub(crate) fn exit_thread(me: &'static Thread) {
     let (next, wakeup) = with_simulation(|sim| {
         sim.threads.mark_exited(me.id);

@@ -11,9 +11,9 @@ use std::collections::HashMap;
 use std::iter::once;
 use std::time::Duration;
 
-/// The number of most recent records that are searched for a wait that is still in progress. There
-/// are rarely more threads than this.
-const MAX_ONGOING_WAITS: usize = 200;
+/// How many of the newest lock-wait records are searched to find out whether an ongoing wait
+/// already has a record. This is enough because a simulation rarely has more threads than this.
+const RECENT_WAITS_TO_SEARCH: usize = 200;
 
 /// Starts recording lock waits, and discards any earlier records.
 pub(crate) fn start_recording() {
@@ -35,7 +35,7 @@ pub(super) fn record_current_waits(me: &'static Thread) {
         let capacity_left = MAX_LOCK_WAITS.saturating_sub(records.len());
         let mut new_waits = Vec::new();
         for key in sim.threads.waits_on_blocked_holders() {
-            let mut recent = records.iter_mut().rev().take(MAX_ONGOING_WAITS);
+            let mut recent = records.iter_mut().rev().take(RECENT_WAITS_TO_SEARCH);
             match recent.find(|record| record.key == key) {
                 Some(record) => record.until = until,
                 None if new_waits.len() < capacity_left => new_waits.push(key),
@@ -61,7 +61,7 @@ pub(super) fn record_current_waits(me: &'static Thread) {
 fn request_backtrace(me: &'static Thread, id: usize) -> Option<CapturedBacktrace> {
     let (thread, describe) =
         with_simulation(|sim| (sim.threads.get(id).thread, sim.hooks.describe));
-    unsimulated(|| backtraces::request(me, thread, describe))
+    unsimulated(|| backtraces::request_from_thread(me, thread, describe))
 }
 
 /// Stops recording, and returns the recorded waits with symbolized backtraces.

@@ -2,7 +2,7 @@
 
 use super::simulation::with_simulation;
 use super::syscalls;
-use crate::imp::preemption_points::{self, Subscriber};
+use crate::imp::preemption_points::{self, PointSubscriber};
 use crate::imp::stall::{StallStatus, StallTrigger};
 use crate::imp::thread::Thread;
 use crate::imp::thread_table::ThreadState;
@@ -11,7 +11,8 @@ use crate::strategy::policy::NANOS_PER_MILLI;
 /// How often [`stall_thread`] checks whether a thread has been stalled.
 const STALL_POLL_INTERVAL_NS: u64 = NANOS_PER_MILLI;
 
-/// Pauses each live thread, other than `me`, for whose ID and name `is_selected` returns true.
+/// Pauses the selected threads for `duration_ns`. `is_selected` receives the ID and name of each
+/// live thread other than `me`.
 pub(crate) fn pause_threads(
     me: &'static Thread,
     duration_ns: u64,
@@ -38,8 +39,9 @@ pub(crate) fn limit_pauses() {
     preemption_points::clear_cooldowns();
 }
 
-/// Arms the stall trigger for `server` and waits for it to fire. Returns the ID of the stalled
-/// thread, or `None` if the trigger expired.
+/// Waits until one of `server`'s threads reaches a randomly selected preemption point, and stalls
+/// that thread for up to `max_stall_ns`. Returns the thread's ID, or `None` if no thread reached
+/// such a point in time.
 pub(crate) fn stall_thread(me: &'static Thread, server: usize, max_stall_ns: u64) -> Option<usize> {
     with_simulation(|sim| {
         sim.stall_trigger = StallTrigger::new_armed(
@@ -49,9 +51,9 @@ pub(crate) fn stall_thread(me: &'static Thread, server: usize, max_stall_ns: u64
             &mut sim.scheduler_rng,
         );
     });
-    preemption_points::subscribe_to_all(Subscriber::StallTrigger);
+    preemption_points::subscribe_to_all(PointSubscriber::StallTrigger);
     loop {
-        let deadline = syscalls::time_after(STALL_POLL_INTERVAL_NS);
+        let deadline = syscalls::virtual_time_after(STALL_POLL_INTERVAL_NS);
         syscalls::block(me, ThreadState::Sleeping, Some(deadline));
         match with_simulation(|sim| sim.stall_trigger.status(sim.clock.now())) {
             StallStatus::Pending => {}

@@ -4,31 +4,33 @@
 //! countdown in a static instead. The inlined fast paths only decrement it, and the slow paths run
 //! when it reaches zero.
 
-use super::simulation::{Decision, Simulation, with_simulation, with_simulation_fast};
+use super::simulation::{SchedulingDecision, Simulation, with_simulation, with_simulation_fast};
 use super::switching::apply_decision;
 use crate::imp::clock::{ALLOCATION_COST_NS, ATOMIC_BATCH_COST_NS, BYTES_FILLED_PER_NS, Clock};
-use crate::imp::preemption_points::{self, RECENTLY_ACQUIRED, Subscriber};
+use crate::imp::preemption_points::{self, PointSubscriber, RECENTLY_ACQUIRED_ADDRESSES};
 use crate::imp::thread::{Thread, current_if_intercepted};
 use crate::imp::thread_table::ThreadState;
 use crate::rng::Rng;
 use crate::strategy::policy::{PauseDecision, PreemptionPoint};
 use std::sync::atomic::{AtomicU64, Ordering};
 
-/// The upper bound on the random number of allocations between two preemptions.
+/// The limit on the number of allocations between two preemptions. The actual number is chosen at
+/// random below this limit.
 const MAX_ALLOCATIONS_BETWEEN_PREEMPTIONS: u64 = 200;
 
 /// Allocations of at least this size cost extra virtual time, in proportion to their size.
 const LARGE_ALLOCATION_BYTES: usize = 4096;
 
-/// The upper bound on the random number of preemption points that a thread passes between two
-/// preemptions.
+/// The limit on the number of preemption points that a thread passes between two preemptions. The
+/// actual number is chosen at random below this limit.
 const MAX_POINTS_BETWEEN_PREEMPTIONS: u64 = 20;
 
 /// A thread that does this many atomic operations without reaching a preemption point is probably
 /// spinning, so it is preempted.
 const MAX_ATOMICS_BETWEEN_POINTS: u64 = 50;
 
-/// A thread is deprioritized after this many preemptions at atomic operations without blocking.
+/// A thread is deprioritized once it has been preempted at this many atomic operations since it
+/// last blocked.
 ///
 /// Such a thread may be spinning until a preempted thread continues. For example, a crossbeam
 /// receiver spins, without calling libc, while a sender is in the middle of a send.
@@ -38,24 +40,25 @@ const BUSY_WAIT_ATOMIC_PREEMPTIONS: u32 = 64;
 static ALLOCATION_COUNTDOWN: AtomicU64 = AtomicU64::new(0);
 
 /// The number of preemption points left before the next preemption.
-static POINT_COUNTDOWN: AtomicU64 = AtomicU64::new(0);
+static PREEMPTION_POINT_COUNTDOWN: AtomicU64 = AtomicU64::new(0);
 
 /// The number of atomic operations, other than preemption points, left before the next preemption.
-static ATOMIC_COUNTDOWN: AtomicU64 = AtomicU64::new(0);
+static ATOMIC_OPERATION_COUNTDOWN: AtomicU64 = AtomicU64::new(0);
 
-/// All the state that an atomic operation updates, even in unsimulated mode.
-static INSTRUMENTATION_COUNTERS: [&AtomicU64; 4] = [
-    &POINT_COUNTDOWN,
-    &ATOMIC_COUNTDOWN,
-    &RECENTLY_ACQUIRED[0],
-    &RECENTLY_ACQUIRED[1],
+/// The statics that instrumented code updates at its atomic operations. It updates them even in
+/// unsimulated mode, so they have to be saved and restored around unsimulated code.
+static PREEMPTION_COUNTERS: [&AtomicU64; 4] = [
+    &PREEMPTION_POINT_COUNTDOWN,
+    &ATOMIC_OPERATION_COUNTDOWN,
+    &RECENTLY_ACQUIRED_ADDRESSES[0],
+    &RECENTLY_ACQUIRED_ADDRESSES[1],
 ];
 
 /// Resets the countdowns and the preemption points for a new simulation.
 pub(super) fn reset(rng: &mut Rng) {
     restart_allocation_countdown(rng);
     restart_atomic_countdowns(rng);
-    preemption_points::subscribe_to_all(Subscriber::Policy);
+    preemption_points::subscribe_to_all(PointSubscriber::Policy);
     preemption_points::clear_cooldowns();
 }
 
@@ -66,12 +69,13 @@ fn restart_allocation_countdown(rng: &mut Rng) {
 
 fn restart_atomic_countdowns(rng: &mut Rng) {
     let count = rng.next_below(MAX_POINTS_BETWEEN_PREEMPTIONS);
-    POINT_COUNTDOWN.store(count, Ordering::Relaxed);
-    ATOMIC_COUNTDOWN.store(MAX_ATOMICS_BETWEEN_POINTS, Ordering::Relaxed);
+    PREEMPTION_POINT_COUNTDOWN.store(count, Ordering::Relaxed);
+    ATOMIC_OPERATION_COUNTDOWN.store(MAX_ATOMICS_BETWEEN_POINTS, Ordering::Relaxed);
 }
 
-/// Counts an allocation if it can take the fast path. If this returns false, nothing was counted
-/// and the allocator must call [`count_allocation_slow`].
+/// Counts an allocation toward the next preemption, provided that the allocation is small and no
+/// preemption is due. If this returns false, nothing was counted and the allocator must call
+/// [`count_allocation_slow`].
 #[inline]
 pub(crate) fn try_count_allocation(size: usize) -> bool {
     let left = ALLOCATION_COUNTDOWN.load(Ordering::Relaxed);
@@ -109,13 +113,13 @@ pub(crate) fn count_allocation_slow(size: usize) {
 /// does not have to look up the calling thread.
 #[inline]
 pub(crate) fn at_preemption_point(point: PreemptionPoint) {
-    let left = POINT_COUNTDOWN.load(Ordering::Relaxed);
-    if left == 0 || preemption_points::needs_decision(point) {
+    let left = PREEMPTION_POINT_COUNTDOWN.load(Ordering::Relaxed);
+    if left == 0 || preemption_points::needs_pause_decision(point) {
         at_preemption_point_slow(point);
         return;
     }
-    POINT_COUNTDOWN.store(left - 1, Ordering::Relaxed);
-    ATOMIC_COUNTDOWN.store(MAX_ATOMICS_BETWEEN_POINTS, Ordering::Relaxed);
+    PREEMPTION_POINT_COUNTDOWN.store(left - 1, Ordering::Relaxed);
+    ATOMIC_OPERATION_COUNTDOWN.store(MAX_ATOMICS_BETWEEN_POINTS, Ordering::Relaxed);
 }
 
 #[cold]
@@ -124,27 +128,28 @@ fn at_preemption_point_slow(point: PreemptionPoint) {
     let Some(me) = current_if_intercepted() else {
         return;
     };
-    if preemption_points::needs_decision(point) {
+    if preemption_points::needs_pause_decision(point) {
         pause_if_requested(me, point);
     }
-    match POINT_COUNTDOWN.load(Ordering::Relaxed) {
+    match PREEMPTION_POINT_COUNTDOWN.load(Ordering::Relaxed) {
         0 => preempt_at_atomic(me),
-        left => POINT_COUNTDOWN.store(left - 1, Ordering::Relaxed),
+        left => PREEMPTION_POINT_COUNTDOWN.store(left - 1, Ordering::Relaxed),
     }
 }
 
 /// Called by instrumented code before each atomic operation that is not a preemption point.
 #[inline]
 pub(crate) fn at_atomic_operation() {
-    let left = ATOMIC_COUNTDOWN.load(Ordering::Relaxed);
+    let left = ATOMIC_OPERATION_COUNTDOWN.load(Ordering::Relaxed);
     if left > 0 {
-        ATOMIC_COUNTDOWN.store(left - 1, Ordering::Relaxed);
+        ATOMIC_OPERATION_COUNTDOWN.store(left - 1, Ordering::Relaxed);
     } else if let Some(me) = current_if_intercepted() {
         preempt_at_atomic(me);
     }
 }
 
-/// Preempts the calling thread because `POINT_COUNTDOWN` or `ATOMIC_COUNTDOWN` has run out.
+/// Preempts the calling thread because `PREEMPTION_POINT_COUNTDOWN` or `ATOMIC_OPERATION_COUNTDOWN`
+/// has run out.
 fn preempt_at_atomic(me: &'static Thread) {
     let decision = with_simulation(|sim| {
         restart_atomic_countdowns(&mut sim.scheduler_rng);
@@ -169,26 +174,26 @@ fn pause_if_requested(me: &'static Thread, point: PreemptionPoint) {
             sim.threads.park(me.id, ThreadState::Paused, Some(until));
             sim.reschedule()
         }
-        None => Decision::KeepRunning,
+        None => SchedulingDecision::KeepRunning,
     });
     apply_decision(me, decision);
 }
 
-/// Asks each subscriber of `point` in turn whether to pause `me`. Returns the end time of the first
-/// pause that is requested.
+/// Asks the stall trigger and then the scheduling policy whether to pause `me` at `point`. Returns
+/// the end time of the first pause that is requested.
 fn requested_pause_end(sim: &mut Simulation, me: &Thread, point: PreemptionPoint) -> Option<u64> {
     let now = sim.clock.now();
     let runs_server = sim.hooks.runs_server;
-    for subscriber in [Subscriber::StallTrigger, Subscriber::Policy] {
+    for subscriber in [PointSubscriber::StallTrigger, PointSubscriber::Policy] {
         if !preemption_points::is_subscribed(point, subscriber) {
             continue;
         }
         let decision = match subscriber {
-            Subscriber::StallTrigger => {
+            PointSubscriber::StallTrigger => {
                 sim.stall_trigger
                     .at_preemption_point(point, me.id, now, runs_server)
             }
-            Subscriber::Policy => {
+            PointSubscriber::Policy => {
                 sim.policy
                     .at_preemption_point(point, now, &mut sim.scheduler_rng)
             }
@@ -210,28 +215,28 @@ fn requested_pause_end(sim: &mut Simulation, me: &Thread, point: PreemptionPoint
     None
 }
 
-/// Runs `f` and then restores the instrumentation counters, so that the atomic operations in `f` do
-/// not affect the schedule.
+/// Runs `f` and then restores the counters that decide when a thread is preempted, so that the
+/// atomic operations in `f` do not affect the schedule.
 ///
 /// This generic function may be instantiated in an unoptimized crate, so it leaves the work to
 /// non-generic functions.
-pub(crate) fn preserving_counters<T>(f: impl FnOnce() -> T) -> T {
-    let saved = save_counters();
+pub(crate) fn with_preemption_counters_preserved<T>(f: impl FnOnce() -> T) -> T {
+    let saved = save_preemption_counters();
     let result = f();
-    restore_counters(saved);
+    restore_preemption_counters(saved);
     result
 }
 
-/// Returns the values of the instrumentation counters, or `None` if the calling thread is not in
+/// Returns the values of [`PREEMPTION_COUNTERS`], or `None` if the calling thread is not in
 /// simulated mode.
-fn save_counters() -> Option<[u64; 4]> {
+fn save_preemption_counters() -> Option<[u64; 4]> {
     current_if_intercepted()?;
-    Some(INSTRUMENTATION_COUNTERS.map(|counter| counter.load(Ordering::Relaxed)))
+    Some(PREEMPTION_COUNTERS.map(|counter| counter.load(Ordering::Relaxed)))
 }
 
-fn restore_counters(saved: Option<[u64; 4]>) {
+fn restore_preemption_counters(saved: Option<[u64; 4]>) {
     if let Some(values) = saved {
-        for (counter, value) in INSTRUMENTATION_COUNTERS.iter().zip(values) {
+        for (counter, value) in PREEMPTION_COUNTERS.iter().zip(values) {
             counter.store(value, Ordering::Relaxed);
         }
     }

@@ -1,7 +1,7 @@
 //! The scheduler's global state, and the choice of the next thread to run.
 
 use crate::imp::clock::{Clock, NANOS_PER_SECOND, STEP_COST_NS};
-use crate::imp::preemption_points::RECENTLY_ACQUIRED;
+use crate::imp::preemption_points::RECENTLY_ACQUIRED_ADDRESSES;
 use crate::imp::stacks::StackAllocator;
 use crate::imp::stall::StallTrigger;
 use crate::imp::thread::{CapturedBacktrace, Thread, is_simulated, unsimulated};
@@ -58,7 +58,7 @@ pub(super) struct RecordedLockWait {
 }
 
 /// The scheduler's decision about which thread runs next.
-pub(super) enum Decision {
+pub(super) enum SchedulingDecision {
     /// The running thread was not preempted.
     KeepRunning,
     /// The scheduler chose this thread, which may be the running thread again.
@@ -67,7 +67,7 @@ pub(super) enum Decision {
     Deadlock,
 }
 
-/// Allows the simulation to be stored in a static without a lock.
+/// A wrapper that allows the simulation to be stored in a static without a lock.
 struct SimulationCell(UnsafeCell<Option<Simulation>>);
 
 // SAFETY: only `with_simulation_fast` and `install_simulation` access the contents, and each
@@ -96,7 +96,7 @@ pub(super) fn with_simulation<T>(f: impl FnOnce(&mut Simulation) -> T) -> T {
 #[inline]
 pub(super) fn with_simulation_fast<T>(f: impl FnOnce(&mut Simulation) -> T) -> T {
     debug_assert!(is_simulated());
-    progress::advance();
+    progress::count_scheduler_call();
     // SAFETY: no other thread is in this function. A simulated thread executes only while it is the
     // running thread or while it captures its backtrace, and the thread that requested the
     // backtrace waits outside of `with_simulation`. This thread does not reenter the function
@@ -147,7 +147,7 @@ impl Simulation {
     pub(super) fn choose_next_thread(&mut self) -> Option<&'static Thread> {
         self.clock.advance_by(STEP_COST_NS);
         self.clock_reads = 0;
-        for address in &RECENTLY_ACQUIRED {
+        for address in &RECENTLY_ACQUIRED_ADDRESSES {
             address.store(0, Ordering::Relaxed);
         }
         self.threads.fire_timers(self.clock.now());
@@ -176,19 +176,20 @@ impl Simulation {
     }
 
     /// Chooses the next thread after the running thread has blocked or been preempted.
-    pub(super) fn reschedule(&mut self) -> Decision {
+    pub(super) fn reschedule(&mut self) -> SchedulingDecision {
         match self.choose_next_thread() {
-            Some(next) => Decision::SwitchTo(next),
-            None => Decision::Deadlock,
+            Some(next) => SchedulingDecision::SwitchTo(next),
+            None => SchedulingDecision::Deadlock,
         }
     }
 
-    /// If another thread is runnable, preempts the running thread, `id`, with probability 1/`odds`.
-    /// The policy decides whether the preempted thread is paused or stays runnable.
-    pub(super) fn maybe_preempt(&mut self, id: usize, odds: u64) -> Decision {
+    /// Preempts the running thread, whose ID is `id`, with probability 1/`odds`. The thread is
+    /// never preempted if no other thread is runnable. The policy decides whether the preempted
+    /// thread is paused or stays runnable.
+    pub(super) fn maybe_preempt(&mut self, id: usize, odds: u64) -> SchedulingDecision {
         self.threads.fire_timers(self.clock.now());
         if self.threads.ready().is_empty() || !self.scheduler_rng.one_in(odds) {
-            return Decision::KeepRunning;
+            return SchedulingDecision::KeepRunning;
         }
         match self
             .policy
@@ -201,7 +202,7 @@ impl Simulation {
     }
 
     /// Preempts the running thread, `id`, if another thread is runnable.
-    pub(super) fn preempt(&mut self, id: usize) -> Decision {
+    pub(super) fn preempt(&mut self, id: usize) -> SchedulingDecision {
         self.maybe_preempt(id, 1)
     }
 

@@ -1,17 +1,17 @@
 //! Carries out the scheduler's decisions by suspending and resuming threads.
 
-use super::simulation::{Decision, Simulation, with_simulation, with_simulation_fast};
+use super::simulation::{SchedulingDecision, Simulation, with_simulation, with_simulation_fast};
 use crate::imp::deadlock::{self, DeadlockedThread};
 use crate::imp::inbox::Wakeup;
 use crate::imp::thread::{Thread, unsimulated};
 use crate::imp::{backtraces, progress, switcher};
 
 /// Switches threads if `decision` requires it, and returns when `me` may run again.
-pub(super) fn apply_decision(me: &'static Thread, decision: Decision) {
+pub(super) fn apply_decision(me: &'static Thread, decision: SchedulingDecision) {
     match decision {
-        Decision::KeepRunning => {}
-        Decision::SwitchTo(next) => switch_to(me, next),
-        Decision::Deadlock => report_deadlock(me),
+        SchedulingDecision::KeepRunning => {}
+        SchedulingDecision::SwitchTo(next) => switch_to(me, next),
+        SchedulingDecision::Deadlock => report_deadlock(me),
     }
 }
 
@@ -31,7 +31,8 @@ fn reclaim_exited_stack() {
     }
 }
 
-/// Handles the message with which `me` was woken, and any further ones, until `me` is told to run.
+/// Acts on the reason why `me` was resumed, and returns once that reason is [`Wakeup::Run`]. After
+/// capturing a backtrace for another thread, `me` is suspended again.
 pub(super) fn handle_wakeup(me: &'static Thread, mut wakeup: Wakeup) {
     loop {
         match wakeup {
@@ -39,7 +40,7 @@ pub(super) fn handle_wakeup(me: &'static Thread, mut wakeup: Wakeup) {
             Wakeup::CaptureBacktrace => {
                 let (describe, collector) =
                     with_simulation(|sim| (sim.hooks.describe, sim.backtrace_collector));
-                unsimulated(|| backtraces::capture_own(me, describe));
+                unsimulated(|| backtraces::capture_own_backtrace(me, describe));
                 wakeup = match collector {
                     Some(collector) => switcher::switch_to(me, collector, Wakeup::Run),
                     None => switcher::wait_for_wakeup(me),

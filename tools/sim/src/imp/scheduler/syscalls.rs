@@ -2,7 +2,7 @@
 //! bytes.
 
 use super::lock_waits;
-use super::simulation::{Decision, Simulation, with_simulation, with_simulation_fast};
+use super::simulation::{SchedulingDecision, Simulation, with_simulation, with_simulation_fast};
 use super::switching::apply_decision;
 use crate::imp::clock::{CLOCK_READ_COST_NS, STEP_COST_NS, YIELD_COST_NS};
 use crate::imp::profiler_hook;
@@ -13,14 +13,17 @@ use crate::imp::thread_table::ThreadState;
 /// be polling the clock, and is preempted.
 const BUSY_WAIT_CLOCK_READS: u32 = 32;
 
-/// Once a thread has yielded this many times without blocking, every further yield preempts it.
-/// Libraries yield a few times before they block, and switching at those yields would waste time.
+/// The number of yields at which a thread is assumed to be busy-waiting, counted since it last
+/// blocked. From then on, every yield preempts the thread. Libraries yield a few times before they
+/// block, and switching at those yields would waste time.
 const BUSY_WAIT_YIELDS: u32 = 16;
 
-/// A yield by a thread that is not busy-waiting preempts it with a probability of one in this many.
+/// The odds that a thread is preempted when it yields, unless it is busy-waiting. A value of N
+/// means a probability of 1/N.
 const YIELD_PREEMPTION_ODDS: u64 = 64;
 
-/// A thread that wakes another thread is preempted with a probability of one in this many.
+/// The odds that a thread is preempted right after it wakes another thread. A value of N means a
+/// probability of 1/N.
 const WAKE_PREEMPTION_ODDS: u64 = 4;
 
 /// Blocks the calling thread until it is woken or the virtual clock reaches `deadline`. Returns
@@ -55,7 +58,7 @@ pub(crate) fn block(me: &'static Thread, state: ThreadState, deadline: Option<u6
 pub(crate) fn wake_futex(me: &'static Thread, address: usize, max_count: usize) -> usize {
     let (woken, decision) =
         with_simulation(|sim| match sim.threads.wake_futex(address, max_count) {
-            0 => (0, Decision::KeepRunning),
+            0 => (0, SchedulingDecision::KeepRunning),
             woken => (woken, sim.maybe_preempt(me.id, WAKE_PREEMPTION_ODDS)),
         });
     if woken > 0 {
@@ -115,7 +118,7 @@ fn preempt_clock_poller(now: u64) -> u64 {
 }
 
 /// Returns the virtual monotonic time `nanos` nanoseconds from now, without advancing the clock.
-pub(crate) fn time_after(nanos: u64) -> u64 {
+pub(crate) fn virtual_time_after(nanos: u64) -> u64 {
     with_simulation_fast(|sim| sim.clock.now().saturating_add(nanos))
 }
 

@@ -32,6 +32,7 @@ fn simulate_with_priorities(seed: u64, f: impl FnOnce() + Send + 'static) -> Dur
     crate::run(options, "test", f).elapsed
 }
 
+/// A wait for a lock is blamed on the sleeping thread at the end of the chain of lock holders.
 /// Thread a sleeps while it holds lock 0. Thread b holds lock 1 and waits for lock 0. Thread c
 /// waits for lock 1. Both waits should be attributed to a.
 #[test]
@@ -94,8 +95,8 @@ fn lock_waits_are_attributed_to_the_sleeping_holder() {
     });
 }
 
-/// Many threads busy-wait for one worker, which may have the lowest priority. The worker must make
-/// progress whichever way they wait.
+/// A worker thread makes progress while many other threads busy-wait for it, even if it has the
+/// lowest priority. The test covers spinning on atomic operations, polling the clock, and yielding.
 #[test]
 fn busy_waiting_threads_do_not_starve_a_worker() {
     const WORKER_INDEX: usize = 30;
