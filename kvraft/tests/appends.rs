@@ -5,15 +5,17 @@ pub fn nth(client: usize, seq: usize) -> String {
     format!("x {client} {seq} y")
 }
 
-/// Checks that `value` consists of the clients' appends, each exactly once and each client's in
-/// order. Client `c` made `counts[c]` appends.
+/// Checks that `value` consists of the clients' appends and nothing else. Each append must appear
+/// exactly once, and each client's appends must be in the order in which it made them. Client `c`
+/// made `counts[c]` appends.
 ///
 /// This takes time proportional to the length of the value. The Go lab's `checkClntAppends` and
 /// `checkConcurrentAppends` instead search the whole value for each append, and accept other text
 /// between the appends.
 ///
 /// # Panics
-/// If `value` is anything else. The message names the append that is wrong.
+/// Panics if an append is missing, duplicated or out of order, or if `value` contains other text.
+/// The message names the append that is wrong.
 #[track_caller]
 pub fn check_appends(value: &str, counts: &[usize]) {
     if let Some(fault) = fault(value, counts) {
@@ -45,7 +47,7 @@ pub fn fault(value: &str, counts: &[usize]) -> Option<String> {
             ));
         }
         if seq > next[client] {
-            let missing = report_missing(client, next[client]);
+            let missing = report_missing_append(client, next[client]);
             return Some(format!(
                 "{missing}, or wrong order: {append:?} comes before it (byte {offset})"
             ));
@@ -54,11 +56,12 @@ pub fn fault(value: &str, counts: &[usize]) -> Option<String> {
         rest = tail;
     }
     let client = (0..counts.len()).find(|client| next[*client] != counts[*client])?;
-    Some(report_missing(client, next[client]))
+    Some(report_missing_append(client, next[client]))
 }
 
-/// Points the failure report at a missing append, and returns the error message.
-fn report_missing(client: usize, seq: usize) -> String {
+/// Returns the error message for a missing append, and tells the failure report to highlight that
+/// append.
+fn report_missing_append(client: usize, seq: usize) -> String {
     let append = nth(client, seq);
     harness::record::focus_on_text(&append);
     format!("missing element {append:?} in Append result")

@@ -4,8 +4,9 @@ use harness::record::{self, OpKind};
 use kvraft::Clerk;
 use linearizability::{KvInput, KvOp};
 
-/// Runs an operation on `clerk` and records it under `client_name`. Returns its output, which is
-/// empty except for a get, and its ID in the recording.
+/// Runs an operation on `clerk` and records it under `client_name`. Returns the operation's output
+/// and its ID in the test's recording. The output is the value for a get, and is empty for a put or
+/// an append.
 pub fn run(clerk: &mut Clerk, client_name: String, input: &KvInput) -> (String, u64) {
     let KvInput { op, key, value } = input;
     let kind = match op {

@@ -1,6 +1,8 @@
 //! Extra tests for Lab 3, which find bugs that the Go lab's tests miss.
 
-use super::{ClientTasks, ELECTION_TIMEOUT, MAXRAFTSTATE, append_and_get, spawn_clients};
+use super::{
+    ClientTasks, ELECTION_TIMEOUT, MAXRAFTSTATE, append_and_get_until_done, spawn_clients,
+};
 use crate::appends::{check_appends, nth};
 use crate::config::Config;
 use rand::RngExt;
@@ -9,9 +11,11 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
-/// A client retries an append whose first copy is not yet committed. The new leader has the first
-/// copy in its log, but can commit it only together with an entry from its own term, which is the
-/// second copy. The append must take effect only once.
+/// An append must take effect only once, even if the log contains it twice.
+///
+/// The leader is cut off before it commits the append, and the client retries at the new leader.
+/// The new leader already has the first copy in its log. It can commit that copy only together with
+/// an entry from its own term, and that entry is the second copy.
 ///
 /// A correct solution passes even if the old leader steps down in its minority, because the clerk
 /// retries until a leader replies.
@@ -55,8 +59,8 @@ pub fn test_append_outlives_its_leader_extra() {
 
 /// An operation must not wait for the next heartbeat (MIT: `TestSpeed3A`).
 ///
-/// There are about ten heartbeats a second, and an operation may take a third of that interval. The
-/// test is always simulated, because it measures time.
+/// A leader sends a heartbeat about every 100 ms, and the average operation may take a third of
+/// that time. The test is always simulated, because it measures time.
 ///
 /// Only the average counts, so a correct solution passes even if it batches commands for a few
 /// milliseconds or an election intervenes.
@@ -108,12 +112,15 @@ pub fn test_any_majority_extra() {
     cfg.end();
 }
 
-/// Crashes all servers, one of them right after a randomly chosen save. That server's persisted
-/// state must be consistent. For example, if it saves its trimmed log first and the snapshot a
-/// moment later, a crash between the two saves loses the start of the log.
+/// A server's persisted state must be consistent after every single save. For example, if a server
+/// saves its trimmed log first and the snapshot a moment later, a crash between the two saves loses
+/// the start of the log.
 ///
-/// A correct solution passes however often it saves, and whether it sends before or after saving,
-/// as long as it never relies on state that is not yet persisted.
+/// In each round, the test crashes one server right after a randomly chosen save, and then crashes
+/// the others.
+///
+/// A correct solution passes no matter how often it saves, or whether it sends messages before or
+/// after saving. It just must never rely on state that is not yet persisted.
 #[cfg_attr(rust_analyzer, test)]
 pub fn test_crash_after_any_save_extra() {
     const CLIENT_COUNT: usize = 3;
@@ -124,7 +131,7 @@ pub fn test_crash_after_any_save_extra() {
     let done = Arc::new(AtomicBool::new(false));
     let clients: ClientTasks<usize> = spawn_clients(&cfg, CLIENT_COUNT, {
         let done = done.clone();
-        move |id, client| append_and_get(id, client, &done)
+        move |id, client| append_and_get_until_done(id, client, &done)
     });
     let mut ck = cfg.make_client(&cfg.all());
     for round in 0..20 {
@@ -153,8 +160,10 @@ pub fn test_crash_after_any_save_extra() {
     cfg.end();
 }
 
+/// A snapshot must record which requests were already executed.
+///
 /// A client gets no reply to its append, and retries at a server that knows about the append only
-/// from a snapshot. That server must not apply it again.
+/// from a snapshot. That server must not apply the append again.
 ///
 /// A correct solution passes even if leaders step down along the way, because the clerk retries
 /// until a leader replies and only the number of appends is checked.

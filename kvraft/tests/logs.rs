@@ -8,26 +8,29 @@ use crate::config::Config;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
-const POLL_INTERVAL: Duration = Duration::from_millis(1);
+const LOG_SIZE_POLL_INTERVAL: Duration = Duration::from_millis(1);
 
-/// How many consecutive polls may find an oversized log that makes no progress. Counting polls
-/// instead of seconds means that time during which the test was descheduled does not count. (The Go
-/// lab checks only once.)
+/// The number of consecutive polls after which a test fails, if a log stays too large and shows no
+/// sign of being trimmed.
+///
+/// The limit counts polls instead of seconds, so that time during which the test was descheduled
+/// does not count. (The Go lab checks only once.)
 const MAX_POLLS_WITHOUT_PROGRESS: usize = 2000;
 
-/// How many polls may find an oversized log that is still changing.
-const MAX_TOTAL_POLLS: usize = 10 * MAX_POLLS_WITHOUT_PROGRESS;
+/// The total number of polls after which a test stops waiting for an oversized log to be trimmed,
+/// even if the log is still changing.
+const MAX_OVERSIZED_LOG_POLLS: usize = 10 * MAX_POLLS_WITHOUT_PROGRESS;
 
-/// Checks that every server has trimmed its log, or does so soon. The leader must have applied all
-/// requests.
+/// Checks that every server has trimmed its log, or does so soon. Call this only after the leader
+/// has applied all requests.
 ///
 /// A server gets two seconds, so a correct solution passes even if it takes snapshots on another
-/// thread or checks the size only occasionally. It gets longer while its log or snapshot is still
-/// changing. A lagging server can have a large backlog, because clients here send many times more
-/// requests per round than in the Go lab.
+/// thread or checks the size only occasionally. A server gets more time while its log or snapshot
+/// is still changing. A lagging server can have a large backlog, because clients here send many
+/// times more requests per round than in the Go lab.
 ///
 /// # Panics
-/// If a server's log stays too large.
+/// Panics if a server's log stays too large.
 #[track_caller]
 pub fn check_logs_are_trimmed(cfg: &Config) {
     let Some(max) = cfg.maxraftstate else { return };
@@ -49,7 +52,7 @@ pub fn check_logs_are_trimmed(cfg: &Config) {
             0
         };
         previous_sizes = sizes;
-        if unchanged == MAX_POLLS_WITHOUT_PROGRESS || polls == MAX_TOTAL_POLLS {
+        if unchanged == MAX_POLLS_WITHOUT_PROGRESS || polls == MAX_OVERSIZED_LOG_POLLS {
             harness::record::focus_on_server(server);
             let is_unchanged = unchanged == MAX_POLLS_WITHOUT_PROGRESS;
             let condition = if is_unchanged {
@@ -62,15 +65,15 @@ pub fn check_logs_are_trimmed(cfg: &Config) {
             panic!(
                 "logs were not trimmed ({size} > 2*{max}): server {server}'s log is {condition} \
                  after {seconds} s without requests{}",
-                describe_sizes(cfg)
+                describe_state_and_snapshot_sizes(cfg)
             );
         }
-        sleep(POLL_INTERVAL);
+        sleep(LOG_SIZE_POLL_INTERVAL);
     }
 }
 
 /// Lists the size of each server's Raft state and snapshot, one server per line.
-fn describe_sizes(cfg: &Config) -> String {
+fn describe_state_and_snapshot_sizes(cfg: &Config) -> String {
     let snapshot_sizes = cfg.snapshot_sizes();
     let mut text = String::new();
     for (i, state) in cfg.raft_state_sizes().into_iter().enumerate() {
@@ -81,7 +84,7 @@ fn describe_sizes(cfg: &Config) -> String {
 }
 
 /// Sleeps for `duration` while clients work, and checks that some server keeps trimming its log.
-/// The servers must be able to commit entries. (The Go lab has no such check.)
+/// Call this only while the servers are able to commit entries. (The Go lab has no such check.)
 ///
 /// One trimmed log is enough, because the leader applies entries as soon as they are committed,
 /// whereas a server that is catching up may have a long log. A correct solution passes even if
@@ -89,7 +92,7 @@ fn describe_sizes(cfg: &Config) -> String {
 /// shrinks.
 ///
 /// # Panics
-/// If every server's log stays too large and none of them shrinks.
+/// Panics if every server's log stays too large and none of them shrinks.
 #[track_caller]
 pub fn sleep_watching_logs(cfg: &Config, duration: Duration) {
     let start_time = Instant::now();
@@ -115,9 +118,9 @@ pub fn sleep_watching_logs(cfg: &Config, duration: Duration) {
             "logs were not trimmed: while clients were working, every log stayed above 2*{max} \
              bytes and none shrank for {} s{}",
             MAX_POLLS_WITHOUT_PROGRESS / 1000,
-            describe_sizes(cfg)
+            describe_state_and_snapshot_sizes(cfg)
         );
         previous_sizes = sizes;
-        sleep(POLL_INTERVAL);
+        sleep(LOG_SIZE_POLL_INTERVAL);
     }
 }

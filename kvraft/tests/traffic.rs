@@ -1,7 +1,8 @@
 //! Warns if servers exchange fewer RPCs than consensus requires, which suggests that they share
 //! state in some other way.
 
-/// Returns a warning for each suspicious pattern in the RPCs between `servers` servers.
+/// Returns warnings if the servers exchanged too few RPCs to have run Raft. `servers` is the number
+/// of servers.
 ///
 /// `lone_writes` is the number of puts and appends that overlapped no other operation.
 /// `sent(from, to)` returns how many requests one server sent to another.

@@ -6,7 +6,8 @@ use crate::length_prefix::{self, ParsedPrefix};
 use serde::de::DeserializeOwned;
 use std::io::{self, Read};
 
-/// The most memory that a [`LabDecoder`] reserves on the strength of a length prefix alone.
+/// The maximum number of bytes that a [`LabDecoder`] reserves before it reads a value. The value's
+/// length prefix may be corrupt, so the buffer grows beyond this size only as bytes arrive.
 const MAX_PREALLOCATED_BYTES: u64 = 4096;
 
 /// The error text for an empty input, which usually means that nothing has been persisted yet.
@@ -22,7 +23,7 @@ const EMPTY_INPUT_MESSAGE: &str = "the input is empty (a persister returns no by
 /// is empty or too short, and [`ErrorKind::Malformed`] if it is invalid or has trailing bytes.
 pub fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, Error> {
     let (prefix, payload) = length_prefix::split(bytes);
-    let Some(expected_len) = validate_prefix::<T>(prefix)? else {
+    let Some(expected_len) = validate_length_prefix::<T>(prefix)? else {
         let reason = EMPTY_INPUT_MESSAGE.to_string();
         return Err(Error::decode_failed::<T>(ErrorKind::Truncated, reason));
     };
@@ -66,8 +67,8 @@ impl<R: Read> LabDecoder<R> {
     ///
     /// # Errors
     ///
-    /// Fails in the same cases as [`decode_next`](LabDecoder::decode_next), and then leaves
-    /// `target` unchanged.
+    /// Fails if the stream ends too early, the bytes do not encode a `T`, or the reader fails. See
+    /// [`decode_next`](LabDecoder::decode_next). After an error, `target` is unchanged.
     pub fn decode<T: DeserializeOwned>(&mut self, target: &mut T) -> Result<(), Error> {
         *target = self.decode_next()?;
         Ok(())
@@ -96,10 +97,10 @@ impl<R: Read> LabDecoder<R> {
     ///
     /// # Errors
     ///
-    /// Fails in the same cases as [`decode_next`](LabDecoder::decode_next), except that the stream
-    /// may end between two values. Ending inside a value is still an error.
+    /// Fails if the stream ends inside a value, the bytes do not encode a `T`, or the reader fails.
+    /// See [`decode_next`](LabDecoder::decode_next).
     pub fn decode_next_or_end<T: DeserializeOwned>(&mut self) -> Result<Option<T>, Error> {
-        let result = match self.read_prefix::<T>() {
+        let result = match self.read_length_prefix::<T>() {
             Ok(Some(len)) => self.read_value(len).map(Some),
             Ok(None) => Ok(None),
             Err(error) => Err(error),
@@ -125,7 +126,7 @@ impl<R: Read> LabDecoder<R> {
     }
 
     /// Reads the length of the next value, or returns `None` at the end of the stream.
-    fn read_prefix<T>(&mut self) -> Result<Option<u64>, Error> {
+    fn read_length_prefix<T>(&mut self) -> Result<Option<u64>, Error> {
         let mut has_started = false;
         let prefix = length_prefix::read(|| {
             let byte = self.read_byte()?;
@@ -135,7 +136,7 @@ impl<R: Read> LabDecoder<R> {
         if has_started {
             self.values_started += 1;
         }
-        validate_prefix::<T>(prefix.map_err(Error::read_failed::<T>)?)
+        validate_length_prefix::<T>(prefix.map_err(Error::read_failed::<T>)?)
     }
 
     fn read_byte(&mut self) -> io::Result<Option<u8>> {
@@ -151,9 +152,9 @@ impl<R: Read> LabDecoder<R> {
     }
 }
 
-/// Returns the length in a valid prefix, `None` if the input ended before the prefix, or an error
-/// if the prefix is invalid.
-fn validate_prefix<T>(prefix: ParsedPrefix) -> Result<Option<u64>, Error> {
+/// Returns the value length that a parsed prefix holds, or `None` if the input ended before the
+/// prefix began. Fails if the prefix is truncated or malformed.
+fn validate_length_prefix<T>(prefix: ParsedPrefix) -> Result<Option<u64>, Error> {
     match prefix {
         ParsedPrefix::Length(len) => Ok(Some(len)),
         ParsedPrefix::EndOfInput => Ok(None),

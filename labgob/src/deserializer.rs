@@ -19,19 +19,23 @@ use serde::de::{
 };
 use std::{fmt, io};
 
-/// The deepest nesting allowed. Each level takes a few stack frames, and stacks can be small.
+/// The maximum nesting depth of a decoded value. Each level takes a few stack frames, and stacks
+/// can be small.
 const MAX_NESTING_DEPTH: usize = 128;
 
-/// The maximum number of sequence and map elements in one value that encode to zero bytes, such as
-/// `()` or a struct whose fields are all skipped. Other elements are bounded by the input's length.
-const MAX_EMPTY_ELEMENTS: usize = 4096;
+/// The limit on how many zero-byte elements the sequences and maps of one value may have in total.
+/// Examples of such elements are `()` and a struct whose fields are all skipped.
+///
+/// Other elements need no limit, because the length of the input bounds their number.
+const MAX_ZERO_BYTE_ELEMENTS: usize = 4096;
 
 /// The largest unsigned integer that bincode encodes as a single byte.
 const MAX_SINGLE_BYTE_INTEGER: u8 = 250;
 
 pub(crate) type Result<T> = std::result::Result<T, bincode::Error>;
 
-/// A leaf of an encoded value, or the length of a collection in it. See [`fields`](crate::fields).
+/// A primitive value, such as a number or a string, that was found inside an encoded value. The
+/// length of a collection also counts as a scalar. See [`fields`](crate::fields).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Scalar {
     /// A boolean.
@@ -48,13 +52,14 @@ pub enum Scalar {
 
 /// Receives everything that the deserializer reads, in input order.
 pub(crate) trait Listener {
-    /// Receives the next fragment of the value's description. Returning an error stops decoding.
+    /// Receives the next piece of the value's text description, such as a field name, a number or a
+    /// bracket. Returning an error stops decoding.
     fn on_text(&mut self, _fragment: fmt::Arguments<'_>) -> Result<()> {
         Ok(())
     }
 
-    /// Receives a scalar that is nested inside `depth` values. The scalar is built lazily, so that
-    /// ordinary decoding does not pay for it.
+    /// Receives a scalar, such as a number or a string. `depth` is the number of values that
+    /// enclose it. The scalar is built lazily, so that ordinary decoding does not pay for it.
     fn on_scalar(&mut self, _depth: usize, _make_scalar: impl FnOnce() -> Scalar) {}
 
     /// Called before a field is read. `name` is `None` for an element of a list or tuple. Returns
@@ -93,7 +98,7 @@ pub(crate) fn decode_payload<T: DeserializeOwned>(bytes: &[u8]) -> std::result::
             ErrorKind::Truncated,
             format!("the input ended after {} of {wanted} bytes", rest.len()),
         ),
-        (Err(error), None) => translate_error(*error),
+        (Err(error), None) => translate_bincode_error(*error),
     };
     let offset = bytes.len() - rest.len();
     let hint = if kind == ErrorKind::Unsupported {
@@ -105,12 +110,13 @@ pub(crate) fn decode_payload<T: DeserializeOwned>(bytes: &[u8]) -> std::result::
     Err(Error::decode_failed::<T>(kind, reason))
 }
 
-/// Determines how a type that borrows, such as `&str`, gets its data. The input lives for `'de`,
-/// and the decoded value may live for `'v`.
+/// The functions that supply borrowed data to a decoded type such as `&str` or `&[u8]`. The input
+/// lives for `'de`, and the decoded value may live for `'v`.
 pub(crate) struct BorrowPolicy<'de, 'v> {
     /// Turns a string from the input into one that the value can keep.
     pub(crate) lend_str: fn(&'de str) -> &'v str,
-    /// Does the same for bytes. It returns `None` if the value must copy them instead.
+    /// Turns a byte slice from the input into one that the decoded value can keep. It returns
+    /// `None` if the value must copy the bytes instead.
     pub(crate) lend_bytes: fn(&'de [u8]) -> Option<&'v [u8]>,
 }
 
@@ -138,7 +144,7 @@ pub(crate) fn deserialize_with_listener<'de, 'v, T: Deserialize<'v>, L: Listener
 
 /// Converts a bincode error to a labgob error kind and a readable reason. Errors raised by this
 /// module or by a `Deserialize` implementation keep their own text.
-fn translate_error(error: bincode::ErrorKind) -> (ErrorKind, String) {
+fn translate_bincode_error(error: bincode::ErrorKind) -> (ErrorKind, String) {
     use bincode::ErrorKind as Bincode;
     let reason = match error {
         Bincode::InvalidUtf8Encoding(error) => format!("a string is not UTF-8 ({error})"),
@@ -157,7 +163,7 @@ fn translate_error(error: bincode::ErrorKind) -> (ErrorKind, String) {
     (ErrorKind::Malformed, reason)
 }
 
-/// The unread bytes of a value.
+/// A cursor over an encoded value, which holds the bytes that have not been read yet.
 pub(crate) struct InputCursor<'de> {
     rest: &'de [u8],
     /// If a read ran past the end of the input, the number of bytes that it asked for.
@@ -209,12 +215,15 @@ struct LimitedDeserializer<'a, 'de, 'v, L> {
     input: InputCursor<'de>,
     borrow_policy: BorrowPolicy<'de, 'v>,
     listener: &'a mut L,
-    /// The number of values that enclose the one being read, at most [`MAX_NESTING_DEPTH`].
+    /// The number of values that enclose the one being read. It never exceeds
+    /// [`MAX_NESTING_DEPTH`].
     depth: usize,
-    /// The number of unread elements that collections were told to expect, summed over all levels.
-    /// It never exceeds the input's length, which bounds the memory that they preallocate.
+    /// The total size hint of all collections that are being read, minus the elements that they
+    /// have already read. This total never exceeds the input's length, so it bounds the memory
+    /// that the collections preallocate.
     reserved: usize,
-    /// The number of elements so far that took no bytes, at most [`MAX_EMPTY_ELEMENTS`].
+    /// How many zero-byte elements have been read so far. Decoding fails if this exceeds
+    /// [`MAX_ZERO_BYTE_ELEMENTS`].
     empty_elements: usize,
 }
 
@@ -239,20 +248,20 @@ impl<'a, 'de, 'v, L: Listener> LimitedDeserializer<'a, 'de, 'v, L> {
 
     /// Reads a length followed by that many bytes.
     #[inline]
-    fn read_length_prefixed(&mut self) -> Result<&'de [u8]> {
+    fn read_length_prefixed_bytes(&mut self) -> Result<&'de [u8]> {
         let len: u64 = self.read_varint()?;
         let len = usize::try_from(len).unwrap_or(usize::MAX);
         Ok(self.input.take(len)?)
     }
 
     fn read_string<T: From<&'de str>>(&mut self) -> Result<T> {
-        let text = std::str::from_utf8(self.read_length_prefixed()?)
+        let text = std::str::from_utf8(self.read_length_prefixed_bytes()?)
             .map_err(bincode::ErrorKind::InvalidUtf8Encoding)?;
         Ok(text.into())
     }
 
     fn read_byte_string(&mut self) -> Result<&'de [u8]> {
-        let bytes = self.read_length_prefixed()?;
+        let bytes = self.read_length_prefixed_bytes()?;
         self.listener.on_text(format_args!(
             "{} bytes \"{}\"",
             bytes.len(),
@@ -263,8 +272,9 @@ impl<'a, 'de, 'v, L: Listener> LimitedDeserializer<'a, 'de, 'v, L> {
         Ok(bytes)
     }
 
-    /// Calls `read` one nesting level deeper. In the description, `opening` and `closing` surround
-    /// the nested contents.
+    /// Calls `read` to read the contents of a nested value, and fails if the nesting is too deep.
+    /// The listener receives `opening` before the contents and `closing` after them, for example
+    /// `[` and `]`.
     #[inline]
     fn read_nested<T>(
         &mut self,
@@ -286,8 +296,8 @@ impl<'a, 'de, 'v, L: Listener> LimitedDeserializer<'a, 'de, 'v, L> {
         Ok(value)
     }
 
-    /// Returns a reader for the fields of a struct, tuple, array or enum variant. Their number
-    /// comes from the type, so it can be trusted.
+    /// Returns a reader for the fields of a struct, tuple, array or enum variant. The number of
+    /// fields comes from the Rust type and not from the input, so it can be trusted.
     fn field_reader(
         &mut self,
         names: &'static [&'static str],
@@ -475,7 +485,8 @@ impl<'de, 'v, L: Listener> Deserializer<'v> for &mut LimitedDeserializer<'_, 'de
         })
     }
 
-    /// This must match bincode's serializer. Otherwise, some types would expect text.
+    /// Returns `false`, as bincode's serializer does. If it returned `true`, types such as IP
+    /// addresses would expect to be decoded from text.
     fn is_human_readable(&self) -> bool {
         false
     }
@@ -488,8 +499,9 @@ struct ElementReader<'p, 'a, 'de, 'v, L> {
     names: &'static [&'static str],
     remaining: usize,
     is_first: bool,
-    /// This collection's part of [`LimitedDeserializer::reserved`], at most `remaining`. It is
-    /// `None` for fields, whose number comes from the type.
+    /// How many of this collection's unread elements are counted in
+    /// [`LimitedDeserializer::reserved`]. It never exceeds `remaining`. It is `None` when reading
+    /// the fields of a struct or tuple, whose number comes from the type.
     reserved: Option<usize>,
 }
 
@@ -523,9 +535,9 @@ impl<'v, L: Listener> ElementReader<'_, '_, '_, 'v, L> {
         self.deserializer.listener.leave_field(outer);
         if self.reserved.is_some() && self.deserializer.input.rest.len() == unread_before {
             self.deserializer.empty_elements += 1;
-            if self.deserializer.empty_elements > MAX_EMPTY_ELEMENTS {
+            if self.deserializer.empty_elements > MAX_ZERO_BYTE_ELEMENTS {
                 return Err(bincode::Error::custom(format!(
-                    "more than {MAX_EMPTY_ELEMENTS} elements take no bytes"
+                    "more than {MAX_ZERO_BYTE_ELEMENTS} elements take no bytes"
                 )));
             }
         }
@@ -545,7 +557,8 @@ impl<'v, L: Listener> SeqAccess<'v> for ElementReader<'_, '_, '_, 'v, L> {
     }
 }
 
-/// A map entry counts as an empty element if its key takes no bytes.
+/// Reads the entries of a map. An entry counts toward [`MAX_ZERO_BYTE_ELEMENTS`] if its key encodes
+/// to zero bytes.
 impl<'v, L: Listener> MapAccess<'v> for ElementReader<'_, '_, '_, 'v, L> {
     type Error = bincode::Error;
 

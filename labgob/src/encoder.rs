@@ -8,7 +8,7 @@ use std::io::{self, Write};
 
 /// Encodes a single value.
 ///
-/// The bytes are the same as a [`LabEncoder`] writes, so either [`decode`](crate::decode) or a
+/// It produces the same bytes as a [`LabEncoder`], so either [`decode`](crate::decode) or a
 /// [`LabDecoder`](crate::LabDecoder) can read them.
 ///
 /// # Errors

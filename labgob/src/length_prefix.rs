@@ -5,7 +5,7 @@
 
 use std::io;
 
-/// The size of the prefix for the largest 64-bit length.
+/// The maximum size of a length prefix, which is enough to encode any 64-bit length.
 pub(crate) const MAX_PREFIX_BYTES: usize = 10;
 
 /// Encodes `len` into `buffer`, and returns the part of the buffer that was used.

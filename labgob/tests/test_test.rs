@@ -67,7 +67,7 @@ struct Newtype(i32);
 
 /// Values of every kind survive a round trip (Go: `TestGOB`).
 #[test]
-fn basic() {
+fn values_of_every_kind_survive_a_round_trip() {
     for n in [
         0,
         1,
@@ -163,10 +163,10 @@ fn basic() {
     assert_round_trip(entry);
 }
 
-/// Go omits fields with lowercase names and warns about them (`TestCapital`). Here every field is
-/// encoded, even if it is lowercase, private or named after a keyword.
+/// Every field is encoded, even if it is lowercase, private or named after a keyword. Go instead
+/// omits fields with lowercase names and warns about them (Go: `TestCapital`).
 #[test]
-fn every_field_travels() {
+fn private_and_lowercase_fields_are_encoded() {
     mod private {
         use serde::{Deserialize, Serialize};
 
@@ -188,10 +188,10 @@ fn every_field_travels() {
     assert_round_trip(private::sample_args());
 }
 
-/// In Go, a field that was encoded as zero keeps the target's old value, which causes a warning
-/// (`TestDefault`). Here decoding replaces the whole target.
+/// Decoding into a variable replaces its whole value. In Go, a field that was encoded as zero keeps
+/// the variable's old value, which causes a warning (Go: `TestDefault`).
 #[test]
-fn a_dirty_variable_is_replaced() {
+fn decoding_into_a_variable_replaces_its_whole_value() {
     #[derive(Serialize, Deserialize, Debug, PartialEq, Default, Clone)]
     struct Reply {
         err: String,
@@ -313,7 +313,8 @@ fn the_decoder_handles_short_reads_and_never_reads_ahead() {
     assert_eq!(decoder.decode_next_or_end::<u8>().unwrap(), None);
 }
 
-/// Pins the format. Sizes matter in Lab 3B, and previously persisted state must stay readable.
+/// Known values encode to exactly these bytes. The format must not change, because Lab 3B checks
+/// the size of the persisted state, and old persisted state must stay readable.
 #[test]
 fn the_wire_format_is_stable() {
     let stream = |len: usize| {
@@ -368,8 +369,8 @@ fn invalid_length_prefixes_are_rejected() {
     }
 }
 
-/// Asserts the error's kind and message, and that its `Debug` output, which `unwrap` prints, shows
-/// both.
+/// Asserts that `result` is an error with this kind and message. Also asserts that the error's
+/// `Debug` output, which `unwrap` prints, includes both.
 #[track_caller]
 fn assert_error<T: Debug>(result: Result<T, Error>, kind: ErrorKind, text: &str) {
     let error = result.unwrap_err();

@@ -15,7 +15,8 @@ pub(crate) fn sample_message_loss(rng: &mut impl Rng) -> bool {
 }
 
 /// Samples the delay of a reply under long reordering. Two replies in three are delayed by 200 to
-/// 2199 ms, with short delays more likely than long ones. Returns `None` for the third.
+/// 2199 ms, with short delays more likely than long ones. Returns `None` if the reply is not
+/// delayed.
 pub(crate) fn sample_reordering_delay(rng: &mut impl Rng) -> Option<Duration> {
     let is_reordered = rng.random_range(0..900) < 600;
     if !is_reordered {
@@ -28,7 +29,7 @@ pub(crate) fn sample_reordering_delay(rng: &mut impl Rng) -> Option<Duration> {
 
 /// Samples how long a call to an unreachable server takes to fail. The range is 0 to 99 ms, or 0 to
 /// 6999 ms with `long_delays`.
-pub(crate) fn sample_timeout(rng: &mut impl Rng, long_delays: bool) -> Duration {
+pub(crate) fn sample_unreachable_timeout(rng: &mut impl Rng, long_delays: bool) -> Duration {
     let limit_ms = if long_delays { 7000 } else { 100 };
     Duration::from_millis(rng.random_range(0..limit_ms))
 }
@@ -43,7 +44,7 @@ pub(crate) mod tests {
 
     /// Asserts that the delays have exactly this minimum and maximum, and a mean within 2% of
     /// `mean_ms`.
-    pub(crate) fn assert_distribution(
+    pub(crate) fn assert_delay_distribution(
         delays: impl Iterator<Item = Duration>,
         min_ms: u128,
         max_ms: u128,
@@ -59,9 +60,9 @@ pub(crate) mod tests {
         );
     }
 
-    /// Asserts that `hits` out of [`SAMPLE_COUNT`] samples is within half a percentage point of
-    /// `rate`.
-    pub(crate) fn assert_rate(hits: usize, rate: f64) {
+    /// Asserts that the fraction `hits / SAMPLE_COUNT` differs from the expected `rate` by less
+    /// than half a percentage point.
+    pub(crate) fn assert_hit_rate(hits: usize, rate: f64) {
         let measured = hits as f64 / SAMPLE_COUNT as f64;
         assert!(
             (measured - rate).abs() < 0.005,
@@ -73,14 +74,14 @@ pub(crate) mod tests {
     fn requests_are_delayed_by_0_to_26_ms() {
         let rng = &mut StdRng::seed_from_u64(1);
         let delays = (0..SAMPLE_COUNT).map(|_| sample_request_delay(rng));
-        assert_distribution(delays, 0, 26, 13.0);
+        assert_delay_distribution(delays, 0, 26, 13.0);
     }
 
     #[test]
     fn one_message_in_ten_is_lost() {
         let rng = &mut StdRng::seed_from_u64(2);
         let losses = (0..SAMPLE_COUNT).filter(|_| sample_message_loss(rng));
-        assert_rate(losses.count(), 0.1);
+        assert_hit_rate(losses.count(), 0.1);
     }
 
     #[test]
@@ -89,7 +90,7 @@ pub(crate) mod tests {
         let delays: Vec<Duration> = (0..SAMPLE_COUNT)
             .filter_map(|_| sample_reordering_delay(rng))
             .collect();
-        assert_rate(delays.len(), 2.0 / 3.0);
+        assert_hit_rate(delays.len(), 2.0 / 3.0);
         // The delay is 200 + rand(1 + rand(2000)). The second term is uniform below a uniform
         // bound, so it averages a quarter of 2000.
         let total_ms = delays.iter().map(Duration::as_secs_f64).sum::<f64>() * 1e3;
@@ -106,9 +107,9 @@ pub(crate) mod tests {
     #[test]
     fn timeouts_are_up_to_99_ms_or_6999_ms_with_long_delays() {
         let rng = &mut StdRng::seed_from_u64(4);
-        let short = (0..SAMPLE_COUNT).map(|_| sample_timeout(rng, false));
-        assert_distribution(short, 0, 99, 49.5);
-        let long = (0..SAMPLE_COUNT).map(|_| sample_timeout(rng, true));
-        assert_distribution(long, 0, 6999, 3499.5);
+        let short = (0..SAMPLE_COUNT).map(|_| sample_unreachable_timeout(rng, false));
+        assert_delay_distribution(short, 0, 99, 49.5);
+        let long = (0..SAMPLE_COUNT).map(|_| sample_unreachable_timeout(rng, true));
+        assert_delay_distribution(long, 0, 6999, 3499.5);
     }
 }

@@ -26,10 +26,12 @@ use std::time::Duration;
 pub(crate) struct NetworkState {
     pub(crate) wiring: Mutex<Wiring>,
     pub(crate) timer: Timer<Call>,
-    /// A copy of `latency.stalls.is_some()`, so that networks without stalls can skip the lock.
+    /// Whether random thread stalls are configured. This duplicates `latency.stalls.is_some()`, so
+    /// that RPCs can check it without locking `wiring`.
     pub(crate) has_stalls: AtomicBool,
     pub(crate) departure_hook: DepartureHook,
-    /// Set only if the test intercepts individual messages.
+    /// The test's callback that decides whether to deliver, drop or delay each message. Most tests
+    /// do not set one.
     pub(crate) fate_callback: OnceLock<Box<FateCallback>>,
 }
 
@@ -55,7 +57,8 @@ impl NetworkState {
     }
 }
 
-/// Passes the encoded reply to the caller, or `None` if the RPC failed. It must not block.
+/// A callback that passes the encoded reply to the caller, or `None` if the RPC failed. It must not
+/// block.
 pub(crate) type ReplyCallback = Box<dyn FnOnce(Option<Vec<u8>>) + Send>;
 
 /// An RPC in flight.
@@ -71,7 +74,8 @@ pub(crate) struct Call {
     /// Whether the reply has been sent. From then on, it arrives even if the endpoint is disabled
     /// or the server is deleted.
     is_reply_sent: AtomicBool,
-    /// Becomes `None` when the call completes.
+    /// The callback that passes the result to the caller. It becomes `None` when the call
+    /// completes.
     on_reply: Mutex<Option<ReplyCallback>>,
 }
 
@@ -108,10 +112,10 @@ pub(crate) fn process_request(
             Failure::Disconnected
         };
         reporter.report(Step::Fails(failure));
-        let timeout = distributions::sample_timeout(rng, long_delays);
+        let timeout = distributions::sample_unreachable_timeout(rng, long_delays);
         log::trace!(
             "{svc_meth} to an unreachable server, for {timeout:?}: {}",
-            Digest(&args)
+            MessageDigest(&args)
         );
         call.finish_after(timeout, None);
         return;
@@ -130,12 +134,13 @@ pub(crate) fn process_request(
     }
     // The departure hook must run before the handler starts. If the hook crashes the sender, the
     // request still arrives but no reply returns, however fast the handler is.
-    let delay = fate.extend_delay(call.depart(MessageKind::Request, base_delay));
+    let delay =
+        fate.extend_delay(call.report_departure_and_sample_delay(MessageKind::Request, base_delay));
     log::trace!(
         "{svc_meth} to server {}, for {:?}: {}{}",
         target.name,
         delay.unwrap_or_default(),
-        Digest(&args),
+        MessageDigest(&args),
         if is_lost { "; lost" } else { "" }
     );
 
@@ -148,11 +153,11 @@ pub(crate) fn process_request(
         };
         if matches!(fate, Fate::GivenUp(_)) {
             reporter.report(Step::Fails(Failure::CutOff));
-            let timeout = distributions::sample_timeout(rng, false).min(delay);
+            let timeout = distributions::sample_unreachable_timeout(rng, false).min(delay);
             call.clone().finish_after(timeout, None);
         }
         net.timer
-            .schedule(delay, call, CallEvent::Deliver(Box::new(request)));
+            .schedule(delay, call, DelayedCallEvent::Deliver(Box::new(request)));
     } else {
         call.run_handler(svc_meth.into(), args);
     }
@@ -200,8 +205,8 @@ impl Call {
         });
     }
 
-    /// Sends the handler's reply. `worker` is the current thread. It is marked idle before the
-    /// caller is woken, so that the caller's next RPC can reuse it.
+    /// Sends the handler's reply. `worker` is the pool thread that runs this method. That thread is
+    /// marked idle before the caller is woken, so that the caller's next RPC can reuse it.
     fn send_reply(self: Arc<Call>, svc_meth: &str, reply: Vec<u8>, worker: &Arc<Worker>) {
         let rng = &mut rand::rng();
         let server = &self.target().name;
@@ -221,7 +226,7 @@ impl Call {
             self.reporter.report(Step::Fails(failure));
             log::trace!(
                 "{svc_meth} from server {server}: {}; {outcome}",
-                Digest(&reply)
+                MessageDigest(&reply)
             );
             worker.mark_idle();
             self.finish(None);
@@ -236,11 +241,13 @@ impl Call {
         if reordering_delay.is_some() {
             self.reporter.report(Step::IsHeldBack);
         }
-        let delay = fate.extend_delay(self.depart(MessageKind::Reply, reordering_delay));
+        let delay = fate.extend_delay(
+            self.report_departure_and_sample_delay(MessageKind::Reply, reordering_delay),
+        );
         log::trace!(
             "{svc_meth} from server {server}, for {:?}: {}",
             delay.unwrap_or_default(),
-            Digest(&reply)
+            MessageDigest(&reply)
         );
         match delay {
             Some(delay) => self.finish_after(delay, Some(reply)),
@@ -259,12 +266,16 @@ impl Call {
         }
     }
 
-    /// Runs the departure hook for a message, and returns the message's delay, or `None` if it is
-    /// delivered immediately.
+    /// Tells the test's hook that a message is being sent, and returns the message's delay. Returns
+    /// `None` if the message is delivered immediately.
     ///
     /// `base_delay` is the delay imposed by an unreliable or reordering network. If there is none,
     /// the configured latency applies. The endpoint's extra delay is added in either case.
-    fn depart(&self, kind: MessageKind, base_delay: Option<Duration>) -> Option<Duration> {
+    fn report_departure_and_sample_delay(
+        &self,
+        kind: MessageKind,
+        base_delay: Option<Duration>,
+    ) -> Option<Duration> {
         let rng = &mut rand::rng();
         let delay = base_delay.or_else(|| self.latency.sample_message_delay(rng));
         let extra_delay = self.endpoint.extra_delay.sample(rng);
@@ -300,7 +311,8 @@ impl Call {
     /// Schedules [`Call::finish`] to run after `delay`.
     fn finish_after(self: Arc<Call>, delay: Duration, reply: Option<Vec<u8>>) {
         let net = self.net.clone();
-        net.timer.schedule(delay, self, CallEvent::Finish(reply));
+        net.timer
+            .schedule(delay, self, DelayedCallEvent::Finish(reply));
     }
 
     /// Passes `reply` to the caller, unless the call has already completed.
@@ -327,8 +339,9 @@ enum MessageKind {
 }
 
 /// A step of a call that the timer runs after a delay.
-pub(crate) enum CallEvent {
-    /// The request reaches its server. It is boxed to keep the entries of the timer's heap small.
+pub(crate) enum DelayedCallEvent {
+    /// The request reaches its server. The payload is boxed to keep the entries of the timer's heap
+    /// small.
     Deliver(Box<DelayedRequest>),
     /// The call completes with this reply, or fails if there is none.
     Finish(Option<Vec<u8>>),
@@ -341,14 +354,14 @@ pub(crate) struct DelayedRequest {
 }
 
 impl PendingOperation for Call {
-    type Event = CallEvent;
+    type Event = DelayedCallEvent;
 
     const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
-    fn handle_event(self: Arc<Call>, event: CallEvent) {
+    fn handle_event(self: Arc<Call>, event: DelayedCallEvent) {
         match event {
-            CallEvent::Deliver(request) => self.run_handler(request.svc_meth, request.args),
-            CallEvent::Finish(reply) => self.finish(reply),
+            DelayedCallEvent::Deliver(request) => self.run_handler(request.svc_meth, request.args),
+            DelayedCallEvent::Finish(reply) => self.finish(reply),
         }
     }
 
@@ -368,9 +381,9 @@ impl PendingOperation for Call {
 }
 
 /// Displays a message in the debug log as its length and a hash of its bytes.
-struct Digest<'a>(&'a [u8]);
+struct MessageDigest<'a>(&'a [u8]);
 
-impl fmt::Display for Digest<'_> {
+impl fmt::Display for MessageDigest<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         // This is the FNV-1a hash.
         let mut hash: u64 = 0xcbf2_9ce4_8422_2325;

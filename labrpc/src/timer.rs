@@ -42,8 +42,9 @@ pub(crate) struct Timer<P: PendingOperation> {
 
 struct TimerQueue<P: PendingOperation> {
     events: BinaryHeap<Reverse<ScheduledEvent<P>>>,
-    /// The operations to poll, ordered by their next poll. They all have the same interval, so new
-    /// ones go to the back. One that no longer needs polling is dropped when it reaches the front.
+    /// The operations to poll, ordered by the time of their next poll. All operations have the
+    /// same poll interval, so new entries go to the back. An operation that no longer needs
+    /// polling is dropped when it reaches the front.
     polls: VecDeque<ScheduledPoll<P>>,
     next_sequence_number: u64,
     is_stopped: bool,
@@ -67,7 +68,7 @@ struct ScheduledPoll<P> {
 enum PollOutcome<P> {
     /// This operation must be aborted.
     Abort(Arc<P>),
-    /// An operation was polled, and will be polled again.
+    /// An operation was polled and can still succeed, so its next poll has been scheduled.
     Rescheduled,
     NothingDue,
 }
@@ -161,7 +162,7 @@ impl<P: PendingOperation> Timer<P> {
                 MutexGuard::unlocked(&mut queue, || operation.handle_event(event));
                 continue;
             }
-            match queue.poll_next(now) {
+            match queue.poll_next_operation(now) {
                 PollOutcome::Abort(operation) => {
                     MutexGuard::unlocked(&mut queue, || operation.abort());
                 }
@@ -203,7 +204,7 @@ impl<P: PendingOperation> TimerQueue<P> {
 
     /// Drops operations that no longer need polling from the front of the queue, and then polls the
     /// first remaining one if it is due.
-    fn poll_next(&mut self, now: Instant) -> PollOutcome<P> {
+    fn poll_next_operation(&mut self, now: Instant) -> PollOutcome<P> {
         while let Some(mut poll) = self.polls.pop_front() {
             if !poll.operation.needs_polling() {
                 continue;
@@ -224,14 +225,14 @@ impl<P: PendingOperation> TimerQueue<P> {
 }
 
 impl<P: PendingOperation> ScheduledEvent<P> {
-    fn sort_key(&self) -> (Instant, u64) {
+    fn due_time_and_sequence_number(&self) -> (Instant, u64) {
         (self.due, self.sequence_number)
     }
 }
 
 impl<P: PendingOperation> PartialEq for ScheduledEvent<P> {
     fn eq(&self, other: &Self) -> bool {
-        self.sort_key() == other.sort_key()
+        self.due_time_and_sequence_number() == other.due_time_and_sequence_number()
     }
 }
 
@@ -245,6 +246,7 @@ impl<P: PendingOperation> PartialOrd for ScheduledEvent<P> {
 
 impl<P: PendingOperation> Ord for ScheduledEvent<P> {
     fn cmp(&self, other: &Self) -> Ordering {
-        self.sort_key().cmp(&other.sort_key())
+        self.due_time_and_sequence_number()
+            .cmp(&other.due_time_and_sequence_number())
     }
 }

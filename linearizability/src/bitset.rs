@@ -27,7 +27,8 @@ impl Bitset {
         self.words[word_index(number)] & bit_mask(number) != 0
     }
 
-    /// Returns the words that store the bits. Sets of the same size have the same number of words.
+    /// Returns the 64-bit words that store the set. Sets that were created with the same `size`
+    /// have the same number of words.
     pub(crate) fn words(&self) -> &[u64] {
         &self.words
     }

@@ -6,13 +6,14 @@ use std::time::{Duration, Instant};
 
 use crate::model::{CheckResult, Event, Explanation, Model, Operation, PartExplanation, Prefix};
 use crate::part::{HistoryPart, OperationId, assert_events_are_paired};
-use crate::search::{Search, is_expired};
+use crate::search::{Search, is_past_deadline};
 
-/// The steps that each search gets in the first round, on top of those that it needs if it never
-/// backtracks. This is enough for most searches.
+/// The number of steps that each search may spend on backtracking in the first round. A search also
+/// gets the steps that it needs if it never backtracks. Most searches finish within this budget.
 const INITIAL_STEP_BUDGET: usize = 512;
 
-/// The factor by which the step budget grows in each round.
+/// The factor by which the number of steps that an unfinished search may take grows from one round
+/// to the next.
 const STEP_BUDGET_GROWTH_FACTOR: usize = 8;
 
 /// Returns whether a history of operations is linearizable. The operations may be listed in any
@@ -23,8 +24,8 @@ const STEP_BUDGET_GROWTH_FACTOR: usize = 8;
 ///
 /// # Panics
 ///
-/// Panics if an operation returns before it is called, and names its index. Panics in the model are
-/// propagated.
+/// Panics if an operation returns before it is called. The message gives the operation's index.
+/// Panics in the model are propagated.
 #[must_use]
 pub fn check_operations<M: Model>(model: &M, history: &[Operation<M::Input, M::Output>]) -> bool {
     check_operations_timeout(model, history, Duration::MAX) == CheckResult::Ok
@@ -38,7 +39,7 @@ pub fn check_operations<M: Model>(model: &M, history: &[Operation<M::Input, M::O
 ///
 /// # Panics
 ///
-/// Panics in the same cases as [`check_operations`].
+/// Panics if an operation returns before it is called, or if the model panics.
 pub fn check_operations_timeout<M: Model>(
     model: &M,
     history: &[Operation<M::Input, M::Output>],
@@ -53,8 +54,8 @@ pub fn check_operations_timeout<M: Model>(
 ///
 /// # Panics
 ///
-/// Panics unless each ID has exactly one call followed by exactly one return, and names the ID and
-/// the event's index. Panics in the model are propagated.
+/// Panics unless each ID has exactly one call followed by exactly one return. The message gives the
+/// ID and the event's index. Panics in the model are propagated.
 #[must_use]
 pub fn check_events<M: Model>(model: &M, history: &[Event<M::Input, M::Output>]) -> bool {
     check_events_timeout(model, history, Duration::MAX) == CheckResult::Ok
@@ -65,7 +66,8 @@ pub fn check_events<M: Model>(model: &M, history: &[Event<M::Input, M::Output>])
 ///
 /// # Panics
 ///
-/// Panics in the same cases as [`check_events`].
+/// Panics unless each ID has exactly one call followed by exactly one return. Panics in the model
+/// are propagated.
 pub fn check_events_timeout<M: Model>(
     model: &M,
     history: &[Event<M::Input, M::Output>],
@@ -84,7 +86,7 @@ pub fn check_events_timeout<M: Model>(
 ///
 /// # Panics
 ///
-/// Panics in the same cases as [`check_operations`].
+/// Panics if an operation returns before it is called, or if the model panics.
 pub fn explain_operations<M: Model>(
     model: &M,
     history: &[Operation<M::Input, M::Output>],
@@ -99,7 +101,8 @@ pub fn explain_operations<M: Model>(
 ///
 /// # Panics
 ///
-/// Panics in the same cases as [`check_events`].
+/// Panics unless each ID has exactly one call followed by exactly one return. Panics in the model
+/// are propagated.
 pub fn explain_events<M: Model>(
     model: &M,
     history: &[Event<M::Input, M::Output>],
@@ -152,11 +155,16 @@ fn check_parts<M: Model>(
         .iter()
         .map(|part| Search::new(model, part, deadline))
         .collect();
-    let results = run_round_robin(&mut searches, deadline, StopCondition::FirstIllegalPart);
-    combine_results(&results)
+    let results = run_searches_round_robin(
+        &mut searches,
+        deadline,
+        RoundRobinStopCondition::FirstIllegalPart,
+    );
+    combine_part_results(&results)
 }
 
-/// Checks all parts, and then finds the longest prefixes of those that are not linearizable.
+/// Checks all independent parts of a history. For each part that is not linearizable, it then finds
+/// the longest partial linearizations.
 fn explain_parts<M: Model>(
     model: &M,
     parts: &[HistoryPart<'_, M::Input, M::Output>],
@@ -166,7 +174,11 @@ fn explain_parts<M: Model>(
         .iter()
         .map(|part| Search::new(model, part, deadline))
         .collect();
-    let results = run_round_robin(&mut searches, deadline, StopCondition::AllPartsDecided);
+    let results = run_searches_round_robin(
+        &mut searches,
+        deadline,
+        RoundRobinStopCondition::AllPartsDecided,
+    );
 
     let mut explanations = Vec::with_capacity(parts.len());
     let mut illegal_parts = Vec::new();
@@ -187,10 +199,10 @@ fn explain_parts<M: Model>(
         .iter()
         .map(|&index| Search::for_longest_prefixes(model, &parts[index], deadline))
         .collect();
-    let prefix_results = run_round_robin(
+    let prefix_results = run_searches_round_robin(
         &mut prefix_searches,
         deadline,
-        StopCondition::AllPartsDecided,
+        RoundRobinStopCondition::AllPartsDecided,
     );
     for (search_index, search) in prefix_searches.into_iter().enumerate() {
         let index = illegal_parts[search_index];
@@ -203,13 +215,13 @@ fn explain_parts<M: Model>(
         explanations[index].exact = prefix_results[search_index] == CheckResult::Illegal;
     }
     Explanation {
-        result: combine_results(&results),
+        result: combine_part_results(&results),
         parts: explanations,
     }
 }
 
 /// Returns the result for a whole history, given the results for its parts.
-fn combine_results(results: &[CheckResult]) -> CheckResult {
+fn combine_part_results(results: &[CheckResult]) -> CheckResult {
     if results.contains(&CheckResult::Illegal) {
         CheckResult::Illegal
     } else if results.contains(&CheckResult::Unknown) {
@@ -219,32 +231,33 @@ fn combine_results(results: &[CheckResult]) -> CheckResult {
     }
 }
 
-/// When [`run_round_robin`] returns, unless the deadline comes first.
+/// The condition under which [`run_searches_round_robin`] stops searching. It also stops when the
+/// deadline passes.
 #[derive(Clone, Copy)]
-enum StopCondition {
+enum RoundRobinStopCondition {
     FirstIllegalPart,
     AllPartsDecided,
 }
 
 /// Runs the searches in rounds with a growing step budget, and returns their results.
 ///
-/// If they ran one after another, a hard part could use up the time before an easy illegal part was
-/// reached.
-fn run_round_robin<M: Model>(
+/// If the searches ran to completion one after another, a hard part of the history could use up all
+/// the time, even though a later part is easily shown not to be linearizable.
+fn run_searches_round_robin<M: Model>(
     searches: &mut [Search<'_, M>],
     deadline: Option<Instant>,
-    stop_condition: StopCondition,
+    stop_condition: RoundRobinStopCondition,
 ) -> Vec<CheckResult> {
     let mut results = vec![CheckResult::Unknown; searches.len()];
     let mut budget = INITIAL_STEP_BUDGET;
-    while results.contains(&CheckResult::Unknown) && !is_expired(deadline) {
+    while results.contains(&CheckResult::Unknown) && !is_past_deadline(deadline) {
         for (search, result) in searches.iter_mut().zip(&mut results) {
             if *result != CheckResult::Unknown {
                 continue;
             }
             *result = search.run(budget.saturating_add(search.best_case_steps()));
             if *result == CheckResult::Illegal
-                && matches!(stop_condition, StopCondition::FirstIllegalPart)
+                && matches!(stop_condition, RoundRobinStopCondition::FirstIllegalPart)
             {
                 return results;
             }
@@ -254,8 +267,9 @@ fn run_round_robin<M: Model>(
     results
 }
 
-/// Converts an order of a part's operations to indexes into the whole history, and lists the
-/// candidates that could have come next.
+/// Builds the [`Prefix`] that reports the partial linearization `order`. It identifies operations
+/// by their index in the whole history, and also lists the operations whose timing would allow them
+/// to come next.
 fn build_prefix<I, O>(part: &HistoryPart<'_, I, O>, order: &[OperationId]) -> Prefix {
     let mut is_remaining = vec![true; part.len()];
     for &id in order {

@@ -10,7 +10,8 @@ use crate::part::OperationId;
 
 /// For each operation, the longest partial linearization found so far that contains it.
 pub(crate) struct LongestPrefixes {
-    /// Indexed by operation ID. An entry is empty until its operation has been linearized.
+    /// The longest order found so far that contains each operation, indexed by operation ID. An
+    /// entry is empty until its operation has been linearized.
     by_operation: Vec<Rc<[OperationId]>>,
 }
 
@@ -21,7 +22,8 @@ impl LongestPrefixes {
         }
     }
 
-    /// Records `order` for each operation in `order[start..]` whose current prefix is shorter.
+    /// Makes `order` the longest known prefix of each operation in `order[start..]`, unless that
+    /// operation already has a prefix that is at least as long.
     pub(crate) fn record(&mut self, order: &[OperationId], start: usize) {
         let shared: Rc<[OperationId]> = order.into();
         for &id in &order[start..] {

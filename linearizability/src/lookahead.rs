@@ -6,12 +6,14 @@
 
 use crate::model::Model;
 use crate::part::{HistoryPart, OperationId};
-use crate::remaining::{OperationGroup, RemainingOperations};
+use crate::remaining::{OperationCategory, RemainingOperations};
 
-/// The maximum number of reads to examine among those called after the frontier returned.
+/// The maximum number of future reads that one lookahead examines. A future read is one that was
+/// called too late to be linearized next. Reads that could come next do not count toward the limit.
 const MAX_LOOKAHEAD_READS: usize = 32;
 
-/// Checks whether the upcoming reads of one part can still be satisfied.
+/// Detects dead ends in the search early, by checking whether the outputs of the upcoming reads are
+/// still possible.
 pub(crate) struct Lookahead<'a, M: Model> {
     model: &'a M,
     part: &'a HistoryPart<'a, M::Input, M::Output>,
@@ -34,25 +36,25 @@ impl<'a, M: Model> Lookahead<'a, M> {
     /// Returns whether one of the upcoming reads is impossible in every order that continues from
     /// `state`.
     ///
-    /// `candidate_limit` is the number of operations that were called before the frontier returned.
-    /// `visited_count` is the number of configurations that the search has visited.
+    /// Operations with an ID below `candidate_id_limit` were called early enough to be linearized
+    /// next. `visited_count` is the number of configurations that the search has visited.
     pub(crate) fn has_impossible_read(
         &self,
         state: &M::State,
         remaining: &RemainingOperations,
-        candidate_limit: u32,
+        candidate_id_limit: u32,
         visited_count: usize,
     ) -> bool {
-        let mut budget = self.read_budget(visited_count);
-        let mut read = remaining.first(OperationGroup::Reads);
+        let mut budget = self.future_read_budget(visited_count);
+        let mut read = remaining.first(OperationCategory::Reads);
         while (read as usize) < self.part.len() && budget > 0 {
             let (input, output) = self.part.operations[read as usize];
             if !self.model.leads_to(state, input, output)
-                && !self.has_enabling_update(read, remaining)
+                && !self.has_update_that_enables_read(read, remaining)
             {
                 return true;
             }
-            if read >= candidate_limit {
+            if read >= candidate_id_limit {
                 budget -= 1;
             }
             read = remaining.successor(read);
@@ -60,19 +62,23 @@ impl<'a, M: Model> Lookahead<'a, M> {
         false
     }
 
-    /// Returns how many reads to examine among those called after the frontier returned. The more
-    /// the search has backtracked, the further it looks ahead.
-    fn read_budget(&self, visited_count: usize) -> usize {
+    /// Returns how many future reads to examine, which are reads that were called too late to be
+    /// linearized next. The more the search has backtracked, the further it looks ahead.
+    fn future_read_budget(&self, visited_count: usize) -> usize {
         let operation_count = self.part.len();
         let excess_visits = visited_count.saturating_sub(operation_count);
         (1 + 16 * excess_visits / operation_count).min(MAX_LOOKAHEAD_READS)
     }
 
     /// Returns whether a remaining update could precede `read` and make its output possible.
-    fn has_enabling_update(&self, read: OperationId, remaining: &RemainingOperations) -> bool {
+    fn has_update_that_enables_read(
+        &self,
+        read: OperationId,
+        remaining: &RemainingOperations,
+    ) -> bool {
         let read_operation = self.part.operations[read as usize];
-        for group in [OperationGroup::Updates, OperationGroup::Optional] {
-            let mut update = remaining.first(group);
+        for category in [OperationCategory::Updates, OperationCategory::Optional] {
+            let mut update = remaining.first(category);
             while update < self.calls_before_return[read as usize] {
                 if self
                     .model

@@ -81,13 +81,16 @@ pub struct PartExplanation {
     /// The indexes of the operations in this part, sorted by call time.
     pub operations: Vec<usize>,
     /// The longest partial linearizations that were found, longest first. There is always at least
-    /// one. If `result` is [`Ok`](CheckResult::Ok), it contains every operation.
+    /// one. If `result` is [`Ok`](CheckResult::Ok), there is exactly one, and it contains every
+    /// operation.
     ///
     /// If `result` is [`Illegal`](CheckResult::Illegal), an operation may appear in several
-    /// prefixes. The first of those is the longest linearization found that contains it.
+    /// prefixes. The first prefix in which it appears is the longest one that was found for that
+    /// operation.
     pub prefixes: Vec<Prefix>,
-    /// Whether the search finished before the timeout. If so, no longer prefixes exist, and an
-    /// operation that is in none of them cannot be linearized at all.
+    /// Whether the search finished before the timeout. If it did, `prefixes` holds the longest
+    /// partial linearizations that exist, and an operation that appears in none of them cannot be
+    /// linearized at all.
     pub exact: bool,
 }
 
@@ -97,19 +100,21 @@ pub struct PartExplanation {
 pub struct Prefix {
     /// The indexes of the linearized operations, in the order in which they take effect.
     pub order: Vec<usize>,
-    /// The indexes of the operations whose timing would allow them to come next. For each one,
-    /// either the model rejects it after `order`, or the continuation is reported as another
-    /// prefix.
+    /// The indexes of the operations whose timing would allow them to come next. Usually the model
+    /// rejects these operations after `order`. If the model accepts one, the longer order is
+    /// reported as another prefix.
     ///
-    /// They are sorted by return time, so the first one is the most urgent. The list is empty if
-    /// `order` contains every operation.
+    /// They are sorted by return time, earliest first. The list is empty if `order` contains every
+    /// operation.
     pub refused: Vec<usize>,
 }
 
-/// A classification of an operation that holds in every state. See [`Model::kind`].
+/// Classifies an operation as a read, an update or neither, regardless of the state in which it
+/// runs. See [`Model::kind`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Kind {
-    /// No guarantee. The operation may change the state, and some states may reject it.
+    /// Nothing is known about the operation. It may change the state, and some states may reject
+    /// it.
     Any,
     /// The operation never changes the state.
     Read,
@@ -170,23 +175,26 @@ pub trait Model {
         Kind::Any
     }
 
-    /// Returns whether a read could still be accepted, either in `state` or in a later state.
-    /// `input` and `output` belong to an operation of kind [`Kind::Read`].
+    /// Returns whether the object could get from `state` to a state in which a read returns its
+    /// recorded output. That includes staying in `state`. `input` and `output` belong to the read,
+    /// which is an operation of kind [`Kind::Read`].
     ///
     /// The answer may ignore later operations for which [`brings`](Model::brings) returns `true`.
     /// For example, [`KvModel`](crate::KvModel) considers only appends here, and returns `false` if
     /// the current value is not a prefix of the value that was read.
     ///
-    /// If this returns `false` and no remaining operation brings the read, the search backtracks
-    /// right away instead of when it reaches the read. The default, `true`, is always safe.
+    /// If this method returns `false`, and `brings` returns `false` for every remaining operation
+    /// that could precede the read, the search backtracks right away instead of when it reaches the
+    /// read. The default, `true`, is always safe.
     fn leads_to(&self, state: &Self::State, input: &Self::Input, output: &Self::Output) -> bool {
         _ = (state, input, output);
         true
     }
 
-    /// Returns whether `operation` could make `read` acceptable, immediately or after further
-    /// operations, even though [`leads_to`](Model::leads_to) returned `false` before it. Each
-    /// argument is a pair of an input and an output.
+    /// Returns whether running `operation` could make the recorded output of `read` possible again,
+    /// either immediately or after further operations. The search asks this when
+    /// [`leads_to`](Model::leads_to) has ruled the read out in the current state. Each argument is
+    /// a pair of an input and an output.
     ///
     /// For example, [`KvModel`](crate::KvModel) returns `true` for a put whose value is a prefix of
     /// the value that was read. The default, `true`, is always safe.

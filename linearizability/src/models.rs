@@ -56,11 +56,11 @@ pub struct KvState {
     hash: u64,
     /// The bytes after the last full chunk.
     tail: Arc<[u8]>,
-    chunks: Arc<[Arc<[u8; CHUNK_BYTES]>]>,
+    chunks: Arc<[Arc<[u8; VALUE_CHUNK_BYTES]>]>,
 }
 
-/// The size of the shared chunks of a [`KvState`].
-const CHUNK_BYTES: usize = 512;
+/// The size of the chunks into which a [`KvState`] splits its value, so that states can share them.
+const VALUE_CHUNK_BYTES: usize = 512;
 
 impl KvState {
     /// Returns a copy of this value with `suffix` appended.
@@ -74,7 +74,7 @@ impl KvState {
                 .wrapping_add(u64::from(byte) + 1);
         }
         let text = [&*self.tail, suffix.as_bytes()].concat();
-        let (full_chunks, tail) = text.as_chunks::<CHUNK_BYTES>();
+        let (full_chunks, tail) = text.as_chunks::<VALUE_CHUNK_BYTES>();
         let chunks = if full_chunks.is_empty() {
             self.chunks.clone()
         } else {
@@ -91,7 +91,7 @@ impl KvState {
 
     /// Returns whether this state holds exactly `value`.
     fn equals_bytes(&self, value: &[u8]) -> bool {
-        let (full_chunks, tail) = value.as_chunks::<CHUNK_BYTES>();
+        let (full_chunks, tail) = value.as_chunks::<VALUE_CHUNK_BYTES>();
         // Compare from the end, because different values of a key usually share a prefix.
         value.len() == self.length
             && *tail == *self.tail
@@ -283,7 +283,7 @@ pub enum CasOutput {
     Written,
     /// A compare-and-set completed. The flag is `true` if it found the expected value.
     Set(bool),
-    /// The client read_output no reply, so the operation may or may not have taken effect.
+    /// The client received no reply, so the operation may or may not have taken effect.
     ///
     /// Give such an operation a return time after all others. It can then be linearized last, which
     /// is indistinguishable from never taking effect.

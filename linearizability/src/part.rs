@@ -5,8 +5,9 @@ use std::ptr;
 use crate::fast_hash::FastHashMap;
 use crate::model::{Event, Operation};
 
-/// An operation's position within its part, in call order. Using 32 bits instead of 64 halves the
-/// memory that the search touches.
+/// Identifies an operation within one independent part of a history. Operations are numbered from 0
+/// in the order in which they were called. Using 32 bits instead of 64 halves the memory that the
+/// search touches.
 pub(crate) type OperationId = u32;
 
 /// One independent part of a history, with its timestamps reduced to the relative order of calls
@@ -19,8 +20,8 @@ pub(crate) struct HistoryPart<'a, I, O> {
     pub(crate) history_indexes: Vec<usize>,
     /// The operations, sorted by return time.
     pub(crate) return_order: Vec<OperationId>,
-    /// For each entry of `return_order`, the number of operations that were called before it
-    /// returned.
+    /// Entry `i` is the number of operations that were called before the operation
+    /// `return_order[i]` returned.
     pub(crate) calls_before_return: Vec<u32>,
 }
 
@@ -33,8 +34,9 @@ struct IndexedOperation<'a, I, O> {
     ret: i64,
 }
 
-/// A mapping from operations to slots, which are small integers. Operations that overlap in time
-/// never share a slot.
+/// Assigns each operation a slot, which is its bit position in the search's bitset of linearized
+/// operations. Operations that overlap in time never share a slot, but others may, which keeps the
+/// bitset small.
 pub(crate) struct SlotAssignment {
     /// The slot of each operation, indexed by ID.
     pub(crate) slots: Vec<u32>,
@@ -62,7 +64,7 @@ impl<'a, I, O> HistoryPart<'a, I, O> {
         history: &'a [Event<I, O>],
         part: &[&'a Event<I, O>],
     ) -> HistoryPart<'a, I, O> {
-        let mut operations = pair_events("partition_event", part);
+        let mut operations = pair_calls_with_returns("partition_event", part);
         for operation in &mut operations {
             operation.index = index_in_history(history, part[operation.index]);
         }
@@ -101,8 +103,8 @@ impl<'a, I, O> HistoryPart<'a, I, O> {
         self.operations.len()
     }
 
-    /// Returns [`HistoryPart::calls_before_return`], indexed by operation ID instead of by return
-    /// order.
+    /// Returns, for each operation, how many operations were called before it returned. The result
+    /// is indexed by operation ID.
     pub(crate) fn calls_before_return_by_id(&self) -> Vec<u32> {
         let mut by_id = vec![0; self.len()];
         for (&id, &calls) in self.return_order.iter().zip(&self.calls_before_return) {
@@ -111,7 +113,8 @@ impl<'a, I, O> HistoryPart<'a, I, O> {
         by_id
     }
 
-    /// Assigns a slot to each operation, using as few slots as possible.
+    /// Assigns each operation a slot, which is a bit position that no overlapping operation uses.
+    /// It uses as few slots as possible.
     ///
     /// The last `optional_count` operations to return each get a slot of their own. Every other
     /// operation takes a free slot when it is called, and frees it when it returns.
@@ -152,11 +155,11 @@ impl<'a, I, O> HistoryPart<'a, I, O> {
 /// Panics unless each operation is called exactly once and later returns exactly once. The message
 /// names the offending event and ID.
 pub(crate) fn assert_events_are_paired<I, O>(history: &[Event<I, O>]) {
-    pair_events("history", &history.iter().collect::<Vec<_>>());
+    pair_calls_with_returns("history", &history.iter().collect::<Vec<_>>());
 }
 
 /// A call event, and its return event once that has been found.
-struct PartialOperation<'a, I, O> {
+struct CallAwaitingReturn<'a, I, O> {
     id: u64,
     call_position: usize,
     input: &'a I,
@@ -169,8 +172,9 @@ struct PartialOperation<'a, I, O> {
 ///
 /// # Panics
 ///
-/// Panics if the events cannot be paired. `source` says in the message where they came from.
-fn pair_events<'a, I, O>(
+/// Panics if the events cannot be paired. The panic message includes `source`, which names the
+/// origin of the events.
+fn pair_calls_with_returns<'a, I, O>(
     source: &str,
     events: &[&'a Event<I, O>],
 ) -> Vec<IndexedOperation<'a, I, O>> {
@@ -184,7 +188,7 @@ fn pair_events<'a, I, O>(
                     previous.is_none(),
                     "malformed {source}: event {position} calls id {id} again"
                 );
-                operations.push(PartialOperation {
+                operations.push(CallAwaitingReturn {
                     id: *id,
                     call_position: position,
                     input,
@@ -208,7 +212,7 @@ fn pair_events<'a, I, O>(
             }
         }
     }
-    let complete = |operation: PartialOperation<'a, I, O>| {
+    let complete = |operation: CallAwaitingReturn<'a, I, O>| {
         let Some(output) = operation.output else {
             panic!(
                 "malformed {source}: event {} calls id {}, which never returns",

@@ -6,21 +6,22 @@
 use crate::model::Kind;
 use crate::part::OperationId;
 
-/// The three groups of remaining operations, which the search treats differently.
+/// The three categories of remaining operations, which the search treats differently.
 #[derive(Clone, Copy, PartialEq)]
-pub(crate) enum OperationGroup {
+pub(crate) enum OperationCategory {
     /// Read-only operations, which are linearized as soon as the model accepts them.
     Reads,
     /// Operations that may change the state and must be linearized.
     Updates,
-    /// Updates that return last and that every state accepts, so they can be left until the end.
+    /// Updates that can be appended to any order of the other operations, because they return last
+    /// and every state accepts them.
     Optional,
 }
 
-const OPERATION_GROUP_COUNT: usize = 3;
+const OPERATION_CATEGORY_COUNT: usize = 3;
 
-/// The operations that are not linearized yet, as one circular doubly linked list per group. Each
-/// list is in call order.
+/// The operations that are not linearized yet, as one circular doubly linked list per category.
+/// Each list is in call order.
 ///
 /// A removed operation keeps its own links, so it can be restored in place. This only works if
 /// operations are restored in the reverse order of their removal.
@@ -29,33 +30,34 @@ pub(crate) struct RemainingOperations {
     /// list.
     next: Vec<u32>,
     previous: Vec<u32>,
-    /// The group of each operation.
-    groups: Vec<OperationGroup>,
+    /// The category of each operation.
+    categories: Vec<OperationCategory>,
 }
 
 impl RemainingOperations {
-    /// Creates the lists with all operations in them. `kinds` has the kind of each operation, and
-    /// `optional` lists those that belong to [`OperationGroup::Optional`].
+    /// Creates the lists for a new search, in which no operation is linearized yet. `kinds` holds
+    /// the kind of each operation, and `optional` holds the IDs of the operations that belong to
+    /// [`OperationCategory::Optional`].
     pub(crate) fn new(kinds: &[Kind], optional: &[OperationId]) -> RemainingOperations {
-        let mut groups: Vec<_> = kinds
+        let mut categories: Vec<_> = kinds
             .iter()
             .map(|kind| match kind {
-                Kind::Read => OperationGroup::Reads,
-                Kind::Update | Kind::Any => OperationGroup::Updates,
+                Kind::Read => OperationCategory::Reads,
+                Kind::Update | Kind::Any => OperationCategory::Updates,
             })
             .collect();
         for &id in optional {
-            groups[id as usize] = OperationGroup::Optional;
+            categories[id as usize] = OperationCategory::Optional;
         }
         // Link every node to itself, which makes each list empty. Then append the operations.
-        let nodes = (0..kinds.len() + OPERATION_GROUP_COUNT).map(|node| node as u32);
+        let nodes = (0..kinds.len() + OPERATION_CATEGORY_COUNT).map(|node| node as u32);
         let mut lists = RemainingOperations {
             next: nodes.clone().collect(),
             previous: nodes.collect(),
-            groups,
+            categories,
         };
         for node in 0..kinds.len() {
-            let sentinel = lists.sentinel(lists.groups[node]);
+            let sentinel = lists.sentinel_node(lists.categories[node]);
             let last = lists.previous[sentinel];
             lists.next[last as usize] = node as u32;
             lists.next[node] = sentinel as u32;
@@ -65,23 +67,23 @@ impl RemainingOperations {
         lists
     }
 
-    fn sentinel(&self, group: OperationGroup) -> usize {
-        self.groups.len() + group as usize
+    fn sentinel_node(&self, category: OperationCategory) -> usize {
+        self.categories.len() + category as usize
     }
 
-    /// Returns the group that an operation belongs to.
-    pub(crate) fn group(&self, id: OperationId) -> OperationGroup {
-        self.groups[id as usize]
+    /// Returns the category that an operation belongs to.
+    pub(crate) fn category(&self, id: OperationId) -> OperationCategory {
+        self.categories[id as usize]
     }
 
-    /// Returns the first operation of a group. If the group is empty, returns a sentinel that is
-    /// greater than every operation's ID.
-    pub(crate) fn first(&self, group: OperationGroup) -> OperationId {
-        self.next[self.sentinel(group)]
+    /// Returns the first operation of a category. If the category is empty, returns a sentinel that
+    /// is greater than every operation's ID.
+    pub(crate) fn first(&self, category: OperationCategory) -> OperationId {
+        self.next[self.sentinel_node(category)]
     }
 
-    /// Returns the operation that follows `id` in its group, or the sentinel if there is none. For
-    /// a removed operation, returns its successor at the time of removal.
+    /// Returns the operation that follows `id` in its category, or the sentinel if there is none.
+    /// For a removed operation, returns its successor at the time of removal.
     pub(crate) fn successor(&self, id: OperationId) -> OperationId {
         self.next[id as usize]
     }
@@ -94,7 +96,8 @@ impl RemainingOperations {
         self.previous[next as usize] = previous;
     }
 
-    /// Relinks `id`, which must be the most recently removed operation.
+    /// Puts a removed operation back into its list. `id` must be the most recently removed
+    /// operation.
     pub(crate) fn restore(&mut self, id: OperationId) {
         let previous = self.previous[id as usize];
         let next = self.next[id as usize];

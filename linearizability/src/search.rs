@@ -37,10 +37,10 @@ use crate::longest_prefixes::LongestPrefixes;
 use crate::lookahead::Lookahead;
 use crate::model::{CheckResult, Kind, Model};
 use crate::part::{HistoryPart, OperationId, SlotAssignment};
-use crate::remaining::{OperationGroup, RemainingOperations};
+use crate::remaining::{OperationCategory, RemainingOperations};
 use crate::visited::{ConfigurationId, VisitedSet};
 
-/// The most configurations for which a new search reserves room.
+/// The maximum initial capacity of a search's set of visited configurations.
 const MAX_PREALLOCATED_CONFIGURATIONS: usize = 1024;
 
 /// A resumable search for a linearization of one part of a history.
@@ -50,27 +50,31 @@ pub(crate) struct Search<'a, M: Model> {
     /// The operations linearized so far, in order.
     order: Vec<OperationId>,
     remaining: RemainingOperations,
-    /// The choices that led to `order`. The first entry stands for the initial configuration, with
-    /// the reads that precede all updates.
+    /// The backtracking stack, which has one entry for each update in `order`. An extra entry at
+    /// the bottom stands for the reads that were linearized before the first update.
     stack: Vec<Choice>,
     visited: VisitedSet<M::State>,
-    /// The configuration that `order` produces.
+    /// Identifies the search's current configuration, which is the set of operations in `order`
+    /// and the state that they produce.
     current: ConfigurationId,
     /// The next operation to try in the current configuration.
     candidate: OperationId,
-    /// The group that `candidate` is taken from.
-    candidate_group: OperationGroup,
-    /// The frontier's position in the order of returns.
+    /// The category that `candidate` is taken from.
+    candidate_category: OperationCategory,
+    /// The position in `part.return_order` of the frontier, which is the earliest-returning
+    /// operation that is not linearized yet.
     frontier: u32,
-    /// The number of operations that are not optional. The search succeeds when `frontier` reaches
-    /// it.
+    /// The number of operations that the search has to linearize. The others are optional, because
+    /// they can be appended to any order. The search succeeds when `frontier` reaches this number.
     required_count: u32,
-    /// The slot of each operation, indexed by ID.
+    /// Each operation's bit position (its slot) in `linearized_slots`, indexed by operation ID.
     slots: Vec<u32>,
-    /// The slots of the linearized operations that return after the frontier.
+    /// The operations that are already linearized although they return after the frontier, which
+    /// is the earliest-returning remaining operation. Each is represented by its slot.
     linearized_slots: Bitset,
     lookahead: Lookahead<'a, M>,
-    /// Set if the search is explaining a failure, instead of looking for one complete order.
+    /// Collects the longest partial linearizations if the search is explaining a failure. It is
+    /// `None` if the search is looking for one complete order.
     longest_prefixes: Option<LongestPrefixes>,
     /// The time at which the search gives up, if any.
     deadline: Option<Instant>,
@@ -83,7 +87,8 @@ struct Choice {
     parent: ConfigurationId,
     /// The position of the update in [`Search::order`].
     position: usize,
-    /// The length of the longest prefix that was recorded since this choice was made.
+    /// The length of the longest partial linearization that the search has recorded since it made
+    /// this choice.
     longest_recorded: usize,
 }
 
@@ -95,17 +100,17 @@ impl<M: Model> Search<'_, M> {
             if self.is_complete() {
                 return CheckResult::Ok;
             }
-            if is_expired(self.deadline) {
+            if is_past_deadline(self.deadline) {
                 break;
             }
             // An operation that was called after the frontier returned cannot precede it, so the
-            // candidates of this group are exhausted.
-            while self.candidate >= self.candidate_limit() {
-                if self.candidate_group == OperationGroup::Updates {
-                    self.candidate_group = OperationGroup::Optional;
-                    self.candidate = self.remaining.first(OperationGroup::Optional);
+            // candidates of this category are exhausted.
+            while self.candidate >= self.candidate_id_limit() {
+                if self.candidate_category == OperationCategory::Updates {
+                    self.candidate_category = OperationCategory::Optional;
+                    self.candidate = self.remaining.first(OperationCategory::Optional);
                 } else {
-                    self.record_prefix();
+                    self.record_longest_prefix();
                     if !self.backtrack() {
                         return CheckResult::Illegal;
                     }
@@ -116,8 +121,9 @@ impl<M: Model> Search<'_, M> {
         CheckResult::Unknown
     }
 
-    /// Linearizes the candidate if the model accepts it and this leads to a new configuration.
-    /// Otherwise, moves on to the next candidate.
+    /// Tries to linearize `self.candidate` next. That succeeds if the model accepts the operation
+    /// and the resulting configuration is neither a dead end nor already visited. Otherwise, the
+    /// search moves on to the next candidate.
     fn try_candidate(&mut self) {
         let candidate = self.candidate;
         let (input, output) = self.part.operations[candidate as usize];
@@ -140,8 +146,8 @@ impl<M: Model> Search<'_, M> {
         }
     }
 
-    /// Appends an operation to the order, and advances the frontier past any operations that are
-    /// now linearized.
+    /// Appends an operation to the order. Then advances `frontier` to the earliest-returning
+    /// operation that is still not linearized.
     fn linearize(&mut self, id: OperationId) {
         self.remaining.remove(id);
         self.order.push(id);
@@ -159,20 +165,22 @@ impl<M: Model> Search<'_, M> {
         }
     }
 
-    /// Makes the linearized operations and `state` the current configuration. Returns `false` if
-    /// that configuration was already visited.
+    /// Marks the current configuration, which consists of the linearized operations and `state`, as
+    /// visited, and starts trying its candidates. Returns `false` instead if that configuration was
+    /// already visited.
     fn enter_configuration(&mut self, state: M::State) -> bool {
         let slots = self.linearized_slots.words();
         let Some(id) = self.visited.insert(self.frontier, slots, state) else {
             return false;
         };
         self.current = id;
-        self.candidate_group = OperationGroup::Updates;
-        self.candidate = self.remaining.first(self.candidate_group);
+        self.candidate_category = OperationCategory::Updates;
+        self.candidate = self.remaining.first(self.candidate_category);
         true
     }
 
-    /// Undoes the most recent choice. Returns `false` if only the initial configuration is left.
+    /// Undoes the most recently linearized update and the reads that followed it. Returns `false`
+    /// if there is no update to undo, which means that every order has been tried.
     fn backtrack(&mut self) -> bool {
         if self.stack.len() > 1
             && let Some(choice) = self.stack.pop()
@@ -194,7 +202,7 @@ impl<M: Model> Search<'_, M> {
         self.frontier = parent.frontier;
         self.linearized_slots.copy_from_words(parent.slots);
         self.current = choice.parent;
-        self.candidate_group = self.remaining.group(update);
+        self.candidate_category = self.remaining.category(update);
         self.candidate = self.remaining.successor(update);
     }
 }
@@ -257,7 +265,7 @@ impl<'a, M: Model> Search<'a, M> {
             visited: VisitedSet::new(&optional_slots, expected_visits),
             current: 0,
             candidate: 0,
-            candidate_group: OperationGroup::Updates,
+            candidate_category: OperationCategory::Updates,
             frontier: 0,
             required_count: required.len() as u32,
             slots,
@@ -281,18 +289,24 @@ impl<'a, M: Model> Search<'a, M> {
         self.frontier == self.required_count
     }
 
-    /// Returns the number of operations that were called before the frontier returned. IDs are in
-    /// call order, so only operations with a lower ID than this are candidates.
-    fn candidate_limit(&self) -> u32 {
+    /// Returns the exclusive upper bound on the IDs of the operations that may be linearized next.
+    ///
+    /// An operation may come next only if it was called before every remaining operation returned.
+    /// IDs are in call order, so the bound is the number of calls before the earliest remaining
+    /// return.
+    fn candidate_id_limit(&self) -> u32 {
         self.part.calls_before_return[self.frontier as usize]
     }
 
     /// Linearizes every candidate read that the model accepts in `state`. Stops early if the
     /// deadline passes.
     fn linearize_reads(&mut self, state: &M::State) {
-        let mut read = self.remaining.first(OperationGroup::Reads);
+        let mut read = self.remaining.first(OperationCategory::Reads);
         // The limit is recomputed each time, because it grows when the frontier advances.
-        while !self.is_complete() && read < self.candidate_limit() && !is_expired(self.deadline) {
+        while !self.is_complete()
+            && read < self.candidate_id_limit()
+            && !is_past_deadline(self.deadline)
+        {
             let (input, output) = self.part.operations[read as usize];
             if self.model.step(state, input, output).is_some() {
                 self.linearize(read);
@@ -310,7 +324,7 @@ impl<'a, M: Model> Search<'a, M> {
         self.lookahead.has_impossible_read(
             state,
             &self.remaining,
-            self.candidate_limit(),
+            self.candidate_id_limit(),
             self.visited.len(),
         )
     }
@@ -331,15 +345,16 @@ impl<'a, M: Model> Search<'a, M> {
 
     /// Returns the longest prefix found for each operation, without duplicates and longest first.
     pub(crate) fn into_longest_prefixes(mut self) -> Vec<Rc<[OperationId]>> {
-        self.record_prefix();
+        self.record_longest_prefix();
         self.longest_prefixes
             .unwrap_or_else(|| LongestPrefixes::new(0))
             .into_orders()
     }
 
-    /// Records the current order as the longest prefix of each of its operations that has not been
-    /// part of an equally long one.
-    fn record_prefix(&mut self) {
+    /// Records the current order as a partial linearization, if the search is explaining a failure.
+    /// It becomes the longest known prefix of each of its operations, unless the operation already
+    /// has one that is at least as long.
+    fn record_longest_prefix(&mut self) {
         let Some(longest_prefixes) = &mut self.longest_prefixes else {
             return;
         };
@@ -370,8 +385,8 @@ fn classify_operations<M: Model>(
         .collect()
 }
 
-/// Returns whether the deadline has passed. `None` never expires. It results from a timeout that is
-/// too long for the clock to represent, such as `Duration::MAX`.
-pub(crate) fn is_expired(deadline: Option<Instant>) -> bool {
+/// Returns whether the deadline has passed. A deadline of `None` never passes. It results from a
+/// timeout that is too long for the clock to represent, such as `Duration::MAX`.
+pub(crate) fn is_past_deadline(deadline: Option<Instant>) -> bool {
     deadline.is_some_and(|deadline| Instant::now() >= deadline)
 }

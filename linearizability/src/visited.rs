@@ -8,15 +8,18 @@ use std::hash::{BuildHasherDefault, Hash, Hasher};
 use crate::bitset::Bitset;
 use crate::fast_hash::{FastHashMap, FastHasher};
 
-/// The position of a configuration in the order in which configurations were visited.
+/// Identifies a visited configuration. Configurations are numbered from 0 in the order in which the
+/// search visited them.
 pub(crate) type ConfigurationId = u32;
 
 /// A point in the search, which consists of the set of linearized operations and the resulting
 /// state. The `search` module explains how a frontier and slots represent that set.
 pub(crate) struct Configuration<'a, S> {
-    /// The frontier's position in the order of returns.
+    /// The position of the first operation that is not linearized yet, when the operations are
+    /// sorted by return time. That operation is called the frontier.
     pub(crate) frontier: u32,
-    /// The words of a bitset with the slots of the linearized operations beyond the frontier.
+    /// A bitset of the operations that are already linearized although they return after the
+    /// frontier. Each operation's bit position is its slot.
     pub(crate) slots: &'a [u64],
     pub(crate) state: &'a S,
 }
@@ -31,7 +34,8 @@ pub(crate) struct VisitedSet<S> {
     /// The slot bitsets of all configurations, concatenated. Each is as long as `optional_slots`.
     slot_words: Vec<u64>,
     states: Vec<S>,
-    /// The words of a bitset with the slots of the optional operations.
+    /// A bit mask that selects the slots of the optional operations, which are those that can be
+    /// appended to any order.
     optional_slots: Vec<u64>,
 }
 
@@ -52,9 +56,10 @@ impl<S: Eq + Hash> VisitedSet<S> {
 
     /// Adds a configuration and returns its ID.
     ///
-    /// Returns `None` instead if the set already has this configuration, or one that differs only
-    /// by having linearized fewer optional operations. That one can reach everything that the new
-    /// one can.
+    /// Returns `None` instead if the set already has this configuration. It also returns `None` if
+    /// the set has a configuration that is the same except that it has linearized fewer optional
+    /// operations. The search can reach from there everything that it could reach from the new
+    /// configuration.
     pub(crate) fn insert(
         &mut self,
         frontier: u32,
@@ -106,8 +111,9 @@ impl<S: Eq + Hash> VisitedSet<S> {
         }
     }
 
-    /// Returns whether the configuration at `index` has the same slots as `slots`, except that it
-    /// may lack some of the optional ones.
+    /// Returns whether the visited configuration at `index` makes a new one with the bitset `slots`
+    /// redundant. It does if both have linearized the same operations, except that the new one may
+    /// have linearized additional optional operations.
     fn subsumes(&self, index: usize, slots: &[u64]) -> bool {
         let mut words = self
             .slots_at(index)

@@ -28,7 +28,7 @@ type KvOperation = Operation<KvInput, KvOutput>;
 type KvEvent = Event<KvInput, KvOutput>;
 type RegisterOperation = Operation<RegisterInput, u64>;
 
-/// Far more time than any of these checks needs, unless it would never finish.
+/// A timeout that no check in these tests comes close to, unless the check would never finish.
 const GENEROUS_TIMEOUT: Duration = Duration::from_secs(60);
 
 fn kv_operation(
@@ -153,7 +153,7 @@ fn assert_check_result<M>(
     );
 }
 
-fn cas(
+fn cas_operation(
     expected: u64,
     new: u64,
     output: CasOutput,
@@ -287,8 +287,8 @@ fn a_pending_operation_takes_effect_at_most_once() {
     assert_check_result(&KvModel, &forever("aa"), false, "took effect twice");
 }
 
-/// A reference implementation of the key/value store. Unlike the state of `KvModel`, it holds all
-/// keys.
+/// A simple key/value store that the tests use to compute correct outputs. It holds all keys,
+/// whereas the state of `KvModel` holds the value of one key.
 type ReferenceStore = BTreeMap<String, String>;
 
 /// Applies an input to the store and returns the correct output.
@@ -418,7 +418,7 @@ fn print_cost_table() {
         };
         let history: Vec<_> = (0..writes)
             .map(write)
-            .chain([cas(writes, 0, CasOutput::Set(true), 2, 3)])
+            .chain([cas_operation(writes, 0, CasOutput::Set(true), 2, 3)])
             .collect();
         let illegal = fastest_check_time(
             || check_operations_timeout(&CasModel, &history, GENEROUS_TIMEOUT),
@@ -428,7 +428,8 @@ fn print_cost_table() {
     }
 }
 
-/// `KvModel` without `kind`, `leads_to` and `brings`, which speed up the search.
+/// A model that behaves like `KvModel`, but omits the optional methods that speed up the search:
+/// `kind`, `leads_to` and `brings`.
 #[derive(Clone, Copy)]
 struct UnoptimizedKvModel;
 
@@ -456,7 +457,7 @@ impl Model for UnoptimizedKvModel {
 
 /// Returns 20 overlapping appends followed by a get that no order of them explains. Without
 /// lookahead, the checker must try all 20! orders, because each produces a different state.
-fn hard_history(key: &str) -> Vec<KvOperation> {
+fn history_that_needs_exponential_search(key: &str) -> Vec<KvOperation> {
     let mut history: Vec<_> = ('a'..='t')
         .map(|letter| append(key, &letter.to_string(), 0, 1))
         .collect();
@@ -469,7 +470,7 @@ fn a_hard_history_times_out() {
     let limit = Duration::from_millis(50);
     for parts in [1, 1000] {
         let history: Vec<_> = (0..parts)
-            .flat_map(|key| hard_history(&key.to_string()))
+            .flat_map(|key| history_that_needs_exponential_search(&key.to_string()))
             .collect();
         let started = Instant::now();
         assert_eq!(
@@ -493,7 +494,8 @@ fn a_hard_history_times_out() {
     }
 }
 
-/// A model with slow steps, like one that replays a transaction. Its input is the operation's kind.
+/// A model with slow steps, like one that replays a transaction. Each step sleeps for 30 ms. An
+/// operation's input is the [`Kind`] that the model reports for it.
 struct SlowModel;
 
 impl Model for SlowModel {
@@ -564,7 +566,7 @@ fn zero_and_maximum_timeouts_work() {
 
 #[test]
 fn an_illegal_part_ends_the_search_of_the_others() {
-    let mut history = hard_history("x");
+    let mut history = history_that_needs_exponential_search("x");
     history.push(get("y", "never put", 0, 1));
     let started = Instant::now();
     assert_eq!(
@@ -582,7 +584,7 @@ fn an_illegal_part_ends_the_search_of_the_others() {
 fn lookahead_prunes_impossible_reads() {
     let started = Instant::now();
     for part in 0..1000 {
-        let history = hard_history(&part.to_string());
+        let history = history_that_needs_exponential_search(&part.to_string());
         assert_eq!(
             check_operations_timeout(&KvModel, &history, GENEROUS_TIMEOUT),
             CheckResult::Illegal

@@ -15,8 +15,8 @@ pub struct Persister {
     contents: Mutex<Contents>,
     before_save: Mutex<Option<SaveHook>>,
     after_save: Mutex<Option<SaveHook>>,
-    /// Writes each change to disk, or `None` if the contents exist only in memory. Its lock is held
-    /// for the whole save.
+    /// A callback that writes each change to disk, or `None` if the contents exist only in memory.
+    /// Its lock is held for the whole save.
     disk: Option<Mutex<DiskWriter>>,
 }
 
@@ -36,7 +36,8 @@ pub enum Change<'a> {
 #[derive(Clone, Default)]
 struct Contents {
     raft_state: Vec<u8>,
-    /// Shared by copies of the persister, because it may be large.
+    /// The service's latest snapshot. Copies of the persister share these bytes, because a
+    /// snapshot may be large.
     snapshot: Bytes,
 }
 
@@ -56,7 +57,7 @@ impl Contents {
 }
 
 /// Calls the hook, if one is set. The lock is released first, because the hook may never return.
-fn run_hook(hook: &Mutex<Option<SaveHook>>) {
+fn run_save_hook(hook: &Mutex<Option<SaveHook>>) {
     let hook = hook.lock().clone();
     if let Some(hook) = hook {
         hook();
@@ -96,7 +97,7 @@ impl Persister {
 
     /// Appends bytes to Raft's state, as if to a log file.
     ///
-    /// The Go lab has no equivalent. There, every save writes the whole state, which takes time
+    /// The Go lab has no equivalent. In Go, every save writes the whole state, which takes time
     /// proportional to the length of the log.
     pub fn append_raft_state(&self, bytes: &[u8]) {
         self.save(Change::Append(bytes));
@@ -118,14 +119,14 @@ impl Persister {
     }
 
     fn save(&self, change: Change<'_>) {
-        run_hook(&self.before_save);
+        run_save_hook(&self.before_save);
         let mut disk = self.disk.as_ref().map(Mutex::lock);
         if let Some(disk) = &mut disk {
             disk(self, &change);
         }
         self.contents.lock().apply(change);
         drop(disk);
-        run_hook(&self.after_save);
+        run_save_hook(&self.after_save);
     }
 
     /// Returns the most recently saved snapshot, which is empty if there is none.
@@ -138,13 +139,13 @@ impl Persister {
         self.contents.lock().snapshot.len()
     }
 
-    /// Calls `hook` on the saving thread before each save. Only tests use this.
+    /// Registers a hook that is called on the saving thread before each save. Only tests use this.
     pub fn before_save(&self, hook: impl Fn() + Send + Sync + 'static) {
         *self.before_save.lock() = Some(Arc::new(hook));
     }
 
-    /// Calls `hook` on the saving thread after each save. Only tests use this. A hook that never
-    /// returns stops the thread right after the save, as a crash would.
+    /// Registers a hook that is called on the saving thread after each save. Only tests use this. A
+    /// hook that never returns stops the thread right after the save, as a crash would.
     pub fn after_save(&self, hook: impl Fn() + Send + Sync + 'static) {
         *self.after_save.lock() = Some(Arc::new(hook));
     }

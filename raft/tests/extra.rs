@@ -9,15 +9,15 @@ use labrpc::Latency;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
-/// How much earlier a server is started to make it likely to time out first. This is shorter than
-/// an election timeout.
+/// How long a test waits between starting one server and starting the others, so that the first
+/// server probably starts an election first. This is shorter than an election timeout.
 const ELECTION_HEAD_START: Duration = Duration::from_millis(100);
 
 /// Votes must survive a crash, including a candidate's own term and its vote for itself.
 ///
 /// Two of five servers stay one term behind while the other three elect a leader. The leader and
-/// one of its voters then restart and are connected to the two lagging servers. Neither may vote in
-/// that term again.
+/// one of its voters then restart and are connected to the two lagging servers. Neither of the
+/// restarted servers may vote in that term again.
 ///
 /// A correct solution may need several terms to elect a leader, but must never have two leaders in
 /// one term.
@@ -37,7 +37,7 @@ pub fn test_one_vote_per_term_extra() {
         cfg.start1(leader);
         cfg.connect(leader);
         let elected = wait_for_leader(&cfg, &[leader, a, b]);
-        let [voter, other] = other_two(elected, [leader, a, b]);
+        let [voter, other] = other_two_servers(elected, [leader, a, b]);
 
         for i in [elected, voter, other] {
             cfg.crash1(i);
@@ -58,12 +58,12 @@ pub fn test_one_vote_per_term_extra() {
 
 /// A vote must survive a crash even if the voter already knew the term.
 ///
-/// First, a server whose log is too short requests votes from two others, which learn the new term
-/// from it but deny their votes. Then two candidates, one after the other, request votes from both
-/// in that same term. The voters restart between the two candidates.
+/// First, a server whose log is too short requests votes from two voters. They learn the new term
+/// from its request, but deny their votes. Then a candidate requests their votes in that same term.
+/// The voters restart, and a second candidate requests their votes in that term again.
 ///
-/// A correct solution with Pre-Vote keeps the voters in their old term while no server can win, and
-/// then a round proves nothing. In any case, a server must not vote twice in a term.
+/// With Pre-Vote, the voters of a correct solution stay in their old term, so the scenario does not
+/// arise and the test passes. With or without Pre-Vote, a server must not vote twice in a term.
 #[cfg_attr(rust_analyzer, test)]
 pub fn test_vote_in_a_known_term_extra() {
     const MAX_ROUNDS: usize = 20;
@@ -106,8 +106,8 @@ pub fn test_vote_in_a_known_term_extra() {
     cfg.end();
 }
 
-/// Returns the two of `servers` that are not `excluded`.
-fn other_two(excluded: usize, servers: [usize; 3]) -> [usize; 2] {
+/// Returns the two servers that remain when `excluded` is removed from `servers`.
+fn other_two_servers(excluded: usize, servers: [usize; 3]) -> [usize; 2] {
     let [a, b, c] = servers;
     if excluded == a {
         [b, c]
@@ -149,7 +149,7 @@ fn set_latency(cfg: &Config, latency: Option<Duration>) {
 ///
 /// A follower sends none until its election timeout elapses (section 5.1 of the paper). Then it
 /// sends RequestVote or Pre-Vote requests.
-fn requests_sent(cfg: &Config, i: usize) -> usize {
+fn count_requests_sent(cfg: &Config, i: usize) -> usize {
     cfg.cluster
         .endpoint_names(i)
         .iter()
@@ -160,7 +160,7 @@ fn requests_sent(cfg: &Config, i: usize) -> usize {
 /// Waits until all of `servers` are in the same term and one of them is the leader. Returns the
 /// leader.
 fn wait_for_stable_leader(cfg: &Config, servers: &[usize]) -> usize {
-    let settled = poll_for(10 * RAFT_ELECTION_TIMEOUT, || {
+    let settled = poll_until_some(10 * RAFT_ELECTION_TIMEOUT, || {
         let states: Vec<(u64, bool)> = servers.iter().map(|i| cfg.state(*i)).collect();
         let leader = states.iter().position(|(_, is_leader)| *is_leader)?;
         states
@@ -174,7 +174,7 @@ fn wait_for_stable_leader(cfg: &Config, servers: &[usize]) -> usize {
 /// Waits until one of `servers` claims to be the leader, and returns it.
 fn wait_for_leader(cfg: &Config, servers: &[usize]) -> usize {
     let since = harness::elapsed();
-    let leader = poll_for(10 * RAFT_ELECTION_TIMEOUT, || {
+    let leader = poll_until_some(10 * RAFT_ELECTION_TIMEOUT, || {
         servers.iter().copied().find(|i| cfg.state(*i).1)
     });
     leader.unwrap_or_else(|| {
@@ -187,7 +187,7 @@ fn wait_for_leader(cfg: &Config, servers: &[usize]) -> usize {
 
 /// Calls `poll` every millisecond until it returns a value. Returns `None` if `limit` elapses
 /// first.
-fn poll_for<T>(limit: Duration, mut poll: impl FnMut() -> Option<T>) -> Option<T> {
+fn poll_until_some<T>(limit: Duration, mut poll: impl FnMut() -> Option<T>) -> Option<T> {
     let start_time = Instant::now();
     while start_time.elapsed() < limit {
         let found = poll();
@@ -199,8 +199,8 @@ fn poll_for<T>(limit: Duration, mut poll: impl FnMut() -> Option<T>) -> Option<T
     None
 }
 
-/// Runs elections on a slow network, where a second candidate often requests votes before it hears
-/// from the first.
+/// Each term has at most one leader, even if several candidates compete. The test runs elections on
+/// a slow network, where a second candidate often requests votes before it hears from the first.
 ///
 /// A correct solution may go without a leader for a while, but must never have two leaders in one
 /// term.
@@ -221,7 +221,7 @@ pub fn test_many_candidates_extra() {
             cfg.connect(i);
         }
         // Keep polling every server, because `state` checks Election Safety.
-        poll_for(2 * RAFT_ELECTION_TIMEOUT / 3, || {
+        poll_until_some(2 * RAFT_ELECTION_TIMEOUT / 3, || {
             for i in 0..n {
                 cfg.state(i);
             }
@@ -253,7 +253,7 @@ pub fn test_late_votes_extra() {
         // of three replies, by up to 2.2 s.
         cfg.set_long_reordering(true);
         cfg.disconnect(leader);
-        let candidate = poll_for(10 * RAFT_ELECTION_TIMEOUT, || {
+        let candidate = poll_until_some(10 * RAFT_ELECTION_TIMEOUT, || {
             others.iter().find(|i| cfg.state(**i).0 > term)
         });
         assert!(
@@ -266,7 +266,7 @@ pub fn test_late_votes_extra() {
         }
         let terms = others.map(|i| (i, cfg.state(i).0));
 
-        let illegal_leader = poll_for(3 * RAFT_ELECTION_TIMEOUT, || {
+        let illegal_leader = poll_until_some(3 * RAFT_ELECTION_TIMEOUT, || {
             for (i, isolated_term) in terms {
                 let (term, is_leader) = cfg.state(i);
                 if is_leader && term > isolated_term {
@@ -291,11 +291,12 @@ pub fn test_late_votes_extra() {
     cfg.end();
 }
 
-/// Follows Figure 8 of the paper step by step, using its labels. An entry from an older term is not
-/// committed just because a majority has it. Random failures rarely produce this situation.
+/// An entry from an older term is not committed just because a majority has it. Random failures
+/// rarely produce this situation, so the test follows Figure 8 of the paper step by step, and uses
+/// the figure's server names.
 ///
-/// A correct leader may commit the first entry together with one from its own term, such as the
-/// blank entry of section 8. It must not commit the first entry alone.
+/// A correct leader may commit the old entry together with an entry from its own term, such as the
+/// blank entry of section 8. It must not commit the old entry alone.
 #[cfg_attr(rust_analyzer, test)]
 pub fn test_figure8_step_by_step_extra() {
     let n = 5;
@@ -320,7 +321,7 @@ pub fn test_figure8_step_by_step_extra() {
         cfg.connect(i);
     }
     let s5 = cfg.check_one_leader();
-    let [s3, s4] = other_two(s5, others);
+    let [s3, s4] = other_two_servers(s5, others);
     cfg.disconnect(s3);
     cfg.disconnect(s4);
     cfg.start(s5, 3);
@@ -350,8 +351,10 @@ pub fn test_figure8_step_by_step_extra() {
     cfg.end();
 }
 
-/// Reorders AppendEntries RPCs. One that arrives after later ones contains nothing new. If a
-/// follower truncates its log after that RPC's entries, it loses entries that it already
+/// An AppendEntries RPC that arrives late must not shorten a follower's log.
+///
+/// The test reorders these RPCs, so that some arrive after newer ones and contain nothing new. If a
+/// follower truncates its log after such an RPC's entries, it loses entries that it already
 /// acknowledged, and the leader never sends them again.
 ///
 /// A correct leader may send entries one by one or in batches, and a follower may apply them late.
@@ -377,26 +380,29 @@ pub fn test_late_appends_extra() {
     cfg.end();
 }
 
-/// A former leader is elected again, and only then receives replies to RPCs from its earlier term.
-/// They acknowledge entries that have since been overwritten. A leader that counts these replies
-/// commits entries that no majority has.
+/// A leader must ignore replies to RPCs from an earlier term.
 ///
-/// In a correct solution, the old leader may lose any of these elections or step down early, and
-/// then a round proves nothing. In any case, a leader must not commit an entry that no majority
-/// has.
+/// A former leader is elected again, and only then receives replies to RPCs from its earlier term.
+/// These replies acknowledge entries that have since been overwritten. A leader that counts these
+/// replies commits entries that no majority has.
+///
+/// In a correct solution, the old leader may lose any of these elections or step down early. The
+/// scenario then does not arise, and the test passes. In any case, a leader must not commit an
+/// entry that no majority has.
 #[cfg_attr(rust_analyzer, test)]
 pub fn test_stale_replies_extra() {
     // Repeat five times, because a reply does not always arrive at the right moment.
-    repeat_scenario(
+    run_test_with_repeated_scenario(
         "Test (extra): replies from an earlier term count nothing",
         5,
         reelect_with_stale_replies,
     );
 }
 
-/// Runs a whole test that plays `scenario` up to `times` times on five servers. A scenario may give
-/// up partway by returning `None`. All servers must reach agreement before and after each round.
-fn repeat_scenario(title: &str, times: usize, scenario: fn(&Config) -> Option<()>) {
+/// Runs a test on five servers that repeats `scenario` for up to `times` rounds. The scenario may
+/// abandon a round by returning `None`, which is not a failure. All servers must reach agreement
+/// before and after each round.
+fn run_test_with_repeated_scenario(title: &str, times: usize, scenario: fn(&Config) -> Option<()>) {
     let cfg = Config::new(5, false);
     cfg.begin(title);
     for _ in time_limited_rounds(times) {
@@ -408,7 +414,8 @@ fn repeat_scenario(title: &str, times: usize, scenario: fn(&Config) -> Option<()
     cfg.end();
 }
 
-/// Plays one round of [`test_stale_replies_extra`]. Returns `None` if a step times out.
+/// Deposes the leader and gets it reelected while replies from its earlier term are still in
+/// flight. This is one round of [`test_stale_replies_extra`]. Returns `None` if a step times out.
 fn reelect_with_stale_replies(cfg: &Config) -> Option<()> {
     let leader = wait_for_leader(cfg, &[0, 1, 2, 3, 4]);
     let [a, b, c, d] = [1, 2, 3, 4].map(|k| (leader + k) % cfg.n);
@@ -428,7 +435,7 @@ fn reelect_with_stale_replies(cfg: &Config) -> Option<()> {
     wait_until(|| cfg.n_committed(index).0 == 4)?;
 
     // The old leader loses contact with the new leader, becomes a candidate again, and wins.
-    let [e, f] = other_two(interim_leader, [b, c, d]);
+    let [e, f] = other_two_servers(interim_leader, [b, c, d]);
     connect_only_to(cfg, leader, &[e, f]);
     wait_until(|| cfg.state(leader).1)?;
 
@@ -453,29 +460,34 @@ fn start_commands(cfg: &Config, server: usize, count: usize) -> usize {
     last_index
 }
 
-/// Waits until `condition` holds. Returns `None` if that takes longer than two elections.
+/// Waits until `condition` holds. Returns `None` if it still does not hold after twice
+/// [`RAFT_ELECTION_TIMEOUT`].
 fn wait_until(mut condition: impl FnMut() -> bool) -> Option<()> {
-    poll_for(2 * RAFT_ELECTION_TIMEOUT, || condition().then_some(()))
+    poll_until_some(2 * RAFT_ELECTION_TIMEOUT, || condition().then_some(()))
 }
 
-/// A leader's thread stalls between two AppendEntries RPCs, or before it encodes one. Meanwhile the
-/// server becomes a follower of another leader and adopts that leader's log. When the thread
-/// resumes, it must not send the new term or entries from the new log.
+/// A deposed leader must not send AppendEntries RPCs that contain its new term or entries from its
+/// new log.
 ///
-/// A correct leader may step down at any time and may send from any thread, so a round that proves
-/// nothing is not a failure. Whatever a server sends must belong to the term in which it was the
-/// leader.
+/// The test stalls a leader's thread between two AppendEntries RPCs, or just before it encodes one.
+/// During the stall, the server becomes a follower of another leader and adopts that leader's log.
+/// Then the thread resumes.
+///
+/// A correct leader may step down at any time and may send from any thread, so the test passes even
+/// if the scenario does not arise. Whatever a server sends must belong to the term in which it was
+/// the leader.
 #[cfg_attr(rust_analyzer, test)]
 pub fn test_stalled_leader_extra() {
     // Repeat ten times, because the thread does not always stall at the right moment.
-    repeat_scenario(
+    run_test_with_repeated_scenario(
         "Test (extra): a leader is overtaken while it sends",
         10,
         depose_stalled_leader,
     );
 }
 
-/// Plays one round of [`test_stalled_leader_extra`]. Returns `None` if a step times out.
+/// Stalls one of the leader's threads, and lets a new leader overwrite its log during the stall.
+/// This is one round of [`test_stalled_leader_extra`]. Returns `None` if a step times out.
 fn depose_stalled_leader(cfg: &Config) -> Option<()> {
     let leader = wait_for_leader(cfg, &[0, 1, 2, 3, 4]);
     let [a, b, c, d] = [1, 2, 3, 4].map(|k| (leader + k) % cfg.n);
@@ -542,11 +554,12 @@ fn depose_stalled_leader(cfg: &Config) -> Option<()> {
 }
 
 /// Returns the mean of `durations`, or zero if there are none.
-fn mean(durations: &[Duration]) -> Duration {
+fn mean_duration(durations: &[Duration]) -> Duration {
     durations.iter().sum::<Duration>() / durations.len().max(1) as u32
 }
 
-/// Crashes the leader repeatedly and measures how long it takes to replace.
+/// Electing a new leader must not take too long on average. The test crashes the leader repeatedly,
+/// and measures the time until another server is elected.
 ///
 /// Lab 2 requires a new leader within five seconds even if an election or two fail. A correct
 /// solution may use any timeouts that fit three elections into five seconds.
@@ -567,7 +580,7 @@ pub fn test_slow_elections_extra() {
         times.push(crashed.elapsed());
         start_and_connect(&cfg, leader);
     }
-    let mean = mean(&times);
+    let mean = mean_duration(&times);
     assert!(
         mean <= MAX_MEAN_ELECTION_TIME,
         "slow elections: electing a new leader took {mean:.2?} on average. Three elections must \
@@ -591,7 +604,7 @@ fn measure_election_timeouts(cfg: &Config, servers: &[usize]) -> Vec<Duration> {
             if timeout.is_some() {
                 continue;
             }
-            if requests_sent(cfg, *i) > 0 {
+            if count_requests_sent(cfg, *i) > 0 {
                 *timeout = Some(start_time.elapsed());
             }
             assert_election_not_overdue(*i, start_time);
@@ -600,8 +613,8 @@ fn measure_election_timeouts(cfg: &Config, servers: &[usize]) -> Vec<Duration> {
     timeouts.into_iter().flatten().collect()
 }
 
-/// Panics if the isolated server `i`, which has sent nothing since `since`, should have requested
-/// votes by now.
+/// Panics if the isolated server `i` should have started an election by now. The caller has
+/// observed that the server has sent no request since the time `since`.
 #[track_caller]
 fn assert_election_not_overdue(i: usize, since: Instant) {
     if since.elapsed() > 10 * RAFT_ELECTION_TIMEOUT {
@@ -656,8 +669,8 @@ pub fn test_timer_after_granted_vote_extra() {
         ));
         set_latency(&cfg, None);
     }
-    let mean_timeout = mean(&timeouts);
-    let mean_after_vote = mean(&timeouts_after_vote);
+    let mean_timeout = mean_duration(&timeouts);
+    let mean_after_vote = mean_duration(&timeouts_after_vote);
     // Both means sample the same election timeouts. Without the reset, `mean_after_vote` would be
     // the difference between two timeouts, which is about a quarter of one.
     assert!(
@@ -715,13 +728,13 @@ fn measure_timeouts_after_voting(
                 voters.push(IsolatedVoter {
                     server,
                     voted_at: now,
-                    requests_sent: requests_sent(cfg, server),
+                    requests_sent: count_requests_sent(cfg, server),
                 });
             }
             false
         });
         voters.retain(|voter| {
-            let is_silent = requests_sent(cfg, voter.server) == voter.requests_sent;
+            let is_silent = count_requests_sent(cfg, voter.server) == voter.requests_sent;
             if is_silent {
                 assert_election_not_overdue(voter.server, voter.voted_at);
             } else {
@@ -745,7 +758,7 @@ fn measure_timeouts_after_voting(
 struct IsolatedVoter {
     server: usize,
     voted_at: Instant,
-    /// How many requests it had sent when it voted.
+    /// How many requests the server had sent when it granted its vote.
     requests_sent: usize,
 }
 
@@ -797,8 +810,8 @@ pub fn test_timer_after_denied_vote_extra() {
             elections.push(start_time.elapsed());
         }
     }
-    let mean_timeout = mean(&timeouts);
-    let mean_election = mean(&elections);
+    let mean_timeout = mean_duration(&timeouts);
+    let mean_election = mean_duration(&elections);
     // A server that resets its timer when it denies a vote wins only if it is the first of the four
     // to time out, which takes four rounds on average.
     assert!(
@@ -818,8 +831,8 @@ pub fn test_timer_after_denied_vote_extra() {
 /// until much later. In the meantime, the follower must keep starting elections.
 ///
 /// A correct follower with Pre-Vote stays in its term while isolated, and a correct leader may step
-/// down. In those cases a round proves nothing. A follower in a newer term must never wait for a
-/// leader from an older one.
+/// down. In those cases the scenario does not arise, and the test passes. A follower in a newer
+/// term must never wait for a leader from an older one.
 #[cfg_attr(rust_analyzer, test)]
 pub fn test_timer_after_stale_append_extra() {
     const MAX_ROUNDS: usize = 8;

@@ -11,7 +11,8 @@ use raft::ApplyMsg;
 use std::collections::HashSet;
 use std::sync::Arc;
 
-/// How many consecutive indexes a server may skip, as it does for blank entries.
+/// The maximum number of consecutive log indexes that a server may skip when it applies entries. A
+/// server may skip an entry that has no command, such as a new leader's blank entry.
 const MAX_SKIPPED_INDEXES: usize = 1000;
 
 /// The command type that the servers replicate.
@@ -29,14 +30,16 @@ struct LedgerState {
     last_applied: Vec<usize>,
     /// Every command that a client may have passed to `start`.
     started: HashSet<Command>,
-    /// The acknowledged entry with the highest index.
+    /// Of all entries that clients were told are committed, the one with the highest index.
     last_acknowledged: Option<Acknowledgment>,
 }
 
-/// A log entry, as applied by the first server to reach its index.
+/// The record of what the first server to reach a log index applied there. All other servers must
+/// apply the same.
 #[derive(Clone, Copy)]
 struct DecidedEntry {
-    /// `None` if the server skipped the index, which it may do for an entry without a command.
+    /// The applied command, or `None` if the server skipped the index, which it may do for an
+    /// entry without a command.
     command: Option<Command>,
     server: usize,
 }
@@ -50,17 +53,24 @@ struct Acknowledgment {
 }
 
 impl LedgerState {
-    /// See [`Ledger::decided`].
+    /// Returns the command that was first applied at `index`. The result is `Some(None)` if the
+    /// index was skipped, and `None` if no server has reached it.
     fn decided(&self, index: usize) -> Option<Option<Command>> {
         self.log
             .get(index.checked_sub(1)?)
             .map(|entry| entry.command)
     }
 
-    /// Records that a server applied `command` at `index`, or skipped the index if it is `None`,
-    /// and checks that every other server did the same. A correct solution passes because it
-    /// applies only committed entries. All earlier indexes must already be recorded.
-    fn check_agreement(&mut self, server: usize, index: usize, command: Option<Command>) {
+    /// Records that a server applied `command` at `index`, and checks that it agrees with the first
+    /// server that reached this index. A `command` of `None` means that the server skipped the
+    /// index. A correct solution passes because it applies only committed entries. All earlier
+    /// indexes must already be recorded.
+    fn record_and_check_agreement(
+        &mut self,
+        server: usize,
+        index: usize,
+        command: Option<Command>,
+    ) {
         let entry = DecidedEntry { command, server };
         let Some(&first) = self.log.get(index - 1) else {
             self.log.push(entry);
@@ -75,15 +85,15 @@ impl LedgerState {
                 );
                 fail_at_index(server, index, &message);
             }
-            (Some(command), None) => fail_for_skipping(server, index, first.server, command),
-            (None, Some(command)) => fail_for_skipping(first.server, index, server, command),
+            (Some(command), None) => fail_for_skipped_index(server, index, first.server, command),
+            (None, Some(command)) => fail_for_skipped_index(first.server, index, server, command),
             _ => {}
         }
     }
 }
 
 /// Fails the test because `server` skipped an index at which `other` applied `command`.
-fn fail_for_skipping(server: usize, index: usize, other: usize, command: Command) -> ! {
+fn fail_for_skipped_index(server: usize, index: usize, other: usize, command: Command) -> ! {
     let message = format!(
         "Order: server {server} skipped index {index}, where server {other} applied {command}"
     );
@@ -97,8 +107,8 @@ fn fail_at_index(server: usize, index: usize, message: &str) -> ! {
 }
 
 impl Ledger {
-    /// Records that a server is starting, and will therefore apply all commands again. Returns the
-    /// service that checks its applied messages.
+    /// Records that a server is starting, and will therefore apply all commands again. Returns a
+    /// callback that checks each `ApplyMsg` from this run of the server.
     pub fn start_service(self: &Arc<Ledger>, server: usize, incarnation: Incarnation) -> Service {
         let last = &mut self.0.lock().last_applied;
         last.resize(last.len().max(server + 1), 0);
@@ -139,13 +149,14 @@ impl Ledger {
             fail_at_index(server, index, &message);
         }
         for skipped in last + 1..index {
-            state.check_agreement(server, skipped, None);
+            state.record_and_check_agreement(server, skipped, None);
         }
-        state.check_agreement(server, index, Some(command));
+        state.record_and_check_agreement(server, index, Some(command));
     }
 
-    /// Returns the command that this incarnation of a server applied at `index`. Returns `None` if
-    /// it has not applied one there, or has crashed.
+    /// Returns the command that a server applied at `index` since it last started. `incarnation`
+    /// identifies that run of the server. Returns `None` if the server has not applied a command
+    /// there, or has crashed since.
     pub fn applied(
         &self,
         server: usize,
@@ -168,12 +179,13 @@ impl Ledger {
         self.0.lock().last_applied.get(server).copied().unwrap_or(0)
     }
 
-    /// Records that a client is about to start `command`, which makes it legal to apply.
+    /// Records that a client is about to start `command`, so that servers are allowed to apply it.
     pub fn register_command(&self, command: Command) {
         self.0.lock().started.insert(command);
     }
 
-    /// Checks that a leader that added a command at `index` has all committed entries.
+    /// Checks Leader Completeness after `server`, the leader of `term`, added a command at `index`.
+    /// The index must be higher than that of every entry that was acknowledged in an earlier term.
     ///
     /// A correct solution passes whether or not its indexes count blank entries, because indexes
     /// increase along the log either way.
@@ -193,7 +205,7 @@ impl Ledger {
     }
 
     /// Records that a client was told that its command at `index` is committed. `term` is the term
-    /// of the server that applied the command, read after it did so.
+    /// that the server reported after it applied the command.
     fn record_acknowledgment(&self, index: usize, term: u64) {
         let last_acknowledged = &mut self.0.lock().last_acknowledged;
         if last_acknowledged.is_none_or(|last| index > last.index) {
@@ -225,8 +237,11 @@ impl Ledger {
         })
     }
 
-    /// Returns the command that the accepting server applied at the started command's index, if it
-    /// has got that far. If it is the same command, this counts as acknowledging it to the client.
+    /// Checks what became of a command that a leader accepted. Returns the command that this server
+    /// applied at the same index, or `None` if it has not applied one there yet.
+    ///
+    /// If the server applied the started command, the ledger records it as acknowledged to the
+    /// client.
     pub fn poll_outcome(&self, cluster: &CheckedCluster, started: &Started) -> Option<Command> {
         let applied = self.applied(started.server, &started.incarnation, started.index)?;
         if applied == started.command

@@ -49,15 +49,15 @@ fn play() {
     });
     while run.is_played() {
         let mut started = std::mem::take(&mut *pending.lock());
-        started.retain(|started| update_pending(&run, &ledger, started));
+        started.retain(|started| poll_pending_command(&run, &ledger, started));
         pending.lock().extend(started);
     }
     run.end();
 }
 
-/// Checks on a pending command, and logs a line if it was overwritten. Returns whether it is still
-/// pending.
-fn update_pending(run: &Run, ledger: &Ledger, started: &Started) -> bool {
+/// Polls the outcome of a command that a leader accepted, and logs a line if another entry replaced
+/// it. Returns `true` if the command has to be polled again.
+fn poll_pending_command(run: &Run, ledger: &Ledger, started: &Started) -> bool {
     ledger.poll_outcome(&run.cluster, started);
     let Started {
         server,

@@ -6,8 +6,9 @@ use labrpc::{ClientEnd, Server, make_service};
 use raft::{ApplyMsg, Persister, Raft};
 use std::sync::Arc;
 
-/// A callback that plays the service for one incarnation of a server. It receives every message
-/// from the apply channel, even after the server was killed.
+/// A callback that acts as the service on top of one Raft server, from the server's start until its
+/// next restart. It receives every message from the apply channel, even after the server was
+/// killed.
 pub type Service = Box<dyn FnMut(&ApplyMsg) + Send>;
 
 /// The receiving side of an apply channel, with the service that consumes its messages.
@@ -16,14 +17,16 @@ struct ApplyChannel {
     service: Service,
 }
 
-/// The [`NodeDriver`] for Raft servers. It gives each incarnation its own [`Service`].
+/// The [`NodeDriver`] for Raft servers. It starts and kills them, and creates a new [`Service`]
+/// callback for each start.
 pub struct Rafts {
     /// Creates the service for a new incarnation of the server with this index.
     make_service: Box<dyn Fn(usize, Incarnation) -> Service + Send + Sync>,
-    /// Passes the apply channels of killed servers to [`drain_killed_servers`].
+    /// Passes the apply channel of each killed server to the thread that keeps receiving from it.
+    /// See [`drain_apply_channels_of_killed_servers`].
     killed: Sender<ApplyChannel>,
-    /// The capacity of each apply channel. The default is 0, as in the Go lab, so a server that
-    /// sends while holding its lock keeps the lock until the service receives.
+    /// The capacity of each apply channel. The default is 0, as in the Go lab. A send then blocks
+    /// until the service receives, so a server that sends while holding its lock keeps holding it.
     pub buffer: usize,
 }
 
@@ -44,7 +47,7 @@ impl Rafts {
     ) -> Rafts {
         let (killed, channels) = unbounded();
         labrpc::go("apply reader of killed servers", move || {
-            drain_killed_servers(&channels)
+            drain_apply_channels_of_killed_servers(&channels)
         });
         Rafts {
             make_service: Box::new(make_service),
@@ -126,9 +129,9 @@ impl NodeDriver for Rafts {
     }
 }
 
-/// Keeps receiving from the apply channels of killed servers, as the Go lab does. One thread serves
-/// all of them, however many there are. It returns when the [`Rafts`] is dropped.
-fn drain_killed_servers(channels: &Receiver<ApplyChannel>) {
+/// Keeps receiving from the apply channels of killed servers, as the Go lab does. A single thread
+/// runs this function for all killed servers. The function returns when the [`Rafts`] is dropped.
+fn drain_apply_channels_of_killed_servers(channels: &Receiver<ApplyChannel>) {
     let mut open: Vec<ApplyChannel> = Vec::new();
     loop {
         let mut select = Select::new();

@@ -56,12 +56,13 @@ fn measure_peak_memory<T>(f: impl FnOnce() -> T) -> (T, usize) {
     (result, (PEAK_BYTES.get() - before) as usize)
 }
 
-/// The bytes of memory allowed per byte of input, for the types below. `MapTree` needs the most,
-/// because two bytes can create a B-tree node with room for eleven entries.
+/// How many bytes of memory the decoder may use for each byte of input, when it decodes the types
+/// in this file. `MapTree` needs the most, because two bytes can create a B-tree node with room for
+/// eleven entries.
 const MAX_MEMORY_PER_INPUT_BYTE: usize = 256;
 
-/// The memory allowed regardless of the length of the input.
-const BASE_MEMORY_BYTES: usize = 1 << 20;
+/// The memory that the decoder may always use, in addition to an amount that grows with the input.
+const BASE_MEMORY_ALLOWANCE_BYTES: usize = 1 << 20;
 
 /// Runs `f`, and asserts that it uses no more memory than is allowed for `input_len` bytes of
 /// input.
@@ -69,7 +70,7 @@ const BASE_MEMORY_BYTES: usize = 1 << 20;
 fn with_memory_limit<T>(input_len: usize, f: impl FnOnce() -> T) -> T {
     let (result, peak) = measure_peak_memory(f);
     assert!(
-        peak <= MAX_MEMORY_PER_INPUT_BYTE * input_len + BASE_MEMORY_BYTES,
+        peak <= MAX_MEMORY_PER_INPUT_BYTE * input_len + BASE_MEMORY_ALLOWANCE_BYTES,
         "{peak} bytes of memory for {input_len} bytes of input"
     );
     result
@@ -103,7 +104,7 @@ struct OptionChain {
 
 /// A type that is large in memory but encodes to zero bytes.
 #[derive(Serialize, Deserialize, Debug, PartialEq, Clone, Default)]
-struct SkippedFields {
+struct StructWithOnlySkippedFields {
     #[serde(skip)]
     cache: [u64; 8],
 }
@@ -131,8 +132,8 @@ fn add_length_prefix(value: &[u8]) -> Vec<u8> {
     bytes
 }
 
-/// Decodes a value that has no length prefix, and asserts that `decode` and `LabDecoder` agree on
-/// the kind of error.
+/// Adds a length prefix to `bytes` and decodes the result. Also asserts that `decode` and
+/// `LabDecoder` agree on the kind of error.
 #[track_caller]
 fn decode_payload<T: DeserializeOwned + Debug>(bytes: &[u8]) -> Result<T, Error> {
     let framed = add_length_prefix(bytes);
@@ -149,7 +150,7 @@ fn decode_payload<T: DeserializeOwned + Debug>(bytes: &[u8]) -> Result<T, Error>
 
 /// Asserts that `decode`, `describe` and `LabDecoder` stay within the memory limit when they read
 /// `bytes` as a `T`, both with and without a valid length prefix.
-fn check_memory_use<T: DeserializeOwned>(bytes: &[u8]) {
+fn assert_decoding_memory_is_bounded<T: DeserializeOwned>(bytes: &[u8]) {
     for bytes in [bytes, &add_length_prefix(bytes)] {
         let _ = with_memory_limit(bytes.len(), || decode::<T>(bytes));
         assert!(with_memory_limit(bytes.len(), || describe::<T>(bytes)).len() < 1010);
@@ -162,21 +163,21 @@ fn check_memory_use<T: DeserializeOwned>(bytes: &[u8]) {
     }
 }
 
-fn check_memory_use_for_all_types(bytes: &[u8]) {
-    check_memory_use::<SampleMessage>(bytes);
-    check_memory_use::<VecTree>(bytes);
-    check_memory_use::<MapTree>(bytes);
-    check_memory_use::<Vec<Vec<Vec<()>>>>(bytes);
-    check_memory_use::<LinkedList<SkippedFields>>(bytes);
-    check_memory_use::<HashMap<u8, SkippedFields>>(bytes);
-    check_memory_use::<Vec<[u64; 16]>>(bytes);
-    check_memory_use::<(Bytes, Option<u128>, BTreeMap<i16, (f32, f64)>)>(bytes);
+fn assert_memory_is_bounded_for_all_types(bytes: &[u8]) {
+    assert_decoding_memory_is_bounded::<SampleMessage>(bytes);
+    assert_decoding_memory_is_bounded::<VecTree>(bytes);
+    assert_decoding_memory_is_bounded::<MapTree>(bytes);
+    assert_decoding_memory_is_bounded::<Vec<Vec<Vec<()>>>>(bytes);
+    assert_decoding_memory_is_bounded::<LinkedList<StructWithOnlySkippedFields>>(bytes);
+    assert_decoding_memory_is_bounded::<HashMap<u8, StructWithOnlySkippedFields>>(bytes);
+    assert_decoding_memory_is_bounded::<Vec<[u64; 16]>>(bytes);
+    assert_decoding_memory_is_bounded::<(Bytes, Option<u128>, BTreeMap<i16, (f32, f64)>)>(bytes);
 }
 
 /// An impossibly large collection length, 2^60, in bincode's format.
 const HUGE_COLLECTION_LENGTH: &[u8] = &[253, 0, 0, 0, 0, 0, 0, 0, 0x10];
 
-/// The same length as the prefix of a value in a stream.
+/// An impossibly large value length, 2^60, encoded as the length prefix of a value in a stream.
 const HUGE_LENGTH_PREFIX: &[u8] = &[0x80, 0x80, 0x80, 0x80, 0x80, 0x80, 0x80, 0x80, 0x10];
 
 fn random_bytes(rng: &mut StdRng, max_len: usize, below: u16) -> Vec<u8> {
@@ -221,17 +222,17 @@ fn random_message(rng: &mut StdRng) -> SampleMessage {
 fn random_input_stays_within_the_memory_limit() {
     for seed in 0..400 {
         let rng = &mut StdRng::seed_from_u64(seed);
-        check_memory_use_for_all_types(&random_bytes(rng, 300, 256));
+        assert_memory_is_bounded_for_all_types(&random_bytes(rng, 300, 256));
         // Small bytes are plausible tags and lengths, so decoding gets further than with arbitrary
         // ones.
-        check_memory_use_for_all_types(&random_bytes(rng, 3000, 6));
+        assert_memory_is_bounded_for_all_types(&random_bytes(rng, 3000, 6));
         // Scatter huge lengths through the input, where they may be read as element or byte counts.
         let piece = |_| match rng.random_range(0..3) {
             0 => HUGE_COLLECTION_LENGTH.to_vec(),
             1 => HUGE_LENGTH_PREFIX.to_vec(),
             _ => random_bytes(rng, 4, 4),
         };
-        check_memory_use_for_all_types(
+        assert_memory_is_bounded_for_all_types(
             &(0..seed as usize % 60).flat_map(piece).collect::<Vec<_>>(),
         );
     }
@@ -264,7 +265,7 @@ fn truncated_and_padded_values_are_rejected() {
         for _ in 0..3 {
             let at = rng.random_range(0..bytes.len());
             bytes[at] ^= 1 << rng.random_range(0..8);
-            check_memory_use::<SampleMessage>(&bytes);
+            assert_decoding_memory_is_bounded::<SampleMessage>(&bytes);
         }
     }
 }
@@ -318,8 +319,8 @@ const TOO_DEEP_MESSAGE: &str = "values are nested deeper than 128";
 
 #[test]
 fn deeply_nested_input_does_not_overflow_the_stack() {
-    /// Decoding this type recurses without consuming input. No such value can exist, but a program
-    /// can still try to decode one.
+    /// A type that contains itself, so decoding it recurses without consuming input. No value of
+    /// this type can exist, but a program can still try to decode one.
     #[derive(Deserialize, Debug)]
     struct InfiniteType(#[expect(dead_code, reason = "never constructed")] Box<InfiniteType>);
 
@@ -366,8 +367,8 @@ fn the_number_of_empty_elements_is_limited() {
         4096
     );
     assert_eq!(
-        decode_payload::<Vec<SkippedFields>>(&encode_payload(&vec![
-            SkippedFields::default();
+        decode_payload::<Vec<StructWithOnlySkippedFields>>(&encode_payload(&vec![
+            StructWithOnlySkippedFields::default();
             4096
         ]))
         .unwrap()
@@ -382,8 +383,11 @@ fn the_number_of_empty_elements_is_limited() {
         HUGE_COLLECTION_LENGTH,
     ] {
         assert_rejected::<Vec<()>>(claimed_len, TOO_MANY_EMPTY_MESSAGE);
-        assert_rejected::<Vec<SkippedFields>>(claimed_len, TOO_MANY_EMPTY_MESSAGE);
-        assert_rejected::<LinkedList<SkippedFields>>(claimed_len, TOO_MANY_EMPTY_MESSAGE);
+        assert_rejected::<Vec<StructWithOnlySkippedFields>>(claimed_len, TOO_MANY_EMPTY_MESSAGE);
+        assert_rejected::<LinkedList<StructWithOnlySkippedFields>>(
+            claimed_len,
+            TOO_MANY_EMPTY_MESSAGE,
+        );
         assert_rejected::<HashMap<(), ()>>(claimed_len, TOO_MANY_EMPTY_MESSAGE);
     }
     // The limit is for the whole value, not for each sequence in it.
@@ -400,15 +404,16 @@ fn the_number_of_empty_elements_is_limited() {
     );
 }
 
-/// Each nesting level claims 2^60 elements. The total preallocation across all levels must be
-/// bounded by the length of the input, which a per-level cap such as serde's 1 MiB cannot ensure.
+/// The decoder's memory use is bounded by the length of the input, even if collections at every
+/// nesting level claim to have 2^60 elements. A limit for each collection, such as serde's 1 MiB,
+/// would not ensure that.
 #[test]
 fn huge_lengths_do_not_cause_huge_allocations() {
     for size in [1, 100, 100_000] {
         let mut bytes = HUGE_COLLECTION_LENGTH.repeat(60);
         bytes.resize(bytes.len() + size, 0);
-        check_memory_use_for_all_types(&bytes);
-        check_memory_use_for_all_types(&[HUGE_LENGTH_PREFIX, &bytes].concat());
+        assert_memory_is_bounded_for_all_types(&bytes);
+        assert_memory_is_bounded_for_all_types(&[HUGE_LENGTH_PREFIX, &bytes].concat());
         let bytes = add_length_prefix(&bytes);
         let (_, peak) = measure_peak_memory(|| decode::<Vec<[u64; 16]>>(&bytes));
         assert!(peak <= 4 * size_of::<[u64; 16]>() * bytes.len(), "{peak}");
@@ -434,7 +439,7 @@ fn valid_collections_are_allocated_at_their_exact_size() {
     assert_eq!(peak, exact);
 }
 
-/// The encoder and the decoder each keep their buffer for the next value.
+/// The encoder and the decoder reuse their buffers, instead of allocating a new one for each value.
 #[test]
 fn buffers_are_reused() {
     let value = Bytes::from(vec![7; 1000]);

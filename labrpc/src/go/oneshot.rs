@@ -1,5 +1,5 @@
-//! A channel with room for one value. One carries each task to its pool thread, and another carries
-//! each reply to its caller.
+//! A channel with room for one value. It is used to pass a task to a pool thread, and to pass an
+//! RPC's reply to the caller.
 //!
 //! A crossbeam channel would work, but it calls `yield_now` a few times before it parks a thread.
 //! On a busy machine, each yield lets every other runnable process go first, whereas a thread that
@@ -11,15 +11,16 @@ use std::hint::spin_loop;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
-/// How long a receiver spins before it parks. At 5 µs, back-to-back RPCs are often several times
-/// slower.
+/// How long a receiver busy-waits for a value before it parks its thread. With a limit of only 5
+/// µs, back-to-back RPCs are often several times slower.
 const MAX_SPIN_TIME: Duration = Duration::from_micros(20);
 
-/// A thread stops spinning after it has had to park this many times in a row. Either its RPCs are
-/// rare, or the sender is waiting for the same core.
+/// The number of consecutive times that a receiver may spin without getting a value. After that, it
+/// parks right away, because either its RPCs are rare or the sender is waiting for the same core.
 const MAX_FAILED_SPINS: u32 = 2;
 
-/// A thread that has stopped spinning tries it again after parking this many times in a row.
+/// How often a receiver that has given up on spinning tries it again. The receiver retries each
+/// time it has parked this many times in a row.
 const PARKS_BETWEEN_SPIN_RETRIES: u32 = 1024;
 
 thread_local! {
@@ -65,7 +66,8 @@ impl<T> Oneshot<T> {
         }
     }
 
-    /// Spins briefly until a value arrives, unless spinning has not paid off recently.
+    /// Busy-waits until a value arrives, for at most [`MAX_SPIN_TIME`]. It returns immediately if
+    /// this thread's recent spins ended without a value.
     fn spin_until_full(&self) {
         let parks = CONSECUTIVE_PARKS.get();
         if parks % PARKS_BETWEEN_SPIN_RETRIES < MAX_FAILED_SPINS {

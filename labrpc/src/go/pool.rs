@@ -23,8 +23,8 @@ const WORKER_STACK_BYTES: usize = 512 << 10;
 /// The exit code of a Go program in which a goroutine panics.
 const PANIC_EXIT_CODE: i32 = 2;
 
-/// The process-wide pool. It is boxed because the simulator makes heap addresses deterministic, so
-/// the pool's lock has the same address in every simulated run.
+/// The process-wide thread pool. It is boxed so that its lock has the same address in every
+/// simulated run, because the simulator makes heap addresses deterministic.
 static THREAD_POOL: LazyLock<Box<Mutex<ThreadPool>>> = LazyLock::new(Box::default);
 
 thread_local! {
@@ -36,8 +36,8 @@ struct ThreadPool {
     /// All workers, busy or idle. They never exit, because there are few of them and idle ones use
     /// no CPU time.
     workers: Vec<Arc<Worker>>,
-    /// A stack of the idle workers. The most recent one gets the next task, because it may still
-    /// be spinning.
+    /// A stack of the idle workers. The worker that became idle most recently gets the next task,
+    /// because its thread may still be awake.
     idle: Vec<Arc<Worker>>,
 }
 
@@ -45,12 +45,13 @@ struct ThreadPool {
 pub(crate) struct Worker {
     /// The worker's next task. One slot is enough, because only idle workers are given tasks.
     next_task: Oneshot<Task>,
-    /// Describes the assigned task, or is `None` if the worker is idle. It is updated together
-    /// with the idle list, so a task counts as running as soon as it is assigned.
-    task_info: Mutex<Option<TaskInfo>>,
+    /// The name and start time of the worker's task, or `None` if the worker is idle. It is
+    /// updated together with the idle list, so a task counts as running as soon as it is
+    /// assigned.
+    task_info: Mutex<Option<RunningTaskInfo>>,
     /// Whether the current task has already called [`Worker::mark_idle`]. Only the worker's own
-    /// thread uses it. `task_info` cannot serve this purpose, because the next task may already
-    /// have been assigned.
+    /// thread uses this flag. Checking `task_info` instead would not work, because another thread
+    /// may already have assigned the next task.
     is_marked_idle: AtomicBool,
     thread_id: OnceLock<ThreadId>,
 }
@@ -58,14 +59,14 @@ pub(crate) struct Worker {
 struct Task {
     name: TaskName,
     spawn_location: Option<&'static Location<'static>>,
-    body: TaskBody,
+    body: TaskClosure,
 }
 
-type TaskBody = Box<dyn FnOnce(&Arc<Worker>) + Send>;
+type TaskClosure = Box<dyn FnOnce(&Arc<Worker>) + Send>;
 
 /// The details of an assigned task that [`running`] reports.
 #[derive(Clone)]
-struct TaskInfo {
+struct RunningTaskInfo {
     name: TaskName,
     assigned_at: Instant,
     spawn_location: Option<&'static Location<'static>>,
@@ -90,8 +91,8 @@ pub fn go(name: impl Into<TaskName>, f: impl FnOnce() + Send + 'static) {
     });
 }
 
-/// Runs an RPC handler on a pool thread. `body` may call [`Worker::mark_idle`] before its last
-/// step, provided that this step does not block.
+/// Runs an RPC handler on a pool thread. `body` may call [`Worker::mark_idle`] to make the thread
+/// available shortly before it returns. It must not block after that call.
 pub(crate) fn spawn_handler(name: TaskName, body: impl FnOnce(&Arc<Worker>) + Send + 'static) {
     spawn_task(Task {
         name,
@@ -167,7 +168,7 @@ impl Worker {
     }
 
     fn set_task_info(&self, task: &Task) {
-        *self.task_info.lock() = Some(TaskInfo {
+        *self.task_info.lock() = Some(RunningTaskInfo {
             name: task.name.clone(),
             assigned_at: Instant::now(),
             spawn_location: task.spawn_location,
@@ -250,7 +251,7 @@ pub fn idle_threads() -> usize {
     THREAD_POOL.lock().idle.len()
 }
 
-/// Returns an explanation to append to a "cannot start a thread" error. It gives the number of
+/// Returns text that explains a "cannot start a thread" error. The text gives the number of
 /// threads, the limit that applies, some advice, and the tasks that are running on the pool.
 pub fn thread_census() -> String {
     let mut counts: BTreeMap<String, usize> = BTreeMap::new();

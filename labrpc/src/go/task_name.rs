@@ -56,8 +56,8 @@ impl TaskName {
     }
 }
 
-/// Parses a server number. Rejects forms such as "02" and "+2", because the name would then display
-/// differently from how it was written.
+/// Parses a server number. Rejects forms such as "02" and "+2", because a task name must display
+/// exactly as it was written, and the parsed number would display as "2".
 fn parse_server_number(text: &str) -> Option<usize> {
     let is_canonical = text == "0" || text.starts_with(|first| matches!(first, '1'..='9'));
     if is_canonical {

@@ -15,13 +15,13 @@ pub struct CgroupLimit {
     pub used: u64,
 }
 
-/// Returns the thread limit of the enclosing cgroup that has the least room left, or `None` if no
-/// cgroup has such a limit.
+/// Returns the cgroup thread limit that this process is closest to reaching. A process can be in
+/// several nested cgroups, each with its own limit. Returns `None` if none of them limits threads.
 pub fn cgroup_limit() -> Option<CgroupLimit> {
     // A cgroup has either both files or neither, so the two lists line up.
     let max_files = read_cgroup_files("pids", "pids.max");
     let current_files = read_cgroup_files("pids", "pids.current");
-    tightest_limit(&max_files, &current_files)
+    tightest_thread_limit(&max_files, &current_files)
 }
 
 /// Returns how long a CPU quota has throttled this process's cgroup, summed over all cores. Returns
@@ -35,8 +35,8 @@ pub fn throttled_time() -> Option<Duration> {
         .max()
 }
 
-/// Reads a controller's file from each cgroup that encloses this process, innermost first. Skips
-/// cgroups that lack the file because the controller is not enabled there.
+/// Reads the file `file_name`, such as `pids.max`, from each cgroup that encloses this process,
+/// innermost first. Skips cgroups that lack the file because `controller` is not enabled there.
 fn read_cgroup_files(controller: &str, file_name: &str) -> Vec<String> {
     let memberships = std::fs::read_to_string("/proc/self/cgroup").unwrap_or_default();
     cgroup_directories(&memberships, controller)
@@ -45,8 +45,8 @@ fn read_cgroup_files(controller: &str, file_name: &str) -> Vec<String> {
         .collect()
 }
 
-/// Lists the directories that may hold a controller's files. `memberships` is the contents of
-/// `/proc/self/cgroup`.
+/// Lists the directories that may hold the files of a cgroup controller, such as `pids`, for this
+/// process. `memberships` is the contents of `/proc/self/cgroup`.
 ///
 /// Some of the directories may not exist. A container sees its own cgroup at the root of the mount,
 /// but `/proc` may report the path that it has on the host.
@@ -78,9 +78,9 @@ fn cgroup_directories(memberships: &str, controller: &str) -> Vec<PathBuf> {
     directories
 }
 
-/// Returns the limit with the least room left, given the contents of each cgroup's `pids.max` and
-/// `pids.current`.
-fn tightest_limit(max_files: &[String], current_files: &[String]) -> Option<CgroupLimit> {
+/// Returns the cgroup limit that allows the fewest additional threads, given the contents of each
+/// cgroup's `pids.max` and `pids.current`.
+fn tightest_thread_limit(max_files: &[String], current_files: &[String]) -> Option<CgroupLimit> {
     let limits = max_files
         .iter()
         .zip(current_files)
@@ -159,7 +159,8 @@ mod tests {
         let files = |values: &[&str]| -> Vec<String> {
             values.iter().map(|value| format!("{value}\n")).collect()
         };
-        let limit = |max: &[&str], current: &[&str]| tightest_limit(&files(max), &files(current));
+        let limit =
+            |max: &[&str], current: &[&str]| tightest_thread_limit(&files(max), &files(current));
         assert_eq!(limit(&["max", "max"], &["7", "9"]), None);
         assert_eq!(
             limit(&["max", "100"], &["7", "60"]),

@@ -4,28 +4,33 @@
 use super::cgroup::cgroup_limit;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 
-/// The sentence that a spawn failure message contains if other processes used up the thread limit.
+/// The sentence that is added to a "cannot start a thread" error if other processes used up the
+/// thread limit.
 pub const OTHERS_HAVE_THEM: &str = "Other processes of the same user have taken the rest";
 
 /// The exit code of a process that cannot start a thread because other processes used up the limit.
 pub const OTHERS_HAVE_THREADS_CODE: i32 = 75;
 
-/// Other processes are blamed only if this process fell short of its initial allowance by more than
-/// this many threads, because the allowance is an estimate.
+/// The margin of error, in threads, for the estimate of how many threads this process can have.
+///
+/// If starting a thread fails, other processes are blamed only if this process is more than this
+/// many threads below the estimate.
 const THREAD_ALLOWANCE_TOLERANCE: usize = 10;
 
-/// A stack size that very few threads exceed. If less address space than this is left, a spawn
-/// failure is attributed to the memory limit.
+/// A generous estimate of the stack size of a new thread. If starting a thread fails while less
+/// address space than this is left, the error message blames the memory limit.
 const LARGE_STACK_BYTES: usize = 8 << 20;
 
-/// The number of threads that this process could have had when its test began, or 0 if unknown.
+/// The maximum number of threads that the system's limits left for this process when its test
+/// began, or 0 if that is unknown.
 static INITIAL_THREAD_ALLOWANCE: AtomicUsize = AtomicUsize::new(0);
 
-/// Whether a spawn failure has been blamed on other processes.
+/// Whether this process failed to start a thread, and concluded that other processes had used up
+/// the limit.
 static BLAMED_OTHER_PROCESSES: AtomicBool = AtomicBool::new(false);
 
-/// Records how many threads this process could have right now. Despite its name, it does not
-/// enforce a limit.
+/// Records the maximum number of threads that the system's limits currently leave for this process.
+/// Despite its name, this function does not enforce a limit.
 ///
 /// If starting a thread later fails well below this number, the error blames other processes.
 pub fn limit_threads(allowance: usize) {
@@ -77,7 +82,8 @@ struct ResourceLimits {
     max_address_bytes: Option<usize>,
     /// The value of `ulimit -u` as text, because it may be "unlimited" or "unknown".
     max_user_threads: String,
-    /// The cgroup's thread limit, if it is lower than the user's.
+    /// The cgroup's thread limit, or `None` unless it is lower than the per-user limit
+    /// (`ulimit -u`).
     max_cgroup_threads: Option<u64>,
 }
 
@@ -131,7 +137,8 @@ impl ResourceLimits {
     }
 }
 
-/// Returns the first word after `label` on the first line of a `/proc` file that starts with it.
+/// Finds the first line of the file at `path` that starts with `label`, and returns the word after
+/// the label.
 fn read_proc_field(path: &str, label: &str) -> Option<String> {
     let text = std::fs::read_to_string(path).ok()?;
     let rest = text.lines().find_map(|line| line.strip_prefix(label))?;

@@ -10,7 +10,8 @@ pub struct Entry<'a> {
     pub value: Edn<'a>,
 }
 
-/// Reads all top-level values in `text`. A list or vector is replaced by its items.
+/// Parses `text` and returns one entry for each top-level EDN value. A top-level list or vector
+/// yields one entry for each of its items instead.
 pub fn read_entries(text: &str) -> Result<Vec<Entry<'_>>, String> {
     let mut entries = Vec::new();
     let mut unread = text;
@@ -75,12 +76,12 @@ pub fn get_field<'a, 'e>(map: &'a Edn<'e>, name: &str) -> &'a Edn<'e> {
     };
     fields
         .iter()
-        .find(|(key, _)| as_name(key) == name)
+        .find(|(key, _)| name_or_empty(key) == name)
         .map_or(&NIL_VALUE, |(_, value)| value)
 }
 
 /// Returns the text of a keyword, symbol or string, and an empty string for any other value.
-pub fn as_name<'a>(value: &'a Edn<'_>) -> &'a str {
+pub fn name_or_empty<'a>(value: &'a Edn<'_>) -> &'a str {
     match value {
         Edn::Key(name) | Edn::Symbol(name) | Edn::Str(name) => name,
         _ => "",

@@ -1,6 +1,6 @@
 //! Converts a Jepsen history of register operations into operations for the checker.
 
-use crate::edn::{Entry, as_name, as_pair, get_field, read_entries};
+use crate::edn::{Entry, as_pair, get_field, name_or_empty, read_entries};
 use crate::register::{KeyedInput, KeyedRegisters};
 use clojure_reader::edn::Edn;
 use linearizability::{CasInput, CasOutput, Operation};
@@ -9,7 +9,7 @@ use std::collections::HashMap;
 /// The return time of an operation that never got a reply.
 const PENDING_RETURN_TIME: i64 = i64::MAX;
 
-/// The time between consecutive entries in a file that has no timestamps.
+/// The time that is assumed to pass between consecutive entries, if the file has no timestamps.
 const DEFAULT_ENTRY_INTERVAL_NANOS: i64 = 1000;
 
 /// A parsed history, and the model to check it against.
@@ -45,18 +45,20 @@ pub fn parse_history(text: &str) -> Result<History, String> {
     Ok(builder.finish())
 }
 
-/// Pairs invocations with their completions, one entry at a time.
+/// Builds a [`History`] from a file's entries, by pairing each call (`:invoke`) with the entry that
+/// completes it.
 struct HistoryBuilder {
-    /// Whether the clients' entries have a `:time`.
+    /// Whether the file has timestamps, which is the case if any client's entry has a `:time`
+    /// field.
     has_times: bool,
     /// Whether each `:value` is a pair of a key and a value.
     has_keys: bool,
-    /// The time of each client entry so far.
+    /// The timestamps of the clients' entries that have been added so far, in file order.
     times: Vec<i64>,
     /// The unfinished operation of each process.
     invocations: HashMap<i64, Invocation>,
-    /// The operations so far. Until [`HistoryBuilder::finish`], their `call` and `ret` are indexes
-    /// into `times`.
+    /// The operations that have been built so far. Their `call` and `ret` fields hold indexes into
+    /// `times`, which [`HistoryBuilder::finish`] replaces with the actual times.
     history: History,
 }
 
@@ -74,7 +76,7 @@ impl HistoryBuilder {
         for Entry { value: entry, .. } in entries {
             if matches!(get_field(entry, "process"), Edn::Int(_)) {
                 has_times |= *get_field(entry, "time") != Edn::Nil;
-                has_keys |= matches!(as_name(get_field(entry, "f")), "read" | "write")
+                has_keys |= matches!(name_or_empty(get_field(entry, "f")), "read" | "write")
                     && as_pair(get_field(entry, "value")).is_some();
             }
         }
@@ -93,11 +95,11 @@ impl HistoryBuilder {
             let example = "{:process 0, :type :invoke, :f :read, :value nil}";
             return Err(format!("expected a map such as {example}"));
         }
-        let function = as_name(get_field(entry, "f"));
+        let function = name_or_empty(get_field(entry, "f"));
         let is_register_operation = matches!(function, "read" | "write" | "cas");
         let process = match get_field(entry, "process") {
             Edn::Int(process) => *process,
-            named if !as_name(named).is_empty() && !is_register_operation => return Ok(()),
+            named if !name_or_empty(named).is_empty() && !is_register_operation => return Ok(()),
             _ => return Err(":process must be a number".to_string()),
         };
         let time = match get_field(entry, "time") {
@@ -108,7 +110,7 @@ impl HistoryBuilder {
         let time_index = self.times.len() as i64;
         self.times.push(time);
 
-        let entry_type = as_name(get_field(entry, "type"));
+        let entry_type = name_or_empty(get_field(entry, "type"));
         let value = get_field(entry, "value");
         let (key, value) = match as_pair(value) {
             Some(key_and_value) if self.has_keys => key_and_value,
@@ -190,8 +192,8 @@ impl HistoryBuilder {
         self.history.clients.push(format!("process {process}"));
     }
 
-    /// Adds the writes that were still running when the test ended, and replaces the indexes in all
-    /// operations with times.
+    /// Completes the history and returns it. Writes that never got a reply are added as pending
+    /// operations, and each operation's `call` and `ret` are converted from indexes to times.
     fn finish(mut self) -> History {
         for (process, invocation) in std::mem::take(&mut self.invocations) {
             if invocation.input.request != CasInput::Read {
@@ -209,8 +211,8 @@ impl HistoryBuilder {
     }
 }
 
-/// Breaks ties by increasing times as little as possible. Their order is preserved, and equal times
-/// end up in the order of the slice.
+/// Makes all timestamps distinct, by increasing them as little as possible. Their relative order is
+/// preserved. Of two equal timestamps, the one that comes first in the slice stays the smaller.
 fn make_times_distinct(times: &mut [i64]) {
     let mut order: Vec<usize> = (0..times.len()).collect();
     order.sort_by_key(|&index| times[index]);
@@ -351,7 +353,8 @@ mod tests {
         }
     }
 
-    /// Each key has a register of its own.
+    /// Operations on different keys do not affect each other, because each key has its own
+    /// register.
     #[test]
     fn keys_are_independent() {
         let text = "{:process 0, :type :invoke, :f :write, :value [7 4]} \

@@ -79,12 +79,14 @@ fn build_page_data<M: Model>(
     })
 }
 
-/// Returns the index of the most urgent operation that cannot follow the part's longest prefix.
+/// Returns the history index of the operation at which the part's longest valid order gets stuck.
+/// If several operations cannot come next, this is the one that returned first.
 fn stuck_operation(part: &PartExplanation) -> Option<usize> {
     part.prefixes[0].refused.first().copied()
 }
 
-/// Describes the longest prefix of a part that is not linearizable.
+/// Returns the JSON for a part of the history that is not linearizable. It lists the part's longest
+/// valid order and the operations that cannot follow that order.
 fn counterexample_json(part: &PartExplanation) -> Value {
     let prefix = &part.prefixes[0];
     let note = format!(

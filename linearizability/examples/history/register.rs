@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 ///
 /// [`CasModel`] only handles integers, so keys and values are interned as IDs. ID 0 is `nil`.
 pub struct KeyedRegisters {
-    /// The EDN text of each ID.
+    /// The EDN text of each interned key or value, indexed by its ID.
     interned: Vec<String>,
     /// The ID of the value that each register starts with.
     initial_value: u64,

@@ -9,12 +9,14 @@ use linearizability::{Explanation, PartExplanation, Prefix, explain_events, expl
 use super::*;
 
 /// The number of random histories to check for each model.
-const HISTORY_COUNT: u64 = 100_000;
+const RANDOM_HISTORY_COUNT: u64 = 100_000;
 
-/// The number of those histories whose explanations are also checked.
+/// The number of random histories for which the checker's explanation is verified too, and not just
+/// its result.
 const EXPLAINED_HISTORY_COUNT: u64 = 10_000;
 
-/// An independent implementation of a model's object, with functions that generate its histories.
+/// A simple reimplementation of the object that a model describes, such as a register. The tests
+/// use it to generate random histories and to check them by brute force.
 struct ReferenceObject<I, O, S> {
     initial_state: S,
     /// Applies an input to the state and returns the correct output.
@@ -24,9 +26,10 @@ struct ReferenceObject<I, O, S> {
     reveals_state: fn(&I) -> bool,
     /// Turns a correct output into one that is probably wrong.
     corrupt_output: fn(&O) -> O,
-    /// An exclusive upper bound on the number of mutations per history.
+    /// Each generated history gets fewer than this many random changes, which may make it illegal.
     mutation_limit: usize,
-    /// Returns the output to use if the operation never returns, or `None` if it must return.
+    /// Returns the output to record for an operation that never returns. Returns `None` if
+    /// operations with this input always have to return.
     pending_output: fn(&I) -> Option<O>,
 }
 
@@ -52,8 +55,8 @@ impl<I: Clone + Debug, O: Clone + Debug + PartialEq, S: Clone> ReferenceObject<I
             })
     }
 
-    /// Tries every continuation of `order`, and updates `longest` with the length of the longest
-    /// valid order that contains each operation.
+    /// Tries every valid continuation of `order`. For each operation `i`, it raises `longest[i]` to
+    /// the length of the longest valid order that contains that operation.
     fn find_longest_prefix_lengths(
         &self,
         part: &[&Operation<I, O>],
@@ -141,8 +144,8 @@ impl<I: Clone + Debug, O: Clone + Debug + PartialEq, S: Clone> ReferenceObject<I
         }
     }
 
-    /// Randomly turns a completed operation into a pending one, and randomly adds a new pending
-    /// operation.
+    /// Makes up to two random changes to `history`. It may turn a completed operation into one that
+    /// never returns, and it may add a new operation that never returns.
     fn add_pending_operations(&self, rng: &mut StdRng, history: &mut Vec<Operation<I, O>>) {
         for add in [false, true] {
             let index = rng.random_range(0..history.len());
@@ -236,8 +239,8 @@ impl<I: Clone + Debug, O: Clone + Debug + PartialEq, S: Clone> ReferenceObject<I
     }
 
     /// Asserts that a prefix is a valid order, and that its `refused` list holds exactly the
-    /// candidates to come next, sorted by return time. If it is the longest prefix, the object must
-    /// reject all of them.
+    /// candidates to come next, sorted by return time. If `is_longest` is set, also asserts that
+    /// the object rejects every one of those candidates.
     fn assert_prefix_is_valid(
         &self,
         part: &PartExplanation,
@@ -284,11 +287,12 @@ impl<I: Clone + Debug, O: Clone + Debug + PartialEq, S: Clone> ReferenceObject<I
     }
 
     /// Asserts that the checker agrees with brute force on random histories. To show that the test
-    /// is meaningful, it also asserts that both results are common and that some depend on ties.
-    fn assert_checker_agrees<M: Model<Input = I, Output = O>>(&self, model: &M) {
+    /// is meaningful, it also asserts that legal and illegal histories are both common, and that
+    /// some results depend on equal timestamps.
+    fn assert_checker_agrees_with_brute_force<M: Model<Input = I, Output = O>>(&self, model: &M) {
         let mut legal = 0;
         let mut differ_without_ties = 0;
-        for seed in 0..HISTORY_COUNT {
+        for seed in 0..RANDOM_HISTORY_COUNT {
             let rng = &mut StdRng::seed_from_u64(seed);
             let mut history = self.random_history(rng);
             let [is_legal, is_legal_without_ties] = [&history, &break_time_ties(rng, &history)]
@@ -324,14 +328,16 @@ impl<I: Clone + Debug, O: Clone + Debug + PartialEq, S: Clone> ReferenceObject<I
             legal += u64::from(is_legal);
             differ_without_ties += u64::from(is_legal != is_legal_without_ties);
         }
-        println!("{legal} of {HISTORY_COUNT} legal; {differ_without_ties} depend on equal times");
-        assert!(
-            (HISTORY_COUNT / 4..HISTORY_COUNT * 3 / 4).contains(&legal),
-            "{legal} of {HISTORY_COUNT} legal"
+        println!(
+            "{legal} of {RANDOM_HISTORY_COUNT} legal; {differ_without_ties} depend on equal times"
         );
         assert!(
-            differ_without_ties > HISTORY_COUNT / 100,
-            "{differ_without_ties} of {HISTORY_COUNT} depend on equal times"
+            (RANDOM_HISTORY_COUNT / 4..RANDOM_HISTORY_COUNT * 3 / 4).contains(&legal),
+            "{legal} of {RANDOM_HISTORY_COUNT} legal"
+        );
+        assert!(
+            differ_without_ties > RANDOM_HISTORY_COUNT / 100,
+            "{differ_without_ties} of {RANDOM_HISTORY_COUNT} depend on equal times"
         );
     }
 }
@@ -421,7 +427,7 @@ fn kv_model_agrees_with_brute_force() {
             })
         },
     };
-    store.assert_checker_agrees(&KvModel);
+    store.assert_checker_agrees_with_brute_force(&KvModel);
 }
 
 #[test]
@@ -444,7 +450,7 @@ fn register_model_agrees_with_brute_force() {
         mutation_limit: 6,
         pending_output: |input| (*input != RegisterInput::Read).then_some(0),
     };
-    register.assert_checker_agrees(&RegisterModel);
+    register.assert_checker_agrees_with_brute_force(&RegisterModel);
 }
 
 #[test]
@@ -480,5 +486,5 @@ fn cas_model_agrees_with_brute_force() {
         mutation_limit: 6,
         pending_output: |input| (*input != CasInput::Read).then_some(CasOutput::Unknown),
     };
-    register.assert_checker_agrees(&CasModel);
+    register.assert_checker_agrees_with_brute_force(&CasModel);
 }

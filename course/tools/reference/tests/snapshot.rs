@@ -44,11 +44,11 @@ const TESTS: &[harness::Test] = &harness::tests! {
     a_large_snapshot_does_not_block_agreement
 };
 
-/// How long a test waits for an expected event. This is far longer than any should take.
-const WAIT_TIMEOUT: Duration = Duration::from_secs(30);
+/// How long a test waits for an expected event. No event should take nearly this long.
+const EVENT_WAIT_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Timing for a server that is elected quickly and never steps down. Its heartbeats are frequent,
-/// because a test waits for several.
+/// Returns the timeouts for a server that is elected quickly and never steps down. Its heartbeats
+/// are frequent, because a test waits for several of them.
 fn leader_timing() -> Timing {
     let ms = Duration::from_millis;
     Timing {
@@ -59,18 +59,19 @@ fn leader_timing() -> Timing {
     }
 }
 
-/// Timing for a server that never starts an election.
+/// Returns the timeouts for a server that never starts an election.
 fn follower_timing() -> Timing {
     let secs = Duration::from_secs;
     Timing {
-        heartbeat: WAIT_TIMEOUT,
+        heartbeat: EVENT_WAIT_TIMEOUT,
         election_timeout: secs(1000)..secs(2000),
         quorum_timeout: secs(1000),
         ..Timing::default()
     }
 }
 
-/// Creates connected endpoints from the sender `name` to servers `0..servers`.
+/// Creates one enabled endpoint for each server in `0..servers`. `name` identifies the sender that
+/// will use the endpoints.
 fn make_endpoints(net: &Network, name: &str, servers: usize) -> Vec<ClientEnd> {
     let end = |j: usize| {
         let name = format!("{name} to {j}");
@@ -138,7 +139,8 @@ impl Follower {
         }
     }
 
-    /// Sends the entries `first..=last` as committed. Returns whether the server accepts them.
+    /// Sends an AppendEntries with the entries `first..=last`, and a commit index that covers them.
+    /// Returns whether the server accepts them.
     fn append(&self, first: usize, last: usize) -> bool {
         let prev_log_term = if first == 1 { 0 } else { LEADER_TERM };
         self.append_in_term(LEADER_TERM, (first - 1, prev_log_term), last, last)
@@ -195,7 +197,7 @@ impl Follower {
             .leader
             .go::<_, InstallSnapshotReply>("Raft.InstallSnapshot", &args);
         let reply = reply
-            .recv_timeout(WAIT_TIMEOUT)
+            .recv_timeout(EVENT_WAIT_TIMEOUT)
             .expect("a handler never waits for the service");
         assert_eq!(reply.expect("no reply to a snapshot").term, LEADER_TERM);
     }
@@ -220,7 +222,7 @@ impl Follower {
     #[track_caller]
     fn expect_applied(&self, wanted: impl IntoIterator<Item = Applied>) {
         for wanted in wanted {
-            let msg = self.applied.recv_timeout(WAIT_TIMEOUT);
+            let msg = self.applied.recv_timeout(EVENT_WAIT_TIMEOUT);
             let msg =
                 msg.unwrap_or_else(|_| panic!("expected {wanted:?}, but nothing was applied"));
             let got = match (msg.command_valid, msg.snapshot_valid) {
@@ -351,8 +353,8 @@ fn taking_a_snapshot_does_not_reapply_entries() {
     server.stop();
 }
 
-/// Restarts a server from the persister's contents after every single save. The log and the
-/// snapshot must always be consistent with each other.
+/// The persisted log and snapshot are consistent with each other, whenever a server crashes. The
+/// test copies the persister after every save, and restarts a server from each copy.
 fn log_and_snapshot_are_consistent_after_any_crash() {
     let server = Follower::start(Persister::new());
     let (saves, copies) = unbounded();
@@ -463,8 +465,8 @@ fn long_log_is_appended_to_instead_of_rewritten() {
     server.stop();
 }
 
-/// Server 0 of five, running without threads. The test simulates the clock, the network and the
-/// other servers.
+/// A Raft server that has no threads, and acts only when the test steps it. It is server 0 of five.
+/// The test simulates the clock, the network and the other servers.
 struct SteppedServer {
     rf: Raft,
     /// The requests that have no reply yet, each with the index of its receiver.
@@ -655,7 +657,7 @@ impl ClusterMember {
 
     fn next_applied(&self) -> ApplyMsg {
         self.applied
-            .recv_timeout(WAIT_TIMEOUT)
+            .recv_timeout(EVENT_WAIT_TIMEOUT)
             .expect("nothing was applied in time")
     }
 }
@@ -667,7 +669,8 @@ struct MemoryUsage {
     peak_mib: usize,
 }
 
-/// Returns `None` on systems without Linux's /proc.
+/// Returns the current and peak memory use of this process, or `None` on systems without Linux's
+/// `/proc`.
 fn read_memory_usage() -> Option<MemoryUsage> {
     let status = std::fs::read_to_string("/proc/self/status").ok()?;
     let field = |name: &str| {
@@ -687,9 +690,12 @@ fn reset_peak_memory() {
     let _ = std::fs::write("/proc/self/clear_refs", "5");
 }
 
-/// A new server catches up from a 100 MiB snapshot. The other two must not wait for it, even while
-/// its service is busy with the snapshot. Apart from the snapshot itself, only the encoded request
-/// and its decoded copy may be in memory.
+/// While a new server catches up from a 100 MiB snapshot, the other two servers keep committing
+/// entries. They must not wait for the new server, even while its service is busy with the
+/// snapshot.
+///
+/// The transfer may use memory for only two extra copies of the snapshot: the encoded request and
+/// the decoded one.
 fn a_large_snapshot_does_not_block_agreement() {
     const SNAPSHOT_MIB: usize = 100;
     const MIN_AGREEMENTS: usize = 200;
@@ -731,7 +737,7 @@ fn a_large_snapshot_does_not_block_agreement() {
             installed_after = Some((start_time.elapsed().as_millis(), agreements));
         }
         assert!(
-            start_time.elapsed() < WAIT_TIMEOUT || installed_after.is_some(),
+            start_time.elapsed() < EVENT_WAIT_TIMEOUT || installed_after.is_some(),
             "the snapshot was not installed in time"
         );
     }

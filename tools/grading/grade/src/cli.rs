@@ -114,7 +114,8 @@ fn prepare_cache(options: Options, started: Instant) -> Result<()> {
     Arc::new(job).prepare_cache()
 }
 
-/// Exits with a usage error if the options contradict each other or this platform lacks support.
+/// Exits with a usage error if the options contradict each other, or if they need the simulator and
+/// this platform does not support it.
 fn exit_if_options_invalid(options: &Options) {
     let result = options
         .validate()
@@ -125,8 +126,8 @@ fn exit_if_options_invalid(options: &Options) {
     }
 }
 
-/// Replaces this process with `cargo run` for a package in `course/tools`, which only instructors
-/// have. Returns only if that fails.
+/// Replaces this process with a `cargo run` of one of the tools in `course/tools`. Only instructors
+/// have that directory. This function returns only if the tool cannot be started.
 fn exec_instructor_tool(package: &str, binary: &str, arguments: &[OsString]) -> Result<()> {
     let manifest = lab::workspace_root()?
         .join("course/tools")
@@ -147,8 +148,8 @@ fn exec_instructor_tool(package: &str, binary: &str, arguments: &[OsString]) -> 
     Err(error).context("cannot start cargo")
 }
 
-/// Prevents other processes from reading this process's memory, which holds the secret token that
-/// a test must send in order to pass.
+/// Prevents other processes from reading this process's memory. That memory holds a secret token,
+/// which a test must send to the grader to prove that it passed.
 fn forbid_memory_inspection() {
     #[cfg(target_os = "linux")]
     {

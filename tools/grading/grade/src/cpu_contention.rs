@@ -10,9 +10,12 @@
 use crate::procfs::ProcessStat;
 use std::time::{Duration, Instant};
 
-/// The fraction of the CPU time lost to other programs, or of the elapsed time lost to throttling,
-/// at which contention can explain a failure. Two graders on one small machine exceed it.
-const CONTENTION_THRESHOLD: f64 = 0.25;
+/// The level of CPU contention at which the machine may be to blame for a failed test. Two graders
+/// on one small machine exceed it.
+///
+/// The threshold applies to two fractions: the share of the CPU time that other programs used, and
+/// the share of the elapsed time during which a CPU quota throttled the grader.
+const SIGNIFICANT_CONTENTION_FRACTION: f64 = 0.25;
 
 /// Measures CPU contention from the moment when it is started.
 pub struct ContentionMonitor {
@@ -30,19 +33,21 @@ impl ContentionMonitor {
         }
     }
 
-    /// If there was significant contention, returns a phrase that completes "it failed while ...".
+    /// Describes the CPU contention since the monitor was started, with a phrase such as "other
+    /// programs used 40% of the CPU". Returns `None` if there was too little contention to explain
+    /// a failed test.
     ///
-    /// Call this only after waiting for all child processes. Until then, their CPU time counts as
-    /// that of other programs.
+    /// Call this only after waiting for all child processes. The CPU time of a child that has not
+    /// been waited for is attributed to other programs.
     pub fn describe_contention(&self) -> Option<String> {
         if let Some(start) = self.ticks_at_start
             && let Some(end) = CpuTicks::read()
-            && let Some(percent) = significant_outside_load_percent(start, end)
+            && let Some(percent) = other_programs_cpu_percent_if_significant(start, end)
         {
             return Some(format!("other programs used {percent}% of the CPU"));
         }
         let throttled = total_throttled_time().saturating_sub(self.throttled_at_start);
-        let percent = significant_throttling_percent(throttled, self.started.elapsed())?;
+        let percent = throttled_percent_if_significant(throttled, self.started.elapsed())?;
         Some(format!(
             "the container was throttled for {percent}% of the time"
         ))
@@ -54,7 +59,8 @@ impl ContentionMonitor {
 struct CpuTicks {
     /// All ticks, including idle ones.
     total: f64,
-    /// The busy ticks that belong neither to this process nor to the children it has waited for.
+    /// The ticks that other programs used. This is all busy ticks, minus those of this process and
+    /// of the children that it has waited for.
     used_by_others: f64,
 }
 
@@ -111,19 +117,20 @@ fn total_throttled_time() -> Duration {
 }
 
 /// Returns the percentage of the CPU that other programs used between two readings, or `None` if it
-/// is below [`CONTENTION_THRESHOLD`].
-fn significant_outside_load_percent(start: CpuTicks, end: CpuTicks) -> Option<u32> {
+/// is below [`SIGNIFICANT_CONTENTION_FRACTION`].
+fn other_programs_cpu_percent_if_significant(start: CpuTicks, end: CpuTicks) -> Option<u32> {
     let total = end.total - start.total;
     let fraction = (end.used_by_others - start.used_by_others) / total;
-    (total > 0.0 && fraction >= CONTENTION_THRESHOLD).then_some((100.0 * fraction) as u32)
+    (total > 0.0 && fraction >= SIGNIFICANT_CONTENTION_FRACTION)
+        .then_some((100.0 * fraction) as u32)
 }
 
 /// Returns `throttled` as a percentage of `elapsed`, or `None` if it is below
-/// [`CONTENTION_THRESHOLD`].
-fn significant_throttling_percent(throttled: Duration, elapsed: Duration) -> Option<u32> {
+/// [`SIGNIFICANT_CONTENTION_FRACTION`].
+fn throttled_percent_if_significant(throttled: Duration, elapsed: Duration) -> Option<u32> {
     let fraction = throttled.as_secs_f64() / elapsed.as_secs_f64();
     // The kernel sums the throttled time over all cores, so the fraction can exceed 1.
-    (fraction >= CONTENTION_THRESHOLD).then_some((100.0 * fraction.min(1.0)) as u32)
+    (fraction >= SIGNIFICANT_CONTENTION_FRACTION).then_some((100.0 * fraction.min(1.0)) as u32)
 }
 
 #[cfg(test)]
@@ -131,7 +138,7 @@ mod tests {
     use super::*;
 
     /// Parses a fake `/proc/stat` with two usable cores and a third, busy core that is not usable.
-    fn fake_ticks(total: u64, idle: u64, own: u64) -> CpuTicks {
+    fn fake_cpu_ticks(total: u64, idle: u64, own: u64) -> CpuTicks {
         let busy = total - idle;
         let proc_stat = format!(
             "cpu  9 9 9 9 9 9 9 9 9 9\n\
@@ -146,16 +153,22 @@ mod tests {
 
     #[test]
     fn only_other_programs_count_as_load() {
-        let start = fake_ticks(1000, 500, 100);
+        let start = fake_cpu_ticks(1000, 500, 100);
         let load_in_200_ticks = |idle: u64, own: u64| {
-            significant_outside_load_percent(start, fake_ticks(1200, 500 + idle, 100 + own))
+            other_programs_cpu_percent_if_significant(
+                start,
+                fake_cpu_ticks(1200, 500 + idle, 100 + own),
+            )
         };
         assert_eq!(load_in_200_ticks(0, 0), Some(100));
         assert_eq!(load_in_200_ticks(0, 100), Some(50));
         assert_eq!(load_in_200_ticks(150, 0), Some(25));
         assert_eq!(load_in_200_ticks(10, 190), None);
         assert_eq!(load_in_200_ticks(160, 0), None);
-        assert_eq!(significant_outside_load_percent(start, start), None);
+        assert_eq!(
+            other_programs_cpu_percent_if_significant(start, start),
+            None
+        );
     }
 
     #[test]
@@ -171,7 +184,7 @@ mod tests {
     #[test]
     fn throttling_counts_from_a_quarter_of_the_time() {
         let percent = |throttled, elapsed| {
-            significant_throttling_percent(
+            throttled_percent_if_significant(
                 Duration::from_secs(throttled),
                 Duration::from_secs(elapsed),
             )

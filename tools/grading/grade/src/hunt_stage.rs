@@ -12,10 +12,10 @@ use std::time::{Duration, Instant};
 
 /// The maximum number of trials that run in parallel. An autograder job has two cores, and other
 /// jobs may share the machine.
-const MAX_WORKERS: usize = 2;
+const MAX_PARALLEL_TRIALS: usize = 2;
 
-/// The minimum timeout for a trial, even if it starts just as the hunt ends. A typical trial takes
-/// a few milliseconds.
+/// The shortest timeout that a trial of the hunt can get. It applies to a trial that starts just
+/// before the hunt's deadline. A typical trial takes a few milliseconds.
 const MIN_TRIAL_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// A function that runs one trial with the given timeout.
@@ -23,7 +23,8 @@ type TrialRunner<'a> = dyn Fn(&Trial, Duration) -> Result<TrialOutcome> + Sync +
 
 /// Configures a hunt that searches for the `requested` time and ends within `time_left`.
 ///
-/// If time is short, the time for shrinking is cut first, and then the search itself.
+/// If `time_left` is too short, the hunt first gets less time for shrinking a failing trial. If
+/// that is not enough, it also gets less time for searching.
 pub fn plan_search(
     requested: Duration,
     time_left: Duration,
@@ -36,7 +37,7 @@ pub fn plan_search(
         first_seed,
         time: search_time,
         shrinking: MAX_SHRINK_TIME.min(time_left - search_time),
-        workers: cores.min(MAX_WORKERS),
+        workers: cores.min(MAX_PARALLEL_TRIALS),
         snapshots,
         scenario: None,
     }
@@ -130,7 +131,8 @@ mod tests {
         }
     }
 
-    /// Runs a fake trial whose first and second run fail with the given messages, or pass.
+    /// Calls [`run_and_confirm_failure`] on a fake trial. `failures` holds the failure messages of
+    /// the trial's first and second run, where `None` means that the run passes.
     fn run_fake_trial(failures: [Option<&str>; 2]) -> TrialOutcome {
         let runs = Cell::new(0);
         run_and_confirm_failure(&|| {

@@ -35,13 +35,13 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 /// The time before the deadline that is reserved for cleaning up and printing the result.
-const CLEANUP_RESERVE: Duration = Duration::from_secs(10);
+const TIME_RESERVED_FOR_CLEANUP: Duration = Duration::from_secs(10);
 
-/// How long before the deadline the watchdog ends a job that is still running.
-const WATCHDOG_MARGIN: Duration = Duration::from_secs(4);
+/// How long before the deadline the watchdog thread ends a grading job that is still running.
+const WATCHDOG_TIME_BEFORE_DEADLINE: Duration = Duration::from_secs(4);
 
-/// A seed or a hunt is not started if less time than this is available for it.
-const MIN_USEFUL_TIME: Duration = Duration::from_secs(1);
+/// The minimum time that must be left for the grader to start another simulated run or a hunt.
+const MIN_TIME_TO_START_SIMULATION: Duration = Duration::from_secs(1);
 
 /// The explanation for a hunt that was skipped for lack of time.
 const OUT_OF_TIME_MESSAGE: &str = "time ran out";
@@ -61,7 +61,7 @@ pub struct GradingJob {
     scoreboard: Mutex<Scoreboard>,
     /// When the grader's process started.
     started: Instant,
-    /// When the grader's process must have exited.
+    /// The time by which the grader's process must have exited.
     deadline: Mutex<Instant>,
 }
 
@@ -233,7 +233,8 @@ impl GradingJob {
         }
     }
 
-    /// Builds the lab's own crates and then `solution`. The inner error is the submission's fault.
+    /// Builds the lab's own crates and then `solution`. The inner error means that the submission
+    /// is at fault, and the outer error means that the grader failed.
     fn build_solution(&self, solution: &Solution) -> Result<Result<SubmissionBinaries, Reason>> {
         let builder = Builder::new(&self.options, &self.work_dir)?;
         print_line("building the lab's own crates");
@@ -247,18 +248,19 @@ impl GradingJob {
         result
     }
 
-    /// Restarts the countdown, so that a slow build takes no time away from the tests. An explicit
-    /// `--deadline` is never extended.
+    /// Moves the deadline to a full time limit from now, so that a slow build takes no time away
+    /// from the tests. An explicit `--deadline` is never extended.
     fn restart_default_deadline(&self) {
         if self.options.explicit_deadline().is_none() {
             *self.deadline.lock() = Instant::now() + self.options.deadline();
         }
     }
 
-    /// Hunts for the `requested` time, or for the time that is left, and prints the result.
+    /// Runs the hunt, which searches for bugs with random simulated trials, and prints the result.
+    /// It runs for the `requested` time, or for less if the deadline is closer.
     fn run_hunt(&self, runner: &TestRunner<'_>, requested: Duration) -> Result<HuntResult> {
         let time_left = self.time_left();
-        if time_left < MIN_USEFUL_TIME {
+        if time_left < MIN_TIME_TO_START_SIMULATION {
             return Ok(HuntResult::skipped(OUT_OF_TIME_MESSAGE));
         }
         let part = self.options.part;
@@ -302,7 +304,7 @@ impl GradingJob {
 
     /// Returns the time that remains for building and testing.
     fn time_left(&self) -> Duration {
-        self.time_until_deadline(CLEANUP_RESERVE)
+        self.time_until_deadline(TIME_RESERVED_FOR_CLEANUP)
     }
 
     /// Returns the time until `margin` before the deadline, or zero if that point has passed.
@@ -315,7 +317,7 @@ impl GradingJob {
     fn enforce_deadline(&self) {
         loop {
             // The deadline may have been extended during the last sleep.
-            let remaining = self.time_until_deadline(WATCHDOG_MARGIN);
+            let remaining = self.time_until_deadline(WATCHDOG_TIME_BEFORE_DEADLINE);
             if remaining.is_zero() {
                 self.report_and_exit();
             }
@@ -323,8 +325,8 @@ impl GradingJob {
         }
     }
 
-    /// Prints the scores and exits the process. If any test is still undecided, exits with an error
-    /// instead.
+    /// Prints the scores and exits the process. If any test has neither passed nor failed yet,
+    /// prints an error instead of the scores.
     fn report_and_exit(&self) -> ! {
         let _exit_lock = stdout().lock();
         // Copy the results before killing anything, so that a killed test does not count as failed.

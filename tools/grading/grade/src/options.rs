@@ -9,13 +9,14 @@ use std::path::PathBuf;
 use std::str::FromStr;
 use std::time::Duration;
 
-/// The default number of seeds per test when simulation decides the result.
-const DEFAULT_SEEDS: u32 = 10;
+/// The default number of seeds with which each test is simulated, if it is not run in real time.
+const DEFAULT_SEEDS_PER_TEST: u32 = 10;
 
-/// Replaces [`DEFAULT_SEEDS`] for a test that is slow to simulate ([`GradedTest::is_long`]).
-const DEFAULT_LONG_TEST_SEEDS: u32 = 1;
+/// The default number of seeds for a test that is slow to simulate ([`GradedTest::is_long`]).
+const DEFAULT_SEEDS_PER_SLOW_TEST: u32 = 1;
 
-/// Options that describe the grading machine, so they make no sense on another machine.
+/// The names of the options that depend on the grading machine. They are not forwarded to a grader
+/// on another machine.
 const MACHINE_SPECIFIC_OPTIONS: [&str; 4] = ["workspace", "work", "cache", "deadline"];
 
 /// Whether the tests run in real time or in simulated time.
@@ -150,7 +151,8 @@ pub struct Options {
     pub gradescope_points: Option<f64>,
 }
 
-/// Returns the default for `--workspace`.
+/// Returns the default for `--workspace`, which is the lab's workspace if it can be found, and
+/// otherwise the current directory.
 ///
 /// This must not fail, because clap evaluates it even when `--workspace` is given. If the current
 /// directory is not a workspace either, copying it fails later with a message that names the
@@ -183,9 +185,9 @@ pub fn parse_positive_number(text: &str) -> Result<f64, &'static str> {
 /// Returns the number of seeds to simulate when `test` cannot run in real time as planned.
 pub fn fallback_seed_count(test: &GradedTest) -> u32 {
     if test.is_long {
-        DEFAULT_LONG_TEST_SEEDS
+        DEFAULT_SEEDS_PER_SLOW_TEST
     } else {
-        DEFAULT_SEEDS
+        DEFAULT_SEEDS_PER_TEST
     }
 }
 
@@ -240,7 +242,7 @@ impl Options {
     /// Returns the number of seeds to simulate for each test.
     pub fn seeds(&self) -> u32 {
         self.seeds.unwrap_or(match self.time {
-            Clock::Simulated => DEFAULT_SEEDS,
+            Clock::Simulated => DEFAULT_SEEDS_PER_TEST,
             Clock::Real => 0,
         })
     }
@@ -249,7 +251,7 @@ impl Options {
     /// ([`GradedTest::is_long`]).
     pub fn long_seeds(&self) -> u32 {
         self.long_seeds.unwrap_or(match self.time {
-            Clock::Simulated => self.seeds().min(DEFAULT_LONG_TEST_SEEDS),
+            Clock::Simulated => self.seeds().min(DEFAULT_SEEDS_PER_SLOW_TEST),
             Clock::Real => self.seeds(),
         })
     }
@@ -353,7 +355,7 @@ impl Options {
             "--broken: expected a percentage from 0 to 100"
         );
         self.validate_seed_counts()?;
-        self.validate_part()?;
+        self.validate_options_suit_lab_part()?;
         self.validate_time_budget()
     }
 
@@ -392,8 +394,9 @@ impl Options {
         Ok(())
     }
 
-    /// Fails if an option needs more of Raft than the chosen part covers.
-    fn validate_part(&self) -> Result<()> {
+    /// Fails if an option needs a Raft feature that the chosen part of the lab does not include.
+    /// For example, `--hunt` needs persistence, so it cannot be used with Lab 2A.
+    fn validate_options_suit_lab_part(&self) -> Result<()> {
         if self.extra.is_some() && self.part.extra_tests().is_empty() {
             bail!("--extra: Lab 2's extra tests need persistence. Use --part 2C or --part 2.");
         }
@@ -419,7 +422,8 @@ impl Options {
             Clock::Simulated => 0,
         };
 
-        let max_seeds = time_budget::max_seeds(deadline, &typical_seconds, real_runs);
+        let max_seeds =
+            time_budget::max_seeds_within_deadline(deadline, &typical_seconds, real_runs);
         let after_real_runs = match self.time {
             Clock::Real => " after the real-time runs",
             Clock::Simulated => "",
@@ -456,7 +460,7 @@ impl Options {
 
 /// Parses options from a whitespace-separated command line.
 #[cfg(test)]
-pub fn parse_options(args: &str) -> Options {
+pub fn parse_test_command_line(args: &str) -> Options {
     Options::parse_from(std::iter::once("grade").chain(args.split_whitespace()))
 }
 
@@ -474,7 +478,7 @@ mod tests {
             // Scripts pass an empty filter to select all tests.
             "--tests ,",
         ] {
-            parse_options(args).validate().unwrap();
+            parse_test_command_line(args).validate().unwrap();
         }
     }
 
@@ -509,7 +513,10 @@ mod tests {
             ("--points 1,2", "--points needs "),
             ("--part 2A --points=-1,NaN", "--points: each number"),
         ] {
-            let error = parse_options(args).validate().unwrap_err().to_string();
+            let error = parse_test_command_line(args)
+                .validate()
+                .unwrap_err()
+                .to_string();
             assert!(error.starts_with(expected_start), "{args}: {error}");
         }
     }
@@ -517,7 +524,7 @@ mod tests {
     #[test]
     fn filtered_tests_keep_their_points_and_extra_tests_come_last() {
         let points = |args: &str| -> Vec<f64> {
-            let tests = parse_options(args).selected_tests().unwrap();
+            let tests = parse_test_command_line(args).selected_tests().unwrap();
             tests.into_iter().map(|(_, points)| points).collect()
         };
         let defaults: Vec<f64> = Part::Lab3A.tests().iter().map(|test| test.points).collect();

@@ -18,15 +18,17 @@ use std::fmt;
 use std::time::Duration;
 
 /// The advice that ends the error message when a test remains inconclusive.
-const REGRADE_ADVICE: &str =
+const INCONCLUSIVE_REGRADE_ADVICE: &str =
     "Regrade on a less busy machine, or use fewer --seeds or a longer --deadline.";
 
-/// One entry in the plan: either one run in real time, or a series of seeds that must all pass.
+/// One scheduled run of a test. It is either a single run in real time, or a series of simulations
+/// with different seeds, all of which must pass.
 #[derive(Clone, Debug, PartialEq)]
 pub struct PlannedRun {
     /// The index of the test in [`Options::selected_tests`].
     pub test_index: usize,
-    /// Which of the test's `--runs` this is, counting from 0.
+    /// The number of this run among the repetitions of the test that `--runs` asks for, counting
+    /// from 0.
     pub attempt: usize,
     /// The number of seeds to simulate, or 0 to run in real time.
     pub seeds: u32,
@@ -40,21 +42,22 @@ impl PlannedRun {
         self.seeds == 0
     }
 
-    /// Turns a deciding run in real time into a simulated one. Leaves any other run unchanged.
+    /// Changes this run from real time to simulation, if it is a run that decides whether the test
+    /// passes. Leaves any other run unchanged.
     pub fn switch_to_simulation(&mut self, test: &GradedTest) {
         if self.purpose == RunPurpose::Deciding && self.is_real_time() {
             self.seeds = fallback_seed_count(test);
         }
     }
 
-    /// Returns the time to set aside for this run while earlier runs execute.
+    /// Returns how much time to reserve for this run, so that earlier runs cannot use it up.
     pub fn reserved_time(&self, test: &GradedTest) -> Duration {
         if self.is_real_time() {
-            time_budget::real_run_reserve(test.seconds)
+            time_budget::time_reserved_for_real_time_run(test.seconds)
         } else if self.purpose == RunPurpose::Confirming {
-            time_budget::confirming_seeds_reserve(self.seeds)
+            time_budget::time_reserved_for_confirming_seeds(self.seeds)
         } else {
-            time_budget::deciding_seeds_reserve(self.seeds)
+            time_budget::time_reserved_for_deciding_seeds(self.seeds)
         }
     }
 }
@@ -66,7 +69,8 @@ pub enum RunPurpose {
     Deciding,
     /// The test has already passed, and must also pass with these seeds.
     Confirming,
-    /// The run replaces a deciding run that used the other clock and was inconclusive.
+    /// The run repeats an inconclusive run, in simulation if that one used real time, and vice
+    /// versa.
     Replacing(Inconclusive),
 }
 
@@ -80,18 +84,20 @@ pub enum RunResult {
 /// Why a run showed neither that the submission is correct nor that it is wrong.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Inconclusive {
-    /// The test failed, but the machine may be to blame. `cause` completes the sentence "it failed
-    /// while ...".
+    /// The test failed, but the machine may be to blame. `cause` is a phrase such as "other
+    /// programs used 40% of the CPU".
     Disturbed { failure: Reason, cause: String },
-    /// One seed took too long to simulate.
+    /// The simulation of one seed took too long, after `seeds_passed` other seeds had passed.
     SlowSeed { seeds_passed: u32 },
-    /// The run's share of the time was used up, or was too short to start a run in real time.
+    /// The run used up the time that it was given, or was given too little time to start in real
+    /// time.
     OutOfTime { seeds_passed: u32 },
 }
 
 impl Inconclusive {
-    /// Returns the note to show when the replacement for this run passes with `seeds` seeds.
-    fn replacement_note(&self, seeds: u32) -> String {
+    /// Returns the note that tells the student why a test was rerun. It is shown if the rerun
+    /// passes. `seeds` is the number of seeds that the rerun simulated.
+    fn note_for_passed_rerun(&self, seeds: u32) -> String {
         match self {
             Inconclusive::Disturbed { cause, .. } => format!(
                 "it failed in real time while {cause}, but passed with {seeds} simulated seeds, so \
@@ -130,13 +136,16 @@ impl fmt::Display for Inconclusive {
 pub enum NextAction {
     /// Record this pass or failure.
     Record(Result<PassedRun, Reason>),
-    /// Execute this run, which uses the other clock, in place of the inconclusive one.
+    /// Execute this run in place of the inconclusive one. It is simulated if the inconclusive run
+    /// used real time, and vice versa.
     Rerun(PlannedRun),
-    /// Let the test keep its pass, although only some of its confirming seeds were simulated.
+    /// Count the test as passed, although there was time to simulate only some of the seeds that
+    /// should confirm the pass.
     KeepPass { seeds_passed: u32 },
 }
 
-/// Returns all runs of `tests` in execution order. Deciding runs come before confirming runs.
+/// Returns all runs of `tests` in execution order. The runs that decide whether each test passes
+/// come first. The simulated runs that confirm those passes come last.
 pub fn plan_runs(options: &Options, tests: &[(&'static GradedTest, f64)]) -> Vec<PlannedRun> {
     let requested_seeds = |test: &GradedTest| {
         if test.is_long {
@@ -186,7 +195,7 @@ pub fn next_action(run: &PlannedRun, test: &GradedTest, result: RunResult) -> Re
         RunResult::Failed(reason) => return Ok(NextAction::Record(Err(reason))),
         RunResult::Passed(mut pass) => {
             if let RunPurpose::Replacing(replaced) = &run.purpose {
-                let note = replaced.replacement_note(run.seeds);
+                let note = replaced.note_for_passed_rerun(run.seeds);
                 pass.notes.insert(0, note.into());
             }
             return Ok(NextAction::Record(Ok(pass)));
@@ -205,9 +214,9 @@ pub fn next_action(run: &PlannedRun, test: &GradedTest, result: RunResult) -> Re
         }
         (RunPurpose::Deciding, SlowSeed { .. }) if !run.is_real_time() => 0,
         (RunPurpose::Replacing(replaced), _) => {
-            bail!("{replaced}, and then {inconclusive}. {REGRADE_ADVICE}")
+            bail!("{replaced}, and then {inconclusive}. {INCONCLUSIVE_REGRADE_ADVICE}")
         }
-        _ => bail!("{inconclusive}. {REGRADE_ADVICE}"),
+        _ => bail!("{inconclusive}. {INCONCLUSIVE_REGRADE_ADVICE}"),
     };
     Ok(NextAction::Rerun(PlannedRun {
         seeds: replacement_seeds,
@@ -219,10 +228,11 @@ pub fn next_action(run: &PlannedRun, test: &GradedTest, result: RunResult) -> Re
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::options::parse_options;
+    use crate::options::parse_test_command_line;
     use lab::Part;
 
-    /// A deciding run in real time, of a test that is quick to simulate.
+    /// A sample run in real time that decides whether its test passes. The test is one that is
+    /// quick to simulate.
     const REAL_TIME_RUN: PlannedRun = PlannedRun {
         test_index: 3,
         attempt: 1,
@@ -230,22 +240,22 @@ mod tests {
         first_seed: 7,
         purpose: RunPurpose::Deciding,
     };
-    const SLOW_SEED: Inconclusive = Inconclusive::SlowSeed { seeds_passed: 2 };
-    const OUT_OF_TIME: Inconclusive = Inconclusive::OutOfTime { seeds_passed: 2 };
+    const SLOW_SEED_RESULT: Inconclusive = Inconclusive::SlowSeed { seeds_passed: 2 };
+    const OUT_OF_TIME_RESULT: Inconclusive = Inconclusive::OutOfTime { seeds_passed: 2 };
 
-    fn disturbed_failure() -> Inconclusive {
+    fn failure_on_busy_machine() -> Inconclusive {
         Inconclusive::Disturbed {
             failure: "it hung".into(),
             cause: "the machine was busy".to_string(),
         }
     }
 
-    fn action_after(run: &PlannedRun, result: RunResult) -> Result<NextAction> {
+    fn next_action_after_run(run: &PlannedRun, result: RunResult) -> Result<NextAction> {
         next_action(run, &Part::Lab3A.tests()[run.test_index], result)
     }
 
     fn expect_rerun(run: &PlannedRun, inconclusive: Inconclusive) -> PlannedRun {
-        match action_after(run, RunResult::Inconclusive(inconclusive)) {
+        match next_action_after_run(run, RunResult::Inconclusive(inconclusive)) {
             Ok(NextAction::Rerun(replacement)) => replacement,
             other => panic!("expected a rerun, got {other:?}"),
         }
@@ -255,7 +265,7 @@ mod tests {
     fn deciding_runs_come_before_confirming_seeds() {
         use RunPurpose::{Confirming, Deciding};
         let plan = |args: &str| -> Vec<_> {
-            let options = parse_options(args);
+            let options = parse_test_command_line(args);
             plan_runs(&options, &options.selected_tests().unwrap())
                 .into_iter()
                 .map(|run| (run.test_index, run.seeds, run.purpose))
@@ -290,8 +300,12 @@ mod tests {
         let mut pending = vec![REAL_TIME_RUN, simulated_run];
         let mut errors = 0;
         while let Some(run) = pending.pop() {
-            for inconclusive in [disturbed_failure(), SLOW_SEED, OUT_OF_TIME] {
-                match action_after(&run, RunResult::Inconclusive(inconclusive)) {
+            for inconclusive in [
+                failure_on_busy_machine(),
+                SLOW_SEED_RESULT,
+                OUT_OF_TIME_RESULT,
+            ] {
+                match next_action_after_run(&run, RunResult::Inconclusive(inconclusive)) {
                     // A run is replaced at most once, and the replacement uses the other clock.
                     Ok(NextAction::Rerun(replacement)) => {
                         assert_eq!(run.purpose, RunPurpose::Deciding);
@@ -300,7 +314,10 @@ mod tests {
                     }
                     Ok(action) => panic!("{run:?} decided the test: {action:?}"),
                     Err(error) => {
-                        assert!(error.to_string().ends_with(REGRADE_ADVICE), "{error}");
+                        assert!(
+                            error.to_string().ends_with(INCONCLUSIVE_REGRADE_ADVICE),
+                            "{error}"
+                        );
                         errors += 1;
                     }
                 }
@@ -310,16 +327,16 @@ mod tests {
     }
 
     #[test]
-    fn a_disturbed_test_is_rerun_with_ten_seeds() {
-        let replacement = expect_rerun(&REAL_TIME_RUN, disturbed_failure());
+    fn a_test_that_failed_on_a_busy_machine_is_rerun_with_ten_seeds() {
+        let replacement = expect_rerun(&REAL_TIME_RUN, failure_on_busy_machine());
         let expected = PlannedRun {
             seeds: 10,
-            purpose: RunPurpose::Replacing(disturbed_failure()),
+            purpose: RunPurpose::Replacing(failure_on_busy_machine()),
             ..REAL_TIME_RUN
         };
         assert_eq!(replacement, expected);
 
-        let action = action_after(&replacement, RunResult::Passed(PassedRun::default()));
+        let action = next_action_after_run(&replacement, RunResult::Passed(PassedRun::default()));
         let Ok(NextAction::Record(Ok(pass))) = action else {
             panic!("expected a pass, got {action:?}")
         };
@@ -336,9 +353,9 @@ mod tests {
         run.switch_to_simulation(&Part::Lab3A.tests()[0]);
         assert_eq!(run.seeds, 1);
 
-        let replacement = expect_rerun(&run, SLOW_SEED);
+        let replacement = expect_rerun(&run, SLOW_SEED_RESULT);
         assert!(replacement.is_real_time());
-        assert_eq!(replacement.purpose, RunPurpose::Replacing(SLOW_SEED));
+        assert_eq!(replacement.purpose, RunPurpose::Replacing(SLOW_SEED_RESULT));
     }
 
     #[test]
@@ -348,9 +365,9 @@ mod tests {
             purpose: RunPurpose::Confirming,
             ..REAL_TIME_RUN
         };
-        for inconclusive in [SLOW_SEED, OUT_OF_TIME] {
+        for inconclusive in [SLOW_SEED_RESULT, OUT_OF_TIME_RESULT] {
             assert_eq!(
-                action_after(&run, RunResult::Inconclusive(inconclusive)).unwrap(),
+                next_action_after_run(&run, RunResult::Inconclusive(inconclusive)).unwrap(),
                 NextAction::KeepPass { seeds_passed: 2 }
             );
         }

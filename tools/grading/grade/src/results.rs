@@ -14,8 +14,8 @@ use serde_json::{Value, json};
 
 /// The phrase that ends a message when an instructor should review the submission by hand.
 ///
-/// The lab's tests use it to request a review, and results that early releases stored have no other
-/// record of the request. It must therefore never change.
+/// The lab's tests include this phrase in a message to request a review. It must never change,
+/// because in results that early releases stored, the phrase is the only record of the request.
 pub const REVIEW_MARKER: &str = "look at how the servers communicate";
 
 /// Everything that the grader found out about one submission.
@@ -30,7 +30,8 @@ pub struct GradingResult {
     pub tests: Vec<TestScore>,
     /// The result of the hunt, or `None` if no hunt was requested.
     pub hunt: Option<HuntResult>,
-    /// One sentence for each inefficiency that `--cost` found.
+    /// The inefficiencies that the `--cost` option found in the submission, each described in one
+    /// sentence.
     pub wastes: Vec<String>,
 }
 
@@ -60,8 +61,11 @@ pub struct TestScore {
     pub worth: f64,
     /// The points that the test earned, before deductions.
     pub earned: f64,
-    /// The points after deductions for a bug that the hunt found or for a failed gate test.
-    /// It is `None` for a gate test (`--extra gate`), which has no points of its own.
+    /// The test's final points. They are lower than `earned` if points were deducted because the
+    /// hunt found a bug, or because a gate test failed.
+    ///
+    /// A gate test (`--extra gate`) must pass but has no points of its own, so its score is
+    /// `None`.
     pub score: Option<f64>,
     /// Whether the test passed.
     pub has_passed: bool,
@@ -82,7 +86,7 @@ pub struct HuntResult {
     pub seconds: Option<f64>,
     /// The bug that the hunt found, if any.
     pub bug: Option<Reason>,
-    /// The points deducted for the bug.
+    /// The number of points that were deducted because the hunt found a bug.
     pub taken: f64,
 }
 
@@ -125,8 +129,8 @@ pub struct Reason {
     /// The location in the student's code, such as `raft/src/raft.rs:12`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub line: Option<String>,
-    /// The review flag. It is set if the servers do not seem to replicate through RPCs, in which
-    /// case an instructor should read the code.
+    /// Whether an instructor should review the code by hand. This flag is set if the servers do
+    /// not seem to replicate through RPCs.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub look: bool,
 }
@@ -137,7 +141,7 @@ impl Reason {
         self.text.replace('\n', " ")
     }
 
-    /// Returns a reason that has the review flag set.
+    /// Returns a reason with this message that asks an instructor to review the code by hand.
     pub(crate) fn needing_review(message: &str) -> Reason {
         Reason {
             look: true,
@@ -145,10 +149,11 @@ impl Reason {
         }
     }
 
-    /// Decodes a failure message or a warning that a test process sent.
+    /// Converts a failure message or a warning from a test process to a [`Reason`].
     ///
-    /// The harness passes these on as plain strings, so a test requests a review by including
-    /// [`REVIEW_MARKER`]. The rest of the grader uses only the flag.
+    /// The harness passes such messages on as plain strings, so a test requests a manual review by
+    /// including [`REVIEW_MARKER`]. This function turns the marker into the `look` flag, which is
+    /// what the rest of the grader checks.
     pub(crate) fn from_test_message(message: &str) -> Reason {
         if message.contains(REVIEW_MARKER) {
             Reason::needing_review(message)

@@ -15,11 +15,12 @@ use std::os::unix::process::ExitStatusExt;
 use std::path::Path;
 use std::time::Duration;
 
-/// The number of threads that a test must be allowed to have in real time. A correct solution that
-/// starts a thread for each RPC uses up to 255.
+/// The lowest thread limit under which tests are run in real time. A correct solution that starts a
+/// thread for each RPC uses up to 255.
 const MIN_REAL_TIME_THREAD_LIMIT: u64 = 300;
 
-/// The result of one test process, and the text that it printed. `P` describes a pass.
+/// The result of one test process, and the text that it printed. `P` is the type that holds the
+/// details of a passed test.
 pub struct TestOutput<P> {
     pub result: Result<P, TestFailure>,
     /// The process's output. If it was very long, the middle is missing.
@@ -38,10 +39,10 @@ pub struct TestRunner<'a> {
 }
 
 impl TestRunner<'_> {
-    /// If the thread limit is too low for a correct solution to run in real time, returns a phrase
-    /// that says so.
+    /// Checks whether this machine allows enough threads for a correct solution to run in real
+    /// time. If it does not, returns a phrase that states the limit.
     pub fn describe_low_thread_limit(&self) -> Option<String> {
-        let system_limit = procfs::process_headroom(self.test_uid()).unwrap_or(u64::MAX);
+        let system_limit = procfs::process_headroom(self.uid_that_runs_tests()).unwrap_or(u64::MAX);
         let limit = system_limit.min(self.options.processes);
         (limit < MIN_REAL_TIME_THREAD_LIMIT)
             .then(|| format!("a test may use only {limit} processes and threads here"))
@@ -63,13 +64,14 @@ impl TestRunner<'_> {
         reaper::kill_descendants();
         let TestOutput { result, output } = finished?;
         Ok(TestOutput {
-            result: result.map(|pass| annotate_pass(self.options.part.lab(), pass)),
+            result: result.map(|pass| passed_run_with_notes(self.options.part.lab(), pass)),
             output,
         })
     }
 
-    /// Measures the submission and returns one sentence for each inefficiency. The runner's binary
-    /// must be the one that was built for `--cost`.
+    /// Measures the submission's efficiency, and returns one sentence for each metric that is far
+    /// worse than in correct solutions. The runner's binary must be the one that was built for
+    /// `--cost`.
     pub fn find_inefficiencies(&self, timeout: Duration) -> Vec<String> {
         let part = self.options.part;
         let package = part.lab().package();
@@ -116,7 +118,7 @@ impl TestRunner<'_> {
         Ok(outcome)
     }
 
-    fn test_uid(&self) -> u32 {
+    fn uid_that_runs_tests(&self) -> u32 {
         self.user.unwrap_or_else(|| getuid().as_raw())
     }
 
@@ -131,7 +133,7 @@ impl TestRunner<'_> {
         simulation: Option<SimulatedRun>,
         leak_policy: LeakPolicy,
     ) -> Result<TestOutput<TestPass>> {
-        let existing_threads = harness::user_thread_count(self.test_uid());
+        let existing_threads = harness::user_thread_count(self.uid_that_runs_tests());
         let mut command = sandbox::sandboxed_command(&SandboxPolicy {
             kind: ProcessKind::Test,
             memory_bytes: self.options.memory << 20,
@@ -153,7 +155,7 @@ impl TestRunner<'_> {
         };
         let mut output = Vec::new();
         match harness::run_test(run, &mut |bytes| {
-            sanitize::append_bounded(&mut output, bytes)
+            sanitize::append_keeping_head_and_tail(&mut output, bytes)
         }) {
             Err(failure @ TestFailure::NotStarted(_)) => Err(failure.into()),
             result => Ok(TestOutput {
@@ -169,9 +171,9 @@ pub fn part_uses_snapshots(part: Part) -> bool {
     matches!(part, Part::Lab3 | Part::Lab3B)
 }
 
-/// If the machine caused the failure (no threads left, or the OOM killer), returns a phrase that
-/// completes "it failed while ...".
-pub fn describe_environment_cause(failure: &TestFailure) -> Option<String> {
+/// Checks whether the machine, and not the submission, caused a failure by running out of threads
+/// or memory. If it did, returns a phrase such as "other processes were using up the thread limit".
+pub fn describe_machine_cause_of_failure(failure: &TestFailure) -> Option<String> {
     const THREADS_EXHAUSTED: &str = "other processes were using up the thread limit";
     const MEMORY_EXHAUSTED: &str = "the machine was probably out of memory (SIGKILL)";
     let cause = match failure {
@@ -196,9 +198,9 @@ pub fn describe_environment_cause(failure: &TestFailure) -> Option<String> {
     Some(cause.to_string())
 }
 
-/// Converts the harness's record of a pass to the grader's. If there were suspiciously few RPCs,
-/// the first note requests a review.
-fn annotate_pass(lab: Lab, pass: TestPass) -> PassedRun {
+/// Converts the harness's result for a passed test to a [`PassedRun`]. If the test sent
+/// suspiciously few RPCs, the first note in the result asks an instructor to review the code.
+fn passed_run_with_notes(lab: Lab, pass: TestPass) -> PassedRun {
     let mut notes = Vec::new();
     if pass.line.is_some_and(|stats| has_too_few_rpcs(lab, &stats)) {
         let message = format!("fewer RPCs than operations: {REVIEW_MARKER}");
@@ -227,7 +229,7 @@ fn has_too_few_rpcs(lab: Lab, stats: &PassedLine) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::options::parse_options;
+    use crate::options::parse_test_command_line;
     use std::process::ExitStatus;
 
     #[test]
@@ -235,7 +237,7 @@ mod tests {
         const UNUSED_UID: u32 = 64100;
         let describe = |args: &str| {
             let runner = TestRunner {
-                options: &parse_options(args),
+                options: &parse_test_command_line(args),
                 workspace: Path::new(""),
                 binary: Path::new(""),
                 user: Some(UNUSED_UID),
@@ -266,7 +268,7 @@ mod tests {
                 remarks: vec!["odd".to_string()],
                 figures: None,
             };
-            annotate_pass(lab, pass).notes[0].look
+            passed_run_with_notes(lab, pass).notes[0].look
         };
         assert!(needs_review(Lab::Two, 1));
         assert!(!needs_review(Lab::Two, 2));
@@ -278,7 +280,7 @@ mod tests {
 
     #[test]
     fn the_machine_is_blamed_by_flag_or_exit_status_and_never_by_message() {
-        let blames_machine = |failure| describe_environment_cause(&failure).is_some();
+        let blames_machine = |failure| describe_machine_cause_of_failure(&failure).is_some();
         let failed = |lacks_threads| TestFailure::Failed {
             message: "Other processes have taken the rest".to_string(),
             mistake: None,

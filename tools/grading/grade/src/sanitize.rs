@@ -6,14 +6,15 @@
 /// The size to which a failed test's output is truncated.
 const MAX_OUTPUT_BYTES: usize = 4000;
 
-/// The size at which [`append_bounded`] discards the middle of its buffer. It is much larger than
-/// [`MAX_OUTPUT_BYTES`], so the cost of moving bytes is rarely paid.
+/// The size at which [`append_keeping_head_and_tail`] discards the middle of its buffer. It is much
+/// larger than [`MAX_OUTPUT_BYTES`], so that the buffer's contents rarely have to be moved.
 const MAX_BUFFERED_BYTES: usize = 64 * MAX_OUTPUT_BYTES;
 
 /// The length to which each line of a [`headline`] is truncated.
 const MAX_HEADLINE_CHARS: usize = 400;
 
-/// Sanitizes and truncates `text`, and puts an indented `|` in front of each line.
+/// Masks the control characters in `text`, truncates it, and puts an indented `|` in front of each
+/// line.
 pub fn quote_output(text: &str) -> String {
     let mut quoted = String::new();
     for line in truncate_output(text).lines() {
@@ -22,12 +23,15 @@ pub fn quote_output(text: &str) -> String {
     quoted
 }
 
-/// Sanitizes and truncates `text` without quoting it, for a field that holds nothing else.
+/// Masks the control characters in `text` and truncates it to about [`MAX_OUTPUT_BYTES`]. Unlike
+/// [`quote_output`], it does not put `|` in front of each line, so use it only where the text is
+/// shown apart from the grader's own output.
 pub fn truncate_output(text: &str) -> String {
     truncate_middle(text, MAX_OUTPUT_BYTES)
 }
 
-/// Sanitizes `text` and, if it is longer than `max_bytes`, replaces its middle with a short notice.
+/// Masks the control characters in `text`. If the result is longer than `max_bytes`, also replaces
+/// its middle with "[output omitted]".
 pub fn truncate_middle(text: &str, max_bytes: usize) -> String {
     let text = mask_control_chars(text);
     if text.len() <= max_bytes {
@@ -42,8 +46,9 @@ pub fn truncate_middle(text: &str, max_bytes: usize) -> String {
     )
 }
 
-/// Returns the first line of `text`, and also the second line if it is a diagnosis (`Why: ...`).
-/// Both are sanitized and truncated.
+/// Returns a short summary of a failure message. The summary is the first line of `text`, plus the
+/// second line if that starts with `Why:`. Control characters are masked, and long lines are
+/// truncated.
 pub fn headline(text: &str) -> String {
     let mut lines = text.trim_start().lines().map(|line| {
         let line = mask_control_chars(line);
@@ -100,7 +105,7 @@ fn floor_char_boundary(text: &str, index: usize) -> usize {
 }
 
 /// Appends `bytes` to `buffer`. If the buffer grows too large, only its start and its end are kept.
-pub fn append_bounded(buffer: &mut Vec<u8>, bytes: &[u8]) {
+pub fn append_keeping_head_and_tail(buffer: &mut Vec<u8>, bytes: &[u8]) {
     buffer.extend_from_slice(bytes);
     if buffer.len() > MAX_BUFFERED_BYTES {
         buffer.drain(MAX_OUTPUT_BYTES..buffer.len() - MAX_OUTPUT_BYTES);
@@ -138,11 +143,11 @@ mod tests {
     #[test]
     fn long_output_keeps_its_start_and_its_end() {
         let mut buffer = Vec::new();
-        append_bounded(&mut buffer, b"begin\n");
+        append_keeping_head_and_tail(&mut buffer, b"begin\n");
         for _ in 0..100_000 {
-            append_bounded(&mut buffer, b"tick tick tick\n");
+            append_keeping_head_and_tail(&mut buffer, b"tick tick tick\n");
         }
-        append_bounded(&mut buffer, b"end\n");
+        append_keeping_head_and_tail(&mut buffer, b"end\n");
         assert!(buffer.len() <= MAX_BUFFERED_BYTES);
 
         let text = truncate_output(&String::from_utf8(buffer).unwrap());

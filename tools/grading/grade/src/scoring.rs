@@ -4,14 +4,15 @@ use crate::plan::{PlannedRun, RunPurpose};
 use crate::results::{GradingResult, PassedRun, Reason, TestScore, round_points};
 use lab::GradedTest;
 
-/// The results so far for one submission.
+/// Collects the test results of one submission while it is being graded.
 #[derive(Clone)]
 pub struct Scoreboard {
     /// One entry for each selected test.
     pub tests: Vec<TestProgress>,
     /// The fraction of its points that each test earns if the submission cannot be built.
     pub build_failure_credit: f64,
-    /// The final result, except for its `tests`, which [`Scoreboard::into_result`] fills in.
+    /// The grading result that is being assembled. Its `tests` field stays empty until
+    /// [`Scoreboard::into_result`] fills it in.
     pub result: GradingResult,
 }
 
@@ -95,13 +96,16 @@ pub struct TestProgress {
     pub required_passes: usize,
     /// How many runs may fail before the test as a whole fails.
     pub allowed_failures: usize,
-    /// The results of the deciding runs, in order.
+    /// The results of the runs that count toward `required_passes`, in the order in which they
+    /// ran.
     pub runs: Vec<Result<PassedRun, Reason>>,
-    /// The result of the confirming seeds ([`RunPurpose::Confirming`]), once they have finished.
+    /// The result of the simulated runs that double-check a test after it has passed
+    /// ([`RunPurpose::Confirming`]). It is `None` until they have finished.
     pub confirmation: Option<Result<PassedRun, Reason>>,
-    /// The number of confirming seeds in the plan.
+    /// The number of seeds with which the test should be simulated after it has passed, to confirm
+    /// the pass.
     pub confirming_seeds_planned: u32,
-    /// The number of confirming seeds that have been simulated.
+    /// How many of the seeds that confirm the test's pass have been simulated so far.
     pub confirming_seeds_done: u32,
 }
 
@@ -224,7 +228,7 @@ mod tests {
         ..FIRST_RUN
     };
 
-    fn new_progress(required_passes: usize, allowed_failures: usize) -> TestProgress {
+    fn new_test_progress(required_passes: usize, allowed_failures: usize) -> TestProgress {
         TestProgress {
             required_passes,
             allowed_failures,
@@ -249,7 +253,7 @@ mod tests {
 
     #[test]
     fn a_retry_can_make_up_for_an_allowed_failure() {
-        let mut progress = new_progress(1, 1);
+        let mut progress = new_test_progress(1, 1);
         assert!(progress.needs_run(&FIRST_RUN));
         assert!(!progress.needs_run(&SECOND_RUN));
 
@@ -266,7 +270,7 @@ mod tests {
 
     #[test]
     fn one_failure_decides_a_test_that_must_pass_every_run() {
-        let mut progress = new_progress(2, 0);
+        let mut progress = new_test_progress(2, 0);
         assert!(progress.needs_run(&SECOND_RUN));
         progress.record_run(&FIRST_RUN, failed_run());
         assert!(!progress.has_passed());
@@ -275,7 +279,7 @@ mod tests {
 
     #[test]
     fn confirming_seeds_run_only_after_a_pass_and_can_overturn_it() {
-        let mut progress = new_progress(1, 1);
+        let mut progress = new_test_progress(1, 1);
         progress.confirming_seeds_planned = 2;
         progress.record_run(&FIRST_RUN, failed_run());
         assert!(!progress.needs_run(&CONFIRMING_RUN));
@@ -300,7 +304,7 @@ mod tests {
 
     #[test]
     fn a_review_request_outranks_other_notes() {
-        let mut progress = new_progress(1, 0);
+        let mut progress = new_test_progress(1, 0);
         progress.record_run(&FIRST_RUN, pass_with_note("odd"));
         let request = Reason::needing_review("no RPCs");
         progress.record_run(&CONFIRMING_RUN, pass_with_note(request.clone()));

@@ -10,10 +10,11 @@ use std::path::Path;
 /// The directory with the starter code, relative to the workspace.
 pub const STARTER_DIR: &str = "course/starter";
 
-/// Returns a message for the student if all the files for the graded lab still have the starter
-/// code.
+/// Checks whether the submission is just the unchanged starter code. If it is, returns a message
+/// for the student.
 ///
-/// Comments and formatting are ignored. For Lab 3, so is `raft.rs`, because it belongs to Lab 2.
+/// Comments and formatting are ignored. When Lab 3 is graded, `raft.rs` is ignored too, because it
+/// belongs to Lab 2.
 pub fn detect_unchanged_starter(solution: &Solution, workspace: &Path) -> Option<String> {
     let mut unchanged_files = Vec::new();
     for (file, text) in &solution.files {

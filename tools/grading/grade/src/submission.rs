@@ -16,7 +16,7 @@ pub use file_names::is_archive;
 
 use anyhow::{Context, Result, anyhow, ensure};
 use entries::Entry;
-use file_names::{canonical_stem, case_insensitive_key, is_source_file};
+use file_names::{case_insensitive_key, is_source_file, normalized_source_file_stem};
 use handin::{Solution, inline_modules};
 use lab::{Lab, STUDENT_FILES, StudentFile};
 use std::cell::RefCell;
@@ -24,8 +24,8 @@ use std::cmp::Reverse;
 use std::collections::{HashMap, HashSet};
 use std::path::{Path, PathBuf};
 
-/// How many levels of archives within archives are opened.
-const MAX_ARCHIVE_NESTING: usize = 3;
+/// The maximum nesting depth to which the grader opens archives inside other archives.
+const MAX_ARCHIVE_NESTING_DEPTH: usize = 3;
 
 /// The source files that were found in a student's submission.
 #[derive(Debug)]
@@ -52,8 +52,9 @@ impl From<anyhow::Error> for Rejection {
     }
 }
 
-/// One of the lab's files, and the entry in the submission that provides it.
-struct FoundFile<'a> {
+/// A file that the lab requires, such as `raft.rs`, paired with the submitted file that provides
+/// it.
+struct MatchedLabFile<'a> {
     file: &'static StudentFile,
     entry: &'a Entry,
 }
@@ -86,8 +87,10 @@ pub fn read_submission(paths: &[PathBuf], lab: Lab) -> Result<Result<Submission,
     let is_single_file = paths.len() == 1 && paths[0].is_file();
     let result = match &entries[..] {
         // A single file is treated as an archive even if it has no extension.
-        [entry] if is_single_file && !is_source_file(&entry.name) => search_archive(entry, lab, 1),
-        _ => search_entries(&entries, lab, 0),
+        [entry] if is_single_file && !is_source_file(&entry.name) => {
+            find_solution_in_archive(entry, lab, 1)
+        }
+        _ => find_solution_in_entries(&entries, lab, 0),
     };
     Ok(result.map_err(|rejection| {
         let command = lab.pack_command();
@@ -95,13 +98,23 @@ pub fn read_submission(paths: &[PathBuf], lab: Lab) -> Result<Result<Submission,
     }))
 }
 
-/// Unpacks `archive` and calls [`search_entries`] on its contents.
-fn search_archive(archive: &Entry, lab: Lab, depth: usize) -> Result<Submission, Rejection> {
-    search_entries(&archive.list_archive()?, lab, depth)
+/// Finds the lab's source files and their modules inside `archive`. `depth` is the number of
+/// archives that enclose its contents.
+fn find_solution_in_archive(
+    archive: &Entry,
+    lab: Lab,
+    depth: usize,
+) -> Result<Submission, Rejection> {
+    find_solution_in_entries(&archive.list_archive()?, lab, depth)
 }
 
-/// Finds the lab's files and their modules among `entries`, which are nested in `depth` archives.
-fn search_entries(entries: &[Entry], lab: Lab, depth: usize) -> Result<Submission, Rejection> {
+/// Finds the lab's source files and their modules among `entries`. `depth` is the number of
+/// archives that enclose the entries.
+fn find_solution_in_entries(
+    entries: &[Entry],
+    lab: Lab,
+    depth: usize,
+) -> Result<Submission, Rejection> {
     let entries: Vec<&Entry> = entries
         .iter()
         .filter(|entry| !file_names::is_hidden_or_backup(&entry.path))
@@ -110,14 +123,14 @@ fn search_entries(entries: &[Entry], lab: Lab, depth: usize) -> Result<Submissio
     let mut found = Vec::new();
     let mut missing = Vec::new();
     for file in lab.files() {
-        match find_best_match(file, &entries, &mut remarks)? {
-            Some(entry) => found.push(FoundFile { file, entry }),
+        match find_best_matching_entry(file, &entries, &mut remarks)? {
+            Some(entry) => found.push(MatchedLabFile { file, entry }),
             None => missing.push(file.name),
         }
     }
     if !missing.is_empty()
-        && depth < MAX_ARCHIVE_NESTING
-        && let Some(submission) = search_nested_archives(&entries, lab, depth, &missing)?
+        && depth < MAX_ARCHIVE_NESTING_DEPTH
+        && let Some(submission) = find_solution_in_nested_archives(&entries, lab, depth, &missing)?
     {
         return Ok(submission);
     }
@@ -166,8 +179,9 @@ fn search_entries(entries: &[Entry], lab: Lab, depth: usize) -> Result<Submissio
 /// Searches the archives among `entries` for a complete solution, newest first. `missing` names the
 /// lab's files that were not found outside the archives.
 ///
-/// A damaged or incomplete archive is an error only if none of the lab's files were found outside.
-fn search_nested_archives(
+/// A damaged or incomplete archive is skipped if some of the lab's files were found outside the
+/// archives. Otherwise, it causes the submission to be rejected.
+fn find_solution_in_nested_archives(
     entries: &[&Entry],
     lab: Lab,
     depth: usize,
@@ -178,7 +192,7 @@ fn search_nested_archives(
     archives.retain(|entry| is_archive(&entry.name));
     archives.sort_by(|a, b| (a.mtime, &a.name).cmp(&(b.mtime, &b.name)));
     while let Some(archive) = archives.pop() {
-        let mut submission = match search_archive(archive, lab, depth + 1) {
+        let mut submission = match find_solution_in_archive(archive, lab, depth + 1) {
             Ok(submission) => submission,
             // The archive probably holds something else, such as logs.
             Err(rejection) if rejection.has_no_lab_files || has_files_outside => continue,
@@ -204,26 +218,29 @@ fn search_nested_archives(
 /// How well an entry matches one of the lab's files. Greater is better, and the fields are compared
 /// in order.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-struct MatchRank {
+struct FileMatchRank {
     /// Whether the entry's path ends with the file's path in the workspace.
     has_workspace_path: bool,
     name_match: NameMatch,
-    /// Shallower entries are better. Deeper ones may be copies, such as those from `make handin`.
+    /// The number of components in the entry's path, where fewer is better. Deeply nested files
+    /// may be copies, such as those that `make handin` creates.
     depth: Reverse<usize>,
 }
 
 /// How closely an entry's name matches one of the lab's files, from worst to best.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum NameMatch {
-    /// For example, `bell_12_35_kv_server.rs`, which is more likely a module than `server.rs`.
+    /// The name only resembles the expected one. For example, `bell_12_35_kv_server.rs` could be
+    /// `server.rs`, but is more likely a separate module.
     Approximate,
-    /// The name directly follows an ID that a course system added, as in `bell_12_34_server.rs`.
+    /// The expected name directly follows a numeric ID that a course system added, as in
+    /// `bell_12_34_server.rs`.
     AfterNumericPrefix,
     Exact,
 }
 
-impl MatchRank {
-    fn new(file: &StudentFile, entry: &Entry) -> MatchRank {
+impl FileMatchRank {
+    fn new(file: &StudentFile, entry: &Entry) -> FileMatchRank {
         let name = entry.base_name();
         let name_match = if name == file.name {
             NameMatch::Exact
@@ -232,7 +249,7 @@ impl MatchRank {
         } else {
             NameMatch::Approximate
         };
-        MatchRank {
+        FileMatchRank {
             has_workspace_path: entry.path.ends_with(file.path),
             name_match,
             depth: Reverse(entry.path.iter().count()),
@@ -240,20 +257,20 @@ impl MatchRank {
     }
 }
 
-/// Returns the entry that most likely provides `file`, and adds a remark if the choice is not
-/// obvious.
+/// Returns the submitted entry that is most likely the lab's `file`, such as `raft.rs`. If the
+/// choice is not obvious, adds a note for the student to `remarks`.
 ///
 /// # Errors
 /// Fails if that entry is unreadable, or if an equally good match has different contents.
-fn find_best_match<'a>(
+fn find_best_matching_entry<'a>(
     file: &StudentFile,
     entries: &[&'a Entry],
     remarks: &mut Vec<String>,
 ) -> Result<Option<&'a Entry>> {
-    let candidates: Vec<(&Entry, MatchRank)> = entries
+    let candidates: Vec<(&Entry, FileMatchRank)> = entries
         .iter()
         .filter(|entry| entry.is_named_like(file))
-        .map(|entry| (*entry, MatchRank::new(file, entry)))
+        .map(|entry| (*entry, FileMatchRank::new(file, entry)))
         .collect();
     let Some(best_rank) = candidates.iter().map(|(_, rank)| *rank).max() else {
         return Ok(None);
@@ -298,13 +315,13 @@ fn find_best_match<'a>(
 struct ModuleFinder<'a> {
     /// All entries, indexed by [`case_insensitive_key`].
     entries_by_path: HashMap<String, &'a Entry>,
-    lab_files: &'a [FoundFile<'a>],
+    lab_files: &'a [MatchedLabFile<'a>],
     /// The names of all entries that have been read as a lab file or as a module.
     used_names: RefCell<HashSet<String>>,
 }
 
 impl<'a> ModuleFinder<'a> {
-    fn new(entries: &[&'a Entry], lab_files: &'a [FoundFile<'a>]) -> ModuleFinder<'a> {
+    fn new(entries: &[&'a Entry], lab_files: &'a [MatchedLabFile<'a>]) -> ModuleFinder<'a> {
         let entries_by_path = entries
             .iter()
             .map(|entry| (case_insensitive_key(&entry.path), *entry))
@@ -320,7 +337,7 @@ impl<'a> ModuleFinder<'a> {
     ///
     /// Each module is looked up where the compiler would look, and then among the files next to
     /// `root`.
-    fn inline_modules(&self, root: &FoundFile<'a>) -> Result<String> {
+    fn inline_modules(&self, root: &MatchedLabFile<'a>) -> Result<String> {
         // The path that the entry would have if it were named correctly.
         let root_path = root.entry.path.with_file_name(root.file.name);
         let siblings = self.siblings_by_module_name(root);
@@ -330,7 +347,7 @@ impl<'a> ModuleFinder<'a> {
             } else if let Some(entry) = self.entries_by_path.get(&case_insensitive_key(path)) {
                 *entry
             } else {
-                let module_name = canonical_stem(&file_names::base_name(path))?;
+                let module_name = normalized_source_file_stem(&file_names::base_name(path))?;
                 *siblings.get(&module_name)?
             };
             self.used_names.borrow_mut().insert(entry.name.clone());
@@ -347,7 +364,7 @@ impl<'a> ModuleFinder<'a> {
     ///
     /// This supports submissions whose directory structure was flattened. If `root` has its usual
     /// path in a workspace, the result is empty.
-    fn siblings_by_module_name(&self, root: &FoundFile<'a>) -> HashMap<String, &'a Entry> {
+    fn siblings_by_module_name(&self, root: &MatchedLabFile<'a>) -> HashMap<String, &'a Entry> {
         let mut by_module_name = HashMap::new();
         if root.entry.path.ends_with(root.file.path) {
             return by_module_name;
@@ -359,7 +376,7 @@ impl<'a> ModuleFinder<'a> {
         // Prefer shorter names, so that the module `log` is `log.rs` rather than `my_log.rs`.
         siblings.sort_by_key(|entry| (entry.name.len(), &entry.name));
         for sibling in siblings {
-            let Some(stem) = canonical_stem(&sibling.base_name()) else {
+            let Some(stem) = normalized_source_file_stem(&sibling.base_name()) else {
                 continue;
             };
             for (underscore, _) in stem.match_indices('_') {
@@ -378,8 +395,9 @@ impl<'a> ModuleFinder<'a> {
     }
 }
 
-/// Returns whether the submission looks like it was packed for the lab that is not being graded.
-fn is_for_other_lab(graded_lab: Lab, found: &[FoundFile<'_>], ignored: &[&Entry]) -> bool {
+/// Returns whether the submission seems to be for Lab 2 although Lab 3 is being graded, or vice
+/// versa.
+fn is_for_other_lab(graded_lab: Lab, found: &[MatchedLabFile<'_>], ignored: &[&Entry]) -> bool {
     let raft_file = &graded_lab.files()[0];
     let Some(raft) = found.iter().find(|found| found.file == raft_file) else {
         return false;

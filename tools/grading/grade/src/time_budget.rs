@@ -12,33 +12,38 @@ pub const DEFAULT_DEADLINE: Duration = Duration::from_secs(870);
 /// The maximum time that the hunt spends shrinking a failing trial.
 pub const MAX_SHRINK_TIME: Duration = Duration::from_secs(30);
 
-/// The time reserved for simulating one seed. It is twice the average, even on a busy machine.
-const RESERVE_PER_SEED: Duration = Duration::from_secs(2);
+/// The time reserved for simulating a test with one seed. It is twice as long as an average
+/// simulation takes, even on a busy machine.
+const TIME_RESERVED_PER_SEED: Duration = Duration::from_secs(2);
 
-/// The minimum time reserved for the seeds that decide a test, however few they are. In a test with
-/// many clients, one correct solution can be twenty times slower than another.
-const MIN_DECIDING_SEEDS_RESERVE: Duration = Duration::from_secs(20);
+/// The minimum time reserved for a test that is graded by simulation alone, even if it has very few
+/// seeds. In a test with many clients, one correct solution can be twenty times slower than
+/// another.
+const MIN_TIME_RESERVED_PER_SIMULATED_TEST: Duration = Duration::from_secs(20);
 
-/// The timeout for one seed of a test that is slow to simulate. After it, the test runs in real
-/// time instead, which takes less than half as long and can also report why the test hangs.
+/// The timeout for one seed of a test that is slow to simulate. If the simulation times out, the
+/// test runs in real time instead. That takes less than half as long, and can also report why the
+/// test hangs.
 const LONG_TEST_SEED_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// How long the grader waits beyond a test's own time limit, so the test can report why it hangs.
-const HANG_REPORT_GRACE: Duration = Duration::from_secs(10);
+const HANG_REPORT_GRACE_PERIOD: Duration = Duration::from_secs(10);
 
-/// The time that [`max_seeds`] and [`max_hunt_seconds`] assume the build will take.
-const BUILD_RESERVE: Duration = Duration::from_secs(60);
+/// The time that the build is assumed to take, when the grader checks whether the requested seeds
+/// and hunt fit in the deadline.
+const TIME_RESERVED_FOR_BUILD: Duration = Duration::from_secs(60);
 
-/// Returns the longest time that one run of `test` may take, however much time is left.
+/// Returns the upper limit on the duration of one run of `test`. It applies even if plenty of time
+/// is left.
 pub fn max_run_time(test: &GradedTest) -> Duration {
-    test.limit + HANG_REPORT_GRACE
+    test.limit + HANG_REPORT_GRACE_PERIOD
 }
 
 /// Returns how much of `time_left` the next run may use.
 ///
-/// `own_reserve` is the reserve for this run, and `later_reserve` is the total for the required
-/// runs after it. `optional_reserve` is for work that can be skipped, and is set aside only if this
-/// run still gets its own reserve.
+/// `own_reserve` is the time set aside for this run, and `later_reserve` is the total time set
+/// aside for the required runs after it. `optional_reserve` is the time for later work that can be
+/// skipped. That work gets its time only if this run still gets `own_reserve`.
 pub fn time_for_next_run(
     time_left: Duration,
     own_reserve: Duration,
@@ -63,31 +68,35 @@ pub fn seed_timeout(test: &GradedTest, time_left: Duration) -> Duration {
 }
 
 /// Returns the time to reserve for `seeds` seeds of a test that has already passed.
-pub fn confirming_seeds_reserve(seeds: u32) -> Duration {
-    RESERVE_PER_SEED * seeds
+pub fn time_reserved_for_confirming_seeds(seeds: u32) -> Duration {
+    TIME_RESERVED_PER_SEED * seeds
 }
 
 /// Returns the time to reserve for `seeds` seeds that decide whether a test passes.
-pub fn deciding_seeds_reserve(seeds: u32) -> Duration {
-    (RESERVE_PER_SEED * seeds).max(MIN_DECIDING_SEEDS_RESERVE)
+pub fn time_reserved_for_deciding_seeds(seeds: u32) -> Duration {
+    (TIME_RESERVED_PER_SEED * seeds).max(MIN_TIME_RESERVED_PER_SIMULATED_TEST)
 }
 
 /// Returns the time to reserve for one run in real time of a test that usually takes
 /// `typical_seconds`. It includes a margin for slow machines.
-pub fn real_run_reserve(typical_seconds: f64) -> Duration {
+pub fn time_reserved_for_real_time_run(typical_seconds: f64) -> Duration {
     Duration::from_secs_f64(3.0 + 1.25 * typical_seconds)
 }
 
 /// Returns the time to reserve for the hunt, including shrinking, or zero if there is no hunt.
-pub fn hunt_reserve(hunt_duration: Option<Duration>) -> Duration {
+pub fn time_reserved_for_hunt(hunt_duration: Option<Duration>) -> Duration {
     hunt_duration.map_or(Duration::ZERO, |duration| duration + MAX_SHRINK_TIME)
 }
 
 /// Returns how many seeds per test fit in `deadline`, after the build and `real_runs` runs of each
 /// test in real time. `typical_seconds` holds the usual duration of each test.
-pub fn max_seeds(deadline: Duration, typical_seconds: &[f64], real_runs: usize) -> u32 {
-    let available = time_after_real_runs(deadline, typical_seconds, real_runs);
-    let one_seed_of_each_test = RESERVE_PER_SEED * typical_seconds.len() as u32;
+pub fn max_seeds_within_deadline(
+    deadline: Duration,
+    typical_seconds: &[f64],
+    real_runs: usize,
+) -> u32 {
+    let available = time_left_after_real_time_runs(deadline, typical_seconds, real_runs);
+    let one_seed_of_each_test = TIME_RESERVED_PER_SEED * typical_seconds.len() as u32;
     (available.as_secs_f64() / one_seed_of_each_test.as_secs_f64()) as u32
 }
 
@@ -99,17 +108,24 @@ pub fn max_hunt_seconds(
     real_runs: usize,
     seeds: u32,
 ) -> u64 {
-    let all_seeds = RESERVE_PER_SEED * seeds * typical_seconds.len() as u32;
-    time_after_real_runs(deadline, typical_seconds, real_runs)
+    let all_seeds = TIME_RESERVED_PER_SEED * seeds * typical_seconds.len() as u32;
+    time_left_after_real_time_runs(deadline, typical_seconds, real_runs)
         .saturating_sub(all_seeds + MAX_SHRINK_TIME)
         .as_secs()
 }
 
 /// Returns the part of `deadline` that remains after the build and the runs in real time.
-fn time_after_real_runs(deadline: Duration, typical_seconds: &[f64], real_runs: usize) -> Duration {
-    let one_run_of_each_test: Duration =
-        typical_seconds.iter().copied().map(real_run_reserve).sum();
-    deadline.saturating_sub(BUILD_RESERVE + one_run_of_each_test * real_runs as u32)
+fn time_left_after_real_time_runs(
+    deadline: Duration,
+    typical_seconds: &[f64],
+    real_runs: usize,
+) -> Duration {
+    let one_run_of_each_test: Duration = typical_seconds
+        .iter()
+        .copied()
+        .map(time_reserved_for_real_time_run)
+        .sum();
+    deadline.saturating_sub(TIME_RESERVED_FOR_BUILD + one_run_of_each_test * real_runs as u32)
 }
 
 #[cfg(test)]
@@ -121,11 +137,12 @@ mod tests {
         Duration::from_secs_f64(value)
     }
 
-    /// Returns the timeout that each test of Lab 3A gets if the first `hanging_tests` tests use up
-    /// their whole timeout and the others take their typical time.
+    /// Returns the timeout that each test of Lab 3A gets out of `total_seconds`. It assumes that
+    /// the first `hanging_tests` tests use up their whole timeout, and that the others take their
+    /// typical time.
     fn timeouts_for_lab_3a(total_seconds: f64, hanging_tests: usize) -> Vec<Duration> {
         let tests = Part::Lab3A.tests();
-        let reserve = |test: &GradedTest| real_run_reserve(test.seconds);
+        let reserve = |test: &GradedTest| time_reserved_for_real_time_run(test.seconds);
         let mut time_left = seconds(total_seconds);
         let mut timeouts = Vec::new();
         for (i, test) in tests.iter().enumerate() {
@@ -157,7 +174,7 @@ mod tests {
         {
             let timeouts = timeouts_for_lab_3a(total_seconds, hanging_tests);
             for (test, timeout) in Part::Lab3A.tests().iter().zip(timeouts) {
-                let minimum = real_run_reserve(test.seconds).mul_f64(min_fraction);
+                let minimum = time_reserved_for_real_time_run(test.seconds).mul_f64(min_fraction);
                 assert!(timeout >= minimum, "{}: {timeout:?}", test.problem);
             }
         }
@@ -184,7 +201,10 @@ mod tests {
     fn seed_timeout_exceeds_a_real_time_run_but_not_the_time_left() {
         for test in [Part::Lab3, Part::Lab2].into_iter().flat_map(Part::tests) {
             if test.is_long {
-                assert!(real_run_reserve(test.seconds) < seed_timeout(test, seconds(500.0)));
+                assert!(
+                    time_reserved_for_real_time_run(test.seconds)
+                        < seed_timeout(test, seconds(500.0))
+                );
             }
             assert_eq!(seed_timeout(test, seconds(10.0)), seconds(10.0));
         }

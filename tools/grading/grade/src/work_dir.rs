@@ -10,9 +10,9 @@ use tempfile::TempDir;
 
 /// The file that marks a `--work` directory as the grader's own. The grader never deletes anything
 /// in a directory that lacks this file.
-const MARKER_FILE_NAME: &str = ".grade-work-dir";
+const WORK_DIR_MARKER_FILE_NAME: &str = ".grade-work-dir";
 
-const MARKER_FILE_TEXT: &str =
+const WORK_DIR_MARKER_FILE_TEXT: &str =
     "`grade --work` created this folder and deletes everything in it on each run.\n";
 
 const MAX_REMOVE_ATTEMPTS: usize = 400;
@@ -128,13 +128,14 @@ fn create_temp_dir() -> Result<TempDir> {
         .context("cannot create a temporary work folder (set TMPDIR or use --work)")
 }
 
-/// Makes `dir` a directory that contains only the marker file.
+/// Creates or empties the directory `dir`, and leaves in it only the file that marks it as the
+/// grader's work directory.
 ///
 /// Fails without deleting anything if `dir` has other files but no marker.
 fn claim_and_empty_dir(dir: &Path) -> Result<()> {
     let context = || format!("cannot use {} as the work folder (--work)", dir.display());
     fs::create_dir_all(dir).with_context(context)?;
-    let marker = dir.join(MARKER_FILE_NAME);
+    let marker = dir.join(WORK_DIR_MARKER_FILE_NAME);
     if marker.is_file() {
         return remove_all_but_marker(dir).with_context(context);
     }
@@ -145,15 +146,16 @@ fn claim_and_empty_dir(dir: &Path) -> Result<()> {
          deleted. Name a new or empty folder.",
         dir.display()
     );
-    fs::write(marker, MARKER_FILE_TEXT).with_context(context)
+    fs::write(marker, WORK_DIR_MARKER_FILE_TEXT).with_context(context)
 }
 
-/// Empties `dir` without following symlinks. The marker stays, so that the next run can finish the
-/// job if this one is interrupted.
+/// Deletes everything in `dir` except the file that marks it as a work directory. Symlinks are not
+/// followed. The marker stays so that, if this run is interrupted, the next run is still allowed to
+/// empty the directory.
 fn remove_all_but_marker(dir: &Path) -> io::Result<()> {
     for entry in fs::read_dir(dir)? {
         let entry = entry?;
-        if entry.file_name() == MARKER_FILE_NAME {
+        if entry.file_name() == WORK_DIR_MARKER_FILE_NAME {
             continue;
         }
         if entry.file_type()?.is_dir() {
@@ -231,7 +233,10 @@ mod tests {
             fs::write(dir.join("target/old"), "").unwrap();
 
             WorkDir::create(Some(dir)).unwrap();
-            assert_eq!(sorted_file_names(dir), [MARKER_FILE_NAME, "home", "target"]);
+            assert_eq!(
+                sorted_file_names(dir),
+                [WORK_DIR_MARKER_FILE_NAME, "home", "target"]
+            );
             assert!(!dir.join("target/old").exists());
         }
     }

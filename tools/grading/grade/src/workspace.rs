@@ -13,7 +13,7 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 /// The top-level entries of the workspace that a build needs. The first entry must be a directory,
 /// because copying it also creates the destination.
-const COPIED_PATHS: [&str; 8] = [
+const WORKSPACE_PATHS_NEEDED_FOR_BUILD: [&str; 8] = [
     "labgob",
     "labrpc",
     "linearizability",
@@ -27,7 +27,8 @@ const COPIED_PATHS: [&str; 8] = [
 /// Copies the workspace at `from` to `to`, leaving out the files that students submit.
 ///
 /// From a student's workspace, this copies the original handout and ignores any local changes. From
-/// an instructor's workspace, it also copies the starter code, so that the grader can recognize it.
+/// an instructor's workspace, it also copies the starter code, so that the grader can recognize a
+/// submission that is unchanged.
 ///
 /// Every copied file gets the same old modification time. Git updates modification times even if
 /// the contents are the same, which would make cargo rebuild the cached crates.
@@ -48,7 +49,7 @@ fn copy_handout(workspace: &Path, destination: &Path) -> Result<()> {
     } else {
         workspace
     };
-    let mut paths = COPIED_PATHS.to_vec();
+    let mut paths = WORKSPACE_PATHS_NEEDED_FOR_BUILD.to_vec();
     if source.join(STARTER_DIR).exists() {
         paths.push(STARTER_DIR);
     }
@@ -200,7 +201,8 @@ mod tests {
         }
     }
 
-    /// The copy goes into autograde.tar, from which an autograder job builds the grader.
+    /// A copy of the workspace contains every package that the grader builds. This matters because
+    /// the copy goes into autograde.tar, from which an autograder job builds the grader.
     #[test]
     fn a_copy_has_every_package_that_the_grader_builds() {
         let copy = copy_this_workspace();

@@ -34,16 +34,18 @@ const STUB_PACKAGE_DIRS: [&str; 9] = [
 const LAB_CRATE_COUNT: usize = STUB_PACKAGE_DIRS.len() - 2;
 
 /// A temporary directory that has a stub workspace in its subdirectory `lab`.
-struct StubLab(TempDir);
+struct StubLabWorkspace(TempDir);
 
-impl StubLab {
-    fn new() -> StubLab {
-        StubLab::with_dependency("")
+impl StubLabWorkspace {
+    fn new() -> StubLabWorkspace {
+        StubLabWorkspace::with_dependency("")
     }
 
-    /// Creates a stub workspace in which `labrpc` has `dependency`, a line for its manifest.
-    fn with_dependency(dependency: &str) -> StubLab {
-        let lab = StubLab(tempfile::tempdir().expect("cannot create a temporary directory"));
+    /// Creates a stub workspace, and adds the line `dependency` to the dependencies of its `labrpc`
+    /// package.
+    fn with_dependency(dependency: &str) -> StubLabWorkspace {
+        let lab =
+            StubLabWorkspace(tempfile::tempdir().expect("cannot create a temporary directory"));
         lab.write_file(
             "lab/Cargo.toml",
             &format!("[workspace]\nresolver = \"3\"\nmembers = {STUB_PACKAGE_DIRS:?}\n"),
@@ -95,11 +97,11 @@ fn assert_succeeds(command: &mut Command) {
     assert!(output.status.success(), "{stderr}");
 }
 
-/// Under the first version of Landlock (Linux 5.13 to 5.18), no file can be renamed into another
-/// directory.
+/// The build succeeds under the first version of Landlock (Linux 5.13 to 5.18), which does not
+/// allow a file to be renamed into another directory.
 #[test]
 fn builds_under_landlock_version_1() {
-    let lab = StubLab::new();
+    let lab = StubLabWorkspace::new();
     let mut command = lab.grade_command("prepare");
     // Landlock cannot be undone, so apply it to a throwaway thread, which then starts the grader.
     let thread = std::thread::spawn(move || {
@@ -120,7 +122,9 @@ fn builds_under_landlock_version_1() {
     thread.join().expect("the build failed");
 }
 
-/// This test is skipped unless the user can mount a file system, as root or in a user namespace.
+/// The grader reports a clear error if its work directory is on a file system that is mounted
+/// `noexec`. This test is skipped unless the user can mount a file system, as root or in a user
+/// namespace.
 #[test]
 fn reports_a_noexec_work_dir() {
     const MOUNT_FAILED_EXIT_CODE: i32 = 77;
@@ -146,7 +150,7 @@ fn reports_a_noexec_work_dir() {
 
 #[test]
 fn work_and_cache_options_never_delete_the_users_files() {
-    let lab = StubLab::new();
+    let lab = StubLabWorkspace::new();
     lab.write_file("lab/target/precious", "");
     for option in ["--work", "--cache"] {
         let mut command = lab.grade_command("prepare");
@@ -161,7 +165,7 @@ fn work_and_cache_options_never_delete_the_users_files() {
 
 #[test]
 fn a_second_run_can_reuse_the_work_and_cache_dirs() {
-    let lab = StubLab::new();
+    let lab = StubLabWorkspace::new();
     for _ in 0..2 {
         let mut command = lab.grade_command("prepare");
         assert_succeeds(command.arg("--cache").arg(lab.path("cache")));
@@ -171,7 +175,7 @@ fn a_second_run_can_reuse_the_work_and_cache_dirs() {
 
 #[test]
 fn an_interrupted_grader_exits_promptly_during_a_build() {
-    let lab = StubLab::new();
+    let lab = StubLabWorkspace::new();
     let hanging_build_script = "fn main() {
         std::fs::write(\"started\", \"\").unwrap();
         std::thread::sleep(std::time::Duration::from_secs(600));
@@ -207,7 +211,7 @@ fn an_interrupted_grader_exits_promptly_during_a_build() {
 #[test]
 fn uses_the_users_crate_sources_but_no_other_cargo_settings() {
     // The build can succeed only if it finds this crate through the user's source settings.
-    let lab = StubLab::with_dependency("only-here = \"1\"");
+    let lab = StubLabWorkspace::with_dependency("only-here = \"1\"");
     lab.write_file(
         "lab/crates/only-here/Cargo.toml",
         "[package]\nname = \"only-here\"\nversion = \"1.0.0\"\n",
@@ -257,7 +261,7 @@ fn find_artifacts(target_dir: &Path, extension: &str) -> Vec<PathBuf> {
 fn reuses_the_workspaces_artifacts_only_if_their_settings_match() {
     const REUSE_MARKER: &[u8] = b"built in the workspace";
     let read_file = |path: &Path| fs::read(path).expect("cannot read an artifact");
-    let lab = StubLab::new();
+    let lab = StubLabWorkspace::new();
     let workspace_target = lab.path("lab/target");
     let grader_target = lab.path("parent/work/target");
     for (extra_setting, expected_reused) in [("", LAB_CRATE_COUNT), ("opt-level = 1", 0)] {

@@ -19,12 +19,12 @@ use tempfile::TempDir;
 const PROBE_DIR_ENV_VAR: &str = "SANDBOX_PROBE_DIR";
 
 /// The error number that [`probe_sandbox`] prints for an operation that succeeded.
-const NO_ERROR: i32 = 0;
+const SUCCESS_ERRNO: i32 = 0;
 
 /// The name, number and first argument of system calls that must fail with `EPERM` in a test.
 ///
-/// The arguments are invalid, so the calls do nothing even if they are allowed. In that case, they
-/// fail with a different error, at least for root.
+/// The arguments are invalid, so the calls do nothing even if they are allowed. If the sandbox
+/// allowed a call, it would fail with an error other than `EPERM`, at least when run as root.
 const FORBIDDEN_SYSCALLS: [(&str, c_long, usize); 6] = [
     ("ptrace", libc::SYS_ptrace, usize::MAX),
     ("keyctl", libc::SYS_keyctl, usize::MAX),
@@ -71,7 +71,8 @@ fn run_for_stdout(command: &mut Command) -> String {
     String::from_utf8_lossy(&output.stdout).into_owned()
 }
 
-/// Attempts many operations and prints `<operation>: <error number>` for each.
+/// Attempts many operations that the sandbox may block, such as opening sockets and writing files.
+/// Prints `<operation>: <error number>` for each.
 #[test]
 #[ignore = "the other tests run this inside the sandbox"]
 fn probe_sandbox() {
@@ -118,7 +119,7 @@ fn probe_sandbox() {
 
 fn print_errno<T>(operation: &str, result: io::Result<T>) {
     let errno = match result {
-        Ok(_) => NO_ERROR,
+        Ok(_) => SUCCESS_ERRNO,
         Err(error) => error.raw_os_error().unwrap_or(-1),
     };
     println!("{operation}: {errno}");
@@ -137,7 +138,7 @@ fn raw_syscall(number: c_long, argument: usize) -> io::Result<()> {
 }
 
 /// Runs [`probe_sandbox`] as a sandboxed "test" or "compiler", and returns its output.
-fn run_probe(kind: &str) -> String {
+fn run_probe_in_sandbox(kind: &str) -> String {
     let dir = temp_dir();
     fs::write(dir.path().join("file"), "").expect("cannot write a file");
     let this_binary = std::env::current_exe().expect("cannot find the test binary");
@@ -164,7 +165,7 @@ fn assert_errno(probe_output: &str, errno: i32, operations: &[&str]) {
 
 #[test]
 fn a_test_cannot_open_sockets_change_files_or_make_forbidden_syscalls() {
-    let output = run_probe("test");
+    let output = run_probe_in_sandbox("test");
     assert_errno(&output, EPERM, &["udp", "tcp", "socketpair"]);
     assert_errno(&output, EPERM, &["unix listen", "unix connect"]);
     assert_errno(&output, EPERM, &["unix datagram", "chmod", "chown"]);
@@ -173,21 +174,22 @@ fn a_test_cannot_open_sockets_change_files_or_make_forbidden_syscalls() {
     assert_errno(&output, ENOSYS, &unimplemented);
     assert_errno(&output, EACCES, &["set mtime", "write", "tmpfile"]);
     assert_errno(&output, EACCES, &["rename", "unlink", "symlink"]);
-    assert_errno(&output, NO_ERROR, &["thread", "spawn"]);
+    assert_errno(&output, SUCCESS_ERRNO, &["thread", "spawn"]);
 }
 
 #[test]
 fn a_compiler_can_change_its_files_but_cannot_open_sockets() {
-    let output = run_probe("compiler");
-    assert_errno(&output, NO_ERROR, &["chmod", "chown", "set mtime"]);
-    assert_errno(&output, NO_ERROR, &["tmpfile", "rename", "unlink"]);
-    assert_errno(&output, NO_ERROR, &["thread", "spawn", "fork"]);
-    assert_errno(&output, NO_ERROR, &["socketpair"]);
+    let output = run_probe_in_sandbox("compiler");
+    assert_errno(&output, SUCCESS_ERRNO, &["chmod", "chown", "set mtime"]);
+    assert_errno(&output, SUCCESS_ERRNO, &["tmpfile", "rename", "unlink"]);
+    assert_errno(&output, SUCCESS_ERRNO, &["thread", "spawn", "fork"]);
+    assert_errno(&output, SUCCESS_ERRNO, &["socketpair"]);
     assert_errno(&output, EPERM, &["udp", "tcp", "unix listen"]);
     assert_errno(&output, EPERM, &["ptrace", "io_uring_setup"]);
 }
 
-/// These two protections work even on a kernel without Landlock.
+/// A sandboxed test inherits only stdin, stdout and stderr, and its file size limit is zero. These
+/// two protections work even on a kernel without Landlock.
 #[test]
 fn a_test_inherits_no_extra_fds_and_has_a_file_size_limit_of_zero() {
     let leak_fds_and_start_grader = "exec 7</dev/null 9>/dev/null; \
@@ -218,7 +220,8 @@ fn compile_with_include(dir: &Path, included_file: &Path) -> Output {
         .expect("cannot start the grader")
 }
 
-/// The submission rules forbid `include_bytes!`. The sandbox must hold even without them.
+/// A sandboxed compiler cannot read files outside the sandbox with `include_bytes!`. The submission
+/// rules also forbid that macro, but the sandbox must not depend on those rules.
 #[test]
 fn a_compiler_cannot_read_files_outside_the_sandbox() {
     let own_dir = temp_dir();

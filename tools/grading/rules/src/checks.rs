@@ -1,9 +1,11 @@
 //! Searches source code, expanded code and dependency lists for violations.
 
 use crate::paths::{CodePath, find_paths};
-use crate::resolve::Resolver;
-use crate::tokens::{Token, TokenKind, find_module_body, is_path_separator, text_at, tokenize};
-use crate::violation::{Origin, Rule, Violation};
+use crate::resolve::ImportResolver;
+use crate::tokens::{
+    Token, TokenKind, find_module_body, is_path_separator, token_text_at, tokenize,
+};
+use crate::violation::{Rule, Violation, ViolationOrigin};
 use std::ops::Range;
 
 /// The macros that a submission may not call, and the rule that each would break.
@@ -16,14 +18,14 @@ pub(crate) const FORBIDDEN_MACROS: [(&str, Rule); 6] = [
     ("option_env", Rule::NoCompileTimeReads),
 ];
 
-/// The length of the excerpt that is shown for a violation in expanded code.
-const EXCERPT_TOKENS: usize = 8;
+/// The number of tokens that an error message quotes when a macro expands to forbidden code.
+const VIOLATION_EXCERPT_TOKEN_COUNT: usize = 8;
 
 /// The error for expanded code that cannot be tokenized or does not contain the expected module.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct UnsearchableExpansion;
 
-/// A forbidden item in a list of tokens.
+/// One use of a forbidden keyword, macro or path, with its position in the list of tokens.
 struct ForbiddenUse {
     token_index: usize,
     item: String,
@@ -39,7 +41,7 @@ pub fn check_source(file: &str, text: &str) -> Vec<Violation> {
     for found in find_forbidden_uses(&tokens, 0..tokens.len(), starts_unsafe_code) {
         violations.push(Violation {
             file: file.to_string(),
-            origin: Origin::Source {
+            origin: ViolationOrigin::Source {
                 line: tokens[found.token_index].line,
             },
             item: found.item,
@@ -56,8 +58,9 @@ pub fn check_source(file: &str, text: &str) -> Vec<Violation> {
 /// `expanded` is the whole crate, as `rustc -Zunpretty=expanded` prints it. Only the module that
 /// corresponds to `file` is searched.
 ///
-/// Here `unsafe` is reported only inside attributes, where the compiler does not forbid it. Library
-/// macros legitimately expand to unsafe blocks, and the compiler rejects the submission's own.
+/// This check reports `unsafe` only inside attributes, because the compiler does not forbid it
+/// there. Unsafe blocks are ignored, because library macros legitimately expand to them, and the
+/// compiler rejects any that the submission wrote itself.
 ///
 /// # Errors
 /// Fails if `expanded` cannot be tokenized or does not contain the module.
@@ -75,12 +78,12 @@ pub fn check_expanded(
         return Ok(None);
     };
     let excerpt: Vec<&str> = (first.token_index..tokens.len())
-        .take(EXCERPT_TOKENS)
-        .map(|i| text_at(&tokens, i))
+        .take(VIOLATION_EXCERPT_TOKEN_COUNT)
+        .map(|i| token_text_at(&tokens, i))
         .collect();
     Ok(Some(Violation {
         file: file.to_string(),
-        origin: Origin::Expansion {
+        origin: ViolationOrigin::Expansion {
             excerpt: excerpt.join(" ").replace(" : : ", "::"),
         },
         item: first.item,
@@ -102,39 +105,44 @@ pub fn check_dep_info(package: &str, dep_info: &str) -> Option<Violation> {
         })?;
     Some(Violation {
         file: package.to_string(),
-        origin: Origin::DepInfo,
+        origin: ViolationOrigin::DepInfo,
         item: item.to_string(),
         rule: Rule::NoCompileTimeReads,
     })
 }
 
-/// Returns the forbidden items within `range`, in order. Imports anywhere in `tokens` are taken
-/// into account. `is_forbidden_unsafe` decides which occurrences of the `unsafe` keyword count.
+/// Returns the uses of forbidden keywords, macros and paths in `tokens[range]`, in order. Paths are
+/// resolved through all imports in `tokens`, including those outside the range.
+/// `is_forbidden_unsafe` decides which occurrences of the `unsafe` keyword count.
 fn find_forbidden_uses(
     tokens: &[Token],
     range: Range<usize>,
     is_forbidden_unsafe: fn(&[Token], usize) -> bool,
 ) -> Vec<ForbiddenUse> {
     let paths = find_paths(tokens);
-    let resolver = Resolver::new(tokens, &paths);
+    let resolver = ImportResolver::new(tokens, &paths);
     let mut uses = Vec::new();
     for path in paths
         .iter()
         .filter(|path| range.contains(&path.first_token))
     {
-        uses.extend(check_path(tokens, &resolver, path));
+        uses.extend(check_for_forbidden_path_or_macro(tokens, &resolver, path));
     }
     for i in range {
-        uses.extend(check_word(tokens, i, is_forbidden_unsafe));
+        uses.extend(check_keyword_or_attribute_name(
+            tokens,
+            i,
+            is_forbidden_unsafe,
+        ));
     }
     uses.sort_by_key(|found| found.token_index);
     uses
 }
 
 /// Checks whether a path refers to a forbidden item or calls a forbidden macro.
-fn check_path(
+fn check_for_forbidden_path_or_macro(
     tokens: &[Token],
-    resolver: &Resolver<'_>,
+    resolver: &ImportResolver<'_>,
     path: &CodePath<'_>,
 ) -> Option<ForbiddenUse> {
     if let Some(item) = resolver.forbidden_item(path) {
@@ -145,8 +153,8 @@ fn check_path(
         });
     }
     // The bracket distinguishes a macro call from a comparison such as `include != other`.
-    let is_macro_call = text_at(tokens, path.last_token + 1) == "!"
-        && ["(", "[", "{"].contains(&text_at(tokens, path.last_token + 2));
+    let is_macro_call = token_text_at(tokens, path.last_token + 1) == "!"
+        && ["(", "[", "{"].contains(&token_text_at(tokens, path.last_token + 2));
     let name = *path.segments.last()?;
     if !is_macro_call || resolver.is_defined_locally(name) {
         return None;
@@ -160,7 +168,7 @@ fn check_path(
 }
 
 /// Checks whether token `i` is a forbidden keyword or attribute name.
-fn check_word(
+fn check_keyword_or_attribute_name(
     tokens: &[Token],
     i: usize,
     is_forbidden_unsafe: fn(&[Token], usize) -> bool,
@@ -169,12 +177,12 @@ fn check_word(
     if token.kind != TokenKind::Word {
         return None;
     }
-    let rule = match text_at(tokens, i) {
+    let rule = match token_text_at(tokens, i) {
         "unsafe" if is_forbidden_unsafe(tokens, i) => Rule::SafeCodeOnly,
         "static" if starts_static_item(tokens, i) => Rule::NoSharedState,
         _ if token.is_in_attribute => match token.identifier() {
             "macro_export" => Rule::SafeCodeOnly,
-            "path" if text_at(tokens, i + 1) == "=" => Rule::NoCompileTimeReads,
+            "path" if token_text_at(tokens, i + 1) == "=" => Rule::NoCompileTimeReads,
             _ => return None,
         },
         _ => return None,
@@ -186,17 +194,19 @@ fn check_word(
     })
 }
 
-/// Whether the `unsafe` keyword at index `i` starts a block, an item or an attribute. Anywhere
-/// else, the keyword can only be an argument to one of the submission's own macros.
+/// Whether the `unsafe` keyword at index `i` starts a block, an item or an attribute. In any other
+/// position the keyword is harmless, because it can only be an argument to one of the submission's
+/// own macros.
 fn starts_unsafe_code(tokens: &[Token], i: usize) -> bool {
-    ["{", "(", "fn", "impl", "trait", "extern"].contains(&text_at(tokens, i + 1))
+    ["{", "(", "fn", "impl", "trait", "extern"].contains(&token_text_at(tokens, i + 1))
 }
 
 /// Whether the `static` keyword at index `i` declares a variable, as in `static mut NAME: u64`. In
 /// a macro definition, the name may be a metavariable such as `$name`.
 fn starts_static_item(tokens: &[Token], i: usize) -> bool {
-    let name = (i + 1..tokens.len()).find(|i| !["mut", "ref", "$"].contains(&text_at(tokens, *i)));
+    let name =
+        (i + 1..tokens.len()).find(|i| !["mut", "ref", "$"].contains(&token_text_at(tokens, *i)));
     name.is_some_and(|name| {
-        text_at(tokens, name + 1) == ":" && !is_path_separator(tokens, name + 1)
+        token_text_at(tokens, name + 1) == ":" && !is_path_separator(tokens, name + 1)
     })
 }

@@ -8,7 +8,8 @@ const UTF8_BYTE_ORDER_MARK: &[u8] = b"\xef\xbb\xbf";
 /// as in "raft.rs is not UTF-8 text".
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum EncodingError {
-    /// The file has invalid UTF-8, first on the line with this number. Lines are numbered from 1.
+    /// The file is not valid UTF-8. The number is the first line that has an invalid byte. Lines
+    /// are numbered from 1.
     Line(usize),
     /// The file is UTF-16, which some Windows editors produce.
     Utf16,

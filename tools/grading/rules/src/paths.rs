@@ -1,13 +1,16 @@
 //! Extracts paths, such as `std::sync::Arc`, from a list of tokens.
 
-use crate::tokens::{Token, TokenKind, is_path_separator, text_at, text_before};
+use crate::tokens::{Token, TokenKind, is_path_separator, token_text_at, token_text_before};
 
-/// Only this many trailing segments of an imported path are kept, which is more than any path in
-/// `std` has. Otherwise, a very long prefix followed by thousands of names would take quadratic
-/// time.
+/// The maximum number of segments that are kept from an imported path, counting from its end. No
+/// path in `std` is this long.
+///
+/// Without a limit, a `use` declaration with a very long prefix and thousands of names would take
+/// quadratic time to parse.
 const MAX_IMPORT_SEGMENTS: usize = 16;
 
-/// A path in Rust code. A `use` declaration has one for each name that it imports.
+/// A path in Rust code, such as `std::sync::Arc`. A `use` declaration has one path for each name
+/// that it imports.
 pub(crate) struct CodePath<'a> {
     /// The index of the token at which the path starts. For an import, this equals `last_token`.
     pub(crate) first_token: usize,
@@ -25,16 +28,16 @@ pub(crate) fn find_paths(tokens: &[Token]) -> Vec<CodePath<'_>> {
     let mut paths = Vec::new();
     let mut i = 0;
     while i < tokens.len() {
-        let text = text_at(tokens, i);
-        let previous = text_before(tokens, i, 1);
-        let is_field = previous == "." && text_before(tokens, i, 2) != ".";
+        let text = token_text_at(tokens, i);
+        let previous = token_text_before(tokens, i, 1);
+        let is_field = previous == "." && token_text_before(tokens, i, 2) != ".";
         let is_metavariable = previous == "$";
         if tokens[i].kind != TokenKind::Word || is_field || is_metavariable {
             i += 1;
         } else if text == "use" || (text == "crate" && previous == "extern") {
             i = parse_use_tree(tokens, i + 1, &mut paths);
         } else {
-            let path = parse_plain_path(tokens, i);
+            let path = parse_non_import_path(tokens, i);
             i = path.last_token + 1;
             paths.push(path);
         }
@@ -43,7 +46,7 @@ pub(crate) fn find_paths(tokens: &[Token]) -> Vec<CodePath<'_>> {
 }
 
 /// Parses a path that is not part of a `use` declaration.
-fn parse_plain_path(tokens: &[Token], first_token: usize) -> CodePath<'_> {
+fn parse_non_import_path(tokens: &[Token], first_token: usize) -> CodePath<'_> {
     let mut segments = vec![tokens[first_token].identifier()];
     let mut last_token = first_token;
     while is_path_separator(tokens, last_token + 1)
@@ -57,7 +60,7 @@ fn parse_plain_path(tokens: &[Token], first_token: usize) -> CodePath<'_> {
         last_token,
         segments,
         imported_as: None,
-        is_called: text_at(tokens, last_token + 1) == "(",
+        is_called: token_text_at(tokens, last_token + 1) == "(",
     }
 }
 
@@ -66,7 +69,7 @@ fn word_at(tokens: &[Token], i: usize) -> Option<&str> {
     (token.kind == TokenKind::Word).then(|| token.identifier())
 }
 
-/// The end of the import that [`parse_use_tree`] is currently reading.
+/// The last name of an import in a `use` declaration, such as `Arc` in `use std::sync::Arc`.
 struct ImportLeaf<'a> {
     token_index: usize,
     imported_as: &'a str,
@@ -80,11 +83,11 @@ fn parse_use_tree<'a>(tokens: &'a [Token], mut i: usize, paths: &mut Vec<CodePat
     let mut prefix_lengths = Vec::new();
     let mut leaf: Option<ImportLeaf<'a>> = None;
     loop {
-        match (text_at(tokens, i), word_at(tokens, i)) {
+        match (token_text_at(tokens, i), word_at(tokens, i)) {
             ("as", _) => {
                 i += 1;
                 if let Some(leaf) = &mut leaf {
-                    leaf.imported_as = text_at(tokens, i);
+                    leaf.imported_as = token_text_at(tokens, i);
                 }
             }
             (_, Some(word)) => {

@@ -2,7 +2,7 @@
 //! after `use std::panic as p`, the path `p::set_hook` refers to `std::panic::set_hook`.
 
 use crate::paths::CodePath;
-use crate::tokens::{Token, text_at, text_before};
+use crate::tokens::{Token, token_text_at, token_text_before};
 use std::collections::{HashMap, HashSet};
 
 /// The restricted modules, each with the items in it that a submission may not use.
@@ -23,35 +23,39 @@ pub(crate) const RESTRICTED_MODULES: [(&str, &[&str]); 4] = [
     ),
 ];
 
-/// Something that a path may refer to.
-enum Resolution {
+/// The result of resolving a path that leads into a restricted module, such as `std`.
+enum RestrictedPathTarget {
     /// A forbidden item, given by its full path.
     ForbiddenItem(String),
     /// One of the [`RESTRICTED_MODULES`].
     RestrictedModule(&'static str),
 }
 
-/// Knows every name under which the code can reach one of the [`RESTRICTED_MODULES`].
+/// Resolves paths through the code's imports, to find uses of forbidden items. It tracks every name
+/// under which the code can reach one of the [`RESTRICTED_MODULES`].
 ///
 /// It ignores scopes, and treats each import as visible everywhere.
-pub(crate) struct Resolver<'a> {
-    /// Pairs of a name and the module that it refers to. The name `*` means a glob import.
+pub(crate) struct ImportResolver<'a> {
+    /// The names that refer to restricted modules, as pairs of a name and a module path. For
+    /// example, `use std::panic as p` adds `("p", "std::panic")`. The name `*` means a glob
+    /// import.
     module_aliases: HashSet<(&'a str, &'static str)>,
     /// The functions and macros that the code defines.
     local_definitions: HashSet<&'a str>,
-    /// The code's variables and parameters. They can be called too, if they hold closures.
+    /// The names of the code's variables and parameters. A call such as `name()` may refer to one
+    /// of them, because a variable can hold a closure.
     variables: HashSet<&'a str>,
 }
 
-impl<'a> Resolver<'a> {
-    pub(crate) fn new(tokens: &'a [Token], paths: &[CodePath<'a>]) -> Resolver<'a> {
+impl<'a> ImportResolver<'a> {
+    pub(crate) fn new(tokens: &'a [Token], paths: &[CodePath<'a>]) -> ImportResolver<'a> {
         let identifiers_where = |predicate: fn(&[Token], usize) -> bool| {
             (0..tokens.len())
                 .filter(|i| predicate(tokens, *i))
                 .map(|i| tokens[i].identifier())
                 .collect()
         };
-        let mut resolver = Resolver {
+        let mut resolver = ImportResolver {
             module_aliases: HashSet::new(),
             local_definitions: identifiers_where(is_function_or_macro_definition),
             variables: identifiers_where(is_variable_binding),
@@ -89,7 +93,7 @@ impl<'a> Resolver<'a> {
             }
             for (path, alias) in dependent_imports.get(name).into_iter().flatten() {
                 for resolution in self.resolve_path(path) {
-                    if let Resolution::RestrictedModule(module) = resolution {
+                    if let RestrictedPathTarget::RestrictedModule(module) = resolution {
                         worklist.push((alias, module));
                     }
                 }
@@ -102,8 +106,8 @@ impl<'a> Resolver<'a> {
         self.resolve_path(path)
             .into_iter()
             .find_map(|resolution| match resolution {
-                Resolution::ForbiddenItem(item) => Some(item),
-                Resolution::RestrictedModule(_) => None,
+                RestrictedPathTarget::ForbiddenItem(item) => Some(item),
+                RestrictedPathTarget::RestrictedModule(_) => None,
             })
     }
 
@@ -116,7 +120,7 @@ impl<'a> Resolver<'a> {
     ///
     /// Each suffix of the path is tried, because its first segments may name modules of the
     /// submission that re-export an alias, as in `crate::common::p::set_hook`.
-    fn resolve_path(&self, path: &CodePath<'_>) -> Vec<Resolution> {
+    fn resolve_path(&self, path: &CodePath<'_>) -> Vec<RestrictedPathTarget> {
         let mut resolutions = Vec::new();
         for (i, segment) in path.segments.iter().enumerate() {
             let suffix = &path.segments[i..];
@@ -129,10 +133,10 @@ impl<'a> Resolver<'a> {
                 suffix.len() > 1 || path.imported_as.is_some() || is_external_call;
             for (module, _) in RESTRICTED_MODULES {
                 if self.module_aliases.contains(&(*segment, module)) {
-                    resolutions.extend(resolve_in_module(module, &suffix[1..]));
+                    resolutions.extend(resolve_in_restricted_module(module, &suffix[1..]));
                 }
                 if may_come_from_glob && self.module_aliases.contains(&("*", module)) {
-                    resolutions.extend(resolve_in_module(module, suffix));
+                    resolutions.extend(resolve_in_restricted_module(module, suffix));
                 }
             }
         }
@@ -142,37 +146,42 @@ impl<'a> Resolver<'a> {
 
 /// Whether token `i` is the name in a function or macro definition.
 fn is_function_or_macro_definition(tokens: &[Token], i: usize) -> bool {
-    match text_before(tokens, i, 1) {
+    match token_text_before(tokens, i, 1) {
         "fn" => true,
-        "!" => text_before(tokens, i, 2) == "macro_rules",
+        "!" => token_text_before(tokens, i, 2) == "macro_rules",
         _ => false,
     }
 }
 
 /// Whether token `i` looks like the name in a `let` statement or a parameter list.
 fn is_variable_binding(tokens: &[Token], i: usize) -> bool {
-    match text_before(tokens, i, 1) {
+    match token_text_before(tokens, i, 1) {
         "let" => true,
-        "mut" => text_before(tokens, i, 2) == "let",
-        "(" | "," | "|" => [":", "|"].contains(&text_at(tokens, i + 1)),
+        "mut" => token_text_before(tokens, i, 2) == "let",
+        "(" | "," | "|" => [":", "|"].contains(&token_text_at(tokens, i + 1)),
         _ => false,
     }
 }
 
-/// Resolves a path relative to a restricted module. Returns `None` if it leads to something
-/// harmless.
-fn resolve_in_module(mut module: &'static str, segments: &[&str]) -> Option<Resolution> {
+/// Follows the path `segments` from the restricted `module`. Returns the forbidden item or
+/// restricted module that the path leads to, or `None` if it leads to something allowed.
+fn resolve_in_restricted_module(
+    mut module: &'static str,
+    segments: &[&str],
+) -> Option<RestrictedPathTarget> {
     for segment in segments {
         let (_, forbidden) = RESTRICTED_MODULES
             .iter()
             .find(|(name, _)| *name == module)?;
         if forbidden.contains(segment) {
-            return Some(Resolution::ForbiddenItem(format!("{module}::{segment}")));
+            return Some(RestrictedPathTarget::ForbiddenItem(format!(
+                "{module}::{segment}"
+            )));
         }
         let (submodule, _) = RESTRICTED_MODULES
             .iter()
             .find(|(name, _)| name.rsplit_once("::") == Some((module, segment)))?;
         module = submodule;
     }
-    Some(Resolution::RestrictedModule(module))
+    Some(RestrictedPathTarget::RestrictedModule(module))
 }

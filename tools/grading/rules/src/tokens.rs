@@ -7,7 +7,8 @@ use std::ops::Range;
 /// One token of Rust code. Unlike in `proc_macro2`, each bracket is a token of its own.
 pub(crate) struct Token {
     pub(crate) kind: TokenKind,
-    /// The exact source text, which distinguishes the identifier `r#static` from the keyword.
+    /// The token's exact source text. It includes any `r#` prefix, so the identifier `r#static`
+    /// differs from the keyword `static`.
     text: String,
     /// The line number, starting at 1.
     pub(crate) line: usize,
@@ -33,33 +34,37 @@ impl Token {
 }
 
 /// Returns the text of token `i`, or an empty string if there is no such token.
-pub(crate) fn text_at(tokens: &[Token], i: usize) -> &str {
+pub(crate) fn token_text_at(tokens: &[Token], i: usize) -> &str {
     tokens.get(i).map_or("", |token| &token.text)
 }
 
 /// Returns the text of token `i - distance`, or an empty string if there is no such token.
-pub(crate) fn text_before(tokens: &[Token], i: usize, distance: usize) -> &str {
-    i.checked_sub(distance).map_or("", |i| text_at(tokens, i))
+pub(crate) fn token_text_before(tokens: &[Token], i: usize, distance: usize) -> &str {
+    i.checked_sub(distance)
+        .map_or("", |i| token_text_at(tokens, i))
 }
 
 /// Whether tokens `i` and `i + 1` form `::`.
 pub(crate) fn is_path_separator(tokens: &[Token], i: usize) -> bool {
-    text_at(tokens, i) == ":" && text_at(tokens, i + 1) == ":"
+    token_text_at(tokens, i) == ":" && token_text_at(tokens, i + 1) == ":"
 }
 
-/// Splits `source` into tokens. Returns `None` on a lexical error, which the compiler would reject.
+/// Splits `source` into tokens. Returns `None` if the text has a lexical error, in which case the
+/// compiler would reject it too.
 pub(crate) fn tokenize(source: &str) -> Option<Vec<Token>> {
     source.parse().ok().map(flatten_token_trees)
 }
 
 /// Whether two source files contain the same code, ignoring comments and formatting.
 pub fn is_same_code(a: &str, b: &str) -> bool {
-    a == b || significant_tokens(a).is_some_and(|tokens| Some(tokens) == significant_tokens(b))
+    a == b
+        || tokens_without_docs_and_formatting(a)
+            .is_some_and(|tokens| Some(tokens) == tokens_without_docs_and_formatting(b))
 }
 
 /// Returns the text of each token in `source`, leaving out doc comments, and the commas and braces
 /// that a formatter may add or remove.
-fn significant_tokens(source: &str) -> Option<Vec<String>> {
+fn tokens_without_docs_and_formatting(source: &str) -> Option<Vec<String>> {
     let tokens = tokenize(source)?;
     let mut significant = Vec::new();
     let mut i = 0;
@@ -68,7 +73,7 @@ fn significant_tokens(source: &str) -> Option<Vec<String>> {
             i = end;
             continue;
         }
-        let text = text_at(&tokens, i);
+        let text = token_text_at(&tokens, i);
         if ![",", "{", "}"].contains(&text) {
             significant.push(text.to_string());
         }
@@ -80,10 +85,10 @@ fn significant_tokens(source: &str) -> Option<Vec<String>> {
 /// If a `#[doc = ...]` attribute starts at token `i`, returns the index of the token after it. The
 /// lexer turns doc comments into such attributes.
 fn skip_doc_attribute(tokens: &[Token], i: usize) -> Option<usize> {
-    let is_inner = text_at(tokens, i + 1) == "!";
+    let is_inner = token_text_at(tokens, i + 1) == "!";
     let name_index = if is_inner { i + 3 } else { i + 2 };
     let name = tokens.get(name_index)?;
-    if text_at(tokens, i) != "#" || !name.is_in_attribute || name.text != "doc" {
+    if token_text_at(tokens, i) != "#" || !name.is_in_attribute || name.text != "doc" {
         return None;
     }
     let end = (name_index..tokens.len()).find(|i| !tokens[*i].is_in_attribute);
@@ -97,8 +102,8 @@ pub(crate) fn find_module_body(tokens: &[Token], name: &str) -> Option<Range<usi
     for (i, token) in tokens.iter().enumerate() {
         match token.text.as_str() {
             "(" | "[" | "{" => {
-                let follows_name =
-                    text_before(tokens, i, 2) == "mod" && text_before(tokens, i, 1) == name;
+                let follows_name = token_text_before(tokens, i, 2) == "mod"
+                    && token_text_before(tokens, i, 1) == name;
                 if depth == 0 && follows_name {
                     body_start = Some(i + 1);
                 }
@@ -119,9 +124,9 @@ pub(crate) fn find_module_body(tokens: &[Token], name: &str) -> Option<Range<usi
 }
 
 /// A bracketed group that [`flatten_token_trees`] has entered but not finished.
-struct OpenGroup {
+struct OpenBracketGroup {
     remaining: proc_macro2::token_stream::IntoIter,
-    /// Empty if the group has no visible brackets.
+    /// The bracket that ends the group, or an empty string if the group has no visible brackets.
     closing_bracket: &'static str,
     closing_line: usize,
     is_in_attribute: bool,
@@ -133,7 +138,7 @@ struct OpenGroup {
 /// the call stack.
 fn flatten_token_trees(stream: TokenStream) -> Vec<Token> {
     let mut tokens: Vec<Token> = Vec::new();
-    let mut stack = vec![OpenGroup {
+    let mut stack = vec![OpenBracketGroup {
         remaining: stream.into_iter(),
         closing_bracket: "",
         closing_line: 0,
@@ -160,7 +165,7 @@ fn flatten_token_trees(stream: TokenStream) -> Vec<Token> {
             continue;
         };
         let line = tree.span().start().line;
-        let previous = text_before(&tokens, tokens.len(), 1);
+        let previous = token_text_before(&tokens, tokens.len(), 1);
         match tree {
             TokenTree::Group(group) => {
                 let (opening_bracket, closing_bracket) = match group.delimiter() {
@@ -170,13 +175,13 @@ fn flatten_token_trees(stream: TokenStream) -> Vec<Token> {
                     Delimiter::None => ("", ""),
                 };
                 let follows_hash = previous == "#"
-                    || (previous == "!" && text_before(&tokens, tokens.len(), 2) == "#");
+                    || (previous == "!" && token_text_before(&tokens, tokens.len(), 2) == "#");
                 let starts_attribute = opening_bracket == "[" && follows_hash;
                 if !opening_bracket.is_empty() {
                     let bracket = opening_bracket.to_string();
                     tokens.push(new_token(TokenKind::Punctuation, bracket, line));
                 }
-                stack.push(OpenGroup {
+                stack.push(OpenBracketGroup {
                     remaining: group.stream().into_iter(),
                     closing_bracket,
                     closing_line: group.span_close().end().line,

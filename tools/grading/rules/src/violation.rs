@@ -28,9 +28,9 @@ impl fmt::Display for Rule {
 /// One occurrence of forbidden code. It displays as the location, the code and the broken rule.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Violation {
-    /// The name of the file, or of the package if `origin` is [`Origin::DepInfo`].
+    /// The name of the file, or of the package if `origin` is [`ViolationOrigin::DepInfo`].
     pub(crate) file: String,
-    pub(crate) origin: Origin,
+    pub(crate) origin: ViolationOrigin,
     /// The forbidden keyword, macro or path, or the file or variable that the compiler read.
     pub(crate) item: String,
     pub(crate) rule: Rule,
@@ -38,12 +38,12 @@ pub struct Violation {
 
 /// Where a violation was found.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Origin {
-    /// In the source file. Lines are numbered from 1.
+pub(crate) enum ViolationOrigin {
+    /// The violation is in the source file as the student wrote it. Lines are numbered from 1.
     Source { line: usize },
-    /// In the macro-expanded code. The excerpt starts at the forbidden item.
+    /// The violation is in the macro-expanded code. The excerpt starts at the forbidden item.
     Expansion { excerpt: String },
-    /// In the compiler's list of the files and variables that it read.
+    /// The violation is in the compiler's list of the files and variables that it read.
     DepInfo,
 }
 
@@ -53,12 +53,14 @@ impl fmt::Display for Violation {
             file, item, rule, ..
         } = self;
         match &self.origin {
-            Origin::Source { line } => write!(f, "{file}:{line}: `{item}` is not allowed. {rule}"),
-            Origin::Expansion { excerpt } => write!(
+            ViolationOrigin::Source { line } => {
+                write!(f, "{file}:{line}: `{item}` is not allowed. {rule}")
+            }
+            ViolationOrigin::Expansion { excerpt } => write!(
                 f,
                 "{file}: `{item}` is not allowed, but a macro expands to `{excerpt} ...`. {rule}"
             ),
-            Origin::DepInfo => {
+            ViolationOrigin::DepInfo => {
                 write!(
                     f,
                     "The package {file} reads `{item}` at compile time. {rule}"
@@ -78,8 +80,8 @@ impl Violation {
     /// after macro expansion or in the compiler's dependency list.
     pub fn source_location(&self) -> Option<String> {
         match self.origin {
-            Origin::Source { line } => Some(format!("{}:{line}", self.file)),
-            Origin::Expansion { .. } | Origin::DepInfo => None,
+            ViolationOrigin::Source { line } => Some(format!("{}:{line}", self.file)),
+            ViolationOrigin::Expansion { .. } | ViolationOrigin::DepInfo => None,
         }
     }
 }

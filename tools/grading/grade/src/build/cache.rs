@@ -13,11 +13,13 @@ use anyhow::{Result, ensure};
 use std::fs;
 use std::path::{Path, PathBuf};
 
-/// The start of every stamp that the grader writes. A key begins with the output of `rustc -vV`.
-const STAMP_PREFIX: &str = "rustc ";
+/// The text with which every `stamp` file that the grader writes begins. The file holds the cache
+/// key, and a key begins with the output of `rustc -vV`.
+const CACHE_KEY_PREFIX: &str = "rustc ";
 
-/// The stamp while the cached build is being replaced. It matches no key.
-const INCOMPLETE_STAMP: &str = "rustc (the cached build is incomplete)";
+/// The contents of the `stamp` file while the cached build is being replaced. This text matches no
+/// cache key, so an incomplete build is never restored.
+const INCOMPLETE_BUILD_CACHE_KEY: &str = "rustc (the cached build is incomplete)";
 
 /// A directory that stores one build of the lab's own crates.
 pub struct BuildCache<'a> {
@@ -34,11 +36,11 @@ impl<'a> BuildCache<'a> {
         let cache = BuildCache { dir };
         // The stamp is always written before the build. Reading them in the opposite order gives
         // the right answer even while another grader fills the cache.
-        let is_in_use = [cache.build_dir(), cache.stamp_file()]
+        let is_in_use = [cache.build_dir(), cache.cache_key_file()]
             .iter()
             .any(|path| path.symlink_metadata().is_ok());
-        let has_our_stamp = fs::read_to_string(cache.stamp_file())
-            .is_ok_and(|stamp| stamp.starts_with(STAMP_PREFIX));
+        let has_our_stamp = fs::read_to_string(cache.cache_key_file())
+            .is_ok_and(|stamp| stamp.starts_with(CACHE_KEY_PREFIX));
         ensure!(
             !is_in_use || has_our_stamp,
             "--cache {}: this folder has a `target` or `stamp` that is not part of a build cache, \
@@ -56,13 +58,14 @@ impl<'a> BuildCache<'a> {
     /// Copies the cached build into `target_dir`. Returns false if the cache has no build for `key`
     /// or the copy fails.
     pub fn restore(&self, key: &str, target_dir: &Path) -> bool {
-        let is_current = fs::read_to_string(self.stamp_file()).is_ok_and(|stamp| stamp == key);
+        let is_current = fs::read_to_string(self.cache_key_file()).is_ok_and(|stamp| stamp == key);
         is_current && workspace::copy_dir(&self.build_dir(), target_dir, None).is_ok()
     }
 
     /// Replaces the cached build with a copy of `target_dir`.
     ///
-    /// Call this only before student code is compiled, which could tamper with `target_dir`.
+    /// Call this before any student code is compiled, because that code could tamper with
+    /// `target_dir`.
     pub fn store(&self, key: &str, target_dir: &Path) -> Result<()> {
         fs::create_dir_all(self.dir)?;
         // Stage the copy on the same file system, so that one rename puts it in place.
@@ -72,19 +75,19 @@ impl<'a> BuildCache<'a> {
         let new_build = staging_dir.path().join("target");
         workspace::copy_dir(target_dir, &new_build, None)?;
 
-        handin::write_atomically(&self.stamp_file(), INCOMPLETE_STAMP)?;
+        handin::write_atomically(&self.cache_key_file(), INCOMPLETE_BUILD_CACHE_KEY)?;
         if self.build_dir().exists() {
             fs::remove_dir_all(self.build_dir())?;
         }
         fs::rename(&new_build, self.build_dir())?;
-        handin::write_atomically(&self.stamp_file(), key)
+        handin::write_atomically(&self.cache_key_file(), key)
     }
 
     fn build_dir(&self) -> PathBuf {
         self.dir.join("target")
     }
 
-    fn stamp_file(&self) -> PathBuf {
+    fn cache_key_file(&self) -> PathBuf {
         self.dir.join("stamp")
     }
 }
@@ -129,7 +132,7 @@ mod tests {
     fn accepts_a_cache_whose_update_was_interrupted() {
         let dir = tempfile::tempdir().unwrap();
         handin::write_atomically(&dir.path().join("target/lib"), "").unwrap();
-        handin::write_atomically(&dir.path().join("stamp"), INCOMPLETE_STAMP).unwrap();
+        handin::write_atomically(&dir.path().join("stamp"), INCOMPLETE_BUILD_CACHE_KEY).unwrap();
         assert!(BuildCache::open(dir.path()).is_ok());
     }
 }

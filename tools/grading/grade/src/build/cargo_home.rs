@@ -15,8 +15,9 @@ use std::process::{Command, Stdio};
 /// The subdirectories of cargo's home that hold downloaded crates.
 const DOWNLOAD_DIR_NAMES: [&str; 2] = ["registry", "git"];
 
-/// Creates or updates the cargo home at `home`, and returns the paths outside it that cargo needs
-/// to read. Several graders may call this at the same time.
+/// Creates or updates the directory `home`, which the grader's builds use as `CARGO_HOME`. Returns
+/// the paths outside that directory that cargo needs to read, such as the user's downloaded crates.
+/// Several graders may call this at the same time.
 ///
 /// # Errors
 /// Fails without changing anything if `home` has a config file that the grader did not write.
@@ -43,7 +44,7 @@ pub fn create_or_update(home: &Path, cargo: &Path) -> Result<Vec<PathBuf>> {
         readable.push(download_dir);
     }
 
-    let sources = extract_crate_sources(&read_user_config(cargo));
+    let sources = extract_crate_sources(&read_user_cargo_config(cargo));
     // Write only if necessary, because the directory may belong to another user.
     if !fs::read_to_string(&config_file).is_ok_and(|old| old == sources.config_text) {
         handin::write_atomically(&config_file, &sources.config_text)?;
@@ -73,7 +74,7 @@ pub fn registry_env_vars() -> impl Iterator<Item = (OsString, OsString)> {
 ///
 /// This uses an unstable cargo command. If that fails, the result is empty and crates come from
 /// crates.io.
-fn read_user_config(cargo: &Path) -> String {
+fn read_user_cargo_config(cargo: &Path) -> String {
     let output = Command::new(cargo)
         .env("RUSTC_BOOTSTRAP", "1")
         .args(["-Zunstable-options", "config", "get", "--show-origin"])
@@ -88,16 +89,17 @@ fn read_user_config(cargo: &Path) -> String {
 
 /// The part of the user's cargo configuration that says where crates come from.
 #[derive(Debug, Default, PartialEq)]
-struct CrateSources {
-    /// The contents of a `config.toml` with only these settings.
+struct CrateSourceSettings {
+    /// The text of a `config.toml` that has only the user's source and registry locations.
     config_text: String,
-    /// The local directories that these settings refer to.
+    /// The local directories from which the configuration takes crates, such as a directory of
+    /// vendored sources.
     local_dirs: Vec<PathBuf>,
 }
 
 /// Extracts the source and registry locations from `user_config`. Registry tokens are left out.
-fn extract_crate_sources(user_config: &str) -> CrateSources {
-    let mut sources = CrateSources::default();
+fn extract_crate_sources(user_config: &str) -> CrateSourceSettings {
+    let mut sources = CrateSourceSettings::default();
     for line in user_config.lines() {
         let Some((setting, origin_file)) = line.rsplit_once(" # ") else {
             continue;
@@ -167,7 +169,7 @@ source.copies.directory = \"/home/you/lab3/../copies\"
         let sources = extract_crate_sources(user_config);
         assert_eq!(sources.config_text, expected_config);
         assert_eq!(sources.local_dirs, [Path::new("/home/you/lab3/../copies")]);
-        assert_eq!(extract_crate_sources(""), CrateSources::default());
+        assert_eq!(extract_crate_sources(""), CrateSourceSettings::default());
     }
 
     #[test]

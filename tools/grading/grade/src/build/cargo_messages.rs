@@ -5,13 +5,13 @@ use crate::sanitize::truncate_middle;
 use serde_json::Value;
 use std::path::PathBuf;
 
-/// How many compiler errors the feedback shows.
+/// The maximum number of compiler errors that a student sees when the submission does not compile.
 const MAX_SHOWN_ERRORS: usize = 3;
 
-/// The size limit for all compiler errors in the feedback together.
+/// The limit on the combined size of the compiler errors that a student sees.
 const MAX_SHOWN_ERROR_BYTES: usize = 6000;
 
-/// Parses each line of `stdout` as JSON, and skips the lines that are not.
+/// Parses cargo's output as one JSON message per line. Lines that are not valid JSON are skipped.
 fn parse_messages(stdout: &str) -> impl DoubleEndedIterator<Item = Value> {
     stdout
         .lines()

@@ -32,8 +32,8 @@ use toolchain::Toolchain;
 /// The name of the test target that holds the graded tests, in both `raft` and `kvraft`.
 pub const GRADED_TEST_TARGET: &str = "test_test";
 
-/// The packages that the first step builds, together with their dependencies. None of them depends
-/// on student code.
+/// The lab's own packages, which are built with their dependencies before the submission is. None
+/// of them depends on student code, so their build can be cached.
 const LAB_PACKAGES: [&str; 7] = [
     "harness",
     "labrpc",
@@ -44,16 +44,16 @@ const LAB_PACKAGES: [&str; 7] = [
     "cost",
 ];
 
-/// The `RUSTC_WRAPPER` script that copies crates from the workspace's own build instead of
-/// compiling them.
-const REUSE_ARTIFACTS_SCRIPT: &str = include_str!("rustc-reuse-artifacts.sh");
+/// A `RUSTC_WRAPPER` script that avoids compiling a crate if the original workspace's `target`
+/// directory already has it. The script copies the compiled files instead.
+const REUSE_ARTIFACTS_RUSTC_WRAPPER: &str = include_str!("rustc-reuse-artifacts.sh");
 
 /// The `RUSTC_WRAPPER` script for the submission. It forbids unsafe code and saves macro
 /// expansions.
-const SUBMISSION_WRAPPER_SCRIPT: &str = include_str!("rustc-submission.sh");
+const SUBMISSION_RUSTC_WRAPPER: &str = include_str!("rustc-submission.sh");
 
-/// The rustc flags for the test binary with `--time simulated`. The tests do little work
-/// themselves, so optimizing them costs more time than it saves.
+/// The rustc flags for the test binary with `--time simulated`. They turn optimization off, because
+/// the tests do so little work themselves that optimizing them costs more time than it saves.
 const SIMULATED_TEST_RUSTC_FLAGS: &str = "-Copt-level=0";
 
 /// The rustc flags for the student's crates with `--time simulated`.
@@ -72,7 +72,7 @@ pub struct SubmissionBinaries {
     pub cost: Option<PathBuf>,
 }
 
-/// Runs both build steps in one work directory.
+/// Builds the lab's own crates and then the submission, in one work directory.
 pub struct Builder<'a> {
     options: &'a Options,
     work_dir: &'a WorkDir,
@@ -106,8 +106,8 @@ impl<'a> Builder<'a> {
         })
     }
 
-    /// Builds the lab's own crates. Restores them from the cache if it is up to date, and otherwise
-    /// stores them there.
+    /// Builds the lab's own crates. If the cache is up to date, the build is restored from it.
+    /// Otherwise, the new build is stored in the cache.
     pub fn build_lab_crates(&self, timeout: Duration) -> Result<()> {
         let workspace_dir = self.work_dir.workspace_dir();
         let target_dir = self.work_dir.target_dir();
@@ -128,7 +128,7 @@ impl<'a> Builder<'a> {
         let reusable_build = if is_cache_hit {
             None
         } else {
-            self.prepare_reusable_build()
+            self.build_in_original_workspace()
         };
         let mut status = self.run_lab_build(reusable_build.as_deref(), timeout)?;
         if reusable_build.is_some() && matches!(status, BuildStatus::Failed { .. }) {
@@ -173,7 +173,8 @@ impl<'a> Builder<'a> {
         let mut command = self.cargo.command(reusable_build)?;
         add_lab_build_args(&mut command);
         if let Some(build_dir) = reusable_build {
-            let wrapper = self.write_script("rustc-reuse-artifacts.sh", REUSE_ARTIFACTS_SCRIPT)?;
+            let wrapper =
+                self.write_script("rustc-reuse-artifacts.sh", REUSE_ARTIFACTS_RUSTC_WRAPPER)?;
             command
                 .env("RUSTC_WRAPPER", wrapper)
                 .env("GRADE_REUSABLE_BUILD", build_dir);
@@ -188,7 +189,7 @@ impl<'a> Builder<'a> {
     /// profile, flags and compiler. An artifact that was built differently has a different name.
     ///
     /// Returns `None` if the workspace was never built, differs from the handout or fails to build.
-    fn prepare_reusable_build(&self) -> Option<PathBuf> {
+    fn build_in_original_workspace(&self) -> Option<PathBuf> {
         let workspace = &self.options.workspace;
         if !workspace.join("target").exists() {
             return None;
@@ -272,12 +273,14 @@ impl<'a> Builder<'a> {
             Ok(messages) => messages,
             Err(reason) => return Ok(Err(reason)),
         };
-        if let Some(violation) = rule_checks::find_forbidden_read(&self.work_dir.target_dir())? {
+        if let Some(violation) =
+            rule_checks::find_forbidden_compile_time_read(&self.work_dir.target_dir())?
+        {
             return Ok(Err(violation));
         }
         let toolchain = &self.cargo.toolchain;
         if let Some(violation) =
-            rule_checks::find_violation_in_expansions(lab, &self.expansions_dir(), toolchain)
+            rule_checks::find_violation_in_expansions(lab, &self.macro_expansions_dir(), toolchain)
         {
             return Ok(Err(violation));
         }
@@ -293,8 +296,11 @@ impl<'a> Builder<'a> {
         }))
     }
 
-    /// Runs `command` under `--build-limit` and returns cargo's JSON messages. The two kinds of
-    /// error are the same as in [`Builder::build_submission`].
+    /// Runs the cargo `command` that builds the submission, within `--build-limit`, and returns
+    /// cargo's JSON messages.
+    ///
+    /// The inner error means that the submission did not compile. The outer error means that the
+    /// grader failed, or that the machine was too busy to finish within `time_left`.
     fn run_submission_build(
         &self,
         command: Command,
@@ -334,13 +340,13 @@ impl<'a> Builder<'a> {
         Ok(Err(reason))
     }
 
-    /// Makes `command` run rustc through [`SUBMISSION_WRAPPER_SCRIPT`].
+    /// Makes `command` run rustc through [`SUBMISSION_RUSTC_WRAPPER`].
     ///
     /// Cargo does not see the flags that the wrapper adds. It therefore considers the lab's own
     /// crates up to date, and the flags affect only the crates that contain student code.
     fn use_submission_wrapper(&self, command: &mut Command) -> Result<()> {
-        let wrapper = self.write_script("rustc-submission.sh", SUBMISSION_WRAPPER_SCRIPT)?;
-        let expansions_dir = self.expansions_dir();
+        let wrapper = self.write_script("rustc-submission.sh", SUBMISSION_RUSTC_WRAPPER)?;
+        let expansions_dir = self.macro_expansions_dir();
         fs::create_dir_all(&expansions_dir)
             .with_context(|| format!("cannot create {}", expansions_dir.display()))?;
         command
@@ -356,7 +362,7 @@ impl<'a> Builder<'a> {
     }
 
     /// Returns the directory where the rustc wrapper saves each student crate's macro expansion.
-    fn expansions_dir(&self) -> PathBuf {
+    fn macro_expansions_dir(&self) -> PathBuf {
         self.work_dir.root().join("expanded")
     }
 

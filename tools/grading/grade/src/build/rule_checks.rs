@@ -13,7 +13,7 @@ use std::path::Path;
 
 /// Returns a violation if compiling the submission read anything from outside the lab, for example
 /// with `include_str!`. The evidence comes from rustc's dep-info (`.d`) files in `target_dir`.
-pub fn find_forbidden_read(target_dir: &Path) -> Result<Option<Reason>> {
+pub fn find_forbidden_compile_time_read(target_dir: &Path) -> Result<Option<Reason>> {
     let deps_dir = target_dir.join("debug/deps");
     let mut has_dep_info = false;
     for entry in fs::read_dir(&deps_dir).context("cannot read cargo's build directory")? {
@@ -42,7 +42,8 @@ pub fn find_forbidden_read(target_dir: &Path) -> Result<Option<Reason>> {
     Ok(None)
 }
 
-/// Returns the first violation in the macro expansions that the rustc wrapper saved.
+/// Searches the submission's macro-expanded code for forbidden code, and returns the first
+/// violation. The build saved that code in `expansions_dir`.
 ///
 /// An expansion that is missing or cannot be checked is a violation too, unless this toolchain
 /// cannot print expansions at all.

@@ -16,13 +16,14 @@ const COMPILER_MEMORY_BYTES: u64 = 4 << 30;
 /// far too few to freeze the machine.
 const MAX_BUILD_THREADS: u64 = 2000;
 
-/// If the system allows fewer processes than this, cargo runs at most two compilers at a time,
-/// because each compiler starts several threads.
-const LOW_PROCESS_LIMIT: u64 = 400;
+/// The threshold below which the system's limit on processes and threads counts as low. With a low
+/// limit, cargo runs at most two compilers at a time, because each compiler starts several threads.
+const LOW_PROCESS_LIMIT_THRESHOLD: u64 = 400;
 
-/// The C source of a library that makes `rename` work under early versions of Landlock. A C
+/// The C source of a library that is preloaded into builds. It makes it possible to move a file to
+/// another directory under early versions of Landlock, the Linux sandbox, which forbid that. A C
 /// compiler is always available, because rustc needs one to link.
-const RENAME_SHIM_SOURCE: &str = include_str!("rename_exdev_shim.c");
+const LANDLOCK_RENAME_SHIM_C_SOURCE: &str = include_str!("rename_exdev_shim.c");
 
 /// The settings for running cargo on the workspace copy in the work directory.
 pub struct SandboxedCargo<'a> {
@@ -30,7 +31,7 @@ pub struct SandboxedCargo<'a> {
     pub toolchain: Toolchain,
     /// The directory to use as `CARGO_HOME`.
     pub cargo_home: PathBuf,
-    /// The sources of all dependencies, if the workspace ships with them.
+    /// The directory with the sources of all dependencies, if the workspace ships with them.
     pub vendor_dir: Option<PathBuf>,
 }
 
@@ -85,10 +86,11 @@ impl SandboxedCargo<'_> {
         Ok(command)
     }
 
-    /// Compiles [`RENAME_SHIM_SOURCE`] into a shared library, which all later commands preload.
+    /// Compiles the library that works around early Landlock's restriction on `rename` (see
+    /// [`LANDLOCK_RENAME_SHIM_C_SOURCE`]). All later cargo commands preload it.
     pub fn compile_rename_shim(&self) -> Result<()> {
         let source = self.rename_shim_path().with_extension("c");
-        handin::write_atomically(&source, RENAME_SHIM_SOURCE)?;
+        handin::write_atomically(&source, LANDLOCK_RENAME_SHIM_C_SOURCE)?;
         let output = Command::new("cc")
             .args(["-shared", "-fPIC", "-O1", "-o"])
             .arg(self.rename_shim_path())
@@ -112,7 +114,7 @@ impl SandboxedCargo<'_> {
 fn parallel_job_count() -> usize {
     let cores = std::thread::available_parallelism().map_or(1, usize::from);
     match procfs::process_limit() {
-        Some(limit) if limit < LOW_PROCESS_LIMIT => cores.min(2),
+        Some(limit) if limit < LOW_PROCESS_LIMIT_THRESHOLD => cores.min(2),
         _ => cores,
     }
 }

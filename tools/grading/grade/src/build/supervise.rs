@@ -11,14 +11,16 @@ use std::os::unix::process::CommandExt;
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
-/// How much of a build's stdout, and of its stderr, is read into memory.
+/// The maximum number of bytes that are read from a build's stdout. The same limit applies
+/// separately to its stderr.
 const MAX_OUTPUT_BYTES: u64 = 16 << 20;
 
-/// How many bytes at the end of cargo's stderr are searched for the line to show as progress.
-const PROGRESS_TAIL_BYTES: usize = 300;
+/// How many bytes are read from the end of cargo's stderr to find its latest line, which the grader
+/// shows as the build's progress.
+const PROGRESS_STDERR_TAIL_BYTES: usize = 300;
 
 /// How often to check whether the build has finished or exceeded a limit.
-const POLL_INTERVAL: Duration = Duration::from_millis(100);
+const BUILD_POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// How a build ended.
 pub enum BuildStatus {
@@ -63,7 +65,7 @@ pub fn run_build(
         if let Some(exit_status) = child.try_wait().context("cannot wait for cargo")? {
             break exit_status;
         }
-        std::thread::sleep(POLL_INTERVAL);
+        std::thread::sleep(BUILD_POLL_INTERVAL);
         if let Some(status_line) = &status_line {
             status_line.show(|| {
                 let seconds = started.elapsed().as_secs();
@@ -93,7 +95,8 @@ pub fn run_build(
     Ok(BuildStatus::Failed { stdout, stderr })
 }
 
-/// Reads `file` from the start, up to [`MAX_OUTPUT_BYTES`] or the first error.
+/// Returns the output that a build wrote to `file`. It stops reading after [`MAX_OUTPUT_BYTES`] or
+/// at the first error.
 fn read_captured_output(mut file: File) -> String {
     let mut bytes = Vec::new();
     if file.rewind().is_ok() {
@@ -104,7 +107,7 @@ fn read_captured_output(mut file: File) -> String {
 
 /// Returns the last newline-terminated line in `file`, or an empty string if there is none.
 fn last_complete_line(file: &File) -> String {
-    let mut buffer = [0; PROGRESS_TAIL_BYTES];
+    let mut buffer = [0; PROGRESS_STDERR_TAIL_BYTES];
     let file_size = file.metadata().map_or(0, |metadata| metadata.len());
     let offset = file_size.saturating_sub(buffer.len() as u64);
     let bytes_read = file.read_at(&mut buffer, offset).unwrap_or_default();

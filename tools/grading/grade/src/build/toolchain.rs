@@ -6,8 +6,9 @@ use std::process::{Command, Stdio};
 
 /// The Rust toolchain that builds submissions.
 pub struct Toolchain {
-    /// The toolchain's root directory. Builds run its binaries directly, because they have a
-    /// different `HOME`, in which rustup's proxies would find no toolchain.
+    /// The toolchain's root directory. Builds run the binaries in it directly, and not through
+    /// rustup's proxies. A build has a different `HOME`, in which the proxies would find no
+    /// toolchain.
     pub sysroot: PathBuf,
     /// The output of `rustc -vV`.
     pub version: String,

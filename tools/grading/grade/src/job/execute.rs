@@ -1,13 +1,13 @@
 //! Executes the planned test runs in order, and prints the result of each.
 
-use super::{GradingJob, MIN_USEFUL_TIME};
+use super::{GradingJob, MIN_TIME_TO_START_SIMULATION};
 use crate::console::{print_line, print_text};
 use crate::cpu_contention::ContentionMonitor;
 use crate::options::Clock;
 use crate::plan::{Inconclusive, NextAction, PlannedRun, RunPurpose, RunResult, next_action};
 use crate::report::reproduce;
 use crate::results::{PassedRun, Reason};
-use crate::runner::{TestOutput, TestRunner, describe_environment_cause};
+use crate::runner::{TestOutput, TestRunner, describe_machine_cause_of_failure};
 use crate::sanitize::quote_output;
 use crate::time_budget;
 use anyhow::{Context, Result};
@@ -19,8 +19,8 @@ use std::time::{Duration, Instant};
 impl GradingJob {
     /// Executes the plan and records the results in the scoreboard.
     ///
-    /// `build_contention` describes any CPU contention during the build. If there was some, the
-    /// tests are simulated, because real time would be unreliable.
+    /// `build_contention` describes any competition for the CPU during the build. If there was any,
+    /// the tests are simulated, because running them in real time would be unreliable.
     pub(super) fn run_tests(
         &self,
         runner: &TestRunner<'_>,
@@ -46,12 +46,12 @@ impl GradingJob {
             if !self.is_run_needed(&run) {
                 continue;
             }
-            let heading = self.heading_for(&run);
+            let heading = self.stage_heading_for_run(&run);
             if heading != current_heading {
                 self.print_stage_heading(&heading);
                 current_heading = heading;
             }
-            let test = self.test_for(&run);
+            let test = self.test_for_run(&run);
             let budget = self.time_budget_for(&run, &queue);
             let result = self.execute_run(runner, &run, test, budget)?;
             let action = next_action(&run, test, result)
@@ -78,7 +78,7 @@ impl GradingJob {
         Ok(())
     }
 
-    fn test_for(&self, run: &PlannedRun) -> &'static GradedTest {
+    fn test_for_run(&self, run: &PlannedRun) -> &'static GradedTest {
         self.scoreboard.lock().tests[run.test_index].test
     }
 
@@ -87,25 +87,26 @@ impl GradingJob {
     }
 
     fn reserved_time_for(&self, run: &PlannedRun) -> Duration {
-        run.reserved_time(self.test_for(run))
+        run.reserved_time(self.test_for_run(run))
     }
 
-    /// Turns every deciding run in `queue` into a simulated run.
+    /// Changes the real-time runs in `queue` that decide whether a test passes into simulated runs.
     fn switch_queue_to_simulation(&self, queue: &mut VecDeque<PlannedRun>) {
         for run in queue {
-            run.switch_to_simulation(self.test_for(run));
+            run.switch_to_simulation(self.test_for_run(run));
         }
     }
 
-    /// Switches the deciding runs in `queue` to real time if their tests are at least as slow to
-    /// simulate as `slow_test`, which has just timed out.
+    /// Switches simulated runs in `queue` to real time, after `slow_test` took too long to
+    /// simulate. This affects the runs that decide whether a test passes, if that test is at least
+    /// as slow to simulate as `slow_test`.
     fn switch_slow_tests_to_real_time(
         &self,
         queue: &mut VecDeque<PlannedRun>,
         slow_test: &GradedTest,
     ) {
         for run in queue {
-            let is_at_least_as_slow = self.test_for(run).is_long || !slow_test.is_long;
+            let is_at_least_as_slow = self.test_for_run(run).is_long || !slow_test.is_long;
             if run.purpose == RunPurpose::Deciding && !run.is_real_time() && is_at_least_as_slow {
                 run.seeds = 0;
                 run.purpose = RunPurpose::Replacing(Inconclusive::SlowSeed { seeds_passed: 0 });
@@ -113,8 +114,8 @@ impl GradingJob {
         }
     }
 
-    /// If the real-time runs in `queue` may not fit in the time left, returns a phrase that says
-    /// so.
+    /// Checks whether the real-time runs in `queue` fit in the time that is left. If they may not,
+    /// returns a phrase that gives the time needed and the time left.
     fn describe_time_shortage(&self, queue: &VecDeque<PlannedRun>) -> Option<String> {
         let needed: Duration = queue
             .iter()
@@ -131,9 +132,9 @@ impl GradingJob {
         })
     }
 
-    /// Returns the heading for the stage that `run` belongs to. It includes the options that repeat
-    /// a simulated stage.
-    fn heading_for(&self, run: &PlannedRun) -> String {
+    /// Returns the heading to print above `run`, such as "running the tests". For a simulated run,
+    /// the heading includes the command-line options that reproduce it.
+    fn stage_heading_for_run(&self, run: &PlannedRun) -> String {
         let start = match (&run.purpose, self.options.time) {
             (RunPurpose::Confirming, _) => "confirming the passes in simulation with",
             (_, Clock::Simulated) => "simulating the tests with --time simulated",
@@ -147,7 +148,8 @@ impl GradingJob {
         )
     }
 
-    /// Returns how long `run` may take without starving `later_runs` or the hunt.
+    /// Returns the time limit for `run`. The limit leaves enough time for `later_runs` and for the
+    /// hunt, if possible.
     fn time_budget_for(&self, run: &PlannedRun, later_runs: &VecDeque<PlannedRun>) -> Duration {
         let mut deciding_reserve = Duration::ZERO;
         let mut confirming_reserve = Duration::ZERO;
@@ -158,7 +160,7 @@ impl GradingJob {
                 deciding_reserve += self.reserved_time_for(later);
             }
         }
-        let hunt_reserve = time_budget::hunt_reserve(self.options.hunt_duration());
+        let hunt_reserve = time_budget::time_reserved_for_hunt(self.options.hunt_duration());
         // Deciding runs take priority over confirming runs, which take priority over the hunt.
         let (required_reserve, optional_reserve) = if run.purpose == RunPurpose::Confirming {
             (confirming_reserve, hunt_reserve)
@@ -171,7 +173,7 @@ impl GradingJob {
             required_reserve,
             optional_reserve,
         );
-        available.min(time_budget::max_run_time(self.test_for(run)))
+        available.min(time_budget::max_run_time(self.test_for_run(run)))
     }
 
     /// Executes one entry of the plan, and prints its progress and its result.
@@ -199,7 +201,8 @@ impl GradingJob {
         }
     }
 
-    /// Simulates the seeds of `run` until one fails, all have passed, or `budget` is used up.
+    /// Simulates the test once for each of the seeds of `run`. It stops early if a seed fails or if
+    /// the time in `budget` is used up.
     fn simulate_seeds(
         &self,
         runner: &TestRunner<'_>,
@@ -212,7 +215,7 @@ impl GradingJob {
         for seeds_passed in 0..run.seeds {
             let seed = run.first_seed.wrapping_add(seeds_passed.into());
             let budget_left = budget.saturating_sub(started.elapsed());
-            if budget_left < MIN_USEFUL_TIME {
+            if budget_left < MIN_TIME_TO_START_SIMULATION {
                 let planned = run.seeds;
                 print_line(&format!(
                     "time ran out after {seeds_passed} of {planned} seeds"
@@ -228,7 +231,7 @@ impl GradingJob {
                 runner.run_test(test.function, timeout, Some(seed))?;
             match result {
                 Ok(pass) => {
-                    print_notes(&pass);
+                    print_notes_of_passed_run(&pass);
                     combined.stats = pass.stats;
                     combined.notes.extend(pass.notes);
                 }
@@ -247,7 +250,8 @@ impl GradingJob {
         Ok(RunResult::Passed(combined))
     }
 
-    /// Prints the failure of a simulated seed, and returns the result that it implies for the run.
+    /// Prints why the test failed when it was simulated with `seed`. Returns a failure, or an
+    /// inconclusive result if the machine may be to blame.
     fn report_failed_seed(
         &self,
         test: &GradedTest,
@@ -256,9 +260,9 @@ impl GradingJob {
         output: &str,
     ) -> RunResult {
         print_line(&format!("FAILED with seed {seed}"));
-        let mut reason = reason_with_output(failure, output);
+        let mut reason = failure_reason_with_test_output(failure, output);
         print_text(&quote_output(&reason.output));
-        if let Some(cause) = describe_environment_cause(failure) {
+        if let Some(cause) = describe_machine_cause_of_failure(failure) {
             return RunResult::Inconclusive(Inconclusive::Disturbed {
                 failure: reason,
                 cause,
@@ -295,14 +299,14 @@ fn run_in_real_time(
         Ok(pass) => {
             let seconds = pass.stats.map_or(0.0, |stats| stats.seconds);
             print_line(&format!("passed in {seconds:.1} s"));
-            print_notes(&pass);
+            print_notes_of_passed_run(&pass);
             return Ok(RunResult::Passed(pass));
         }
         Err(failure) => failure,
     };
     let machine_problem =
-        describe_environment_cause(&failure).or_else(|| monitor.describe_contention());
-    let reason = reason_with_output(&failure, &output);
+        describe_machine_cause_of_failure(&failure).or_else(|| monitor.describe_contention());
+    let reason = failure_reason_with_test_output(&failure, &output);
     print_line("FAILED");
     print_text(&quote_output(&reason.output));
     Ok(match machine_problem {
@@ -314,8 +318,9 @@ fn run_in_real_time(
     })
 }
 
-/// Returns the reason for `failure`, with the test's output in front of the full failure message.
-fn reason_with_output(failure: &TestFailure, test_output: &str) -> Reason {
+/// Converts `failure` to a [`Reason`], whose `output` is the test's output followed by the full
+/// failure message.
+fn failure_reason_with_test_output(failure: &TestFailure, test_output: &str) -> Reason {
     let message = failure.to_string();
     let mut output = format!("{test_output}\n");
     // The harness may have printed the message already.
@@ -328,7 +333,7 @@ fn reason_with_output(failure: &TestFailure, test_output: &str) -> Reason {
     }
 }
 
-fn print_notes(pass: &PassedRun) {
+fn print_notes_of_passed_run(pass: &PassedRun) {
     for note in &pass.notes {
         print_text(&quote_output(&format!("note: {}", note.output)));
     }

@@ -15,12 +15,16 @@ pub fn write_results_file(
     result: &GradingResult,
     options: &Options,
 ) -> io::Result<()> {
-    let scale = scale_factor(path, result, options);
+    let scale = gradescope_points_per_lab_point(path, result, options);
     fs::write(path, format_results_json(result, scale))
 }
 
 /// Returns how many Gradescope points one of the lab's points is worth.
-fn scale_factor(results_file: &Path, result: &GradingResult, options: &Options) -> f64 {
+fn gradescope_points_per_lab_point(
+    results_file: &Path,
+    result: &GradingResult,
+    options: &Options,
+) -> f64 {
     let max_points = result.max_points();
     let regular_points = options.max_regular_points().unwrap_or(max_points);
     // If the assignment's total equals the sum of all tests, the instructor does not want any of

@@ -54,7 +54,8 @@ fn build_failure_result() -> GradingResult {
     scoreboard.into_result(HUNT_PENALTY_POINTS)
 }
 
-/// Returns the sample scoreboard with a hunt that was meant to take 20 s and took `seconds`.
+/// Returns the sample scoreboard with the result of a hunt. The hunt was planned for 20 s, and
+/// actually ran `trials` trials in `seconds` seconds.
 fn scoreboard_with_hunt(trials: u64, seconds: u64, failure: Option<Failure>) -> Scoreboard {
     let search_result = SearchResult {
         runs: trials,

@@ -42,7 +42,8 @@ impl GradingResult {
     }
 }
 
-/// Parses the reason in one feedback entry. Returns `None` if the entry has no hint or remark.
+/// Parses the explanation from one entry of Autolab's feedback JSON. Returns `None` if the entry
+/// has neither a `hint` nor a `remark` field.
 fn parse_reason(entry: &Value) -> Option<Reason> {
     let text = entry["hint"].as_str().or(entry["remark"].as_str())?;
     let stored = Reason::deserialize(entry).unwrap_or_default();
@@ -55,8 +56,8 @@ fn parse_reason(entry: &Value) -> Option<Reason> {
     })
 }
 
-/// Extracts the broken rule from a hint that has no `rule` field. The rule is the last sentence or
-/// clause of the diagnosis.
+/// Extracts the broken rule from a failure message that an early release stored without a separate
+/// `rule` field. The rule is the last sentence or clause of the text after "Why:".
 fn rule_from_legacy_hint(hint: &str) -> Option<String> {
     let (_, diagnosis) = hint.split_once(" Why: ")?;
     let last_clause = diagnosis.rsplit(": ").next()?.trim_end_matches('.');

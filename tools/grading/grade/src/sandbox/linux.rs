@@ -22,7 +22,8 @@ const MAX_COMPILER_FILE_BYTES: u64 = 256 << 20;
 /// The system paths that every sandboxed program may read.
 ///
 /// From `/etc` and `/dev`, this lists only the entries that compilers and the C library need. Some
-/// of the others are secret, and a compiler that runs as root could otherwise read them.
+/// other entries in those directories are secret, and a compiler that runs as root could otherwise
+/// read them.
 const READABLE_SYSTEM_PATHS: &[&str] = &[
     "/usr",
     "/bin",
@@ -54,7 +55,8 @@ const READABLE_SYSTEM_PATHS: &[&str] = &[
     "/dev/zero",
 ];
 
-/// Restricts the calling process according to `policy`. The caller switches to the policy's user.
+/// Restricts the calling process according to `policy`. This does not switch to the policy's user,
+/// which is left to the caller.
 pub(super) fn apply_policy(policy: &SandboxPolicy) -> Result<()> {
     // Make the OOM killer choose this process first. Some containers lack this file.
     let _ = std::fs::write("/proc/self/oom_score_adj", "1000");
@@ -132,7 +134,8 @@ fn apply_landlock(readable: &[PathBuf], writable: &[PathBuf]) -> Result<RulesetS
     Ok(status.ruleset)
 }
 
-/// Lowers the soft and hard limits for `resource` to `value`. A limit that is already lower stays.
+/// Lowers the soft and hard limits for `resource` to `value`. A limit that is already lower is left
+/// unchanged.
 fn lower_rlimit(resource: Resource, value: u64) -> Result<()> {
     let old = getrlimit(resource);
     let lower = |limit: Option<u64>| Some(limit.map_or(value, |limit| limit.min(value)));
@@ -143,7 +146,8 @@ fn lower_rlimit(resource: Resource, value: u64) -> Result<()> {
     Ok(setrlimit(resource, new)?)
 }
 
-/// Returns a warning for Landlock and one for seccomp, if this kernel does not fully enforce them.
+/// Returns a warning for each of the two sandbox mechanisms, Landlock and seccomp, that this kernel
+/// does not fully enforce.
 pub(super) fn missing_protections() -> Vec<&'static str> {
     // Restrictions cannot be undone, so try them on a throwaway thread.
     let probe = std::thread::spawn(|| {

@@ -58,15 +58,16 @@ const COMPILER_ONLY_SYSCALLS: &[c_long] = libc_constants![
     SYS_fsetxattr SYS_removexattr SYS_fremovexattr
 ];
 
-/// Older variants of [`COMPILER_ONLY_SYSCALLS`], which exist only on x86-64.
+/// Older system calls that change a file's mode, owner or times, and exist only on x86-64. Like
+/// [`COMPILER_ONLY_SYSCALLS`], they are allowed for a compiler but not for a test.
 #[cfg(target_arch = "x86_64")]
 const LEGACY_COMPILER_ONLY_SYSCALLS: &[c_long] =
     libc_constants![SYS_chmod SYS_chown SYS_lchown SYS_utime SYS_utimes SYS_futimesat];
 #[cfg(not(target_arch = "x86_64"))]
 const LEGACY_COMPILER_ONLY_SYSCALLS: &[c_long] = &[];
 
-/// The number of `fchmodat2`, which `libc` does not define for every architecture. Recent system
-/// calls have the same number on all of them.
+/// The system call number of `fchmodat2`, which `libc` does not define for every architecture.
+/// Recent system calls have the same number on all architectures.
 const SYS_FCHMODAT2: c_long = 452;
 
 /// The number of the first system call (`setxattrat`) that is newer than this filter.
@@ -103,7 +104,7 @@ fn build_eperm_filter(kind: ProcessKind) -> Result<BpfProgram> {
         .collect();
     let mut clone_rules = Vec::new();
     for flag in CLONE_NAMESPACE_FLAGS {
-        clone_rules.push(first_arg_flag_rule(*flag)?);
+        clone_rules.push(rule_matching_flag_in_first_arg(*flag)?);
     }
     rules.insert(libc::SYS_clone, clone_rules);
 
@@ -116,7 +117,7 @@ fn build_eperm_filter(kind: ProcessKind) -> Result<BpfProgram> {
 }
 
 /// Returns a rule that matches a system call if `flag` is set in its first argument.
-fn first_arg_flag_rule(flag: i32) -> Result<SeccompRule, seccompiler::BackendError> {
+fn rule_matching_flag_in_first_arg(flag: i32) -> Result<SeccompRule, seccompiler::BackendError> {
     let flag = flag as u64;
     let comparison = SeccompCmpOp::MaskedEq(flag);
     let condition = SeccompCondition::new(0, SeccompCmpArgLen::Dword, comparison, flag)?;
@@ -125,8 +126,8 @@ fn first_arg_flag_rule(flag: i32) -> Result<SeccompRule, seccompiler::BackendErr
 
 /// Builds the filter that makes unknown system calls fail with `ENOSYS`, as on an older kernel.
 ///
-/// It does the same for `clone3` and `openat2`, because a filter cannot read their arguments, which
-/// are behind a pointer. The C library then falls back to older calls.
+/// `clone3` and `openat2` fail with `ENOSYS` too, because their arguments are behind a pointer,
+/// where a filter cannot inspect them. The C library then falls back to older calls.
 fn build_enosys_filter() -> BpfProgram {
     let statement = |code: u32, operand: u32| sock_filter {
         code: code as u16,

@@ -22,8 +22,8 @@ const MAX_ARCHIVE_BYTES: u64 = 256 << 20;
 /// The size limit for a gzipped tar after decompression.
 const MAX_DECOMPRESSED_TAR_BYTES: u64 = 2 << 30;
 
-/// The size limit for all the entries of one archive that are kept in memory.
-const MAX_IN_MEMORY_BYTES: u64 = 64 << 20;
+/// The limit on the total size of the files that are read into memory from one archive.
+const MAX_EXTRACTED_BYTES_IN_MEMORY: u64 = 64 << 20;
 
 const CONTENTS_TOO_LARGE_MESSAGE: &str =
     "The archive's contents are too large. Submit only your source files.";
@@ -47,7 +47,8 @@ const UNSUPPORTED_FORMATS: [(&[u8], &str); 7] = [
 pub(super) struct Entry {
     /// The file's path exactly as the submission spells it, for use in messages.
     pub name: String,
-    /// The normalized form of `name`.
+    /// The file's path as a relative path without `.` or `..` components, for comparing it with
+    /// other paths.
     pub path: PathBuf,
     /// The modification time. Its unit depends on the format, so it is useful only for sorting.
     pub mtime: u64,
@@ -88,7 +89,7 @@ impl Entry {
 
     /// Returns whether the entry's file name is that of `file`, or a recognizable variant of it.
     pub fn is_named_like(&self, file: &StudentFile) -> bool {
-        file_names::is_variant_of(&self.base_name(), file.name)
+        file_names::is_variant_of_file_name(&self.base_name(), file.name)
     }
 
     /// Returns the entry's bytes. Fails if it is too large for a source file or not a regular file.
@@ -125,9 +126,9 @@ impl Entry {
             EntryContent::OnDisk(path) => {
                 let file =
                     File::open(path).with_context(|| format!("Cannot read {:?}.", self.name))?;
-                list_any_archive(file)
+                list_archive_of_any_format(file)
             }
-            EntryContent::InMemory(bytes) => list_any_archive(Cursor::new(bytes)),
+            EntryContent::InMemory(bytes) => list_archive_of_any_format(Cursor::new(bytes)),
             EntryContent::Skipped { .. } | EntryContent::NotRegularFile => {
                 // Report the same error as for a source file.
                 self.read_source()?;
@@ -158,7 +159,7 @@ pub(super) fn list_dir(dir: &Path, prefix: &str, entries: &mut Vec<Entry>) -> io
 }
 
 /// Detects an archive's format from its first bytes, and returns its entries.
-fn list_any_archive(mut archive: impl Read + Seek) -> Result<Vec<Entry>> {
+fn list_archive_of_any_format(mut archive: impl Read + Seek) -> Result<Vec<Entry>> {
     let size = archive.seek(SeekFrom::End(0))?;
     archive.rewind()?;
     let mut header = Vec::new();
@@ -221,7 +222,7 @@ fn list_tar(archive: impl Read) -> Result<Vec<Entry>> {
             EntryType::XGlobalHeader | EntryType::Directory => continue,
             EntryType::Regular if !is_sparse => {
                 let size = tar_entry.size();
-                read_if_relevant(&name, size, &mut tar_entry, &mut bytes_in_memory)?
+                read_if_source_or_archive(&name, size, &mut tar_entry, &mut bytes_in_memory)?
             }
             _ => EntryContent::NotRegularFile,
         };
@@ -253,7 +254,7 @@ fn list_zip(archive: impl Read + Seek) -> Result<Vec<Entry>> {
             EntryContent::NotRegularFile
         } else if is_source_file(&name) || is_archive(&name) {
             let mut reader = archive.by_index(index).map_err(describe_zip_error)?;
-            read_if_relevant(&name, size, &mut reader, &mut bytes_in_memory)?
+            read_if_source_or_archive(&name, size, &mut reader, &mut bytes_in_memory)?
         } else {
             EntryContent::Skipped { size }
         };
@@ -262,9 +263,10 @@ fn list_zip(archive: impl Read + Seek) -> Result<Vec<Entry>> {
     Ok(entries)
 }
 
-/// Reads an archive entry into memory if it is a nested archive or a small enough source file, and
-/// adds its size to `bytes_in_memory`.
-fn read_if_relevant(
+/// Reads an archive entry into memory if it is a nested archive, or a source file within the size
+/// limit. Other entries are skipped. The size of an entry that is read is added to
+/// `bytes_in_memory`.
+fn read_if_source_or_archive(
     name: &str,
     size: u64,
     reader: &mut dyn Read,
@@ -276,12 +278,12 @@ fn read_if_relevant(
     }
     let mut bytes = Vec::new();
     reader
-        .take(MAX_IN_MEMORY_BYTES + 1)
+        .take(MAX_EXTRACTED_BYTES_IN_MEMORY + 1)
         .read_to_end(&mut bytes)
         .map_err(|_| damaged_archive_error(name))?;
     *bytes_in_memory += bytes.len() as u64;
     ensure!(
-        *bytes_in_memory <= MAX_IN_MEMORY_BYTES,
+        *bytes_in_memory <= MAX_EXTRACTED_BYTES_IN_MEMORY,
         CONTENTS_TOO_LARGE_MESSAGE
     );
     Ok(EntryContent::InMemory(bytes))

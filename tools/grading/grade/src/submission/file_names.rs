@@ -5,7 +5,8 @@ use std::path::{Component, Path, PathBuf};
 /// The extensions of the archive formats that the grader can read.
 const SUPPORTED_ARCHIVE_EXTENSIONS: [&str; 4] = [".tar", ".tar.gz", ".tgz", ".zip"];
 
-/// The extensions of archive formats that the grader recognizes only to reject them by name.
+/// The extensions of archive formats that the grader cannot read. It recognizes them so that its
+/// error message can name the format.
 const UNSUPPORTED_ARCHIVE_EXTENSIONS: [&str; 9] = [
     ".7z", ".rar", ".xz", ".txz", ".bz2", ".tbz2", ".zst", ".z", ".lz4",
 ];
@@ -37,12 +38,12 @@ pub(super) fn base_name(path: &Path) -> String {
     name.to_string_lossy().into_owned()
 }
 
-/// Returns a source file's name in lowercase, without its extension or a suffix for duplicates.
-/// Returns `None` if it is not a source file.
+/// Returns a source file's name in lowercase, without its extension and without a suffix such as
+/// ` (1)` that marks a duplicate download. Returns `None` if it is not a source file.
 ///
 /// `Raft.rs`, `raft (1).rs` and `raft-1.rs.txt` all become `raft`. Prefixes are kept, so
 /// `bell_12_34_raft.rs` becomes `bell_12_34_raft`.
-pub(super) fn canonical_stem(name: &str) -> Option<String> {
+pub(super) fn normalized_source_file_stem(name: &str) -> Option<String> {
     let name = name.to_lowercase();
     let name = name.strip_suffix(".txt").unwrap_or(&name);
     let stem = name.strip_suffix(".rs")?;
@@ -54,16 +55,17 @@ pub(super) fn canonical_stem(name: &str) -> Option<String> {
     Some(stem[..end].trim().to_string())
 }
 
-/// Returns whether `name` is `expected`, apart from case, a prefix or a suffix for duplicates.
-pub(super) fn is_variant_of(name: &str, expected: &str) -> bool {
-    let stem = canonical_stem(name).unwrap_or_default();
+/// Returns whether `name` is a mangled form of the file name `expected`. It may differ in case,
+/// have a prefix such as `bell_12_`, or have a suffix such as ` (1)`.
+pub(super) fn is_variant_of_file_name(name: &str, expected: &str) -> bool {
+    let stem = normalized_source_file_stem(name).unwrap_or_default();
     let last_word = stem.rsplit('_').next().map(str::trim);
     last_word == expected.strip_suffix(".rs")
 }
 
 /// Returns whether the last word of `name` directly follows a number, as in `bell_12_34_server.rs`.
 pub(super) fn has_numeric_prefix(name: &str) -> bool {
-    let stem = canonical_stem(name).unwrap_or_default();
+    let stem = normalized_source_file_stem(name).unwrap_or_default();
     let previous_word = stem.rsplit('_').nth(1).unwrap_or_default();
     !previous_word.is_empty() && previous_word.bytes().all(|byte| byte.is_ascii_digit())
 }

@@ -18,7 +18,7 @@ impl TarBuilder {
     }
 
     /// Returns a valid submission for Lab 3.
-    fn complete() -> TarBuilder {
+    fn complete_submission() -> TarBuilder {
         TarBuilder::with_paths(|file| file.name.to_string())
     }
 
@@ -48,7 +48,8 @@ impl TarBuilder {
         self.add_entry_with_size(name, kind, content.len() as u64, content)
     }
 
-    /// Writes the header directly, because the tar crate would reject some of the test names.
+    /// Adds an entry whose header claims this `size`. The header is written directly, because the
+    /// tar crate would reject some of the test names.
     fn add_entry_with_size(
         mut self,
         name: &str,
@@ -104,20 +105,21 @@ fn temp_dir_with_files(files: &[(impl AsRef<Path>, impl AsRef<[u8]>)]) -> TempDi
     dir
 }
 
-fn read_path(path: &Path, lab: Lab) -> Result<Submission, String> {
+fn read_submission_from_path(path: &Path, lab: Lab) -> Result<Submission, String> {
     read_submission(&[path.to_path_buf()], lab).unwrap()
 }
 
 /// Reads `bytes` as a submission, from a file that has no extension.
-fn read_bytes(bytes: &[u8], lab: Lab) -> Result<Submission, String> {
+fn read_submission_from_bytes(bytes: &[u8], lab: Lab) -> Result<Submission, String> {
     let dir = temp_dir_with_files(&[("upload", bytes)]);
-    read_path(&dir.path().join("upload"), lab)
+    read_submission_from_path(&dir.path().join("upload"), lab)
 }
 
-/// Asserts that `bytes` yields the four placeholder files of Lab 3, with exactly the given remark.
+/// Asserts that the archive `bytes` is accepted as a Lab 3 submission whose four files have their
+/// placeholder text. The grader's note about it must be exactly `expected_remark`.
 #[track_caller]
 fn assert_accepted(bytes: &[u8], expected_remark: &str) {
-    let submission = read_bytes(bytes, Lab::Three).unwrap();
+    let submission = read_submission_from_bytes(bytes, Lab::Three).unwrap();
     assert_eq!(submission.remarks.concat(), expected_remark);
     assert_eq!(submission.solution.files.len(), 4);
     for (file, text) in &submission.solution.files {
@@ -128,7 +130,7 @@ fn assert_accepted(bytes: &[u8], expected_remark: &str) {
 /// Asserts that `bytes` is rejected for Lab 3, with a one-line message that contains `expected`.
 #[track_caller]
 fn assert_rejected(bytes: &[u8], expected: &str) {
-    let message = read_bytes(bytes, Lab::Three).unwrap_err();
+    let message = read_submission_from_bytes(bytes, Lab::Three).unwrap_err();
     assert!(message.contains(expected), "no {expected:?} in: {message}");
     assert!(message.ends_with('.'), "{message}");
     assert!(!message.contains('\n'), "{message}");
@@ -136,7 +138,7 @@ fn assert_rejected(bytes: &[u8], expected: &str) {
 
 #[test]
 fn accepts_compressed_and_nested_archives() {
-    let tar = TarBuilder::complete().into_bytes();
+    let tar = TarBuilder::complete_submission().into_bytes();
     assert_accepted(&tar, "");
     assert_accepted(&gzip_bytes(&tar), "");
     assert_accepted(&zip_one_file("a.tar", &tar), "");
@@ -162,7 +164,7 @@ fn finds_the_files_in_any_directory() {
 fn silently_ignores_files_from_macos_git_and_editors() {
     let git_comment = b"16 comment=abcd\n";
     let attribute = b"30 LIBARCHIVE.xattr.a=whatever\n";
-    let tar = TarBuilder::complete()
+    let tar = TarBuilder::complete_submission()
         .add_entry("pax_global_header", EntryType::XGlobalHeader, git_comment)
         .add_entry("PaxHeader/raft.rs", EntryType::XHeader, attribute)
         .add_file("._raft.rs", b"\0\x05\x16\x07")
@@ -181,7 +183,7 @@ fn reports_other_ignored_files() {
         "build.rs",
         "a\n\x1b[2J",
     ] {
-        let tar = TarBuilder::complete().add_file(name, b"");
+        let tar = TarBuilder::complete_submission().add_file(name, b"");
         assert_accepted(&tar.into_bytes(), &format!("ignoring {name:?}"));
     }
 }
@@ -197,7 +199,7 @@ fn accepts_mangled_names_but_prefers_the_exact_name() {
     ] {
         let renamed = TarBuilder::without_file("raft.rs").add_file(name, b"// raft.rs\n");
         assert_accepted(&renamed.into_bytes(), &format!("using {name:?} as raft.rs"));
-        let both = TarBuilder::complete().add_file(name, b"// other");
+        let both = TarBuilder::complete_submission().add_file(name, b"// other");
         assert_accepted(&both.into_bytes(), "");
     }
 }
@@ -206,7 +208,7 @@ fn accepts_mangled_names_but_prefers_the_exact_name() {
 fn prefers_a_name_that_directly_follows_a_numeric_prefix() {
     let tar = TarBuilder::with_paths(|file| format!("bell_12_34_{}", file.name))
         .add_file("bell_12_35_kv_server.rs", b"");
-    let submission = read_bytes(&tar.into_bytes(), Lab::Three).unwrap();
+    let submission = read_submission_from_bytes(&tar.into_bytes(), Lab::Three).unwrap();
     for (file, text) in &submission.solution.files {
         assert_eq!(*text, placeholder_text(file));
     }
@@ -227,7 +229,10 @@ fn lab_2_accepts_raft_alone_or_a_whole_workspace() {
         with_copies.into_bytes(),
         zip_one_file("raft.rs", b"// raft.rs\n"),
     ] {
-        let files = read_bytes(&bytes, Lab::Two).unwrap().solution.files;
+        let files = read_submission_from_bytes(&bytes, Lab::Two)
+            .unwrap()
+            .solution
+            .files;
         assert_eq!(files, [(&STUDENT_FILES[0], "// raft.rs\n".to_string())]);
     }
 }
@@ -235,18 +240,18 @@ fn lab_2_accepts_raft_alone_or_a_whole_workspace() {
 #[test]
 fn rejects_a_submission_for_the_other_lab() {
     for lab_3 in [
-        TarBuilder::complete(),
+        TarBuilder::complete_submission(),
         TarBuilder::with_paths(|file| format!("me/{}", file.name)),
     ] {
         assert_eq!(
-            read_bytes(&lab_3.into_bytes(), Lab::Two).unwrap_err(),
+            read_submission_from_bytes(&lab_3.into_bytes(), Lab::Two).unwrap_err(),
             "This is a submission for Lab 3, but Lab 2 is being graded. It must contain only \
              raft.rs. Create the archive with `make handin LAB=2`."
         );
     }
     let lab_2 = TarBuilder::empty().add_file("raft.rs", b"// raft.rs\n");
     assert_eq!(
-        read_bytes(&lab_2.into_bytes(), Lab::Three).unwrap_err(),
+        read_submission_from_bytes(&lab_2.into_bytes(), Lab::Three).unwrap_err(),
         "This is a submission for Lab 2, but Lab 3 is being graded. It must contain raft.rs, \
          server.rs, client.rs and common.rs. Create the archive with `make handin`."
     );
@@ -273,7 +278,7 @@ fn does_not_open_archives_that_are_nested_too_deeply() {
 
 #[test]
 fn rejects_damaged_archives() {
-    let tar = TarBuilder::complete().into_bytes();
+    let tar = TarBuilder::complete_submission().into_bytes();
     assert_rejected(&gzip_bytes(&tar)[..100], "is damaged or truncated.");
     assert_rejected(b"PK\x03\x04", "The zip file is damaged.");
     assert_rejected(&tar[..100], "The file is not a tar archive.");
@@ -313,7 +318,7 @@ fn rejects_missing_and_duplicate_files() {
         &with_escape_code.into_bytes(),
         "raft.rs. It contains \"a\\n\\u{1b}[2J\".",
     );
-    let with_duplicate = TarBuilder::complete().add_file("./raft.rs", b"");
+    let with_duplicate = TarBuilder::complete_submission().add_file("./raft.rs", b"");
     assert_rejected(
         &with_duplicate.into_bytes(),
         "two different versions of raft.rs; the second is \"./raft.rs\"",
@@ -347,7 +352,7 @@ fn rejects_source_files_that_are_too_large_or_not_utf8() {
         tar.add_file("raft.rs", content).into_bytes()
     };
     let mut spaces = vec![b' '; MAX_FILE_BYTES as usize];
-    assert!(read_bytes(&with_raft(&spaces), Lab::Three).is_ok());
+    assert!(read_submission_from_bytes(&with_raft(&spaces), Lab::Three).is_ok());
     spaces.push(b' ');
     assert_rejected(&with_raft(&spaces), "\"raft.rs\" has 1048577 bytes");
 
@@ -399,7 +404,7 @@ fn inlines_modules_from_a_workspace_and_ignores_its_old_copies() {
         handin::write_atomically(&workspace.path().join(path), "stale").unwrap();
     }
     for lab in [Lab::Two, Lab::Three] {
-        assert_modules_inlined(read_path(workspace.path(), lab));
+        assert_modules_inlined(read_submission_from_path(workspace.path(), lab));
     }
 }
 
@@ -414,20 +419,23 @@ fn inlines_modules_from_every_archive_format() {
         .map(|(path, text)| (format!("lab3\\{}", path.replace('/', "\\")), text));
     let dir_with_archive = temp_dir_with_files(&[("x.zip", zip_one_file("lab.tar", &tar))]);
     for lab in [Lab::Two, Lab::Three] {
-        assert_modules_inlined(read_bytes(&tar, lab));
-        assert_modules_inlined(read_bytes(&gzip_bytes(&tar), lab));
-        assert_modules_inlined(read_bytes(&zip_files(&SOLUTION_WITH_MODULES), lab));
-        assert_modules_inlined(read_bytes(&zip_files(&windows_paths), lab));
+        assert_modules_inlined(read_submission_from_bytes(&tar, lab));
+        assert_modules_inlined(read_submission_from_bytes(&gzip_bytes(&tar), lab));
+        assert_modules_inlined(read_submission_from_bytes(
+            &zip_files(&SOLUTION_WITH_MODULES),
+            lab,
+        ));
+        assert_modules_inlined(read_submission_from_bytes(&zip_files(&windows_paths), lab));
         let nested = zip_one_file("lab3/LAB3.TAR.GZ", &gzip_bytes(&tar));
-        assert_modules_inlined(read_bytes(&nested, lab));
-        assert_modules_inlined(read_path(dir_with_archive.path(), lab));
+        assert_modules_inlined(read_submission_from_bytes(&nested, lab));
+        assert_modules_inlined(read_submission_from_path(dir_with_archive.path(), lab));
     }
 }
 
 #[test]
 fn inlines_modules_from_a_flattened_submission() {
     let flat = SOLUTION_WITH_MODULES.map(|(path, text)| (path.rsplit('/').next().unwrap(), text));
-    assert_modules_inlined(read_bytes(&zip_files(&flat), Lab::Three));
+    assert_modules_inlined(read_submission_from_bytes(&zip_files(&flat), Lab::Three));
 
     // Canvas uses such names for files that a student uploaded one by one.
     let canvas_files = flat.map(|(name, text)| {
@@ -442,7 +450,7 @@ fn inlines_modules_from_a_flattened_submission() {
 #[test]
 fn grades_the_outer_of_two_nested_workspaces() {
     let zip = zip_files(&[("raft/src/raft.rs", "1"), ("old/raft/src/raft.rs", "2")]);
-    let submission = read_bytes(&zip, Lab::Two).unwrap();
+    let submission = read_submission_from_bytes(&zip, Lab::Two).unwrap();
     assert_eq!(submission.solution.files[0].1, "1");
     let remark =
         "grading \"raft/src/raft.rs\" instead of the more deeply nested \"old/raft/src/raft.rs\"";
@@ -452,10 +460,10 @@ fn grades_the_outer_of_two_nested_workspaces() {
 #[test]
 fn rejects_two_sibling_workspaces_unless_they_are_identical() {
     let different = zip_files(&[("a/raft/src/raft.rs", "1"), ("b/raft/src/raft.rs", "2")]);
-    let message = read_bytes(&different, Lab::Two).unwrap_err();
+    let message = read_submission_from_bytes(&different, Lab::Two).unwrap_err();
     assert!(message.contains("two different versions"), "{message}");
     let identical = zip_files(&[("a/raft/src/raft.rs", "1"), ("b/raft/src/raft.rs", "1")]);
-    assert!(read_bytes(&identical, Lab::Two).is_ok());
+    assert!(read_submission_from_bytes(&identical, Lab::Two).is_ok());
 }
 
 #[test]
@@ -465,12 +473,12 @@ fn never_reads_files_outside_the_submission() {
     let upload = parent.path().join("upload");
 
     std::os::unix::fs::symlink("../secret.rs", upload.join("c.rs")).unwrap();
-    let message = read_path(&upload, Lab::Two).unwrap_err();
+    let message = read_submission_from_path(&upload, Lab::Two).unwrap_err();
     let expected_start = "\"c.rs\" must be a regular file";
     assert!(message.starts_with(expected_start), "{message}");
 
     fs::remove_file(upload.join("c.rs")).unwrap();
-    let submission = read_path(&upload, Lab::Two).unwrap();
+    let submission = read_submission_from_path(&upload, Lab::Two).unwrap();
     assert_eq!(submission.solution.files[0].1, raft);
 }
 
@@ -485,20 +493,22 @@ fn rejects_modules_that_grow_exponentially_when_inlined() {
         files.push((name, text));
         name = next;
     }
-    let message = read_bytes(&zip_files(&files), Lab::Two).unwrap_err();
+    let message = read_submission_from_bytes(&zip_files(&files), Lab::Two).unwrap_err();
     assert!(message.contains(" bytes with its modules"), "{message}");
 }
 
 #[test]
 fn grades_the_newest_archive_that_contains_a_solution() {
-    let tar = TarBuilder::complete().into_bytes();
+    let tar = TarBuilder::complete_submission().into_bytes();
     let dir = temp_dir_with_files(&[
         ("1.tar", tar.clone()),
         ("2.tar.gz", gzip_bytes(&tar)),
         ("3.zip", zip_one_file("a.log", b"")),
     ]);
     assert_eq!(
-        read_path(dir.path(), Lab::Three).unwrap().remarks,
+        read_submission_from_path(dir.path(), Lab::Three)
+            .unwrap()
+            .remarks,
         ["grading \"2.tar.gz\", the newest of 2 archives"]
     );
 }
@@ -506,7 +516,7 @@ fn grades_the_newest_archive_that_contains_a_solution() {
 #[test]
 fn an_empty_dir_is_a_rejection_but_an_unreadable_path_is_an_error() {
     let empty_dir = tempfile::tempdir().unwrap();
-    let message = read_path(empty_dir.path(), Lab::Three).unwrap_err();
+    let message = read_submission_from_path(empty_dir.path(), Lab::Three).unwrap_err();
     assert!(message.contains("is missing raft.rs"), "{message}");
 
     for (path, expected) in [
