@@ -39,7 +39,7 @@ pub fn render_page(options: &Options) -> Result<String> {
     Ok(page)
 }
 
-/// Reads `docs/NAME.md` from the workspace.
+/// Reads `docs/<name>.md` from the workspace.
 fn read_manual_page(options: &Options, name: &str) -> Result<String> {
     read_text(&options.grading.workspace.join(format!("docs/{name}.md")))
 }
