@@ -145,7 +145,7 @@ pub(super) fn needs_pause_decision(point: PreemptionPoint) -> bool {
 
 /// Starts a cooldown at `point`, during which the scheduling policy is not asked whether to pause
 /// threads there. The cooldown ends when the elapsed virtual time reaches `end_ns`.
-pub(super) fn set_cooldown(point: PreemptionPoint, end_ns: u64) {
+pub(super) fn start_point_cooldown(point: PreemptionPoint, end_ns: u64) {
     POINT_COOLDOWN_ENDS[point.id].store(end_ns, Relaxed);
 }
 

@@ -82,7 +82,7 @@ pub struct AnyCluster {
     pub(crate) paused_servers: Mutex<BTreeSet<usize>>,
     /// The threads that an action has stalled. Some of the stalls may have expired.
     pub(crate) stalled_threads: Mutex<Vec<StallGuard>>,
-    /// The servers that have crashed but have not been killed yet, with their numbers.
+    /// Crashed servers on which `kill()` has not been called yet, each with its index.
     pub(crate) awaiting_kill: Mutex<Vec<(usize, ErasedHandle)>>,
     baseline: Mutex<MeasurementBaseline>,
     pub(crate) weak_self: Weak<AnyCluster>,

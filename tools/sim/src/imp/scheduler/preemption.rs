@@ -201,7 +201,7 @@ fn requested_pause_end(sim: &mut Simulation, me: &Thread, point: PreemptionPoint
         match decision {
             PauseDecision::Never => preemption_points::unsubscribe(point, subscriber),
             PauseDecision::NotBefore(time) => {
-                preemption_points::set_cooldown(point, Clock::elapsed_at(time));
+                preemption_points::start_point_cooldown(point, Clock::elapsed_at(time));
             }
             // Tests are instrumented too, because they instantiate the solution's generic
             // functions. Their threads may be preempted, but must not be paused.
