@@ -5,10 +5,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::process::Command;
 
 /// The packages that students build, directly or through `make`.
-const STUDENT_PACKAGES: [&str; 12] = [
+const STUDENT_PACKAGES: [&str; 13] = [
     "raft",
     "kvraft",
     "harness",
+    "next",
     "hunt",
     "rules",
     "play",

@@ -97,6 +97,12 @@ fn non_empty_env_var(name: &str) -> Option<String> {
 impl SimulatedRun {
     /// Returns the shell command that reproduces this run of `test`, a test in the current binary.
     pub fn replay_command(&self, test: &str) -> String {
+        self.replay_command_for(&current_binary_command(), test)
+    }
+
+    /// Like [`replay_command`](Self::replay_command), for a test in the binary that the shell
+    /// command `binary_command` starts.
+    pub fn replay_command_for(&self, binary_command: &str, test: &str) -> String {
         if let Some(command) = self.hunt_make_command("hunt") {
             return command;
         }
@@ -123,7 +129,7 @@ impl SimulatedRun {
                 }
             }
         }
-        words.push(current_binary_command());
+        words.push(binary_command.to_string());
         words.push(format!("--exact {test}"));
         words.join(" ")
     }

@@ -1,11 +1,13 @@
-//! The pristine copy of the handout files that students do not submit.
+//! The pristine copy of the handout's source files, including the starter code.
 //!
-//! The grader uses the originals of these files, regardless of any changes that a student made.
-//! `make lab3.tar` stores them in an archive inside the handout. A clone of the repository has no
-//! such archive, because git tracks the changes there.
+//! For the files that students do not submit, the grader uses these originals, regardless of any
+//! changes that a student made. `make lab3.tar` stores them in an archive inside the handout. A
+//! clone of the repository has no such archive, because git tracks the changes there.
 
+use crate::solution::Solution;
 use anyhow::{Context, Result};
 use flate2::read::GzDecoder;
+use lab::{STUDENT_FILES, StudentFile};
 use std::fs::{self, File};
 use std::io::Read;
 use std::path::Path;
@@ -36,8 +38,8 @@ pub fn unpack_pristine_files(workspace: &Path, destination: &Path) -> Result<boo
     Ok(true)
 }
 
-/// Returns the paths of the handout files that were modified or deleted in `workspace`. The list is
-/// empty if the workspace has no archive to compare with.
+/// Returns the paths of the handout files that were modified or deleted in `workspace`, other than
+/// those that students write. The list is empty if the workspace has no archive to compare with.
 pub fn modified_files(workspace: &Path) -> Result<Vec<String>> {
     let Some(mut archive) = open_archive(workspace)? else {
         return Ok(Vec::new());
@@ -50,6 +52,12 @@ pub fn modified_files(workspace: &Path) -> Result<Vec<String>> {
         if path == Path::new("Cargo.lock") {
             continue;
         }
+        if STUDENT_FILES
+            .iter()
+            .any(|file| path == Path::new(file.path))
+        {
+            continue;
+        }
         let mut pristine = Vec::new();
         entry.read_to_end(&mut pristine)?;
         let is_unchanged = fs::read(workspace.join(&path))
@@ -59,6 +67,29 @@ pub fn modified_files(workspace: &Path) -> Result<Vec<String>> {
         }
     }
     Ok(modified)
+}
+
+/// Returns the files of `solution` that still have the starter code, apart from comments and
+/// formatting. The list is empty if the workspace has no archive to compare with.
+pub fn starter_files(workspace: &Path, solution: &Solution) -> Result<Vec<&'static StudentFile>> {
+    let Some(mut archive) = open_archive(workspace)? else {
+        return Ok(Vec::new());
+    };
+    let mut unchanged = Vec::new();
+    for entry in archive.entries()? {
+        let mut entry = entry.with_context(|| format!("{PRISTINE_ARCHIVE_PATH} is damaged"))?;
+        let path = entry.path()?.into_owned();
+        let mut files = solution.files.iter();
+        let Some((file, text)) = files.find(|(file, _)| path == Path::new(file.path)) else {
+            continue;
+        };
+        let mut starter = String::new();
+        entry.read_to_string(&mut starter)?;
+        if rules::is_same_code(text, &starter) {
+            unchanged.push(*file);
+        }
+    }
+    Ok(unchanged)
 }
 
 /// Compares two files, ignoring carriage returns, because git adds them on some systems.

@@ -7,8 +7,9 @@
 //! handin --fold FILE  prints one student file as it would be packed, with its modules inlined
 //! ```
 //!
-//! The workspace is the current directory. After packing, the program warns if the solution uses
-//! more threads than the `PROCESSES` variable allows (100 by default).
+//! The workspace is the current directory. After packing, the program warns if a file still has
+//! the starter code, or if the solution uses more threads than the `PROCESSES` variable allows (100
+//! by default).
 #![forbid(unsafe_code)]
 
 mod thread_warning;
@@ -17,7 +18,7 @@ use anyhow::{Context, Result, bail, ensure};
 use handin::inline_modules::read_with_inlined_modules;
 use handin::tar_writer::TarWriter;
 use handin::{Solution, handout, write_atomically};
-use lab::{Lab, Part};
+use lab::{Lab, Part, StudentFile};
 use std::fs;
 use std::io::IsTerminal;
 use std::path::Path;
@@ -60,6 +61,7 @@ fn pack_submission(lab_variable: &str) -> Result<()> {
     let part = selected_part.unwrap_or(Part::Lab3);
     let solution = read_solution_and_check_rules(part.lab())?;
     check_compiles(&solution)?;
+    let starter_files = handout::starter_files(Path::new(WORKSPACE_ROOT), &solution)?;
 
     let now = SystemTime::now()
         .duration_since(SystemTime::UNIX_EPOCH)?
@@ -75,6 +77,7 @@ fn pack_submission(lab_variable: &str) -> Result<()> {
     for (file, text) in &solution.files {
         println!("  {:<10} {:>7} bytes", file.name, text.len());
     }
+    warn_about_starter_code(&starter_files, part.lab());
     thread_warning::warn_if_many_threads(cargo_command(), part);
     let lab_argument = match selected_part {
         Some(part) => format!(" LAB={part}"),
@@ -83,6 +86,28 @@ fn pack_submission(lab_variable: &str) -> Result<()> {
     println!("To list its contents:                  tar tvf {name}");
     println!("To see your score before you upload:   make grade{lab_argument} HANDIN={name}");
     Ok(())
+}
+
+/// Warns about the packed files that still have the starter code, if there are any.
+fn warn_about_starter_code(starter_files: &[&StudentFile], lab: Lab) {
+    if starter_files.is_empty() {
+        return;
+    }
+    for file in starter_files {
+        println!("warning: {} is still the starter code", file.path);
+    }
+    println!("Check that you saved your work, and that it is in this folder.");
+    let lab3_only_files = &Lab::Three.files()[Lab::Two.files().len()..];
+    if lab == Lab::Three
+        && lab3_only_files
+            .iter()
+            .all(|file| starter_files.contains(&file))
+    {
+        println!(
+            "If you meant to submit Lab 2, run: {}",
+            Lab::Two.pack_command()
+        );
+    }
 }
 
 /// Reads the student's files from the workspace. If they contain forbidden code, prints each

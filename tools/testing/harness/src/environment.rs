@@ -49,8 +49,8 @@ const OFF_VALUES: [&str; 4] = ["0", "false", "no", "off"];
 
 /// All `LAB_*` variables, in the order in which `docs/variables.md` lists them.
 ///
-/// A variable that is empty or has a value such as `0` or `off` is treated as unset. The exception
-/// is `LAB_PICTURE=0`, which disables failure reports.
+/// A variable that is empty or has a value such as `0` or `off` is treated as unset. The exceptions
+/// are `LAB_PICTURE=0`, which disables failure reports, and `LAB_SIM=0` in `make next`.
 pub const VARIABLES: &[Variable] = &[
     Variable {
         name: "LAB_SIM",
@@ -254,6 +254,7 @@ impl Variable {
 }
 
 /// The settings that the environment variables select.
+#[derive(Clone)]
 pub(crate) struct Environment {
     /// Whether `LAB_SIM` is on.
     pub(crate) is_simulated: bool,
@@ -263,6 +264,7 @@ pub(crate) struct Environment {
 }
 
 /// The settings for simulated tests. Without `LAB_SIM`, they all have their default values.
+#[derive(Clone)]
 pub(crate) struct SimulationSettings {
     /// The settings that all runs share. Each run fills in its own seed.
     pub(crate) template: SimulatedRun,
@@ -282,6 +284,21 @@ pub(crate) struct SimulationSettings {
 /// # Errors
 /// Fails if a value is invalid or cannot be used here. The message explains the fix.
 pub(crate) fn read_settings() -> Result<(Environment, SimulationSettings)> {
+    parse_settings(&read_variables())
+}
+
+/// Like [`read_settings`], but turns simulation on if the system supports it, unless `LAB_SIM`
+/// turns it off.
+pub(crate) fn read_settings_preferring_simulation() -> Result<(Environment, SimulationSettings)> {
+    let mut values = read_variables();
+    let is_simulated = values.entry("LAB_SIM".to_string()).or_default();
+    if is_simulated.is_empty() && sim::SUPPORTED {
+        *is_simulated = "1".to_string();
+    }
+    parse_settings(&values)
+}
+
+fn read_variables() -> BTreeMap<String, String> {
     let mut values = BTreeMap::new();
     for (name, value) in std::env::vars_os() {
         let name = name.to_string_lossy().into_owned();
@@ -292,7 +309,7 @@ pub(crate) fn read_settings() -> Result<(Environment, SimulationSettings)> {
     for name in values.keys() {
         warn_if_misspelled(name);
     }
-    parse_settings(&values)
+    values
 }
 
 /// Warns if `name` is not one of our variables but resembles one. Other unknown names are ignored,

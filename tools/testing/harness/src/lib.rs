@@ -31,7 +31,8 @@
 //!   the servers. Failure messages and reports are built from this recording.
 //! - A test that measures time should be passed to [`run_with_simulated`].
 //!
-//! Tools such as the grader and the hunt run individual tests with [`run_test`].
+//! Tools such as the grader and the hunt run individual tests with [`run_test`]. `make next` uses
+//! an [`OrderedRunner`], and `make sim` uses [`TestBinary::simulate`].
 //!
 //! The environment variables are listed in [`VARIABLES`] and in `docs/variables.md`.
 //! `RUST_LOG=debug` prints the servers' `dprintf!` output.
@@ -66,7 +67,10 @@ pub use environment::{VARIABLES, Variable, strategy_from_env};
 pub use lab::DEFAULT_TIME_LIMIT;
 pub use labrpc::{OTHERS_HAVE_THREADS_CODE, cgroup_limit, throttled_time};
 pub use lines::PassedLine;
-pub use parent::{Launcher, TestFailure, TestPass, TestRun, TrustLevel, random_seed, run_test};
+pub use parent::{
+    FailureSummary, Launcher, OrderedRunner, SimulationResults, TestBinary, TestFailure,
+    TestOutcome, TestPass, TestRun, TrustLevel, random_seed, run_test,
+};
 pub use protocol::LeakPolicy;
 pub use record;
 pub use record::{Operation, begin_operation, elapsed, excerpt, set_state_probe};

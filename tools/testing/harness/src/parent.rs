@@ -9,14 +9,20 @@ mod filter;
 mod launcher;
 mod libtest;
 mod line_reader;
+mod ordered_runner;
+mod outcome;
 mod runner;
 mod seed_runner;
+mod test_binary;
 mod test_result;
 mod workspace_tests;
 
 pub use launcher::{Launcher, TrustLevel};
+pub use ordered_runner::OrderedRunner;
+pub use outcome::{FailureSummary, TestOutcome};
 pub use runner::{TestRun, run_test};
 pub use seed_runner::random_seed;
+pub use test_binary::{SimulationResults, TestBinary};
 pub use test_result::{TestFailure, TestPass};
 
 use crate::environment::read_settings;
@@ -26,14 +32,11 @@ use crate::test::Test;
 use anyhow::Result;
 use arguments::Arguments;
 use libtest::{FailureMessage, TestCase};
+use runner::HANG_REPORT_TIMEOUT;
 use seed_runner::SeedRunner;
 use std::process::{Command, ExitCode};
 use std::time::Duration;
 use workspace_tests::FilterMatch;
-
-/// The extra time that a child gets to report a hang after its test's time limit has passed. The
-/// parent then kills the child.
-const HANG_REPORT_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The exit code if a filter matches no test. cargo-nextest uses the same code.
 const NO_MATCH_EXIT_CODE: u8 = 4;
@@ -77,7 +80,13 @@ pub(crate) fn run(
     // With a single worker, `libtest` prints each test's name before the test runs, on the line
     // where the progress of simulations is shown.
     let workers = if is_simulated { cores.max(2) } else { 1 };
-    let seed_runner = SeedRunner::new(environment, simulation, selected.len(), max_simulations)?;
+    let seed_runner = SeedRunner::new(
+        None,
+        environment,
+        simulation,
+        selected.len(),
+        max_simulations,
+    )?;
 
     let mut cases = Vec::new();
     for &(name, _) in tests {
@@ -99,7 +108,11 @@ pub(crate) fn run(
 
     let run_cases = || libtest::run(&arguments.libtest, cases, &selected, workers);
     let has_failed = seed_runner.progress.show_while(is_simulated, run_cases);
-    seed_runner.print_replay_commands();
+    let outcomes = seed_runner.take_outcomes();
+    match &arguments.outcomes_file {
+        Some(path) => outcome::write_outcomes(path, &outcomes)?,
+        None => print_replay_instructions(&outcomes),
+    }
 
     // A run with scripted steps is used like a standalone program, so it fails with exit code 1.
     let is_scripted = has_steps || names.iter().all(|name| name.starts_with("play_"));
@@ -108,6 +121,14 @@ pub(crate) fn run(
     } else {
         libtest::exit_code(has_failed)
     })
+}
+
+fn print_replay_instructions(outcomes: &[TestOutcome]) {
+    for outcome in outcomes {
+        if let Some(failure) = &outcome.failure {
+            print!("{}", failure.replay_instructions);
+        }
+    }
 }
 
 /// Returns an error message for each filter that matches no test. A match in another test binary

@@ -3,6 +3,11 @@
 use super::filter::matching_names;
 use super::libtest::{LibtestOptions, OutputFormat};
 use anyhow::{Context, Result, bail, ensure};
+use std::path::PathBuf;
+
+/// The option with which `make sim` asks for the outcomes of the simulated tests in a file. It then
+/// lists the failures itself. The option is internal, so `--help` omits it.
+pub(super) const OUTCOMES_OPTION: &str = "--outcomes";
 
 /// The text that `--help` prints.
 pub(super) const HELP_TEXT: &str = "\
@@ -93,6 +98,8 @@ const UNSUPPORTED_OPTIONS: [UnsupportedOptions; 9] = [
 pub(super) struct Arguments {
     pub(super) filters: Vec<String>,
     pub(super) help: bool,
+    /// The value of [`OUTCOMES_OPTION`].
+    pub(super) outcomes_file: Option<PathBuf>,
     pub(super) libtest: LibtestOptions,
 }
 
@@ -155,6 +162,10 @@ impl Arguments {
                     is_positive,
                     "--test-threads {threads}: expected a positive integer"
                 );
+            }
+            OUTCOMES_OPTION => {
+                self.outcomes_file = Some(take_value()?.into());
+                self.libtest.omits_failure_list = true;
             }
             "-Z" => drop(take_value()?),
             _ => {

@@ -77,6 +77,8 @@ pub(super) struct LibtestOptions {
     pub(super) format: OutputFormat,
     /// Whether to use color, or `None` to use it only in a terminal.
     pub(super) color: Option<bool>,
+    /// Whether to leave out the list of failures at the end of the run.
+    pub(super) omits_failure_list: bool,
 }
 
 /// The result of one test case.
@@ -162,7 +164,9 @@ pub(super) fn run(
             summary.add(name, result);
         });
     }
-    printer.print_failures(&summary);
+    if !options.omits_failure_list {
+        printer.print_failures(&summary);
+    }
     printer.print_totals(&summary, started.elapsed());
     !summary.failures.is_empty()
 }

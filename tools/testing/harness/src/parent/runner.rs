@@ -14,6 +14,10 @@ use report::SimulatedRun;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
+/// The extra time that a child gets to report a hang after its test's time limit has passed. The
+/// parent then kills the child.
+pub(super) const HANG_REPORT_TIMEOUT: Duration = Duration::from_secs(10);
+
 /// How long a child may take to exit after sending its final result, before it is killed. Coverage
 /// tools need this time, because they write their files at exit.
 const CHILD_EXIT_TIMEOUT: Duration = Duration::from_secs(1);

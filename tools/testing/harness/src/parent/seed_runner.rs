@@ -1,13 +1,15 @@
-//! Runs simulated tests with one or more seeds, one simulation per core, and prints the commands
-//! that replay the failures.
+//! Runs simulated tests with one or more seeds, one simulation per core, and collects their
+//! outcomes.
 
 mod progress;
 mod traces;
 
 use super::launcher::TrustLevel;
 use super::libtest::{FailureMessage, TestCase};
+use super::outcome::{FailureSummary, TestOutcome};
 use super::runner::{self, REPLAY_DIVERGED_NOTE};
-use super::test_result::TestFailure;
+use super::test_binary::TestBinary;
+use super::test_result::{TestFailure, TestPass};
 use crate::environment::{Environment, SimulationSettings};
 use crate::protocol::{LeakPolicy, ReportPolicy, RunRequest};
 use crate::terminal::format_for_terminal;
@@ -61,6 +63,13 @@ impl Drop for Permit<'_> {
     }
 }
 
+/// A test's pass with one seed.
+#[derive(Default)]
+struct SeedPass {
+    output: Vec<u8>,
+    has_warnings: bool,
+}
+
 /// A test's failure with one seed.
 struct SeedFailure {
     seed: u64,
@@ -75,8 +84,8 @@ struct SeedFailure {
 struct SeedResults {
     seeds_run: u64,
     failures: Vec<SeedFailure>,
-    /// The output of the most recent seed that passed.
-    last_pass_output: Vec<u8>,
+    /// The most recent seed that passed.
+    last_pass: SeedPass,
 }
 
 impl SeedResults {
@@ -94,14 +103,16 @@ impl SeedResults {
 
 /// Runs the simulations of all tests in a test binary.
 pub(super) struct SeedRunner {
+    /// The binary that contains the tests, or `None` if it is the current one.
+    binary: Option<TestBinary>,
     environment: Environment,
     settings: SimulationSettings,
     first_seed: u64,
     /// Limits the number of simultaneous simulations across all tests.
     permits: Semaphore,
     pub(super) progress: Progress,
-    /// The instructions for replaying each failed test, which are printed at the very end.
-    replay_commands: Mutex<Vec<String>>,
+    /// The outcomes of the test cases that have finished.
+    outcomes: Mutex<Vec<TestOutcome>>,
 }
 
 impl SeedRunner {
@@ -110,6 +121,7 @@ impl SeedRunner {
     /// # Errors
     /// Fails if traces are requested but their folder is not writable.
     pub(super) fn new(
+        binary: Option<TestBinary>,
         environment: Environment,
         settings: SimulationSettings,
         test_count: usize,
@@ -130,7 +142,8 @@ impl SeedRunner {
                 .unwrap_or_else(|| random_seed().min(max_first_seed)),
             permits: Semaphore::new(max_simulations),
             progress: Progress::new(total_seeds, unit, environment.prints_log),
-            replay_commands: Mutex::default(),
+            outcomes: Mutex::default(),
+            binary,
             environment,
             settings,
         }))
@@ -147,33 +160,46 @@ impl SeedRunner {
                     lab::SIMULATION_NEEDS_LINUX
                 ));
             }
-            runner.run_test(name)
+            runner.run_test_case(name)
         };
         TestCase::new(name, run).with_ignored_flag(!sim::SUPPORTED)
     }
 
-    /// Prints how to replay each test that failed.
-    pub(super) fn print_replay_commands(&self) {
-        for command in self.replay_commands.lock().iter() {
-            println!("{command}");
-        }
+    /// Returns the outcomes of the test cases that have finished.
+    pub(super) fn take_outcomes(&self) -> Vec<TestOutcome> {
+        std::mem::take(&mut self.outcomes.lock())
     }
 
-    /// Runs a test with its seeds and prints its output.
-    fn run_test(&self, name: &'static str) -> Result<(), FailureMessage> {
+    /// Runs a test with its seeds, prints its output, and keeps its outcome.
+    fn run_test_case(&self, name: &'static str) -> Result<(), FailureMessage> {
+        let mut outcome = self.run_test(name);
+        let output = std::mem::take(&mut outcome.output);
+        self.progress.print_output(&output);
+        let result = match &outcome.failure {
+            Some(failure) => Err(format_for_terminal(&failure.message, std::io::stdout())),
+            None => Ok(()),
+        };
+        self.outcomes.lock().push(outcome);
+        result
+    }
+
+    /// Runs a test with its seeds, without printing its output.
+    pub(super) fn run_test(&self, name: &'static str) -> TestOutcome {
         self.progress.start_test(name);
         let started = Instant::now();
         let SeedResults {
             seeds_run,
             mut failures,
-            last_pass_output,
+            last_pass,
         } = self.run_seeds(name);
         failures.sort_by_key(|failure| failure.seed);
 
+        let mut is_explained = false;
         let output = match failures.first_mut() {
             Some(failure) => {
+                is_explained = failure.was_reported_by_child;
                 if failure.was_reported_by_child && !self.should_record_first_run() {
-                    self.rerun_with_recording(name, failure);
+                    is_explained = self.rerun_with_recording(name, failure);
                 }
                 [b"\n", &failure.output[..]].concat()
             }
@@ -183,16 +209,22 @@ impl SeedRunner {
                 format!("  {name}: {seeds_run} seeds starting at {first_seed}, {seconds:.1} s\n")
                     .into_bytes()
             }
-            None => [b"\n", &last_pass_output[..]].concat(),
+            None => [b"\n", &last_pass.output[..]].concat(),
         };
         let skipped_seeds = self.settings.seeds_per_test - seeds_run;
-        self.progress.finish_test(name, skipped_seeds, &output);
+        self.progress.finish_test(name, skipped_seeds);
 
-        let Some(first_failure) = failures.first() else {
-            return Ok(());
-        };
-        self.add_replay_command(name, first_failure.seed);
-        Err(format_seed_failures(&failures, seeds_run))
+        let failure = failures.first().map(|first| FailureSummary {
+            message: format_seed_failures(&failures, seeds_run),
+            repeats_output: is_explained && failures.len() == 1,
+            replay_instructions: self.replay_instructions(name, first.seed),
+        });
+        TestOutcome {
+            test: name.to_string(),
+            output,
+            has_warnings: failure.is_none() && last_pass.has_warnings,
+            failure,
+        }
     }
 
     /// Runs a test's seeds in parallel. Unless `LAB_KEEP_GOING` is set, no more seeds are started
@@ -212,7 +244,7 @@ impl SeedRunner {
                     let result = self.run_seed(name, seed, self.should_record_first_run());
                     self.progress.finish_seed(result.is_err());
                     match result {
-                        Ok(output) => results.lock().last_pass_output = output,
+                        Ok(pass) => results.lock().last_pass = pass,
                         Err(failure) => results.lock().add_failure(failure),
                     }
                     // Release the permit last, so that the loop sees a failure before it continues.
@@ -239,17 +271,24 @@ impl SeedRunner {
     }
 
     /// Reruns a failed seed with recording, and replaces `failure` with the more detailed one.
-    fn rerun_with_recording(&self, name: &str, failure: &mut SeedFailure) {
+    /// Returns whether the test failed again.
+    fn rerun_with_recording(&self, name: &str, failure: &mut SeedFailure) -> bool {
         let _permit = self.permits.acquire();
         match self.run_seed(name, failure.seed, true) {
-            Err(recorded) if recorded.was_reported_by_child => *failure = recorded,
-            _ => failure.summary += &format!("\n{REPLAY_DIVERGED_NOTE}"),
+            Err(recorded) if recorded.was_reported_by_child => {
+                *failure = recorded;
+                true
+            }
+            _ => {
+                failure.summary += &format!("\n{REPLAY_DIVERGED_NOTE}");
+                false
+            }
         }
     }
 
-    /// Runs a test with one seed, and returns its output. If `LAB_TWICE` is set, the seed is run
-    /// twice to check that the run is deterministic.
-    fn run_seed(&self, name: &str, seed: u64, is_recorded: bool) -> Result<Vec<u8>, SeedFailure> {
+    /// Runs a test with one seed. If `LAB_TWICE` is set, the seed is run twice to check that the
+    /// run is deterministic.
+    fn run_seed(&self, name: &str, seed: u64, is_recorded: bool) -> Result<SeedPass, SeedFailure> {
         let request = self.build_run_request(name, seed, is_recorded);
         let trace_name = format!("{name}-{seed}");
         let mut output = Vec::new();
@@ -263,8 +302,15 @@ impl SeedRunner {
                 .map(|dir| dir.join(trace_name));
             self.simulate(request, trace, &mut output)
         };
-        let Err(error) = result else {
-            return Ok(output);
+        let error = match result {
+            Ok(pass) => {
+                let has_warnings = !pass.remarks.is_empty();
+                return Ok(SeedPass {
+                    output,
+                    has_warnings,
+                });
+            }
+            Err(error) => error,
         };
         let test_failure = error.downcast_ref::<TestFailure>();
         Err(SeedFailure {
@@ -282,7 +328,7 @@ impl SeedRunner {
         request: RunRequest,
         trace_name: &str,
         output: &mut Vec<u8>,
-    ) -> Result<()> {
+    ) -> Result<TestPass> {
         let temp_dir = tempfile::tempdir()?;
         let trace_dir = self
             .settings
@@ -303,7 +349,7 @@ impl SeedRunner {
         if let Some(simulation) = &mut second_request.simulation {
             simulation.on_kernel_threads = !simulation.on_kernel_threads;
         }
-        self.simulate(first_request, Some(first_trace.clone()), output)?;
+        let pass = self.simulate(first_request, Some(first_trace.clone()), output)?;
         self.simulate(second_request, Some(second_trace.clone()), &mut Vec::new())?;
 
         let comparison = traces::ensure_identical(&first_trace, &second_trace);
@@ -311,7 +357,7 @@ impl SeedRunner {
             // The error message refers to the traces, so do not delete them.
             let _ = temp_dir.keep();
         }
-        comparison
+        comparison.map(|()| pass)
     }
 
     fn build_run_request(&self, name: &str, seed: u64, is_recorded: bool) -> RunRequest {
@@ -338,7 +384,7 @@ impl SeedRunner {
         mut request: RunRequest,
         trace: Option<PathBuf>,
         output: &mut Vec<u8>,
-    ) -> Result<()> {
+    ) -> Result<TestPass> {
         if let Some(simulation) = &mut request.simulation {
             simulation.trace = trace;
         }
@@ -349,10 +395,12 @@ impl SeedRunner {
         } else {
             TrustLevel::OneOfMany
         };
-        let binary = std::env::current_exe().map_err(TestFailure::NotStarted)?;
-        let mut launcher = Command::new(binary).into();
-        runner::run_once(
-            &mut launcher,
+        let command = match &self.binary {
+            Some(binary) => binary.command(),
+            None => Command::new(std::env::current_exe().map_err(TestFailure::NotStarted)?),
+        };
+        let pass = runner::run_once(
+            &mut command.into(),
             trust,
             request,
             WALL_CLOCK_TIMEOUT,
@@ -360,15 +408,18 @@ impl SeedRunner {
                 output.extend_from_slice(bytes);
             },
         )?;
-        Ok(())
+        Ok(pass)
     }
 
-    fn add_replay_command(&self, name: &str, seed: u64) {
+    fn replay_instructions(&self, name: &str, seed: u64) -> String {
         let run = SimulatedRun {
             seed,
             ..self.settings.template.clone()
         };
-        let replay = run.replay_command(name);
+        let replay = match &self.binary {
+            Some(binary) => run.replay_command_for(&binary.cargo_command(), name),
+            None => run.replay_command(name),
+        };
         let mut text = format!("{name} failed with seed {seed}. To replay it, run:\n  {replay}");
         if let Some(play) = run.play_command(name) {
             text += &format!(
@@ -376,12 +427,12 @@ impl SeedRunner {
                  {play}"
             );
         }
-        self.replay_commands.lock().push(text);
+        text + "\n"
     }
 }
 
 /// Describes a test's failures, which must be sorted by seed and must not be empty.
-fn format_seed_failures(failures: &[SeedFailure], seeds_run: u64) -> FailureMessage {
+fn format_seed_failures(failures: &[SeedFailure], seeds_run: u64) -> String {
     let mut text = failures[0].summary.trim_end().to_string();
     if seeds_run > 1 {
         text += &format!("\n{} of {seeds_run} seeds failed:", failures.len());
@@ -390,5 +441,5 @@ fn format_seed_failures(failures: &[SeedFailure], seeds_run: u64) -> FailureMess
             text += &format!("\n  {}: {first_line}", failure.seed);
         }
     }
-    format_for_terminal(&text, std::io::stdout())
+    text
 }

@@ -62,12 +62,18 @@ impl Progress {
         counts.failed += u64::from(has_failed);
     }
 
-    /// Marks a test as finished and prints its output. `skipped_seeds`, the number of seeds that
-    /// never ran because an earlier one failed, is subtracted from the total.
-    pub(super) fn finish_test(&self, test: &str, skipped_seeds: u64, output: &[u8]) {
+    /// Marks a test as finished. `skipped_seeds`, the number of seeds that never ran because an
+    /// earlier one failed, is subtracted from the total.
+    pub(super) fn finish_test(&self, test: &str, skipped_seeds: u64) {
         let mut counts = self.counts.lock();
         counts.total = counts.total.saturating_sub(skipped_seeds);
         counts.running_tests.retain(|running| *running != test);
+    }
+
+    /// Prints a test's output in place of the status line.
+    pub(super) fn print_output(&self, output: &[u8]) {
+        // The lock keeps `refresh` from drawing the line again meanwhile.
+        let _counts = self.counts.lock();
         // This also delays the next redraw until `libtest` has printed the test's result.
         self.status_line.clear();
         match std::str::from_utf8(output) {

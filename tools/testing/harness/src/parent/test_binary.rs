@@ -1,0 +1,68 @@
+//! Starts a test binary from another program, in the way that `cargo test` would.
+
+use super::arguments::OUTCOMES_OPTION;
+use super::outcome::{TestOutcome, read_outcomes};
+use anyhow::{Context, Result};
+use std::path::PathBuf;
+use std::process::{Command, ExitStatus};
+
+/// A test binary that cargo has built.
+#[derive(Clone, Debug)]
+pub struct TestBinary {
+    /// The absolute path of the executable.
+    pub executable: PathBuf,
+    /// The name of its package, as in `cargo test -p PACKAGE`.
+    pub package: String,
+    /// The folder that contains the package's `Cargo.toml`.
+    pub package_dir: PathBuf,
+    /// The name of its target, as in `cargo test --test TARGET`.
+    pub target: String,
+}
+
+/// The results of [`TestBinary::simulate`].
+pub struct SimulationResults {
+    /// The exit status of the test binary.
+    pub status: ExitStatus,
+    /// The outcome of each test, or `None` if the binary stopped early. It does that after it has
+    /// reported an invalid environment variable, for example.
+    pub outcomes: Option<Vec<TestOutcome>>,
+}
+
+impl TestBinary {
+    /// Simulates the tests that match `filter`, or all tests. The binary prints its usual output,
+    /// except for the final list of failures, which is left to the caller.
+    ///
+    /// # Errors
+    /// Fails if the binary cannot be started.
+    pub fn simulate(&self, filter: Option<&str>) -> Result<SimulationResults> {
+        let temp_dir = tempfile::tempdir().context("cannot create a temporary folder")?;
+        let outcomes_file = temp_dir.path().join("outcomes.json");
+        let status = self
+            .command()
+            .env("LAB_SIM", "1")
+            .arg(OUTCOMES_OPTION)
+            .arg(&outcomes_file)
+            .args(filter)
+            .status()
+            .with_context(|| format!("cannot start {}", self.executable.display()))?;
+        Ok(SimulationResults {
+            status,
+            outcomes: read_outcomes(&outcomes_file),
+        })
+    }
+
+    /// Returns a command that starts the binary with the folder and variables that cargo gives it.
+    pub(super) fn command(&self) -> Command {
+        let mut command = Command::new(&self.executable);
+        command
+            .current_dir(&self.package_dir)
+            .env("CARGO_MANIFEST_DIR", &self.package_dir)
+            .env("CARGO_PKG_NAME", &self.package);
+        command
+    }
+
+    /// Returns the shell command that runs the binary, to which test arguments can be appended.
+    pub(super) fn cargo_command(&self) -> String {
+        format!("cargo test -p {} --test {} --", self.package, self.target)
+    }
+}

@@ -1,0 +1,56 @@
+//! `make next` and `make sim`: builds the lab's tests, runs them in the assignment's order, and
+//! ends with a summary that names the next test to fix.
+//!
+//! ```text
+//! next LAB              runs the graded tests until one fails (make next)
+//! next LAB --watch      does the same after each save (make next WATCH=1)
+//! next LAB --all        simulates every test (make sim)
+//! next LAB --all-races  does the same with the instrumented build (make sim-races)
+//! ```
+//!
+//! LAB is 2, 2A, 2B, 2C, 3, 3A, 3B or empty. The exit code is 0 if all tests passed, 2 if the
+//! command line or a variable is invalid, and otherwise 101, as with `cargo test`.
+#![forbid(unsafe_code)]
+
+mod all_tests;
+mod assignment;
+mod build;
+mod first_failure;
+mod last_failure;
+mod summary;
+mod watch;
+
+use anyhow::{Result, bail};
+use build::Builder;
+use harness::OrderedRunner;
+use lab::Part;
+use std::process::ExitCode;
+
+const USAGE: &str = "usage: next LAB [--watch | --all | --all-races]";
+
+const USAGE_EXIT_CODE: u8 = 2;
+
+fn main() -> ExitCode {
+    run().unwrap_or_else(|error| {
+        eprintln!("error: {error:#}");
+        ExitCode::from(USAGE_EXIT_CODE)
+    })
+}
+
+fn run() -> Result<ExitCode> {
+    let mut arguments = std::env::args().skip(1);
+    let selection = Part::from_lab_variable(&arguments.next().unwrap_or_default())?;
+    let workspace = lab::workspace_root()?;
+    let builder = Builder::new(&workspace);
+    match arguments.next().as_deref() {
+        None => first_failure::run(&builder, &OrderedRunner::from_env()?, selection),
+        Some("--watch") => {
+            let runner = OrderedRunner::from_env()?;
+            let run_once = || first_failure::run(&builder, &runner, selection);
+            watch::run_after_each_save(&workspace, &builder, run_once)
+        }
+        Some("--all") => all_tests::simulate(&builder, selection),
+        Some("--all-races") => all_tests::simulate(&builder.with_races(), selection),
+        Some(_) => bail!(USAGE),
+    }
+}

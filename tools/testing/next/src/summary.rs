@@ -1,0 +1,332 @@
+//! The text at the end of a run: one row for each part, and then the next step.
+
+use crate::assignment::{OPTIONAL_PART, PARTS, part_of, section_for};
+use harness::{TestOutcome, format_for_terminal};
+use lab::Part;
+use std::io::Write;
+
+/// The exit code if a test fails or does not compile. `cargo test` uses the same code.
+pub const FAILURE_EXIT_CODE: u8 = 101;
+
+/// Prints text, wrapped to the width of the terminal.
+pub fn print(text: &str) {
+    let mut stdout = std::io::stdout();
+    // A closed pipe must not change the exit code.
+    let _ = stdout.write_all(format_for_terminal(text, &stdout).as_bytes());
+}
+
+/// Returns the summary of `make next` when the test `failed_test` has failed.
+pub fn after_failure(parts: &[Part], outcomes: &[TestOutcome], failed_test: &str) -> String {
+    let mut text = "\n".to_string();
+    let has_passed_lab2 = count_passed(Part::Lab2, outcomes) == Part::Lab2.tests().len();
+    if has_passed_lab2 && failed_test == Part::Lab3.tests()[0].function {
+        text += "Lab 2 passes. If your course grades it separately, run: make next LAB=2\n\n";
+    }
+    text + &part_rows(parts, outcomes) + &next_test_line(failed_test)
+}
+
+/// Returns the summary of `make next` when a lab's tests do not compile.
+pub fn after_build_failure(parts: &[Part], outcomes: &[TestOutcome]) -> String {
+    format!(
+        "\n{}next: fix the build errors above\n",
+        part_rows(parts, outcomes)
+    )
+}
+
+/// Returns the summary of `make next` when every test of `parts` has passed.
+pub fn after_success(parts: &[Part], outcomes: &[TestOutcome], is_simulated: bool) -> String {
+    let mut text = format!("\n{}", part_rows(parts, outcomes));
+    let Some(&last_part) = parts.last() else {
+        return text;
+    };
+    let following_part = PARTS
+        .into_iter()
+        .skip_while(|part| *part != last_part)
+        .nth(1);
+    match following_part {
+        Some(part) if part == OPTIONAL_PART => {
+            text += &format!("{part}  optional. If your course assigns it, run: make next LAB=3\n");
+        }
+        Some(part) if part.lab() == last_part.lab() => {
+            let section = section_for(part.tests()[0].function);
+            return text + &format!("next: make next LAB={part} ({section})\n");
+        }
+        _ => {}
+    }
+    text + &final_steps(last_part, is_simulated)
+}
+
+/// Returns the commands to run once the tests of `last_part`, which completes a lab, pass.
+fn final_steps(last_part: Part, is_simulated: bool) -> String {
+    let lab = last_part.lab();
+    let hunted_part = lab.select(Part::Lab2, last_part);
+    let real_time_targets = match last_part {
+        Part::Lab3A => "lab2 lab3a",
+        Part::Lab3B => "lab2 lab3a lab3b",
+        _ => "lab2",
+    };
+    let mut text = "next: check your work, and then submit it\n".to_string();
+    let mut add_step = |command: &str, purpose: &str| {
+        text += &format!("  {command:<23}# {purpose}\n");
+    };
+    let hunt_purpose = if harness::CAN_SIMULATE {
+        "search for bugs that the tests miss"
+    } else {
+        "search for more bugs (needs the dev container)"
+    };
+    add_step(&format!("make hunt LAB={hunted_part}"), hunt_purpose);
+    let real_time_purpose = if is_simulated {
+        "run the tests in real time, as the grader does"
+    } else {
+        "repeat the tests, because they are randomized"
+    };
+    add_step(&format!("make {real_time_targets}"), real_time_purpose);
+    add_step(lab.pack_command(), "pack your submission");
+    text
+}
+
+/// Returns a note about the tests that passed with warnings, whose output `make next` hides.
+pub fn hidden_warnings(outcomes: &[TestOutcome]) -> String {
+    let mut with_warnings = outcomes.iter().filter(|outcome| outcome.has_warnings);
+    let Some(first) = with_warnings.next() else {
+        return String::new();
+    };
+    let tests = match with_warnings.count() {
+        0 => first.test.clone(),
+        others => format!("{} and {others} more", first.test),
+    };
+    let part = part_of(&first.test).unwrap_or(Part::Lab2);
+    format!("\nnote: {tests} passed with warnings.\nTo read them, run: make sim LAB={part}\n")
+}
+
+/// Returns the summary of `make sim`, which lists every failure. `outcomes` must be in the
+/// assignment's order.
+pub fn after_all_tests(parts: &[Part], outcomes: &[TestOutcome]) -> String {
+    let mut text = String::new();
+    let mut first_failed_test = None;
+    for outcome in outcomes {
+        let Some(failure) = &outcome.failure else {
+            continue;
+        };
+        if first_failed_test.is_none() {
+            first_failed_test = Some(&outcome.test);
+            text += "failures:\n\n";
+        }
+        text += &format!(
+            "---- {} ----\n{}\n{}\n",
+            outcome.test, failure.message, failure.replay_instructions
+        );
+    }
+    text += &part_rows(parts, outcomes);
+    text += &extra_row(outcomes);
+    if let Some(test) = first_failed_test {
+        text += &next_test_line(test);
+    }
+    text
+}
+
+fn next_test_line(test: &str) -> String {
+    format!("next: {test} ({})\n", section_for(test))
+}
+
+fn count_passed(part: Part, outcomes: &[TestOutcome]) -> usize {
+    outcomes_of(part, outcomes)
+        .filter(|outcome| outcome.failure.is_none())
+        .count()
+}
+
+fn outcomes_of(part: Part, outcomes: &[TestOutcome]) -> impl Iterator<Item = &TestOutcome> {
+    let is_in_part = move |name: &str| part.tests().iter().any(|test| test.function == name);
+    outcomes
+        .iter()
+        .filter(move |outcome| is_in_part(&outcome.test))
+}
+
+/// Returns a row such as "2B  failed  4/7" for each part, up to the last one in which a test ran.
+fn part_rows(parts: &[Part], outcomes: &[TestOutcome]) -> String {
+    let has_run = |part: &Part| outcomes_of(*part, outcomes).next().is_some();
+    let row_count = parts.iter().rposition(has_run).map_or(0, |last| last + 1);
+    let mut text = String::new();
+    for &part in &parts[..row_count] {
+        text += &format!("{part}  {}\n", describe_part(part, outcomes));
+    }
+    text
+}
+
+fn describe_part(part: Part, outcomes: &[TestOutcome]) -> String {
+    let tests = part.tests();
+    let has_run = |name: &str| outcomes.iter().any(|outcome| outcome.test == name);
+    // A run in real time may start in the middle of a part.
+    let skipped = tests
+        .iter()
+        .take_while(|test| !has_run(test.function))
+        .count();
+    if skipped == tests.len() {
+        return "skipped".to_string();
+    }
+    let passed = count_passed(part, outcomes);
+    let status = if outcomes_of(part, outcomes).any(|outcome| outcome.failure.is_some()) {
+        "failed"
+    } else if passed == tests.len() {
+        "passed"
+    } else {
+        "partial"
+    };
+    let mut text = format!("{status}  {passed}/{}", tests.len());
+    if skipped > 0 {
+        text += &format!("  (skipped the first {skipped})");
+    }
+    if part == OPTIONAL_PART && status != "passed" {
+        text += "  (optional)";
+    }
+    text
+}
+
+/// Returns the row for the tests that earn no points, or "" if none of them ran.
+fn extra_row(outcomes: &[TestOutcome]) -> String {
+    let extra = outcomes
+        .iter()
+        .filter(|outcome| part_of(&outcome.test).is_none());
+    let total = extra.clone().count();
+    if total == 0 {
+        return String::new();
+    }
+    let passed = extra.filter(|outcome| outcome.failure.is_none()).count();
+    let status = if passed == total { "passed" } else { "failed" };
+    format!("extra tests  {status}  {passed}/{total}\n")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::assignment::{graded_tests, selected_parts};
+    use harness::FailureSummary;
+
+    fn pass(test: &str) -> TestOutcome {
+        TestOutcome {
+            test: test.to_string(),
+            ..TestOutcome::default()
+        }
+    }
+
+    fn fail(test: &str) -> TestOutcome {
+        let failure = FailureSummary {
+            message: "no leader".to_string(),
+            repeats_output: true,
+            replay_instructions: "replay it\n".to_string(),
+        };
+        TestOutcome {
+            failure: Some(failure),
+            ..pass(test)
+        }
+    }
+
+    fn pass_all(parts: &[Part]) -> Vec<TestOutcome> {
+        let tests = graded_tests(parts);
+        tests.iter().map(|test| pass(test.function)).collect()
+    }
+
+    /// Returns the summary of a run that starts at the graded test with the index `first`.
+    fn summary_of_run(first: usize, failed_test: &str) -> String {
+        let mut outcomes = pass_all(&PARTS).split_off(first);
+        let failed_index = outcomes
+            .iter()
+            .position(|outcome| outcome.test == failed_test);
+        outcomes.truncate(failed_index.unwrap());
+        outcomes.push(fail(failed_test));
+        after_failure(&selected_parts(None), &outcomes, failed_test)
+    }
+
+    fn summary_of_success(selection: Option<Part>) -> String {
+        let parts = selected_parts(selection);
+        after_success(&parts, &pass_all(&parts), true)
+    }
+
+    #[test]
+    fn failure_shows_the_parts_so_far_and_the_section_to_read() {
+        let expected = "
+2A  passed  2/2
+2B  failed  4/7
+next: test_rejoin_2b (docs/lab2.md, \"Part 2B: log replication\")
+";
+        assert_eq!(summary_of_run(0, "test_rejoin_2b"), expected);
+    }
+
+    #[test]
+    fn skipped_tests_do_not_count_as_passed() {
+        let expected = "
+2A  skipped
+2B  partial  3/7  (skipped the first 4)
+2C  failed  0/8
+next: test_persist1_2c (docs/lab2.md, \"Part 2C: persistence\")
+";
+        assert_eq!(summary_of_run(6, "test_persist1_2c"), expected);
+    }
+
+    #[test]
+    fn lab2_is_said_to_pass_only_if_all_of_its_tests_ran() {
+        assert!(summary_of_run(0, "test_basic_3a").contains("Lab 2 passes."));
+        assert!(!summary_of_run(1, "test_basic_3a").contains("Lab 2 passes."));
+    }
+
+    #[test]
+    #[cfg_attr(
+        not(all(target_os = "linux", target_env = "gnu")),
+        ignore = "needs the simulator"
+    )]
+    fn last_required_part_leads_to_the_submission() {
+        let expected = "
+2A  passed  2/2
+2B  passed  7/7
+2C  passed  8/8
+3A  passed  15/15
+3B  optional. If your course assigns it, run: make next LAB=3
+next: check your work, and then submit it
+  make hunt LAB=3A       # search for bugs that the tests miss
+  make lab2 lab3a        # run the tests in real time, as the grader does
+  make handin            # pack your submission
+";
+        assert_eq!(summary_of_success(None), expected);
+        assert!(summary_of_success(Some(Part::Lab2)).contains("make handin LAB=2 "));
+        assert!(summary_of_success(Some(Part::Lab3)).contains("make lab2 lab3a lab3b "));
+    }
+
+    #[test]
+    fn earlier_part_leads_to_the_following_one() {
+        let expected = "
+2A  passed  2/2
+next: make next LAB=2B (docs/lab2.md, \"Part 2B: log replication\")
+";
+        assert_eq!(summary_of_success(Some(Part::Lab2A)), expected);
+    }
+
+    #[test]
+    fn failed_extra_test_is_listed_and_counted() {
+        let mut outcomes = pass_all(&[Part::Lab2A]);
+        outcomes.extend([pass("test_late_votes_extra"), fail("test_speed_extra")]);
+        let expected = "failures:
+
+---- test_speed_extra ----
+no leader
+replay it
+
+2A  passed  2/2
+extra tests  failed  1/2
+next: test_speed_extra (docs/tests.md, \"Extra tests\")
+";
+        assert_eq!(after_all_tests(&[Part::Lab2A], &outcomes), expected);
+    }
+
+    #[test]
+    fn warnings_of_passing_tests_are_mentioned() {
+        let mut outcomes = pass_all(&[Part::Lab2B]);
+        assert_eq!(hidden_warnings(&outcomes), "");
+        outcomes[0].has_warnings = true;
+        outcomes[2].has_warnings = true;
+        let expected = "
+note: test_basic_agree_2b and 1 more passed with warnings.
+To read them, run: make sim LAB=2B
+";
+        assert_eq!(hidden_warnings(&outcomes), expected);
+    }
+}
