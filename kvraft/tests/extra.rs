@@ -34,7 +34,7 @@ pub fn test_append_outlives_its_leader_extra() {
     }
     let mut client = cfg.make_client(&[leader, successor]);
     let number = client.number;
-    let append = harness::spawn_client("client thread: append", move || {
+    let append = harness::spawn_client(format!("client {number}"), move || {
         client.append("k", &nth(0, 0))
     });
     sleep(ELECTION_TIMEOUT);
@@ -188,7 +188,7 @@ pub fn test_retry_after_snapshot_extra() {
     cfg.partition(&[leader], &[lagging]);
     let number = client.number;
     let before = cfg.raft_state_sizes()[leader];
-    let append = harness::spawn_client("client thread: append", move || {
+    let append = harness::spawn_client(format!("client {number}"), move || {
         client.append("k", &nth(0, 0))
     });
     let start_time = Instant::now();

@@ -12,7 +12,7 @@ function testLinksBetweenCauseAndFailure() {
   );
   check(
     "it is named as the cause",
-    summaryHas("This caused the failure: server 2 votes for server 1"),
+    summaryHas("This caused the failure: server 2 voted for server 1"),
   );
   check(
     "the first vote is in view too",
@@ -40,13 +40,13 @@ function testEventHistory() {
   for (const server of [0, 1]) {
     check(
       `server ${server} is listed as a leader`,
-      lines.some((line) => line.includes(`server ${server} leads in term 5`)),
+      lines.some((line) => line.includes(`server ${server} became leader in term 5`)),
     );
   }
   const highlighted = document.querySelector("#event-history .error");
   check(
     "the cause is highlighted",
-    highlighted.textContent.includes("server 2 votes for server 1"),
+    highlighted.textContent.includes("server 2 voted for server 1"),
   );
   check("long lines wrap", getComputedStyle(eventButtons()[0]).whiteSpace === "normal");
 }

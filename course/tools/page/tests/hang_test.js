@@ -6,8 +6,8 @@ function testLongFailureMessage() {
   const lines = message.textContent.split("\n");
   check("the diagnosis is the first line", lines[0].includes("lock held across an RPC"));
   const collapsedHeight = message.clientHeight;
-  check("the header shows four lines", collapsedHeight >= 70);
-  check("the header is small", document.querySelector("header").offsetHeight <= 110);
+  check("the header shows the whole diagnosis", collapsedHeight >= 5 * 17);
+  check("the header is small", document.querySelector("header").offsetHeight <= 130);
   const button = byId("expand-message");
   check(
     "a button shows the line count",

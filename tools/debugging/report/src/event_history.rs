@@ -8,8 +8,9 @@ mod operation;
 use crate::analysis::checkers::diagnosis::Diagnosis;
 use crate::analysis::checkers::{CheckerResult, diagnose_failure};
 use crate::analysis::client_requests::return_time;
-use crate::analysis::event::{Anchor, Event, format_seconds};
+use crate::analysis::event::{Anchor, Event, format_seconds, format_time};
 use crate::analysis::inference::Analysis;
+
 use serde::{Deserialize, Serialize};
 use std::collections::HashSet;
 use std::time::Duration;
@@ -33,8 +34,8 @@ pub struct Mistake {
 /// The diagnosis of a failure and the last events that led to it. The default value is empty.
 #[derive(Default)]
 pub struct EventHistory {
-    /// The text after `Why:`, if a checker found the cause.
-    pub(crate) diagnosis: Option<String>,
+    /// The diagnosis, if a checker found the cause.
+    pub(crate) diagnosis: Option<Diagnosis>,
     /// The kind of bug that caused the failure, if a checker found one.
     pub mistake: Option<Mistake>,
     /// The events in chronological order.
@@ -43,6 +44,24 @@ pub struct EventHistory {
     pub(crate) omitted_events: u64,
     /// Whether there is no diagnosis, but there might be one if the RPCs used Figure 2's names.
     pub(crate) needs_naming_hints: bool,
+    /// Whether a get returned a wrong result although the RPCs between servers show no bug.
+    pub(crate) suspects_service: bool,
+}
+
+impl EventHistory {
+    /// Adds the source location of each RPC handler that the diagnosis mentions. `locate` is given
+    /// the handler's path, such as `raft::raft::Raft::request_vote`.
+    pub fn add_source_locations(&mut self, locate: fn(&str) -> Option<String>) {
+        let Some(diagnosis) = &mut self.diagnosis else {
+            return;
+        };
+        for event in diagnosis.events.iter_mut().chain(&mut diagnosis.context) {
+            let handler = event
+                .handled_rpc
+                .and_then(|number| record::with_rpcs(|rpcs, _| rpcs.handler_path(number)));
+            event.source_location = handler.and_then(locate);
+        }
+    }
 }
 
 /// Diagnoses a failure and builds its event history.
@@ -58,12 +77,12 @@ pub fn event_history(analysis: &Analysis<'_>, server_thread_failed: bool) -> Eve
             checker_name,
             diagnosis,
         }) => {
-            let Diagnosis { text, rule, events } = diagnosis;
-            history.diagnosis = Some(text);
+            let events = diagnosis.events.clone();
             history.mistake = Some(Mistake {
                 judge: checker_name.to_string(),
-                rule,
+                rule: diagnosis.rule.to_string(),
             });
+            history.diagnosis = Some(diagnosis);
             involved_servers.extend(
                 events
                     .iter()
@@ -71,7 +90,13 @@ pub fn event_history(analysis: &Analysis<'_>, server_thread_failed: bool) -> Eve
             );
             merge_diagnosis_events(&mut key_events, events);
         }
-        None => history.needs_naming_hints = !analysis.has_recognized_names(),
+        None => {
+            history.needs_naming_hints = !analysis.has_recognized_names();
+            history.suspects_service = analysis.is_complete
+                && !history.needs_naming_hints
+                && !analysis.rpcs.is_empty()
+                && (!analysis.servers.findings.is_empty() || !analysis.test.sought.is_empty());
+        }
     }
 
     // A test may notice a wrong result long after it was returned. Later events did not cause it.
@@ -81,12 +106,14 @@ pub fn event_history(analysis: &Analysis<'_>, server_thread_failed: bool) -> Eve
     let first_key_event = key_events.iter().map(|event| event.at).min();
     let begin = first_key_event.unwrap_or(end.saturating_sub(DEFAULT_HISTORY_WINDOW));
 
-    let mut events = background_events(analysis, &involved_servers);
+    let mut events = background_events(analysis, &involved_servers, end);
     let total_count = events.len();
     events.retain(|event| event.until >= begin);
     let expired_count = total_count - events.len();
     events.retain(|event| event.at <= end);
+    events.retain(|event| !key_events.iter().any(|key| is_same_message(key, event)));
     events.sort_by_key(|event| event.at);
+    let mut events = fold_network_changes(events, &key_events);
     let capacity = MAX_HISTORY_EVENTS.saturating_sub(key_events.len());
     history.omitted_events = drop_oldest_events(&mut events, capacity, expired_count) as u64;
 
@@ -117,9 +144,46 @@ fn merge_diagnosis_events(events: &mut Vec<Event>, diagnosis_events: Vec<Event>)
     }
 }
 
-/// Returns the leader changes, the faults and the test's notes, unsorted. Faults of a single server
-/// are included only if it is among `involved_servers`, or if that list is empty.
-fn background_events(analysis: &Analysis<'_>, involved_servers: &[usize]) -> Vec<Event> {
+/// Whether two events are the same request or the same reply.
+fn is_same_message(one: &Event, other: &Event) -> bool {
+    matches!(one.anchor, Anchor::Rpc { .. }) && one.anchor == other.anchor
+}
+
+/// Replaces each run of partitions that no other event interrupts with its last one, which then
+/// says how many came before. `events` must be sorted by time.
+fn fold_network_changes(events: Vec<Event>, key_events: &[Event]) -> Vec<Event> {
+    let is_uninterrupted = |one: &Event, next: &Event| {
+        one.anchor == Anchor::Partition
+            && next.anchor == Anchor::Partition
+            && !key_events
+                .iter()
+                .any(|key| (one.at..next.at).contains(&key.at))
+    };
+    let mut folded = Vec::new();
+    for run in events.chunk_by(is_uninterrupted) {
+        if let [first, _, .., last] = run {
+            let mut event = last.clone();
+            event.description += &format!(
+                " (the last of {} network changes since {})",
+                run.len(),
+                format_time(first.at)
+            );
+            folded.push(event);
+        } else {
+            folded.extend_from_slice(run);
+        }
+    }
+    folded
+}
+
+/// Returns the leader changes, the faults, the last snapshots before `end` and the test's notes,
+/// unsorted. Faults and snapshots of a single server are included only if it is among
+/// `involved_servers`, or if that list is empty.
+fn background_events(
+    analysis: &Analysis<'_>,
+    involved_servers: &[usize],
+    end: Duration,
+) -> Vec<Event> {
     let is_relevant = |server| involved_servers.is_empty() || involved_servers.contains(&server);
     let mut events = leadership::leadership_events(analysis);
     events.extend(faults::fault_events(
@@ -127,8 +191,13 @@ fn background_events(analysis: &Analysis<'_>, involved_servers: &[usize]) -> Vec
         &analysis.steps,
         &is_relevant,
     ));
+    for server in (0..analysis.servers.count).filter(|server| is_relevant(*server)) {
+        if let Some(snapshot) = analysis.last_installed_snapshot(server, end) {
+            events.push(snapshot.snapshot_event());
+        }
+    }
     for (at, note) in &analysis.servers.notes {
-        events.push(Event::new(*at, Anchor::Partition, *note));
+        events.push(Event::new(*at, Anchor::Cluster, *note));
     }
     events
 }
@@ -152,6 +221,17 @@ fn drop_oldest_events(events: &mut Vec<Event>, capacity: usize, already_omitted:
 mod tests {
     use super::*;
     use crate::analysis::test_fixtures::MILLISECOND;
+
+    #[test]
+    fn runs_of_three_or_more_partitions_are_folded_unless_interrupted() {
+        let event = |at: u32, text| Event::new(at * MILLISECOND, Anchor::Partition, text);
+        let healed = "the network was healed";
+        let events: Vec<Event> = (1..=5).map(|at| event(10 * at, healed)).collect();
+        let folded = fold_network_changes(events, &[event(35, "a key event")]);
+        let lines: Vec<&str> = folded.iter().map(|event| &*event.description).collect();
+        let summary = "the network was healed (the last of 3 network changes since 0.0100 s)";
+        assert_eq!(lines, [summary, healed, healed]);
+    }
 
     #[test]
     fn single_excess_event_is_kept_instead_of_reported_as_omitted() {

@@ -25,6 +25,7 @@ mod report_input;
 mod simulated_run;
 mod terminal;
 
+pub use analysis::checkers::diagnosis::{DIAGNOSIS_PREFIX, Diagnosis};
 pub use analysis::checkers::has_safety_violation;
 pub use analysis::decode::appended_entries;
 pub use analysis::inference::Analysis;
@@ -35,6 +36,6 @@ pub use event_history::{EventHistory, Mistake, event_history};
 pub use report_input::ReportInput;
 pub use simulated_run::{DebuggerStop, SimulatedRun, package_name, replay_command};
 pub use terminal::{
-    DIAGNOSIS_PREFIX, TIMEOUT_MESSAGE_PREFIX, failure_summary, format_event_history,
-    format_operations, with_diagnosis,
+    TIMEOUT_MESSAGE_PREFIX, failure_summary, format_event_history, format_operations,
+    with_diagnosis,
 };

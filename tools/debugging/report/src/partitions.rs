@@ -99,13 +99,12 @@ pub(crate) fn partition_events(servers: &ClusterEvents) -> Vec<Event> {
         events.push(match &partition[..] {
             // A network that starts out fully connected is not worth mentioning.
             [] if position == 0 => continue,
-            [] => event("all servers reach each other again".to_string()).lasting_until(*at),
+            [] => event("the network was healed".to_string()).lasting_until(*at),
             [_, isolated] if isolated.len() == 1 => {
-                event(format!("server {} is cut off from the others", isolated[0]))
-                    .lasting_until(next_change)
+                event(format!("server {} was disconnected", isolated[0])).lasting_until(next_change)
             }
             _ => event(format!(
-                "the servers are divided: {}",
+                "the network was partitioned: {}",
                 format_partition(partition)
             ))
             .lasting_until(next_change),

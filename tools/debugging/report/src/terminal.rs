@@ -1,12 +1,10 @@
 //! Formats the parts of a failure message that are printed in the terminal.
 
-use crate::analysis::event::format_seconds;
+use crate::analysis::checkers::diagnosis::DIAGNOSIS_PREFIX;
+use crate::analysis::event::{format_seconds, wrap_line};
 use crate::analysis::inference::Analysis;
 use crate::event_history::EventHistory;
 use record::Invocation;
-
-/// The start of the line in a failure message that has the diagnosis.
-pub const DIAGNOSIS_PREFIX: &str = "Why: ";
 
 /// The start of the failure message of a test that exceeded its time limit.
 pub const TIMEOUT_MESSAGE_PREFIX: &str = "test took longer than";
@@ -45,19 +43,25 @@ pub fn format_operations() -> String {
     })
 }
 
-/// Inserts the diagnosis from `history` as the second line of a failure message. The message is
+/// Inserts the diagnosis from `history` after the first line of a failure message. The message is
 /// unchanged if there is no diagnosis, or if its second line already is one.
 pub fn with_diagnosis(message: &str, history: &EventHistory) -> String {
     let (first_line, rest) = message.split_at(message.find('\n').unwrap_or(message.len()));
     match &history.diagnosis {
         Some(diagnosis) if !rest.starts_with(&format!("\n{DIAGNOSIS_PREFIX}")) => {
-            format!("{first_line}\n{DIAGNOSIS_PREFIX}{diagnosis}{rest}")
+            // Without a heading, indented lines would seem to be part of the diagnosis.
+            let heading = if rest.starts_with("\n ") {
+                "\nDetails of the failure:"
+            } else {
+                ""
+            };
+            format!("{first_line}\n{diagnosis}{heading}{rest}")
         }
         _ => message.to_string(),
     }
 }
 
-/// Shortens a failure message to its first line and its diagnosis. For a timeout with a diagnosis,
+/// Shortens a failure message to its first line and the summary of its diagnosis. For a timeout with a diagnosis,
 /// the first line adds nothing and is dropped too.
 pub fn failure_summary(message: &str) -> String {
     let mut lines = message.lines();
@@ -92,11 +96,16 @@ pub fn format_event_history(
     let numbered_events = || (1_usize..).zip(&history.events);
     for (number, event) in numbered_events() {
         let time = format_seconds(event.at);
-        text += &format!("\n  {number:2}. {time:>9} s  {}", event.description);
+        text += "\n";
+        text += &wrap_line(&format!("  {number:2}. {time:>9} s  "), &event.description);
+    }
+    if history.suspects_service {
+        text += "\nThe RPCs between the servers show no bug in Raft. Look in kvraft first, and \
+                 then at what Raft\nsends on the apply channel.";
     }
     if history.needs_naming_hints {
         text += "\nSome RPC methods or fields are not named as in Figure 2 of the paper, so fewer \
-                 bugs can be diagnosed. See docs/reading-failures.md.";
+                 bugs can be\ndiagnosed. See docs/reading-failures.md.";
         for hint in &analysis.naming.hints {
             text += &format!("\n  {hint}.");
         }

@@ -137,7 +137,7 @@ impl TrialRun {
     pub fn inject_faults(&self) {
         let cluster = &self.cluster;
         run_nemesis(cluster);
-        record::add_history_note("the faults are over: all servers run and are connected");
+        record::add_history_note("the faults ended; all servers were running and connected");
         cluster.quiesce();
         let faults_ended = harness::elapsed();
 

@@ -176,7 +176,7 @@ fn raft_rules_are_checked_only_on_request() {
         run(true),
         &[
             "\nErr: Rules of Raft: a server violated the protocol.",
-            "could in another.\nWhy: server 2 votes for server 1 in term 5",
+            "could in another.\nWhy: double vote. Server 2 voted for two candidates in term 5.",
         ],
     );
 }

@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 /// How long the checker may search for the point at which a history stops being linearizable.
 const EXPLANATION_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// Returns one line for each key whose operations are not linearizable, and adds the
+/// Returns a few lines for each key whose operations are not linearizable, and adds the
 /// counterexamples to the test's recording. Does nothing if the test is not being recorded.
 pub(crate) fn explain_violations(
     operations: &[KvOperation],
@@ -31,7 +31,7 @@ pub(crate) fn explain_violations(
     for part in &parts {
         let prefix = &part.prefixes[0];
         let note = describe_violation(operations, part, prefix, clock_offset);
-        text += &format!("\n  {note}");
+        text += &format!("\n  {}", note.replace('\n', "\n    "));
         counterexamples.push(Counterexample {
             order: to_recording_ids(&prefix.order),
             refused: to_recording_ids(&prefix.refused),
@@ -55,13 +55,13 @@ fn describe_violation(
 ) -> String {
     let key = &operations[part.operations[0]].input.key;
     let explained = format!(
-        "an order explains {} of its {} operations; then it holds {}",
+        "the longest valid order has {} of its {} operations and leaves {}",
         prefix.order.len(),
         part.operations.len(),
         harness::excerpt(&value_after_prefix(operations, prefix))
     );
     let Some(get) = prefix.refused.first().map(|i| &operations[*i]) else {
-        return format!("key {key:?}: no order explains all results: {explained}");
+        return format!("key {key:?} is not linearizable\n{explained}");
     };
 
     let format_time = |nanos: i64| {
@@ -72,30 +72,29 @@ fn describe_violation(
     let returned = format_time(get.ret);
     let result = harness::excerpt(&get.output.value);
     let same_key: Vec<&KvOperation> = part.operations.iter().map(|i| &operations[*i]).collect();
+    let mut lines = vec![format!(
+        "key {key:?}: a get from {called} to {returned} returned {result}"
+    )];
     match find_read_anomaly(&same_key, get) {
         Some(ReadAnomaly::Unseen(write)) => {
             let value = &write.input.value;
             harness::record::focus_on_text(value);
             let verb = format!("{:?}", write.input.op).to_lowercase();
-            format!(
-                "key {key:?}: no order explains a get from {called} to {returned} that got \
-                 {result}: {verb}({key:?}, {value:?}) was acknowledged at {}, before the get was \
-                 called, and the get does not see it ({explained})",
+            lines.push(format!(
+                "it missed {verb}({key:?}, {value:?}), which completed earlier, at {}",
                 format_time(write.ret)
-            )
+            ));
         }
         Some(ReadAnomaly::Repeated(value)) => {
             harness::record::focus_on_repeated_text(value);
-            format!(
-                "key {key:?}: no order explains a get from {called} to {returned} that got \
-                 {result}: {value:?} is in it more often than it was written ({explained})"
-            )
+            lines.push(format!(
+                "it contains {value:?} more often than that was written"
+            ));
         }
-        None => format!(
-            "key {key:?}: no order explains all results: {explained}, but a get from {called} to \
-             {returned} got {result}"
-        ),
+        None => {}
     }
+    lines.push(explained);
+    lines.join("\n")
 }
 
 /// Returns the value that a key has after the operations in `prefix` are applied in order.

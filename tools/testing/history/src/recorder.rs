@@ -121,7 +121,7 @@ impl History {
         }
     }
 
-    /// Explains why the history is not linearizable, with one line for each affected key. Also
+    /// Explains why the history is not linearizable, with a few lines for each affected key. Also
     /// records the counterexamples for the failure report.
     ///
     /// Returns an empty string if the test is not being recorded, because finding an explanation

@@ -20,6 +20,10 @@ impl Observer for RpcObserver {
         with_rpcs(|rpcs, _| rpcs.method_mut(svc_meth).fields = Some(fields));
     }
 
+    fn offers_handler(&self, svc_meth: &str, path: &'static str) {
+        with_rpcs(|rpcs, _| rpcs.register_handler(svc_meth, path));
+    }
+
     fn sends(&self, request: Request<'_>) -> u64 {
         let Request {
             end,

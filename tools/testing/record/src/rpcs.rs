@@ -155,6 +155,8 @@ pub struct RecordedRpcs {
     /// The sender that uses each endpoint. This is not a `HashMap`, because a thread's first
     /// `HashMap` draws a random number, and recording would then change a simulated run.
     senders: BTreeMap<String, Sender>,
+    /// The path of each method's handler function, keyed by the method's index.
+    handler_paths: BTreeMap<u8, &'static str>,
 }
 
 impl Default for RecordedRpcs {
@@ -172,12 +174,26 @@ impl RecordedRpcs {
             first_id_with_payload: 0,
             methods: Vec::new(),
             senders: BTreeMap::new(),
+            handler_paths: BTreeMap::new(),
         }
     }
 
     /// Records that `sender` sends its RPCs through the endpoint with this name.
     pub fn register_endpoint(&mut self, endpoint: &str, sender: Sender) {
         self.senders.insert(endpoint.to_string(), sender);
+    }
+
+    /// Records the path of the function that handles `method`.
+    pub(crate) fn register_handler(&mut self, method: &str, path: &'static str) {
+        let index = self.intern_method(method);
+        self.handler_paths.insert(index, path);
+    }
+
+    /// Returns the path of the function that handled the RPC at `position` among the kept ones.
+    pub fn handler_path(&self, position: usize) -> Option<&'static str> {
+        self.handler_paths
+            .get(&self.rpcs.get(position)?.method)
+            .copied()
     }
 
     /// Attributes any further RPCs through the current endpoints of `server` to

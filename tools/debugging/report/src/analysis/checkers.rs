@@ -4,6 +4,8 @@
 //! solution could have sent the same messages, however its threads were stalled. The `facts` module
 //! explains how much a message proves.
 
+mod applies;
+mod catch_up;
 mod clerks;
 pub(crate) mod diagnosis;
 mod elections;
@@ -24,7 +26,7 @@ mod thresholds;
 
 use super::inference::Analysis;
 use super::recording::Recording;
-use diagnosis::Diagnosis;
+use diagnosis::{Diagnosis, Layer};
 use log_evidence::CheckerInput;
 
 /// A named function that looks for one kind of bug.
@@ -55,100 +57,98 @@ macro_rules! checkers {
 /// the one that is proved first is reported.
 const SAFETY_CHECKERS: &[Checker] = checkers! {
     terms::find_term_regression:
-        "A server accepts something in an older term than it was in before, or begins with one \
-         after a restart.",
+        "A server accepts an RPC from an older term, or loses its term in a restart.",
     terms::find_double_vote:
-        "A server votes for two candidates in a term.",
+        "A server votes for two candidates in one term.",
     terms::find_leader_without_majority:
-        "A server leads that no majority has voted for.",
+        "A server acts as leader without a majority of votes.",
     log_safety::find_lost_entry:
-        "A server lacks an entry that it must have: it asks for votes with a shorter log, or votes \
-         for a candidate with one.",
+        "A server loses an entry, or votes for a candidate whose log is behind its own.",
     log_safety::find_skipped_consistency_check:
-        "A follower accepts what follows an entry that it cannot have.",
+        "A follower accepts entries although it cannot have the one at prevLogIndex.",
     log_safety::find_changed_entry_term:
-        "A leader says that an entry is of one term, and then that it is of another.",
+        "A leader sends the same entry with two different terms.",
     log_safety::find_entry_from_future_term:
-        "A server tells of an entry that cannot exist yet: a leader of an older term has it, or a \
-         candidate for the entry's term.",
+        "A request describes an entry whose term is too new.",
     log_safety::find_premature_commit:
-        "A server takes an entry for committed that no majority can have, or applies one that it \
-         has not compared with a leader's.",
+        "A server commits an entry too soon, or applies one that it never matched with a leader.",
     log_safety::find_conflicting_apply:
-        "A server accepts what a leader sends, and applies another entry than this leader has.",
+        "A follower applies an entry that it should have replaced.",
 };
 
 /// Checkers for behavior that is suspicious but could be correct. They can explain a test that has
 /// already failed, but they never make one fail.
 const HEURISTIC_CHECKERS: &[Checker] = checkers! {
     terms::find_accepted_stale_append:
-        "A server says in a newer term that it has accepted the entries of an older one. It may \
-         have added none: the leader will not count the answer.",
+        "A follower replies with success to entries from an older term.",
+    terms::find_decreasing_term:
+        "A running server's term decreases, for example on InstallSnapshot.",
+    applies::find_out_of_order_apply:
+        "A server applies entries out of order, or applies one twice.",
     log_safety::find_rejected_matching_append:
-        "A server refuses what follows an entry that it has confirmed. It may lack the entry, or \
-         have another reason.",
+        "A follower rejects AppendEntries although it had the entry at prevLogIndex.",
 };
 
 /// Checkers for bugs in the key/value clerk and server, in order of priority.
 const KEY_VALUE_CHECKERS: &[Checker] = checkers! {
     clerks::find_reused_request_id:
-        "A write that is lost has the numbers of another: a server takes the second for the first.",
+        "A write is lost because it has the ID of an earlier one.",
     clerks::find_return_without_success:
-        "A clerk returns from an operation although no server has said that it is done.",
+        "A clerk returns before any server has reported success.",
     clerks::find_acknowledged_uncommitted_write:
-        "A server says that a write is done, although too few servers have had it in their logs.",
+        "A server acknowledges a write that is not committed.",
     clerks::find_write_applied_twice:
-        "A write is executed twice: its requests have different numbers, or a server does not \
-         recognise the same one.",
+        "A retried write is applied twice, because its ID changed or the server missed the duplicate.",
     clerks::find_stale_read:
-        "A server answers a get without a write that was acknowledged before: it had not executed \
-         the write, or has got a snapshot without it.",
+        "A Get misses a completed write, because its server was behind or a snapshot lacked the write.",
+    clerks::find_state_differing_from_log:
+        "A Get lacks or repeats a write that the committed log has once.",
     clerks::find_clerk_never_trying_leader:
-        "A clerk asks the same servers again and again, and never the leader.",
+        "A clerk keeps retrying the same servers and never tries the leader.",
     clerks::find_stuck_handler:
-        "A handler goes on waiting although nothing more can come of the request: its server \
-         follows another leader, or has committed all there is.",
+        "A handler keeps waiting after its entry was committed or lost.",
 };
 
 /// Checkers for behavior that is safe, but that prevents elections or agreement if it persists.
 /// They are listed in order of priority.
 const LIVENESS_CHECKERS: &[Checker] = checkers! {
     elections::find_leader_ignoring_newer_term:
-        "A leader goes on in its term long after it has heard of a newer one.",
+        "A leader does not step down after it sees a newer term.",
     elections::find_missing_timer_reset:
-        "Followers begin one election after the other, although appends reach them without a \
-         break.",
+        "Followers start elections although heartbeats reach them.",
     replication::find_wrong_start_index:
-        "Servers apply a command at another index than the one that `start` has returned.",
+        "A command is applied at a different index than `start` returned.",
     replication::find_missing_commit:
-        "A leader has heard that a majority has an entry of its term, and does not take the entry \
-         for committed.",
+        "A leader does not commit an entry from its term that a majority has.",
     replication::find_missing_apply:
-        "A server knows that an entry is committed, has it, and does not apply it.",
+        "A server does not apply an entry that it knows is committed.",
     elections::find_candidate_stuck_in_term:
-        "A candidate asks for votes again and again without a new term, although a majority has \
-         answered it and it has not won.",
+        "A candidate keeps requesting votes without starting a new term.",
     elections::find_sequential_rpcs:
-        "A server waits for the answer to one request before it sends the next one.",
+        "A server waits for one reply before it sends the next request.",
     elections::find_winner_not_becoming_leader:
-        "Candidates win one election after the other, and none of them leads.",
+        "Candidates keep winning elections, but none acts as leader.",
     elections::find_wrongly_denied_votes:
-        "A server denies its vote in term after term, although it has voted for nobody there, and \
-         its log cannot be better than the candidates'.",
+        "A server denies its vote without a reason, term after term.",
     elections::find_repeated_split_votes:
-        "Most servers ask for votes at the same moment, term after term: each votes for itself, \
-         and nobody wins.",
+        "Most servers become candidates at the same time, term after term.",
+    catch_up::find_follower_rejecting_matching_log:
+        "A follower keeps rejecting AppendEntries although its log matches.",
+    catch_up::find_rejection_after_snapshot:
+        "A follower acknowledges a snapshot, but rejects the entries right after it.",
+    catch_up::find_repeated_snapshot:
+        "A leader keeps sending a snapshot that the follower has acknowledged.",
     replication::find_next_index_advancing_on_rejection:
-        "A leader goes on to later entries and never back, although the follower refuses them: it \
-         lacks those before.",
+        "A leader never decrements nextIndex after a rejection.",
     replication::find_repeatedly_rejected_append:
-        "A leader sends the same append again and again, although the follower refuses it.",
+        "A leader keeps sending the same AppendEntries, and the follower keeps rejecting it.",
     replication::find_slow_log_backtracking:
-        "A leader goes back by one entry after each refusal.",
+        "A leader backs up by only one entry per rejection.",
+    catch_up::find_stuck_follower:
+        "A follower never catches up, and the RPCs do not show which side is wrong.",
     // This is correct in Lab 2A, so it is reported only if nothing else explains the failure.
     elections::find_vote_request_without_last_entry:
-        "A request for votes holds the term and the candidate, and cannot say where the log ends. \
-         Lab 2A needs no more: this may be the reason if nothing else is.",
+        "RequestVote lacks lastLogIndex and lastLogTerm, which every part after 2A needs.",
 };
 
 /// A diagnosis, together with the name of the checker that made it.
@@ -181,12 +181,21 @@ pub(crate) fn diagnose_failure(
     } else {
         LIVENESS_CHECKERS
     };
-    earliest_result(&input, SAFETY_CHECKERS.iter().chain(HEURISTIC_CHECKERS)).or_else(|| {
-        KEY_VALUE_CHECKERS
-            .iter()
-            .chain(liveness_checkers)
-            .find_map(|checker| checker.run(&input))
-    })
+    let first_result =
+        |checkers: &[Checker]| checkers.iter().find_map(|checker| checker.run(&input));
+    // Lab 2 has only one layer, so naming it would add nothing.
+    let has_service = analysis
+        .operations
+        .iter()
+        .any(|operation| operation.call.what.key().is_some());
+    let blame_raft = |mut result: CheckerResult| {
+        result.diagnosis.layer = has_service.then_some(Layer::Raft);
+        result
+    };
+    earliest_result(&input, SAFETY_CHECKERS.iter().chain(HEURISTIC_CHECKERS))
+        .map(blame_raft)
+        .or_else(|| first_result(KEY_VALUE_CHECKERS))
+        .or_else(|| first_result(liveness_checkers).map(blame_raft))
 }
 
 /// Whether the RPCs recorded so far prove that a server violated one of Raft's safety rules.

@@ -4,6 +4,9 @@ use super::raft_rpc::RaftRpc;
 use record::{ClusterEvents, CommandEvent, Focus};
 use std::time::Duration;
 
+/// The maximum length of a line of a diagnosis or of the event history, in characters.
+pub(crate) const MAX_LINE_WIDTH: usize = 100;
+
 /// An entry in the event history.
 #[derive(Clone)]
 pub(crate) struct Event {
@@ -17,6 +20,10 @@ pub(crate) struct Event {
     pub(crate) index: Option<u64>,
     /// Whether this event is the root cause of the failure, which the test noticed only later.
     pub(crate) is_cause: bool,
+    /// The number of the RPC whose handler returned in this event, if any.
+    pub(crate) handled_rpc: Option<usize>,
+    /// Where that handler is defined, as in "raft/src/raft.rs:412 in request_vote".
+    pub(crate) source_location: Option<String>,
 }
 
 /// Links an event to an item on the timeline. The failure report selects the item of this kind that
@@ -43,6 +50,8 @@ pub(crate) enum Anchor {
     },
     /// A change in which servers can reach each other.
     Partition,
+    /// A fault or a note that concerns several servers.
+    Cluster,
     /// A change in the network's reliability.
     Network,
 }
@@ -58,6 +67,28 @@ pub(crate) fn format_time(time: Duration) -> String {
     format_seconds(time) + " s"
 }
 
+/// Returns `prefix` followed by `text`, broken at spaces into lines that are indented past the
+/// prefix.
+pub(crate) fn wrap_line(prefix: &str, text: &str) -> String {
+    let indent = prefix.len();
+    let mut wrapped = prefix.to_string();
+    let mut column = indent;
+    for (position, word) in text.split(' ').enumerate() {
+        let length = word.chars().count();
+        if position > 0 && column + 1 + length > MAX_LINE_WIDTH {
+            wrapped.push('\n');
+            wrapped.push_str(&" ".repeat(indent));
+            column = indent;
+        } else if position > 0 {
+            wrapped.push(' ');
+            column += 1;
+        }
+        wrapped.push_str(word);
+        column += length;
+    }
+    wrapped
+}
+
 impl RaftRpc {
     /// Creates an event for the sending of this RPC's request.
     pub(crate) fn request_event(&self, description: impl Into<String>) -> Event {
@@ -69,6 +100,28 @@ impl RaftRpc {
         Event::new(self.sent, anchor, description)
     }
 
+    /// Creates the event for the reply to this InstallSnapshot RPC.
+    pub(crate) fn snapshot_event(&self) -> Event {
+        let mut description = format!(
+            "server {} handled InstallSnapshot from server {}",
+            self.to, self.from
+        );
+        if let Some(index) = self.index {
+            description += &format!(" (lastIncludedIndex {index})");
+        }
+        self.reply_event(description)
+    }
+
+    /// Creates the event for the reply that rejected this AppendEntries RPC.
+    pub(crate) fn rejection_event(&self) -> Option<Event> {
+        let index = self.index?;
+        let description = format!(
+            "server {} rejected AppendEntries from leader {} (prevLogIndex {index})",
+            self.to, self.from
+        );
+        Some(self.reply_event(description).with_index(index))
+    }
+
     /// Creates an event for the sending of this RPC's reply.
     pub(crate) fn reply_event(&self, description: impl Into<String>) -> Event {
         let anchor = Anchor::Rpc {
@@ -77,6 +130,7 @@ impl RaftRpc {
             is_reply: true,
         };
         Event::new(self.answered.unwrap_or(self.sent), anchor, description)
+            .in_handler_of(self.number)
     }
 }
 
@@ -90,6 +144,8 @@ impl Event {
             anchor,
             index: None,
             is_cause: false,
+            handled_rpc: None,
+            source_location: None,
         }
     }
 
@@ -106,6 +162,22 @@ impl Event {
     pub(crate) fn with_index(self, index: u64) -> Event {
         Event {
             index: Some(index),
+            ..self
+        }
+    }
+
+    /// Sets the number of the RPC whose handler returned in this event.
+    pub(crate) fn in_handler_of(self, rpc: usize) -> Event {
+        Event {
+            handled_rpc: Some(rpc),
+            ..self
+        }
+    }
+
+    /// Hides the handler's source location, because the bug is in the code that got the reply.
+    pub(crate) fn outside_handler(self) -> Event {
+        Event {
+            handled_rpc: None,
             ..self
         }
     }
@@ -132,6 +204,7 @@ impl Event {
             Anchor::Focus(Focus::Operation(_))
             | Anchor::Crash(_)
             | Anchor::Partition
+            | Anchor::Cluster
             | Anchor::Network => None,
         }
     }

@@ -1,101 +1,74 @@
 //! Describes which server handled a client's request, and the role that it had at the time.
 
 use super::client_requests::ClientRequest;
-use super::event::format_time;
-use super::facts::Role;
+use super::event::{Anchor, Event};
 use super::roles::RoleChange;
 use std::time::Duration;
 
 /// One execution of a server's handler for a client request.
 pub(crate) struct HandlerRun {
+    /// The number of the RPC.
+    pub(crate) rpc: usize,
     pub(crate) server: usize,
     pub(crate) arrived: Duration,
     pub(crate) answered: Duration,
-}
-
-/// The role of a server that answered a client, in words.
-struct RoleDescription {
-    text: String,
-    /// Whether the server was the leader, and no server had been elected in a newer term.
-    is_newest_leader: bool,
 }
 
 impl HandlerRun {
     /// Returns `None` unless the request reached a server and its handler returned.
     pub(crate) fn from_request(request: &ClientRequest) -> Option<HandlerRun> {
         Some(HandlerRun {
+            rpc: request.number,
             server: request.server?,
             arrived: request.arrived?,
             answered: request.answered?,
         })
     }
 
-    /// Returns a phrase such as ", as a follower in term 2", or "" if the role is unknown.
-    pub(crate) fn role_phrase(&self, changes: &[RoleChange]) -> String {
-        match self.describe_role(changes) {
-            Some(role) => format!(", as {}", role.text),
-            None => String::new(),
+    /// Creates the event for the reply, which reads "server 1 `action` as a follower in term 2".
+    pub(crate) fn reply_event(&self, changes: &[RoleChange], action: &str) -> Event {
+        let mut description = format!("server {} {action}", self.server);
+        if let Some(role) = self.role_at(changes, self.answered) {
+            description += &format!(" as {}", role.describe());
         }
+        Event::new(self.answered, Anchor::Message(self.server), description).in_handler_of(self.rpc)
     }
 
-    /// Returns a phrase such as " by server 1", which completes "the write is acknowledged". It
-    /// includes the server's role unless the server was the newest leader.
-    pub(crate) fn acknowledged_by_phrase(&self, changes: &[RoleChange]) -> String {
-        match self.describe_role(changes) {
-            Some(role) if !role.is_newest_leader => {
-                format!(" by server {}, {}", self.server, role.text)
-            }
-            _ => format!(" by server {}", self.server),
-        }
+    /// Returns the server's role at `time`, if it is known.
+    pub(crate) fn role_at<'a>(
+        &self,
+        changes: &'a [RoleChange],
+        time: Duration,
+    ) -> Option<&'a RoleChange> {
+        changes
+            .iter()
+            .rfind(|change| change.server == self.server && change.at <= time)
     }
 
-    /// Describes the server's role when it answered. Also mentions any leader of a newer term, and
-    /// the server's role when the request arrived if that was different.
-    fn describe_role(&self, changes: &[RoleChange]) -> Option<RoleDescription> {
-        let role_at = |time| {
-            changes
-                .iter()
-                .rfind(|change| change.server == self.server && change.at <= time)
-        };
-        let on_reply = role_at(self.answered)?;
-        let mut text = on_reply.describe();
-
-        let newer_leader = changes
+    /// Returns the election of the newest other leader, if it happened before the reply and in a
+    /// term that the server had not reached yet.
+    pub(crate) fn newer_election(&self, changes: &[RoleChange]) -> Option<Event> {
+        let own_term = self.role_at(changes, self.answered)?.term;
+        let &RoleChange {
+            at, server, term, ..
+        } = changes
             .iter()
             .filter(|change| change.at <= self.answered)
-            .filter(|change| change.is_leader() && change.term > on_reply.term)
-            .max_by_key(|change| change.term);
-        if let Some(RoleChange {
-            at, server, term, ..
-        }) = newer_leader
-        {
-            let since = format_time(*at);
-            text += &format!(", although server {server} has led in term {term} since {since}");
-        }
-
-        if let Some(on_arrival) = role_at(self.arrived) {
-            // Going from `NonLeader` to a specific role only means that more became known.
-            let has_role_changed =
-                on_arrival.role != on_reply.role && on_arrival.role != Role::NonLeader;
-            if on_arrival.term != on_reply.term || has_role_changed {
-                text += &format!("; it received the request as {}", on_arrival.describe());
-            }
-        }
-        let is_newest_leader = on_reply.is_leader() && newer_leader.is_none();
-        Some(RoleDescription {
-            text,
-            is_newest_leader,
-        })
+            .filter(|change| change.is_leader() && change.term > own_term)
+            .max_by_key(|change| change.term)?;
+        let description = format!("server {server} became leader in term {term}");
+        Some(Event::new(at, Anchor::Role(server), description))
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::analysis::facts::Role;
     use crate::analysis::test_fixtures::MILLISECOND;
 
     #[test]
-    fn acknowledgment_mentions_the_role_unless_the_server_is_the_newest_leader() {
+    fn reply_names_the_role_and_any_newer_leader() {
         let change = |at: u32, server, term, role| RoleChange {
             at: at * MILLISECOND,
             server,
@@ -108,27 +81,25 @@ mod tests {
             change(9, 2, 2, Role::Follower),
             change(12, 1, 3, Role::Candidate),
         ];
-        let phrase = |server, arrived: u32, answered: u32| {
-            let run = HandlerRun {
-                server,
-                arrived: arrived * MILLISECOND,
-                answered: answered * MILLISECOND,
-            };
-            run.acknowledged_by_phrase(&changes)
+        let run = |server, answered: u32| HandlerRun {
+            rpc: 0,
+            server,
+            arrived: Duration::ZERO,
+            answered: answered * MILLISECOND,
         };
-        assert_eq!(
-            phrase(2, 4, 10),
-            " by server 2, a follower in term 2; it received the request as the leader of term 1"
-        );
-        assert_eq!(
-            phrase(2, 4, 7),
-            " by server 2, the leader of term 1, although server 0 has led in term 2 since 0.0050 s"
-        );
-        assert_eq!(phrase(1, 12, 13), " by server 1, a candidate in term 3");
-        // These servers were the newest leaders when they answered.
-        assert_eq!(phrase(0, 5, 13), " by server 0");
-        assert_eq!(phrase(2, 2, 3), " by server 2");
+        let reply = |server, answered| {
+            run(server, answered)
+                .reply_event(&changes, "replied")
+                .description
+        };
+        assert_eq!(reply(2, 10), "server 2 replied as a follower in term 2");
+        assert_eq!(reply(1, 13), "server 1 replied as a candidate in term 3");
         // This server's role was not known yet.
-        assert_eq!(phrase(1, 2, 3), " by server 1");
+        assert_eq!(reply(1, 3), "server 1 replied");
+
+        let election = run(2, 7).newer_election(&changes).unwrap();
+        assert_eq!(election.description, "server 0 became leader in term 2");
+        assert!(run(2, 3).newer_election(&changes).is_none());
+        assert!(run(0, 13).newer_election(&changes).is_none());
     }
 }

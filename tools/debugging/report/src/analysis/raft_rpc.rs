@@ -44,6 +44,8 @@ pub(crate) struct RaftRpc {
     /// The entries of an AppendEntries request. Only the first ones of a long request are
     /// recorded.
     pub(crate) entries: Arc<[SentEntry]>,
+    /// Whether this is InstallSnapshot with a field that suggests that it carries only one chunk.
+    pub(crate) is_snapshot_chunk: bool,
     /// The sender's commit index.
     pub(crate) commit: Option<u64>,
     /// The receiver's term.
@@ -80,6 +82,19 @@ pub(crate) enum RpcKind {
     /// An unrecognized RPC. The checkers must assume that it could have any effect.
     #[default]
     Unknown,
+}
+
+impl RpcKind {
+    /// Returns the RPC's name in the paper.
+    pub(crate) fn name(self) -> &'static str {
+        match self {
+            RpcKind::Vote => "RequestVote",
+            RpcKind::PreVote => "PreVote",
+            RpcKind::Append => "AppendEntries",
+            RpcKind::Snapshot => "InstallSnapshot",
+            RpcKind::Unknown => "an RPC",
+        }
+    }
 }
 
 impl RaftRpc {

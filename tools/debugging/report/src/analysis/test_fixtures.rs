@@ -8,6 +8,8 @@
 //! | `20 down 1`, `30 up 1` | Server 1 crashes, or restarts. |
 //! | `5 start 1 7 x 2` | On server 1, `start` returns index 7 and term 2 for command x. |
 //! | `9 apply 1 7 x` | Server 1 applies command x at index 7. |
+//! | `9 state 1 4` | `get_state()` on server 1 returns term 4. |
+//! | `0 without snapshots` | The servers take no snapshots in this test. |
 //! | `12 0>1 append 3 6/2 yes` | Server 0 sends AppendEntries to server 1 in term 3. |
 //! | `500*30+2 0>1 vote 4++ 1/1 no` | 30 RPCs, 2 ms apart, in terms 4, 5, ... (`--` counts down). |
 //!
@@ -26,12 +28,14 @@
 //! | `=5` | The receiver's commit index is 5. |
 //! | `+9` | The request is delayed by 9 ms. |
 //! | `~9` | The handler stalls for 9 ms. |
+//! | `piece` | The request carries only one chunk of a snapshot. |
 //! | `short` | The request consists of just two integers. |
 //!
 //! A `?` in place of an entry's term means that the field was not recognized.
 
 use super::raft_rpc::{RaftRpc, RpcKind, SentEntry};
 use super::recording::Recording;
+use lines::ServerState;
 use record::{ClusterEvents, CommandStage};
 use std::str::FromStr;
 use std::time::Duration;
@@ -52,6 +56,14 @@ pub(crate) fn recording_from_script(script: &str) -> Recording {
         match words[1] {
             "up" => servers.record_lifecycle(at, parse_number(words[2]), true),
             "down" => servers.record_lifecycle(at, parse_number(words[2]), false),
+            "state" => {
+                let state = ServerState {
+                    term: parse_number(words[3]),
+                    is_leader: false,
+                };
+                servers.record_state(at, at, parse_number(words[2]), state);
+            }
+            "without" => servers.has_snapshots = false,
             "start" | "apply" => {
                 let stage = match words.get(5) {
                     Some(term) => CommandStage::Started(parse_number(term)),
@@ -178,6 +190,7 @@ fn parse_rpc(sent: Duration, words: &[&str]) -> RaftRpc {
             ("=", index) => rpc.reply_commit = Some(parse_number(index)),
             ("+", millis) => delay = parse_millis(millis),
             ("~", millis) => stall = parse_millis(millis),
+            _ if option == "piece" => rpc.is_snapshot_chunk = true,
             _ if option == "short" => rpc.numeric_field_count = Some(2),
             _ => {
                 rpc.has_reply = option != "lost";

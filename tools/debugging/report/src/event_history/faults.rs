@@ -36,7 +36,7 @@ fn step_event(step: &Step, is_relevant: &dyn Fn(usize) -> bool) -> Option<Event>
     let anchor = match action.referenced_servers()[..] {
         [server] if is_relevant(server) => Anchor::Focus(Focus::Server(server)),
         [_] => return None,
-        _ => Anchor::Partition,
+        _ => Anchor::Cluster,
     };
     let until = match action {
         Action::CrashAt(..) => return None,
@@ -58,11 +58,11 @@ fn network_events(servers: &ClusterEvents) -> Vec<Event> {
             .get(position + 1)
             .map_or(Duration::MAX, |(next, _)| *next);
         let (description, until) = if current.is_unreliable && !previous.is_unreliable {
-            ("the network becomes unreliable", next_change)
+            ("the network became unreliable", next_change)
         } else if current.reorders {
-            ("the network holds replies back from now on", next_change)
+            ("the network began to reorder replies", next_change)
         } else {
-            ("the network becomes reliable", at)
+            ("the network became reliable", at)
         };
         events.push(Event::new(at, Anchor::Network, description).lasting_until(until));
     }
@@ -141,20 +141,20 @@ impl LifecycleGroup {
     }
 
     fn describe(&self, steps: &Steps) -> String {
-        let (singular, plural) = match self.change {
-            LifecycleChange::Crash => ("crashes", "crash"),
-            LifecycleChange::Start => ("starts again", "start again"),
-            LifecycleChange::Restart => ("restarts", "restart"),
+        let verb = match self.change {
+            LifecycleChange::Crash => "crashed",
+            LifecycleChange::Start => "restarted",
+            LifecycleChange::Restart => "crashed and restarted",
         };
         let [server] = self.servers[..] else {
-            return format!("servers {} {plural}", format_server_list(&self.servers));
+            return format!("servers {} {verb}", format_server_list(&self.servers));
         };
         if self.change == LifecycleChange::Crash
             && let Some(description) = describe_crash_point(steps, server, self.at)
         {
             return description;
         }
-        format!("server {server} {singular}")
+        format!("server {server} {verb}")
     }
 }
 
@@ -206,15 +206,15 @@ mod tests {
                 )
             })
             .collect();
-        let isolation = "server 2 is cut off from the others";
+        let isolation = "server 2 was disconnected";
         let expected = [
-            (10, 20 * MILLISECOND, "server 0 crashes"),
-            (20, 20 * MILLISECOND, "server 0 starts again"),
+            (10, 20 * MILLISECOND, "server 0 crashed"),
+            (20, 20 * MILLISECOND, "server 0 restarted"),
             (30, 40 * MILLISECOND, isolation),
-            (40, 40 * MILLISECOND, "all servers reach each other again"),
+            (40, 40 * MILLISECOND, "the network was healed"),
             (50, Duration::MAX, isolation),
-            (60, 70 * MILLISECOND, "the network becomes unreliable"),
-            (70, 70 * MILLISECOND, "the network becomes reliable"),
+            (60, 70 * MILLISECOND, "the network became unreliable"),
+            (70, 70 * MILLISECOND, "the network became reliable"),
         ];
         assert_eq!(actual, expected);
 

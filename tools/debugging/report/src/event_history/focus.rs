@@ -3,7 +3,7 @@
 use super::operation::completed_operation_events;
 use crate::analysis::event::{Anchor, Event};
 use crate::analysis::inference::Analysis;
-use record::{ClusterEvents, CommandEvent, Focus, HistoryEntry};
+use record::{ClusterEvents, CommandEvent, CommandStage, Focus, HistoryEntry};
 use std::time::Duration;
 
 /// The maximum number of starts and applies that are shown for a failure that concerns a command.
@@ -32,7 +32,7 @@ pub(super) fn focus_events(analysis: &Analysis<'_>) -> Vec<Event> {
         return completed_operation_events(analysis, position, result, *returned_at);
     }
     let mut events = hang_events(analysis);
-    let description = format!("{} calls {}, which never returns", call.who, call.what);
+    let description = format!("{} called {}, which never returned", call.who, call.what);
     events.push(Event::new(
         call.at,
         Anchor::Focus(Focus::Operation(*id)),
@@ -46,8 +46,7 @@ fn hang_events(analysis: &Analysis<'_>) -> Vec<Event> {
     let unresponsive_server = analysis.unresponsive.map(|(server, _)| server);
     let mut events = hang_suspect_events(&analysis.servers.suspects, unresponsive_server);
     if let Some((server, since)) = analysis.unresponsive {
-        let description =
-            format!("server {server} is asked for its state, and does not answer from now on");
+        let description = format!("server {server} stopped responding to get_state()");
         events.push(Event::new(since, Anchor::Unresponsive(server), description));
     }
     events
@@ -100,7 +99,18 @@ fn command_events(servers: &ClusterEvents, id: u64) -> Vec<Event> {
     related.sort_by_key(|event| event.id);
     related.dedup_by_key(|event| event.id);
     let to_event = |command: &&CommandEvent| {
-        let description = format!("server {}: {command}", command.server);
+        let CommandEvent {
+            server,
+            index,
+            command: text,
+            ..
+        } = command;
+        let description = match command.step {
+            CommandStage::Started(term) => {
+                format!("start({text}) on server {server} returned index {index}, term {term}")
+            }
+            CommandStage::Applied => format!("server {server} applied entry {index}: {text}"),
+        };
         Event::for_command(command, description).with_index(command.index)
     };
     related[related.len().saturating_sub(MAX_COMMAND_EVENTS)..]

@@ -47,8 +47,7 @@ pub(super) fn leadership_events(analysis: &Analysis<'_>) -> Vec<Event> {
             // A crash has an event of its own.
             if crash.is_none() && !change.is_leader() {
                 let description = format!(
-                    "server {server}, the leader of term {old_term}, leads no more; its term is \
-                     {term}"
+                    "server {server} stepped down as leader of term {old_term} (now in term {term})"
                 );
                 events.push(Event::new(at, Anchor::Role(server), description).lasting_until(at));
             }
@@ -58,7 +57,7 @@ pub(super) fn leadership_events(analysis: &Analysis<'_>) -> Vec<Event> {
                 term,
                 event_position: events.len(),
             });
-            let description = format!("server {server} leads in term {term}");
+            let description = format!("server {server} became leader in term {term}");
             events.push(Event::new(at, Anchor::Role(server), description));
         }
     }

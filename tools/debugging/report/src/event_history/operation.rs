@@ -25,21 +25,15 @@ pub(super) fn completed_operation_events(
         .iter()
         .map(|write| write.to_event(analysis))
         .collect();
-    events.push(Event::new(*at, anchor, format!("{who} calls {what}")));
+    events.push(Event::new(*at, anchor, format!("{who} called {what}")));
     if let Some(handler) = final_handler(&requests_for(analysis, position), returned_at) {
-        let role = handler.role_phrase(analysis.role_changes());
-        let description = format!("server {} answers it{role}", handler.server);
-        events.push(Event::new(
-            handler.answered,
-            Anchor::Message(handler.server),
-            description,
-        ));
+        events.push(handler.reply_event(analysis.role_changes(), "answered it"));
     }
     let separator = if result.is_empty() { "" } else { " " };
     events.push(Event::new(
         returned_at,
         anchor,
-        format!("{who}: {what} returns{separator}{result}"),
+        format!("{who} completed {what}{separator}{result}"),
     ));
     events
 }
@@ -117,16 +111,12 @@ impl AcknowledgedWrite<'_> {
     fn to_event(&self, analysis: &Analysis<'_>) -> Event {
         let Invocation { who, what, at } = &self.operation.call;
         let requests = requests_for(analysis, self.position);
-        let mut description = format!("{who}: {what} is acknowledged");
+        let mut description = format!("{who} completed {what}");
         if let Some(handler) = final_handler(&requests, self.returned_at) {
-            description += &handler.acknowledged_by_phrase(analysis.role_changes());
+            description += &format!(" through server {}", handler.server);
         }
         if requests.len() > 1 {
-            description += &format!(
-                ", after {} requests since {}",
-                requests.len(),
-                format_time(*at)
-            );
+            description += &format!(" ({} requests since {})", requests.len(), format_time(*at));
         }
         Event::new(
             self.returned_at,

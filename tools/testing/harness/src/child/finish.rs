@@ -2,7 +2,7 @@
 
 use super::ipc::{self, send_to_parent};
 use super::output::{write_stderr, write_stdout};
-use super::{test_api, thread_peak};
+use super::{source_files, test_api, thread_peak};
 use crate::protocol::{ChildMessage, ReportPolicy};
 use record::Focus;
 use report::{Analysis, Artifacts, EventHistory, Recording, ReportInput};
@@ -113,7 +113,8 @@ impl FailureClaim {
         }
         let recording = Recording::capture(self.time, self.focus);
         let analysis = Analysis::new(&recording);
-        let history = report::event_history(&analysis, self.is_on_server_thread);
+        let mut history = report::event_history(&analysis, self.is_on_server_thread);
+        history.add_source_locations(source_files::locate_function);
         let message = report::with_diagnosis(&message, &history);
         let details = format_failure_details(&analysis, &history, self.is_on_server_thread);
         let full_message = format!("{message}{details}");

@@ -10,8 +10,11 @@ use super::thread_groups::{self, ThreadGroup};
 use super::thread_list;
 use super::wait_reason::WaitReason;
 use held_locks::HeldLock;
-use report::DIAGNOSIS_PREFIX;
+
 use std::cmp::Reverse;
+
+/// The maximum number of diagnoses. Every server usually has the same bug.
+const MAX_DIAGNOSES: usize = 2;
 
 /// The maximum number of thread groups in the dump.
 const MAX_DUMPED_GROUPS: usize = 18;
@@ -53,13 +56,8 @@ pub(super) fn analyze_hang() -> HangReport {
         .iter()
         .chain(held_locks.iter().map(|held| &held.diagnosis));
     let mut diagnosis = String::new();
-    for finding in findings {
-        let prefix = if diagnosis.is_empty() {
-            DIAGNOSIS_PREFIX
-        } else {
-            "  "
-        };
-        diagnosis += &format!("{prefix}{finding}\n");
+    for finding in findings.take(MAX_DIAGNOSES) {
+        diagnosis += &format!("{finding}\n");
     }
     for held in &held_locks {
         for event in &held.events {
@@ -69,7 +67,7 @@ pub(super) fn analyze_hang() -> HangReport {
     if let Some((server, since)) = record::unresponsive_server() {
         let seconds = (record::elapsed() - since).as_secs_f64();
         diagnosis +=
-            &format!("  server {server} has not answered get_state() for {seconds:.1} s\n");
+            &format!("  note: server {server} has not answered get_state() for {seconds:.1} s\n");
     }
     HangReport {
         diagnosis,

@@ -103,6 +103,41 @@ pub(super) fn is_solution_file(file: &str) -> bool {
             .any(|provided| file.contains(provided))
 }
 
+/// Finds the definition of a function such as `raft::raft::Raft::request_vote`, and formats it as
+/// "raft/src/raft.rs:412 in request_vote".
+///
+/// Returns `None` for a closure, or unless the module's file defines the name exactly once.
+pub(super) fn locate_function(path: &str) -> Option<String> {
+    let (parent, function) = path.rsplit_once("::")?;
+    let mut modules = parent
+        .split("::")
+        .take_while(|name| name.starts_with(|c: char| c.is_ascii_lowercase()));
+    let package = modules.next()?;
+    let module = modules.collect::<Vec<_>>().join("/");
+    let candidates = [
+        format!("{package}/src/{module}.rs"),
+        format!("{package}/src/{module}/mod.rs"),
+    ];
+    candidates.iter().find_map(|file| {
+        let source = std::fs::read_to_string(workspace_dir()?.join(file)).ok()?;
+        let line = find_definition(&source, function)?;
+        Some(format!("{file}:{line} in {function}"))
+    })
+}
+
+/// Returns the number of the only line that defines `function` with a parameter that is `&mut`. A
+/// handler always has one, for its reply.
+fn find_definition(source: &str, function: &str) -> Option<usize> {
+    let start = format!("fn {function}(");
+    let mut definitions = source.match_indices(&start).filter(|(offset, _)| {
+        let signature = source[*offset..].split('{').next().unwrap_or_default();
+        signature.contains(": &mut ")
+    });
+    let (offset, _) = definitions.next()?;
+    let line = source[..offset].matches('\n').count() + 1;
+    definitions.next().is_none().then_some(line)
+}
+
 /// Reads a source line that takes a lock, and returns the lock's expression, such as `self.state`.
 ///
 /// Returns `None` if the line cannot be read or the expression is not a simple name.
@@ -125,6 +160,15 @@ pub(super) fn read_lock_name(file: &str, line_number: u32) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn handler_is_located_only_if_its_definition_is_unambiguous() {
+        let source = "fn get(&self) {}\n\nfn get(\n    &self,\n    reply: &mut Reply,\n) {}\n";
+        assert_eq!(find_definition(source, "get"), Some(3));
+        assert_eq!(find_definition(&source.repeat(2), "get"), None);
+        assert_eq!(find_definition(source, "put"), None);
+        assert_eq!(locate_function("raft::raft::Raft::new::{{closure}}"), None);
+    }
 
     #[test]
     fn all_listed_paths_exist() {

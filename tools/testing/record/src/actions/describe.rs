@@ -9,25 +9,22 @@ impl Action {
     pub fn describe(&self) -> Option<String> {
         Some(match self {
             Action::CrashAt(server, point) => {
-                format!("server {server} crashes {}", describe_crash_point(*point))
+                format!("server {server} crashed {}", describe_crash_point(*point))
             }
             Action::Pause(server, duration) => {
                 let seconds = to_seconds(*duration);
-                format!("server {server} stands still for {seconds} s")
+                format!("server {server} was paused for {seconds} s")
             }
             Action::Stall(server, duration) => {
                 let seconds = to_seconds(*duration);
-                format!("a thread of server {server} stands still for {seconds} s")
+                format!("a thread of server {server} was paused for {seconds} s")
             }
             Action::Slow(from, to, delay) if delay.is_zero() => {
-                format!("messages between server {from} and server {to} are fast again")
+                format!("messages between server {from} and server {to} were no longer delayed")
             }
             Action::Slow(from, to, delay) => {
                 let seconds = to_seconds(*delay);
-                format!(
-                    "requests of server {from} to server {to}, and the replies, take up to \
-                     {seconds} s longer"
-                )
+                format!("RPCs from server {from} to server {to} were delayed by up to {seconds} s")
             }
             Action::Decide(from, to, fate) => {
                 let from = describe_endpoint(*from);
@@ -40,14 +37,14 @@ impl Action {
                     .iter()
                     .map(|(from, to)| format!("from server {from} to {to}"))
                     .collect();
-                format!("requests do not arrive {}", pairs.join(", "))
+                format!("requests were blocked {}", pairs.join(", "))
             }
             Action::CutClient(client, servers) if servers.is_empty() => {
-                format!("client {client} reaches all servers again")
+                format!("client {client} was reconnected to all servers")
             }
             Action::CutClient(client, servers) => {
                 let servers = format_servers(servers);
-                format!("client {client} does not reach server {servers}")
+                format!("client {client} was disconnected from server {servers}")
             }
             Action::Crash(_)
             | Action::Restart(_)
@@ -66,10 +63,10 @@ impl Action {
 
 fn describe_crash_point(point: CrashPoint) -> &'static str {
     match point {
-        CrashPoint::BeforeSave => "just before it saves",
-        CrashPoint::AfterSave => "just after it has saved",
-        CrashPoint::AfterReply => "just after a reply of it has left",
-        CrashPoint::AfterRequest => "just after a request of it has left",
+        CrashPoint::BeforeSave => "just before persisting",
+        CrashPoint::AfterSave => "just after persisting",
+        CrashPoint::AfterReply => "just after sending a reply",
+        CrashPoint::AfterRequest => "just after sending a request",
     }
 }
 
@@ -82,8 +79,11 @@ fn describe_endpoint(endpoint: Endpoint) -> String {
 
 fn describe_fate(fate: Fate) -> String {
     match fate {
-        Fate::Late(delay) => format!("takes {} s longer", to_seconds(delay)),
-        Fate::GivenUp(delay) => format!("takes {} s longer, and is given up", to_seconds(delay)),
-        Fate::Lost | Fate::Usual => "is lost".to_string(),
+        Fate::Late(delay) => format!("was delayed by {} s", to_seconds(delay)),
+        Fate::GivenUp(delay) => format!(
+            "was delayed by {} s, and its call failed",
+            to_seconds(delay)
+        ),
+        Fate::Lost | Fate::Usual => "was dropped".to_string(),
     }
 }

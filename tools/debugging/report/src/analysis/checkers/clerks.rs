@@ -1,6 +1,6 @@
 //! Checkers for bugs in the key/value clerks, and in the servers' handling of their requests.
 
-use super::diagnosis::Diagnosis;
+use super::diagnosis::{Diagnosis, Layer};
 use super::operation_queries::OperationRequests;
 use super::request_ids::{RequestIds, format_id_fields};
 use super::thresholds::MIN_REPEATED_RPCS;
@@ -30,7 +30,18 @@ const MAX_MISSED_WRITE_CANDIDATES: usize = 5;
 const MAX_LISTED_SEQUENCE_NUMBERS: usize = 5;
 
 /// How many earlier deliveries of a duplicated write a diagnosis lists.
-const MAX_LISTED_DELIVERIES: usize = 3;
+const MAX_LISTED_DELIVERIES: usize = 2;
+
+const REQUEST_ID_RULE: &str = "a clerk gives each operation a unique ID, and keeps it in every \
+                               retry (section 8)";
+
+const EXACTLY_ONCE_RULE: &str = "a server applies each client request only once (section 8)";
+
+const FRESH_READ_RULE: &str = "a Get reflects every write that completed before it was called \
+                               (section 8)";
+
+const SNAPSHOT_CONTENTS_HELP: &str = "a snapshot must hold the values and the duplicate table exactly as of its last index, and \
+     restoring it must replace both";
 
 /// Creates an event in which the client of `operation` performs `action`.
 fn client_event(at: Duration, operation: &HistoryEntry, action: &str) -> Event {
@@ -42,17 +53,33 @@ fn client_event(at: Duration, operation: &HistoryEntry, action: &str) -> Event {
     )
 }
 
-/// Creates the event for a server's reply to the operation `call`.
-fn server_reply_event(handler: &HandlerRun, call: &Invocation) -> Event {
-    let description = format!(
-        "server {} answers {} of {}",
-        handler.server, call.what, call.who
-    );
-    Event::new(
-        handler.answered,
-        Anchor::Message(handler.server),
-        description,
-    )
+/// Creates the event for a server's reply to `operation`.
+fn server_reply_event(
+    analysis: &Analysis<'_>,
+    handler: &HandlerRun,
+    operation: &HistoryEntry,
+) -> Event {
+    let what = &operation.call.what;
+    let action = match (what, &operation.ret) {
+        (OpKind::Get(_), Some((result, _))) => format!("answered {what} {result}"),
+        _ => format!("acknowledged {what}"),
+    };
+    handler.reply_event(analysis.role_changes(), &action)
+}
+
+/// Creates the event in which `write` returned to its client.
+fn completion_event(write: &HistoryEntry) -> Option<Event> {
+    Some(client_event(
+        return_time(write)?,
+        write,
+        &format!("completed {}", write.call.what),
+    ))
+}
+
+/// Returns [`Layer::Server`] in a test without snapshots. With snapshots, a server's state also
+/// depends on how Raft stores and delivers them.
+fn server_layer(analysis: &Analysis<'_>) -> Option<Layer> {
+    (!analysis.servers.has_snapshots).then_some(Layer::Server)
 }
 
 /// Returns the handler run that completed an operation, if its reply is known to report success.
@@ -94,21 +121,24 @@ pub(super) fn find_reused_request_id(analysis: &Analysis<'_>) -> Option<Diagnosi
         if original_position == position || !is_write_lost(analysis, write) {
             continue;
         }
-        let original = &analysis.operations[original_position].call;
-        let action = format!(
-            "sends {} with the numbers of {}",
-            write.call.what, original.what
-        );
-        let details = format!(
-            ", which {} sent at {}: {}",
-            original.who,
-            format_time(first_sent(original_position)?),
-            format_id_fields(id)
-        );
-        let rule = "A server takes a request with known numbers for a repetition, and does not \
-                    execute it.";
-        let cause = client_event(first_sent(position)?, write, &action);
-        return Some(Diagnosis::new(cause, &details, rule, []));
+        let original = &analysis.operations[original_position];
+        let send_event = |position, write: &HistoryEntry| {
+            let action = format!("sent {} with {}", write.call.what, format_id_fields(id));
+            Some(client_event(first_sent(position)?, write, &action))
+        };
+        let is_same_client = original.call.who == write.call.who;
+        let summary = "reused request ID. A write was lost because it had the ID of an earlier \
+                       one.";
+        let diagnosis = Diagnosis::new(summary.to_string(), REQUEST_ID_RULE)
+            .cause(send_event(position, write)?)
+            .context(send_event(original_position, original))
+            .help_if(
+                is_same_client,
+                "increment the sequence number for each new operation",
+            )
+            .help("give each clerk a random 64-bit ID")
+            .layer(Some(Layer::Clerk));
+        return Some(diagnosis);
     }
     None
 }
@@ -131,25 +161,38 @@ fn is_write_lost(analysis: &Analysis<'_>, write: &HistoryEntry) -> bool {
 
 /// Finds a clerk that returned from an operation before any server had reported success.
 pub(super) fn find_return_without_success(analysis: &Analysis<'_>) -> Option<Diagnosis> {
-    analysis.related_operations_where(|_| true).find_map(|related| {
-        let OperationRequests { operation, requests } = &related;
-        let returned_at = return_time(operation)?;
-        if requests.is_empty() || related.final_request().is_some() {
-            return None;
-        }
-        let rejection_count = requests
-            .iter()
-            .filter(|request| request.has_reply && request.ended <= Some(returned_at))
-            .count();
-        let action = format!("returns too early from {}", operation.call.what);
-        let details = format!(
-            ": of its {} requests, {rejection_count} were refused, and the others not answered by \
-             then",
-            requests.len()
-        );
-        let rule = "A clerk goes on until a server says that its own request is done.";
-        Some(Diagnosis::new(client_event(returned_at, operation, &action), &details, rule, []))
-    })
+    analysis
+        .related_operations_where(|_| true)
+        .find_map(|related| {
+            let OperationRequests {
+                operation,
+                requests,
+            } = &related;
+            let returned_at = return_time(operation)?;
+            if requests.is_empty() || related.final_request().is_some() {
+                return None;
+            }
+            let rejection_count = requests
+                .iter()
+                .filter(|request| request.has_reply && request.ended <= Some(returned_at))
+                .count();
+            let summary = "early return. A clerk returned before any server had reported success.";
+            let rule = "a clerk retries until a server confirms that very request (section 8)";
+            let action = format!("returned from {}", operation.call.what);
+            let diagnosis = Diagnosis::new(summary.to_string(), rule)
+                .cause(client_event(returned_at, operation, &action))
+                .note(format!(
+                    "requests sent: {}; rejected: {rejection_count}; the others had no reply yet",
+                    requests.len()
+                ))
+                .help_if(rejection_count > 0, "retry after a wrong-leader reply")
+                .help_if(
+                    rejection_count < requests.len(),
+                    "retry after a timeout, and ignore late replies to earlier operations",
+                )
+                .layer(Some(Layer::Clerk));
+            Some(diagnosis)
+        })
 }
 
 /// Finds a server that acknowledged a write before a majority could have had it in their logs.
@@ -167,20 +210,50 @@ pub(super) fn find_acknowledged_uncommitted_write(analysis: &Analysis<'_>) -> Op
         if analysis.is_majority(replicas.len()) {
             return None;
         }
-        let details = format!(
-            "{}, although at most {} of the {} servers had it in their logs by then",
-            handler.role_phrase(analysis.role_changes()),
-            replicas.len(),
-            analysis.servers.count
+        let server = handler.server;
+        let summary = format!(
+            "early acknowledgment. Server {server} acknowledged a write that \
+                               was not committed."
         );
-        let rule = "A server answers a write only once it has executed this very write, and \
-                    executes it only once a majority has it.";
-        Some(Diagnosis::new(
-            server_reply_event(&handler, call),
-            &details,
-            rule,
-            [],
-        ))
+        let rule = "a server replies only after it has applied the request's own entry (section \
+                    5.3)";
+        let fate = match analysis.committed_index(write.operation) {
+            Some(index) => format!("the write was committed only later, as entry {index}"),
+            None => "no RPC shows that the write was committed later".to_string(),
+        };
+        let changes = analysis.role_changes();
+        let term_at = |time| handler.role_at(changes, time).map(|role| role.term);
+        let has_new_term = term_at(handler.arrived) != term_at(handler.answered);
+        let snapshot = analysis
+            .last_installed_snapshot(server, handler.answered)
+            .filter(|snapshot| snapshot.answered >= Some(handler.arrived));
+        let diagnosis = Diagnosis::new(summary, rule)
+            .cause(server_reply_event(analysis, &handler, write.operation))
+            .context(handler.newer_election(changes))
+            .context(snapshot.map(|rpc| rpc.snapshot_event().outside_handler()))
+            .note(format!(
+                "at most {} of the {} servers had it in their logs by then",
+                replicas.len(),
+                analysis.servers.count
+            ))
+            .note(fate)
+            .help_if(
+                has_new_term,
+                "the server's term changed while the handler waited, so check that the command \
+                 applied at its index is this request",
+            )
+            .help_if(
+                snapshot.is_some(),
+                "a snapshot that covers the handler's index does not show that its request \
+                 succeeded",
+            )
+            .help_if(
+                !has_new_term,
+                "reply only once the entry has arrived on the apply channel, also for a retry",
+            );
+        // In Lab 3 the applied entries are not recorded, so Raft may have delivered this one early.
+        let is_raft_ruled_out = has_new_term || replicas.len() == 1;
+        Some(diagnosis.layer(is_raft_ruled_out.then_some(Layer::Server)))
     })
 }
 
@@ -324,19 +397,21 @@ fn diagnose_changed_request_id(
     sequence_numbers.dedup();
     sequence_numbers.truncate(MAX_LISTED_SEQUENCE_NUMBERS);
     let retry_time = deliveries[0].request.sent.max(deliveries[1].request.sent);
+    let summary = "changed request ID. A clerk retried a write under a new ID, so it was applied \
+                   twice.";
     let action = format!(
-        "sends {} again with another {sequence_field}",
+        "retried {} with a different {sequence_field}",
         write.call.what
     );
-    let details = format!(": its requests had {}", format_id_fields(&sequence_numbers));
-    let rule = "A server takes requests with different numbers for different requests, and \
-                executes each.";
-    Some(Diagnosis::new(
-        client_event(retry_time, write, &action),
-        &details,
-        rule,
-        [],
-    ))
+    let diagnosis = Diagnosis::new(summary.to_string(), REQUEST_ID_RULE)
+        .cause(client_event(retry_time, write, &action))
+        .note(format!(
+            "its requests had {}",
+            format_id_fields(&sequence_numbers)
+        ))
+        .help("choose the sequence number once, before the retry loop")
+        .layer(Some(Layer::Clerk));
+    Some(diagnosis)
 }
 
 /// Explains that a server applied `write` twice although all its `deliveries` had the request ID
@@ -363,51 +438,69 @@ fn diagnose_undetected_duplicate(
         return None;
     }
 
-    let (
-        &DeliveredRequest {
-            server, arrived, ..
-        },
-        earlier,
-    ) = deliveries.split_last()?;
-    let earlier: Vec<String> = earlier
-        .iter()
-        .take(MAX_LISTED_DELIVERIES)
-        .map(|delivery| {
-            format!(
-                "server {} at {}",
-                delivery.server,
-                format_time(delivery.arrived)
-            )
-        })
-        .collect();
-    let mut details = format!(
-        ", and is executed twice, although its {} requests had the same numbers ({}): before, it \
-         had reached {}",
-        write.requests.len(),
-        format_id_fields(stable_id),
-        earlier.join(", "),
-    );
-    if let Some(restart) = analysis.last_restart(server, write.requests[0].sent, analysis.end) {
-        details += &format!("; server {server} restarted at {}", format_time(restart));
-    }
-    if let Some(snapshot) = analysis.last_installed_snapshot(server, analysis.end)
-        && let (Some(index), Some(installed_at)) = (snapshot.index, snapshot.answered)
-    {
-        details += &format!(
-            "; server {server} installed a snapshot of server {} up to index {index} at {}",
-            snapshot.from,
-            format_time(installed_at)
+    let (last, earlier) = deliveries.split_last()?;
+    let delivery_event = |delivery: &DeliveredRequest<'_>| {
+        let description = format!(
+            "{} from {} reached server {}",
+            call.what, call.who, delivery.server
         );
+        Event::new(
+            delivery.arrived,
+            Anchor::Focus(Focus::Operation(write.operation.id)),
+            description,
+        )
+    };
+    let summary = "duplicate write. A server applied a retried write twice.";
+    let mut diagnosis = Diagnosis::new(summary.to_string(), EXACTLY_ONCE_RULE)
+        .cause(delivery_event(last))
+        .note(format!(
+            "all {} requests had the same ID ({})",
+            write.requests.len(),
+            format_id_fields(stable_id)
+        ))
+        .help(
+            "check for duplicates when you apply an entry, on every server, and remember each \
+               client's highest sequence number",
+        )
+        .layer(server_layer(analysis));
+    let first_listed = earlier.len().saturating_sub(MAX_LISTED_DELIVERIES);
+    for delivery in &earlier[first_listed..] {
+        diagnosis = diagnosis.context(Some(delivery_event(delivery)));
     }
-    let cause = format!("{} of {} reaches server {server}", call.what, call.who);
-    let cause = Event::new(
-        arrived,
-        Anchor::Focus(Focus::Operation(write.operation.id)),
-        cause,
-    );
-    let rule = "A server remembers the number of the last request that it has executed for each \
-                client, also after a restart or a snapshot, and executes none twice.";
-    Some(Diagnosis::new(cause, &details, rule, []))
+    Some(add_state_transfers(
+        diagnosis,
+        analysis,
+        last.server,
+        write.requests[0].sent,
+        analysis.end,
+    ))
+}
+
+/// Adds the last restart and the last snapshot through which `server` rebuilt its state between
+/// `begin` and `end`, each with what to check.
+fn add_state_transfers(
+    diagnosis: Diagnosis,
+    analysis: &Analysis<'_>,
+    server: usize,
+    begin: Duration,
+    end: Duration,
+) -> Diagnosis {
+    let restart = analysis.restart_event(server, begin, end);
+    let snapshot = analysis
+        .last_installed_snapshot(server, end)
+        .filter(|snapshot| snapshot.answered >= Some(begin));
+    let has_snapshots = analysis.servers.has_snapshots;
+    diagnosis
+        .help_if(
+            restart.is_some() && !has_snapshots,
+            "after a restart, replaying the log must rebuild the values and the duplicate table",
+        )
+        .help_if(
+            snapshot.is_some() || (restart.is_some() && has_snapshots),
+            SNAPSHOT_CONTENTS_HELP,
+        )
+        .context(restart)
+        .context(snapshot.map(|rpc| rpc.snapshot_event().outside_handler()))
 }
 
 /// Finds a get whose result missed a write that had been acknowledged before the get began.
@@ -446,6 +539,7 @@ fn diagnose_read_on_stale_server(
         server,
         arrived,
         answered,
+        ..
     } = handler;
     let role_changes = || {
         let changes = analysis.role_changes().iter();
@@ -467,22 +561,25 @@ fn diagnose_read_on_stale_server(
                 .committed_index(write)
                 .is_some_and(|index| !analysis.may_know_committed(server, index, knowledge_time))
         })?;
-    let details = format!(
-        " without {} of {}, which was acknowledged at {}, and which it did not know to be \
-         committed{}",
-        missed.call.what,
-        missed.call.who,
-        format_time(return_time(missed)?),
-        handler.role_phrase(analysis.role_changes())
-    );
-    let rule = "A get returns what was acknowledged before it was called: the server puts the get \
-                into the log too, or asks a majority whether it still leads.";
-    Some(Diagnosis::new(
-        server_reply_event(handler, &get.call),
-        &details,
-        rule,
-        [],
-    ))
+    let newer_election = handler.newer_election(analysis.role_changes());
+    let situation = if !was_leader {
+        "although it was not the leader"
+    } else if newer_election.is_some() {
+        "after it had been replaced as leader"
+    } else {
+        "before it had caught up with the log"
+    };
+    let summary = format!("stale read. Server {server} answered a Get {situation}.");
+    let diagnosis = Diagnosis::new(summary, FRESH_READ_RULE)
+        .cause(server_reply_event(analysis, handler, get))
+        .context(newer_election)
+        .context(completion_event(missed))
+        .note(format!(
+            "server {server} did not know that this write was committed"
+        ))
+        .help("send Gets through the log, and reply only when the Get's own entry is applied")
+        .layer(Some(Layer::Server));
+    Some(diagnosis)
 }
 
 /// Returns a diagnosis if `get` lacks the value that the test found missing, because a snapshot
@@ -497,6 +594,7 @@ fn diagnose_missing_value(
         server,
         arrived,
         answered,
+        ..
     } = handler;
     let missing_value = analysis.test.sought.as_str();
     let returns_value = |operation: &HistoryEntry| {
@@ -512,11 +610,7 @@ fn diagnose_missing_value(
         .iter()
         .rfind(|write| write.call.what.written_value() == Some(missing_value))?;
     let index = analysis.committed_index(write)?;
-    let Invocation {
-        who: client,
-        what: operation,
-        ..
-    } = &write.call;
+
     let may_have_applied_by = |time| analysis.may_know_committed(server, index, time);
 
     if let Some(snapshot) = analysis.last_installed_snapshot(server, answered)
@@ -527,29 +621,121 @@ fn diagnose_missing_value(
         if !analysis.operations.iter().any(returns_value) {
             return None;
         }
-        let cause = format!(
-            "server {server} installs a snapshot of server {} up to index {}",
-            snapshot.from, snapshot.index?
+        let summary = format!(
+            "incomplete snapshot. Server {server} lacked a write after it \
+                               installed a snapshot."
         );
-        let details =
-            format!(", and lacks {operation} of {client} afterwards, which is entry {index}");
-        let rule = "A snapshot holds what all entries up to its end have done, and a server that \
-                    installs it has all this, also after a restart.";
-        let cause = snapshot.reply_event(cause).with_index(index);
-        return Some(Diagnosis::new(cause, &details, rule, []));
+        let rule = "a snapshot holds the effect of every entry up to its last index (section 7)";
+        let diagnosis = Diagnosis::new(summary, rule)
+            .cause(snapshot.snapshot_event().with_index(index))
+            .context(completion_event(write))
+            .context(analysis.restart_event(server, snapshot.sent, answered))
+            .context(Some(server_reply_event(analysis, handler, get)))
+            .note(format!(
+                "the write is entry {index}, so the snapshot covers it"
+            ))
+            .help(SNAPSHOT_CONTENTS_HELP)
+            .help(
+                "check that Raft persists the snapshot with its log, and delivers it before any \
+                   later entry",
+            );
+        return Some(diagnosis);
     }
     if may_have_applied_by(arrived) {
         return None;
     }
-    let details = format!(
-        " without {operation} of {client}, which is entry {index}; it heard only after {} that \
-         this is committed",
-        format_time(arrived)
+    let summary = format!(
+        "stale read. Server {server} answered a Get without an earlier \
+                           committed write."
     );
-    let rule = "The server has read the value when the get came, and not when it executed the \
-                get's own entry; or it has not executed this write.";
-    let cause = server_reply_event(handler, &get.call).with_index(index);
-    Some(Diagnosis::new(cause, &details, rule, []))
+    let diagnosis = Diagnosis::new(summary, FRESH_READ_RULE)
+        .cause(server_reply_event(analysis, handler, get).with_index(index))
+        .context(completion_event(write))
+        .note(format!(
+            "the write is entry {index}; server {server} learned that it was committed only after \
+             the Get arrived at {}",
+            format_time(arrived)
+        ))
+        .help("read the value when the Get's own entry is applied, not when the request arrives")
+        .help("check that the write is not mistaken for a duplicate")
+        .layer(server_layer(analysis));
+    Some(diagnosis)
+}
+
+/// Finds a get that lacks or repeats a write, although the committed log has that write exactly
+/// once. The bug is then somewhere between Raft's commit and the server's reply.
+pub(super) fn find_state_differing_from_log(analysis: &Analysis<'_>) -> Option<Diagnosis> {
+    if !analysis.is_complete {
+        return None;
+    }
+    let write = analysis
+        .related_operations_where(|write| analysis.writes_focused_text(write))
+        .last()?
+        .operation;
+    let value = write.call.what.written_value()?;
+    let index = analysis.committed_index(write)?;
+    let is_repeated = analysis.test.is_repeated;
+    let has_other_copy = analysis.rpcs.iter().any(|rpc| {
+        let mut entries = (rpc.index.unwrap_or(0) + 1..).zip(rpc.entries.iter());
+        entries.any(|(other, entry)| other != index && entry.command.contains(value))
+    });
+    if is_repeated && has_other_copy {
+        return None;
+    }
+    let is_wrong_get = |get: &HistoryEntry| {
+        let occurrences = get
+            .ret
+            .as_ref()
+            .map(|(result, _)| result.matches(value).count());
+        matches!(get.call.what, OpKind::Get(_))
+            && get.call.what.key() == write.call.what.key()
+            && analysis.has_wrong_result(get)
+            && (is_repeated || (occurrences == Some(0) && write.ends_before(get.call.at)))
+    };
+    let get = analysis.related_operations_where(is_wrong_get).next()?;
+    let handler = successful_handler(&get)?;
+    let server = handler.server;
+    if !analysis.knows_committed(server, index, handler.answered) {
+        return None;
+    }
+    let (summary, fact) = if is_repeated {
+        let summary = format!(
+            "repeated write. Server {server} returned a value in which one \
+                               write appears twice."
+        );
+        (
+            summary,
+            format!("the RPCs show this write in the log only once, as entry {index}"),
+        )
+    } else {
+        let summary = format!(
+            "missing write. Server {server} answered a Get without a committed \
+                               write."
+        );
+        (
+            summary,
+            format!("the write is entry {index}, and server {server} knew that it was committed"),
+        )
+    };
+    let rule = "a server's state is the result of applying each committed entry once, in order \
+                (section 5.3)";
+    let diagnosis = Diagnosis::new(summary, rule)
+        .cause(server_reply_event(analysis, &handler, get.operation).with_index(index))
+        .context(completion_event(write))
+        .note(fact)
+        .help_if(
+            !is_repeated,
+            "read the value only when the Get's own entry is applied, and check that the write is \
+             not mistaken for a duplicate",
+        )
+        .help("check that Raft sends each entry on the apply channel once, in order");
+    Some(add_state_transfers(
+        diagnosis,
+        analysis,
+        server,
+        write.call.at,
+        handler.answered,
+    ))
 }
 
 /// Finds a clerk that keeps retrying the same servers and never tries the leader.
@@ -570,34 +756,56 @@ pub(super) fn find_clerk_never_trying_leader(analysis: &Analysis<'_>) -> Option<
     if leader_incarnation(elected_at) != leader_incarnation(analysis.end) {
         return None;
     }
-    analysis.related_operations_where(|operation| operation.ret.is_none()).find_map(|pending| {
-        let OperationRequests { operation, requests } = pending;
-        let last_reasonable = requests
-            .iter()
-            .rposition(|request| request.sent < elected_at || request.server == Some(leader));
-        let futile_requests = &requests[last_reasonable.map_or(0, |position| position + 1)..];
-        let since = futile_requests.first()?.sent;
-        let servers: BTreeSet<usize> =
-            futile_requests.iter().map(|request| request.server).collect::<Option<_>>()?;
-        // A clerk may pick servers at random, so the threshold grows with the number it tried.
-        if futile_requests.len() < MIN_REPEATED_RPCS * servers.len()
-            || !is_stuck_since(analysis, &operation.call, since)
-        {
-            return None;
-        }
-        let reply_count = futile_requests.iter().filter(|request| request.has_reply).count();
-        let names: Vec<String> = servers.iter().map(|server| format!("server {server}")).collect();
-        let names = names.join(" and ");
-let action = format!("begins to send {} to {names} alone", operation.call.what);
-        let details = format!(
-            ": it has done so {} times, and got {reply_count} replies; server {leader} leads since \
-             {}",
-            futile_requests.len(),
-            format_time(elected_at)
-        );
-        let rule = "A clerk tries the next server when one does not answer, or does not lead.";
-        Some(Diagnosis::new(client_event(since, operation, &action), &details, rule, []))
-    })
+    analysis
+        .related_operations_where(|operation| operation.ret.is_none())
+        .find_map(|pending| {
+            let OperationRequests {
+                operation,
+                requests,
+            } = pending;
+            let last_reasonable = requests
+                .iter()
+                .rposition(|request| request.sent < elected_at || request.server == Some(leader));
+            let futile_requests = &requests[last_reasonable.map_or(0, |position| position + 1)..];
+            let since = futile_requests.first()?.sent;
+            let servers: BTreeSet<usize> = futile_requests
+                .iter()
+                .map(|request| request.server)
+                .collect::<Option<_>>()?;
+            // A clerk may pick servers at random, so the threshold grows with the number it tried.
+            if futile_requests.len() < MIN_REPEATED_RPCS * servers.len()
+                || !is_stuck_since(analysis, &operation.call, since)
+            {
+                return None;
+            }
+            let reply_count = futile_requests
+                .iter()
+                .filter(|request| request.has_reply)
+                .count();
+            let names: Vec<String> = servers
+                .iter()
+                .map(|server| format!("server {server}"))
+                .collect();
+            let names = names.join(" and ");
+            let summary = "leader never tried. A clerk kept retrying the same servers.";
+            let rule = "a clerk tries another server after a timeout or a wrong-leader reply \
+                        (section 8)";
+            let action = format!("began to send {} only to {names}", operation.call.what);
+            let election = format!("server {leader} became leader");
+            let diagnosis = Diagnosis::new(summary.to_string(), rule)
+                .cause(client_event(since, operation, &action))
+                .context(Some(Event::new(elected_at, Anchor::Role(leader), election)))
+                .note(format!(
+                    "it sent {} such requests and got {reply_count} replies",
+                    futile_requests.len()
+                ))
+                .help(
+                    "move on to the next server after every failed attempt, even if this one \
+                       used to be the leader",
+                )
+                .layer(Some(Layer::Clerk));
+            Some(diagnosis)
+        })
 }
 
 /// Finds a handler that keeps waiting after its entry has been either committed or lost.
@@ -605,29 +813,52 @@ pub(super) fn find_stuck_handler(analysis: &Analysis<'_>) -> Option<Diagnosis> {
     if !analysis.is_complete {
         return None;
     }
-    analysis.related_operations_where(|operation| operation.ret.is_none()).find_map(|pending| {
-        let call = &pending.operation.call;
-        let request = pending.requests.last().filter(|request| request.answered.is_none())?;
-        let server = request.server?;
-        let arrived = request.arrived?;
-        let cause = find_commit_as_follower(analysis, server, arrived)
-            .or_else(|| find_commit_as_leader(analysis, server, arrived))?;
-        let incarnation = |time| analysis.incarnations.running_at(server, time);
-        let has_crashed = incarnation(arrived) != incarnation(analysis.end);
-if has_crashed || !is_stuck_since(analysis, call, cause.at) {
-            return None;
-        }
-        let details = format!(
-            ", and does not answer {} of {} even then, which has waited there since {}",
-            call.what,
-            call.who,
-            format_time(arrived)
-        );
-        let rule = "Raft sends its service each committed entry, in order. A handler waits until \
-                    its own entry is executed, also as a repetition. It gives up when its server \
-                    no longer leads, or when another command stands at its index.";
-        Some(Diagnosis::new(cause, &details, rule, []))
-    })
+    analysis
+        .related_operations_where(|operation| operation.ret.is_none())
+        .find_map(|pending| {
+            let call = &pending.operation.call;
+            let request = pending
+                .requests
+                .last()
+                .filter(|request| request.answered.is_none())?;
+            let server = request.server?;
+            let arrived = request.arrived?;
+            let as_follower = find_commit_as_follower(analysis, server, arrived);
+            let is_follower = as_follower.is_some();
+            let cause = as_follower.or_else(|| find_commit_as_leader(analysis, server, arrived))?;
+            let incarnation = |time| analysis.incarnations.running_at(server, time);
+            let has_crashed = incarnation(arrived) != incarnation(analysis.end);
+            if has_crashed || !is_stuck_since(analysis, call, cause.at) {
+                return None;
+            }
+            let summary = format!(
+                "stuck handler. Server {server} never answered a request whose outcome \
+                         was settled."
+            );
+            let rule = "a handler returns once its entry is applied, or can no longer be applied \
+                        (section 8)";
+            let arrival = format!("{} from {} reached server {server}", call.what, call.who);
+            let arrival =
+                Event::new(arrived, Anchor::Message(server), arrival).in_handler_of(request.number);
+            let diagnosis = Diagnosis::new(summary, rule)
+                .cause(cause.outside_handler())
+                .context(Some(arrival))
+                .note(format!(
+                    "the handler was still waiting at {}",
+                    format_time(analysis.end)
+                ))
+                .help_if(
+                    is_follower,
+                    "give up when the term changes, or when another command is applied at the \
+                     handler's index",
+                )
+                .help(
+                    "register the handler before its entry can be applied, and wake it for \
+                       duplicates too",
+                )
+                .help("check that Raft sends every committed entry on the apply channel");
+            Some(diagnosis)
+        })
 }
 
 /// Returns the event in which `server`, as a follower, learned the fate of a client request that
@@ -662,7 +893,7 @@ fn find_commit_as_follower(
     })?;
     let term = append.term.unwrap_or(0);
     Some(append.reply_event(format!(
-        "server {server} follows leader {} of term {term}",
+        "server {server} accepted AppendEntries from leader {} in term {term}",
         append.from
     )))
 }
@@ -690,6 +921,6 @@ fn find_commit_as_leader(
         rpc.sent > replicated_by && rpc.term == term && rpc.commit >= Some(last_index)
     })?;
     Some(announcement.request_event(format!(
-        "leader {server} knows that entry {last_index} and all before it are committed"
+        "leader {server} had committed its whole log, up to entry {last_index}"
     )))
 }

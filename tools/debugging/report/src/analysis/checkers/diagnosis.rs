@@ -1,42 +1,143 @@
-//! The result of a checker.
+//! The result of a checker, and the text that students read.
 
-use crate::analysis::event::{Event, format_time};
+use crate::analysis::event::{Event, format_time, wrap_line};
+use std::fmt;
 
-/// A checker's explanation of why a test failed.
+/// The start of the line in a failure message that has the summary of the diagnosis.
+pub const DIAGNOSIS_PREFIX: &str = "Why: ";
+
+/// An explanation of why a test failed. It is displayed like a compiler error:
+///
+/// ```text
+/// Why: double vote. Server 1 voted for two candidates in term 4.
+///   0.0110 s  server 1 voted for server 0 in term 4
+///             raft/src/raft.rs:412 in request_vote
+///   0.0210 s  server 1 voted for server 2 in term 4
+///   rule: a server votes for at most one candidate in a term (section 5.2)
+///   help: check and set votedFor under one lock, and clear it only when the term increases
+/// ```
 #[derive(Clone)]
-pub(crate) struct Diagnosis {
-    /// The text that is printed after `Why:`. It describes the bug and ends with `rule`.
-    pub(crate) text: String,
-    /// The rule that was violated. Unlike `text`, it is the same for all solutions with this bug.
-    pub(crate) rule: String,
-    /// The events to add to the event history. The first is the cause, and the others are
-    /// evidence.
+pub struct Diagnosis {
+    /// The kind of bug, and then one sentence that starts with whoever is at fault. It must fit on
+    /// one line, so it never contains a key or a value.
+    pub(crate) summary: String,
+    /// The events that prove the bug. They also appear in the event history.
     pub(crate) events: Vec<Event>,
+    /// Events that help to understand the proof, such as a restart.
+    pub(crate) context: Vec<Event>,
+    /// Facts that have no particular time.
+    notes: Vec<String>,
+    /// The rule that was violated. It is the same for all solutions with this bug.
+    pub(crate) rule: &'static str,
+    /// What to check. Each line names only causes that fit the evidence.
+    help: Vec<&'static str>,
+    /// The code that has the bug, if the recording shows it.
+    pub(crate) layer: Option<Layer>,
+}
+
+/// A part of the solution to Lab 3.
+#[derive(Clone, Copy)]
+pub(crate) enum Layer {
+    Raft,
+    Server,
+    Clerk,
 }
 
 impl Diagnosis {
-    /// Creates a diagnosis whose text is "{cause} at {time}{details}. {rule}". Unless `details` is
-    /// empty, it must therefore start with punctuation or a space.
-    pub(super) fn new<const EVIDENCE_COUNT: usize>(
-        cause: Event,
-        details: &str,
-        rule: &str,
-        evidence: [Event; EVIDENCE_COUNT],
-    ) -> Diagnosis {
-        let text = format!(
-            "{} at {}{details}. {rule}",
-            cause.description,
-            format_time(cause.at)
-        );
-        let mut events = vec![Event {
-            is_cause: true,
-            ..cause
-        }];
-        events.extend(evidence);
+    /// Creates a diagnosis without evidence.
+    pub fn new(summary: String, rule: &'static str) -> Diagnosis {
         Diagnosis {
-            text,
-            rule: rule.to_string(),
-            events,
+            summary,
+            events: Vec::new(),
+            context: Vec::new(),
+            notes: Vec::new(),
+            rule,
+            help: Vec::new(),
+            layer: None,
         }
+    }
+
+    /// Adds the event in which the bug showed. The failure report opens at it.
+    pub(crate) fn cause(mut self, mut event: Event) -> Diagnosis {
+        event.is_cause = true;
+        self.events.insert(0, event);
+        self
+    }
+
+    /// Adds another event that is part of the proof.
+    pub(crate) fn evidence(mut self, event: Event) -> Diagnosis {
+        self.events.push(event);
+        self
+    }
+
+    /// Adds an event that helps to understand the proof, if there is one.
+    pub(crate) fn context(mut self, event: Option<Event>) -> Diagnosis {
+        self.context.extend(event);
+        self
+    }
+
+    /// Adds a fact that has no particular time.
+    pub fn note(mut self, text: String) -> Diagnosis {
+        self.notes.push(text);
+        self
+    }
+
+    /// Adds something to check.
+    pub fn help(mut self, text: &'static str) -> Diagnosis {
+        self.help.push(text);
+        self
+    }
+
+    /// Adds something to check if `fits_evidence` is true.
+    pub(crate) fn help_if(self, fits_evidence: bool, text: &'static str) -> Diagnosis {
+        if fits_evidence { self.help(text) } else { self }
+    }
+
+    /// Sets the code to look in.
+    pub(crate) fn layer(mut self, layer: Option<Layer>) -> Diagnosis {
+        self.layer = layer;
+        self
+    }
+
+    /// Formats the events in chronological order. Each source location is shown only once.
+    fn format_events(&self) -> Vec<String> {
+        let mut events: Vec<&Event> = self.context.iter().chain(&self.events).collect();
+        events.sort_by_key(|event| event.at);
+        let width = events.last().map_or(0, |last| format_time(last.at).len());
+        let mut lines = Vec::new();
+        for event in events {
+            let prefix = format!("  {:>width$}  ", format_time(event.at));
+            lines.push(wrap_line(&prefix, &event.description));
+            if let Some(location) = &event.source_location {
+                let line = " ".repeat(prefix.len()) + location;
+                if !lines.contains(&line) {
+                    lines.push(line);
+                }
+            }
+        }
+        lines
+    }
+}
+
+impl fmt::Display for Diagnosis {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let mut lines = vec![format!("{DIAGNOSIS_PREFIX}{}", self.summary)];
+        lines.append(&mut self.format_events());
+        for note in &self.notes {
+            lines.push(wrap_line("  note: ", note));
+        }
+        lines.push(wrap_line("  rule: ", self.rule));
+        for help in &self.help {
+            lines.push(wrap_line("  help: ", help));
+        }
+        if let Some(layer) = self.layer {
+            let code = match layer {
+                Layer::Raft => "Raft (raft/src), not the key/value service",
+                Layer::Server => "the key/value server (kvraft/src/server.rs)",
+                Layer::Clerk => "the clerk (kvraft/src/client.rs)",
+            };
+            lines.push(format!("  look in: {code}"));
+        }
+        f.write_str(&lines.join("\n"))
     }
 }

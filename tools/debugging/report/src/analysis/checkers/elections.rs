@@ -72,17 +72,23 @@ pub(super) fn find_leader_ignoring_newer_term(analysis: &Analysis<'_>) -> Option
         ignored.later_request_count += 1;
         if ignored.later_request_count >= MIN_REPEATED_RPCS {
             let &RaftRpc { to, reply_term, .. } = ignored.rpc;
-            let cause = format!("server {to} tells leader {leader} of term {}", reply_term?);
-            let evidence = format!("server {leader} still leads in term {term}");
-            let details = format!(", and {evidence} at {}", format_time(request.sent));
-            let rule = "A server that hears of a newer term takes it over, and becomes a follower.";
-            let evidence = request.request_event(evidence);
-            return Some(Diagnosis::new(
-                ignored.rpc.reply_event(cause),
-                &details,
-                rule,
-                [evidence],
-            ));
+            let summary =
+                format!("no step-down. Server {leader} remained leader after it saw a newer term.");
+            let rule = "a server that sees a newer term adopts it and becomes a follower (Figure \
+                        2, All Servers)";
+            let cause = format!(
+                "server {to} replied to leader {leader} with term {}",
+                reply_term?
+            );
+            let evidence = format!(
+                "server {leader} still sent {} in term {term}",
+                request.kind.name()
+            );
+            let diagnosis = Diagnosis::new(summary, rule)
+                .cause(ignored.rpc.reply_event(cause).outside_handler())
+                .evidence(request.request_event(evidence))
+                .help("check the term of every reply, as well as of every request");
+            return Some(diagnosis);
         }
     }
     None
@@ -125,20 +131,21 @@ pub(super) fn find_candidate_stuck_in_term(analysis: &Analysis<'_>) -> Option<Di
         if !analysis.is_majority(responders.len() + 1) {
             continue;
         }
-        let cause = format!("server {candidate} asks for votes in term {term}");
-        let details = format!(
-            ", does so again until {}, and begins no other term",
-            format_time(rpc.sent)
+        let summary = format!(
+            "stuck candidate. Server {candidate} kept requesting votes without \
+                               starting a new term."
         );
-        let rule = "Nobody has a second vote in a term: a candidate whose election timeout passes \
-                    begins the next term.";
-        let evidence = rpc.request_event(format!("{cause} again"));
-        return Some(Diagnosis::new(
-            first.request_event(cause),
-            &details,
-            rule,
-            [evidence],
-        ));
+        let rule = "a candidate whose election times out increments its term (Figure 2, \
+                    Candidates)";
+        let diagnosis = Diagnosis::new(summary, rule)
+            .cause(first.request_event(format!(
+                "server {candidate} sent RequestVote in term {term}"
+            )))
+            .evidence(rpc.request_event(format!(
+                "server {candidate} still sent RequestVote in term {term}"
+            )))
+            .help("increment currentTerm at the start of every election, also as a candidate");
+        return Some(diagnosis);
     }
     None
 }
@@ -258,13 +265,26 @@ fn check_blocking_rpc(
     if !was_blocked {
         return None;
     }
-    let cause = format!("server {from} sends server {to} a request in term {term}");
-    let details = format!(
-        ", and sends the other servers nothing while it waits for the answer, until {}",
-        format_time(ended)
+    let summary = format!(
+        "sequential RPCs. Server {from} waited for one reply before it \
+                           contacted the others."
     );
-    let rule = "A server asks all others at once: an answer may take seconds, and may never come.";
-    Some(Diagnosis::new(rpc.request_event(cause), &details, rule, []))
+    let rule = "servers send RPCs in parallel, because a reply may never come (section 5.1)";
+    let cause = format!(
+        "server {from} sent {} to server {to} in term {term}",
+        rpc.kind.name()
+    );
+    let diagnosis = Diagnosis::new(summary, rule)
+        .cause(rpc.request_event(cause))
+        .note(format!(
+            "it sent nothing else while it waited for the reply, until {}",
+            format_time(ended)
+        ))
+        .help(
+            "make each call on its own thread, without holding the lock, and act on each reply \
+               as it arrives",
+        );
+    Some(diagnosis)
 }
 
 /// Finds a series of candidates that each received a majority of votes but never acted as leader.
@@ -294,29 +314,35 @@ pub(super) fn find_winner_not_becoming_leader(analysis: &Analysis<'_>) -> Option
     }
 
     let &RaftRpc { from, to, .. } = first;
+    let summary = format!("no leader. Server {from} won an election but never acted as leader.");
+    let rule = "a candidate becomes leader once a majority, including itself, has voted for it \
+                (section 5.2)";
     let cause = format!(
-        "server {to} votes for server {from} in term {}",
+        "server {to} voted for server {from} in term {}, which gave it a majority",
         first.term?
     );
-    let mut details = format!(
-        ": with its own vote, server {from} has a majority, but it does not lead, and nobody does \
-         after {} more such elections",
-        wins.len() - 1
+    let evidence = format!(
+        "server {} voted for server {} in term {}",
+        last.to, last.from, last.term?
     );
-    let mut rule = "A candidate leads as soon as more than half of all servers have voted for it \
-                    in its term, and its own vote counts.";
+    let diagnosis = Diagnosis::new(summary, rule)
+        .cause(first.reply_event(cause).outside_handler())
+        .evidence(last.reply_event(evidence).outside_handler())
+        .note(format!(
+            "{} more elections were won, and no winner sent AppendEntries",
+            wins.len() - 1
+        ));
     if let Some(stale_term) = first.reply_term
         && wins.iter().all(|win| win.reply_term < win.term)
     {
-        details += &format!(". The voter's reply has term {stale_term}");
-        rule = "A server that hears of a newer term takes it over, and answers with this term.";
+        let diagnosis = diagnosis
+            .note(format!("the voter's reply had the old term {stale_term}"))
+            .help("in RequestVote, adopt the candidate's term before you fill in the reply");
+        return Some(diagnosis);
     }
-    let evidence = last.reply_event(format!("server {} votes for server {}", last.to, last.from));
-    Some(Diagnosis::new(
-        first.reply_event(cause),
-        &details,
-        rule,
-        [evidence],
+    Some(diagnosis.help(
+        "count the candidate's own vote, and send heartbeats as soon as it has a \
+                         majority",
     ))
 }
 
@@ -388,22 +414,19 @@ pub(super) fn find_repeated_split_votes(analysis: &Analysis<'_>) -> Option<Diagn
     let (last_term, _) = streak.last()?;
     let requests = &first_round.simultaneous_requests;
     let candidates: Vec<String> = requests.iter().map(|rpc| rpc.from.to_string()).collect();
+    let summary = "split votes. Most servers became candidates at the same time, term after term.";
+    let rule = "election timeouts are random, so that split votes are rare (section 5.2)";
     let cause = format!(
-        "servers {} ask for votes in term {first_term} at the same time",
+        "servers {} all sent RequestVote in term {first_term}",
         candidates.join(", ")
     );
-    let details = format!(
-        ", and most servers do so in each term up to {last_term}: each votes for itself, and \
-         nobody wins"
-    );
-    let rule = "Each server draws a new random election timeout for each election, from a range \
-                that is much longer than an election takes.";
-    Some(Diagnosis::new(
-        requests[0].request_event(cause),
-        &details,
-        rule,
-        [],
-    ))
+    let diagnosis = Diagnosis::new(summary.to_string(), rule)
+        .cause(requests[0].request_event(cause))
+        .note(format!(
+            "this happened in every term up to {last_term}, and no candidate won"
+        ))
+        .help("pick a new random timeout for each election, from a range of at least 150 ms");
+    Some(diagnosis)
 }
 
 /// The term and index of a log's last entry. The derived order is the paper's "more up-to-date".
@@ -527,32 +550,35 @@ fn diagnose_denied_votes(denials: &[&RaftRpc], voter_log: LogEnd) -> Option<Diag
         to: voter,
         ..
     } = last;
+    let summary = format!(
+        "denied votes. Server {voter} denied its vote without a reason, term \
+                           after term."
+    );
+    let rule = "a server grants its vote if it has not voted in the term and the candidate's log \
+                is at least as up-to-date (Figure 2, RequestVote)";
     let cause = format!(
-        "server {voter} denies server {candidate} its vote in term {}",
-        last.term?
+        "server {voter} denied server {candidate} its vote in term {} (lastLogIndex {}, \
+         lastLogTerm {})",
+        last.term?, last.index?, last.index_term?
     );
-    let details = format!(
-        ", as in {} terms before, although it has voted for nobody there, and its log is no \
-         better: server {candidate}'s log ends with entry {} of term {}, and its own with one of \
-         term {} at best",
-        denials.len() - 1,
-        last.index?,
-        last.index_term?,
-        voter_log.term?
+    let evidence = format!(
+        "server {voter} denied server {} its vote in term {}",
+        first.from, first.term?
     );
-    let rule = "Each term brings a new vote. A candidate gets it if the last term of its log is \
-                later than the voter's, or if it is the same and the candidate's log is at least \
-                as long.";
-    let evidence = first.reply_event(format!(
-        "server {voter} denies server {} its vote",
-        first.from
-    ));
-    Some(Diagnosis::new(
-        last.reply_event(cause),
-        &details,
-        rule,
-        [evidence],
-    ))
+    let diagnosis = Diagnosis::new(summary, rule)
+        .cause(last.reply_event(cause))
+        .evidence(first.reply_event(evidence))
+        .note(format!(
+            "it did so in {} terms in which it had not voted",
+            denials.len()
+        ))
+        .note(format!(
+            "its own log was no more up-to-date: its last term was at most {}",
+            voter_log.term?
+        ))
+        .help("clear votedFor when the term increases")
+        .help("compare the last terms first, and the last indexes only if those are equal");
+    Some(diagnosis)
 }
 
 /// An RPC that reset a server's election timer, or that showed that the timer had expired.
@@ -619,25 +645,29 @@ pub(super) fn find_missing_timer_reset(analysis: &Analysis<'_>) -> Option<Diagno
     let (vote, append) = early_elections[0];
     let server = vote.from;
     let leader = append.from;
-    let cause = format!("server {server} asks for votes in term {}", vote.term?);
-    let details = format!(
-        ", {} ms after it has got an append of leader {leader} and answered it; {} elections have \
-         begun so soon after an append",
-        (vote.sent - append.arrived?).as_millis(),
-        early_elections.len()
+    let summary = format!(
+        "needless election. Server {server} started an election right after a \
+                           heartbeat."
     );
-    let rule = "A server that hears from the leader of its term, even without entries, waits for a \
-                whole election timeout again, and this is several times as long as the pause \
-                between two heartbeats.";
-    let evidence = append.reply_event(format!(
-        "server {server} answers an append of leader {leader}"
-    ));
-    Some(Diagnosis::new(
-        vote.request_event(cause),
-        &details,
-        rule,
-        [evidence],
-    ))
+    let rule = "a follower starts an election only after a whole timeout without AppendEntries \
+                from the leader (Figure 2, Followers)";
+    let cause = format!(
+        "server {server} sent RequestVote in term {}, only {} ms later",
+        vote.term?,
+        (vote.sent - append.arrived?).as_millis()
+    );
+    let diagnosis = Diagnosis::new(summary, rule)
+        .cause(vote.request_event(cause))
+        .evidence(append.reply_event(format!(
+            "server {server} handled AppendEntries from leader {leader}"
+        )))
+        .note(format!(
+            "{} elections started this soon after AppendEntries",
+            early_elections.len()
+        ))
+        .help("reset the election timer on every AppendEntries from the current leader")
+        .help("make the election timeout several times as long as the heartbeat interval");
+    Some(diagnosis)
 }
 
 /// Returns, in chronological order, the first RequestVote of each election, each request that a
@@ -703,11 +733,16 @@ pub(super) fn find_vote_request_without_last_entry(analysis: &Analysis<'_>) -> O
             && matches!(rpc.numeric_field_count, Some(1 | 2))
             && rpc.is_accepted()
     })?;
-    let cause = format!(
-        "server {} asks for votes without a word on where its log ends",
-        vote.from
+    let candidate = vote.from;
+    let summary = format!(
+        "incomplete RequestVote. Server {candidate} requested votes without \
+                           describing its log."
     );
-    let rule = "A server votes only for a candidate whose log is at least as up to date as its own \
-                (section 5.4.1 of the Raft paper).";
-    Some(Diagnosis::new(vote.request_event(cause), "", rule, []))
+    let rule = "a server votes only for a candidate whose log is at least as up-to-date as its \
+                own (section 5.4.1)";
+    let cause = format!("server {candidate} sent RequestVote without lastLogIndex and lastLogTerm");
+    let diagnosis = Diagnosis::new(summary, rule)
+        .cause(vote.request_event(cause))
+        .help("add both fields, and compare them with the voter's log");
+    Some(diagnosis)
 }

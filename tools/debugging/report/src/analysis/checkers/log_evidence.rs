@@ -4,7 +4,7 @@
 //! most likely log of each server. A checker may rely only on bounds that hold under any schedule.
 
 use super::diagnosis::Diagnosis;
-use crate::analysis::event::{Anchor, Event, format_time};
+use crate::analysis::event::{Anchor, Event};
 use crate::analysis::inference::{AdvertisedLog, Analysis};
 use crate::analysis::raft_rpc::{RaftRpc, RpcKind};
 use crate::analysis::server_events::{ServerEvent, ServerEventKind};
@@ -404,8 +404,11 @@ impl<'a> LogEvidence<'a> {
             }
             _ => return None,
         };
-        let cause = |suffix| {
-            let description = format!("server {server} takes index {index} for committed{suffix}");
+        let cause = || {
+            let description = match kind {
+                ServerEventKind::Command(_) => format!("server {server} applied entry {index}"),
+                _ => format!("server {server} sent leaderCommit {index}"),
+            };
             Event::new(at, anchor, description).with_index(index)
         };
 
@@ -415,8 +418,7 @@ impl<'a> LogEvidence<'a> {
             if self.received_commit[server] >= index {
                 return None;
             }
-            let cause = cause(" without a majority");
-            return Some(self.diagnose_commit_without_majority(analysis, cause, index));
+            return Some(self.diagnose_commit_without_majority(analysis, server, cause(), index));
         };
 
         // The entry may be committed. A leader of `commit_term` or later has the right entry, but a
@@ -438,28 +440,40 @@ impl<'a> LogEvidence<'a> {
             .iter()
             .rfind(|rpc| rpc.to == server && rpc.has_arrived_by(at) && rpc.commit >= Some(index))?;
         let leader = rpc.from;
-        let details = format!(
-            ": leader {leader} had told it so at {}, but what it has accepted of this leader ends \
-             at index {matched_index}, and beyond, the two logs may differ",
-            format_time(rpc.sent),
-        );
+        let outcome = if rpc.is_granted == Some(false) {
+            "rejected"
+        } else {
+            "handled"
+        };
         let evidence = format!(
-            "leader {leader} sends that index {} is committed",
+            "server {server} {outcome} AppendEntries from leader {leader} with leaderCommit {}",
             rpc.commit?
         );
-        let rule = "A follower commits only what an append that it accepts has confirmed.";
-        Some(Diagnosis::new(
-            cause(""),
-            &details,
-            rule,
-            [rpc.request_event(evidence)],
-        ))
+        let summary = format!(
+            "unchecked commit. Server {server} applied an entry that may differ \
+                               from the leader's."
+        );
+        let rule = "a follower commits only up to the last new entry of an AppendEntries that it \
+                    accepts (Figure 2, AppendEntries, step 5)";
+        let diagnosis = Diagnosis::new(summary, rule)
+            .cause(cause())
+            .evidence(rpc.reply_event(evidence))
+            .context(analysis.restart_event(server, rpc.sent, at))
+            .note(format!(
+                "its log was known to match the leader's only up to index {matched_index}"
+            ))
+            .help(
+                "advance commitIndex only after the consistency check passes, and no further \
+                   than prevLogIndex plus the number of entries",
+            );
+        Some(diagnosis)
     }
 
-    /// Explains why entry `index` could not have been committed yet.
+    /// Explains why `server` could not have committed entry `index` yet.
     fn diagnose_commit_without_majority(
         &self,
         analysis: &Analysis<'a>,
+        server: usize,
         cause: Event,
         index: u64,
     ) -> Diagnosis {
@@ -469,20 +483,50 @@ impl<'a> LogEvidence<'a> {
             .map(|(_, indexes)| indexes.iter().filter(|last| **last >= index).count())
             .max()
             .unwrap_or(0);
-        if analysis.is_majority(follower_count + 1) {
-            let details = ": no majority has an entry of the leader's own term";
-            let rule = "A later leader may still replace entries of older terms: a leader counts \
-                        only who has an entry of its own term (Figure 8 of the paper).";
-            return Diagnosis::new(cause, details, rule, []);
+        // A server that was never elected since it started cannot have counted any replicas.
+        let restart = analysis
+            .restart_event(server, Duration::ZERO, cause.at)
+            .filter(|restart| {
+                !analysis.rpcs.iter().any(|rpc| {
+                    rpc.from == server
+                        && rpc.sent >= restart.at
+                        && rpc.may_have_succeeded_by(cause.at)
+                })
+            });
+        let summary = format!(
+            "early commit. Server {server} treated entry {index} as committed \
+                               too soon."
+        );
+        let majority_rule = "an entry is committed only once a majority has it (section 5.3)";
+        if restart.is_some() {
+            return Diagnosis::new(summary, majority_rule)
+                .cause(cause)
+                .context(restart)
+                .note(format!(
+                    "no leader had told it that entry {index} was committed"
+                ))
+                .help("after a restart, commitIndex starts at 0, or at the end of the snapshot");
         }
-        let followers = match follower_count {
-            0 => "none".to_string(),
-            count => format!("only {count}"),
-        };
-        let details = format!(": {followers} of the other servers had got the entries up to there");
-        let rule = "More than half of all servers must have an entry, the leader among them; and \
-                    an answer confirms, in the term of its request, what this request had, and not \
-                    what the leader has added since.";
-        Diagnosis::new(cause, &details, rule, [])
+        if analysis.is_majority(follower_count + 1) {
+            let rule = "a leader commits by counting replicas only for entries from its current \
+                        term (Figure 8)";
+            return Diagnosis::new(summary, rule)
+                .cause(cause)
+                .note("no entry from the leader's own term was on a majority yet".to_string())
+                .help("advance commitIndex to N only if log[N].term equals currentTerm");
+        }
+        let replicas = format!(
+            "at most {} of the {} servers had entry {index}",
+            follower_count + 1,
+            analysis.servers.count
+        );
+        Diagnosis::new(summary, majority_rule)
+            .cause(cause)
+            .note(replicas)
+            .help("check the majority calculation where the leader advances commitIndex")
+            .help(
+                "reset matchIndex to 0 after an election; then set it from the request that \
+                   succeeded, and ignore replies from earlier terms",
+            )
     }
 }

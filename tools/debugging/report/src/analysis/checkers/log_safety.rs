@@ -1,8 +1,9 @@
 //! Checkers for Raft's rules about log entries.
 
+use super::catch_up::diagnose_wrong_rejection;
 use super::diagnosis::Diagnosis;
 use super::log_evidence::{CheckerInput, PrefixProofKind, RequiredEntry, update_max};
-use crate::analysis::event::{Event, format_time};
+use crate::analysis::event::Event;
 use crate::analysis::inference::{Analysis, distinct_leader_requests};
 use crate::analysis::raft_rpc::{RaftRpc, RpcKind};
 use crate::analysis::server_events::{ServerEvent, ServerEventKind};
@@ -11,7 +12,23 @@ use record::{CommandEvent, CommandStage};
 use std::cmp::Reverse;
 use std::time::Duration;
 
-const PERSIST_ENTRIES_RULE: &str = "A server saves entries before it confirms them.";
+const PERSIST_ENTRIES_RULE: &str =
+    "a server persists its log before it acknowledges or commits entries (Figure 2, State)";
+
+const PERSIST_ENTRIES_HELP: &str =
+    "persist after every change to the log, before you release the lock";
+
+const KEEP_ENTRIES_RULE: &str = "a server removes an entry only if it conflicts with a leader's \
+                                 (Figure 2, AppendEntries, step 3)";
+
+const TRUNCATION_HELP: &str = "truncate the log only at a conflicting entry, because an old \
+                               AppendEntries can arrive late";
+
+const LAST_LOG_TERM_RULE: &str = "lastLogTerm is the term of the candidate's last entry (Figure \
+                                  2, RequestVote)";
+
+const CONSISTENCY_CHECK_RULE: &str = "a follower accepts AppendEntries only if its entry at prevLogIndex has prevLogTerm (Figure \
+     2, AppendEntries, step 2)";
 
 /// Finds a server that campaigned or voted as if it lacked an entry that it must have.
 pub(super) fn find_lost_entry(input: &CheckerInput<'_, '_>) -> Option<Diagnosis> {
@@ -108,18 +125,31 @@ fn diagnose_zero_last_term(analysis: &Analysis<'_>, vote: &RaftRpc) -> Option<Di
     if vote.index_term != Some(0) || index == 0 || !analysis.indexes_match_tests() {
         return None;
     }
-    let cause = format!(
-        "server {} asks for votes, and gives its last entry, {index}, the term 0",
+    let summary = format!(
+        "wrong lastLogTerm. Server {} requested votes with term 0 for its last entry.",
         vote.from
     );
-    let rule = "The first term is 1: the last entry of a log keeps its term when it goes into a \
-                snapshot.";
-    Some(Diagnosis::new(
-        vote.request_event(cause).with_index(index),
-        "",
-        rule,
-        [],
-    ))
+    let diagnosis = Diagnosis::new(summary, LAST_LOG_TERM_RULE)
+        .cause(vote_request_event(vote)?)
+        .help_if(
+            analysis.servers.has_snapshots,
+            "if the log is empty after a snapshot, use lastIncludedTerm",
+        )
+        .help("check how you fill in lastLogTerm");
+    Some(diagnosis)
+}
+
+/// Creates the event for a RequestVote, with the end of the candidate's log.
+fn vote_request_event(vote: &RaftRpc) -> Option<Event> {
+    let index = vote.index?;
+    let mut description = format!(
+        "server {} sent RequestVote with lastLogIndex {index}",
+        vote.from
+    );
+    if let Some(term) = vote.index_term {
+        description += &format!(", lastLogTerm {term}");
+    }
+    Some(vote.request_event(description).with_index(index))
 }
 
 /// Explains that the log in a candidate's RequestVote cannot contain `entry`, which it must have.
@@ -129,36 +159,22 @@ fn diagnose_candidate_log(
     entry: RequiredEntry<'_>,
 ) -> Option<Diagnosis> {
     let candidate = vote.from;
-    let index = vote.index?;
-    if index < entry.index {
-        let cause =
-            format!("server {candidate} asks for votes with a log that ends at index {index}");
-        return diagnose_missing_entry(
-            analysis,
-            vote.request_event(cause),
-            ", although",
-            entry,
-            "",
-        );
+    let cause = vote_request_event(vote)?;
+    if vote.index? < entry.index {
+        return Some(diagnose_lost_entry(analysis, candidate, cause, entry));
     }
-    let cause = format!(
-        "server {candidate} asks for votes with a log that ends with entry {index} of term {}",
-        vote.index_term?
+    let summary = format!(
+        "wrong lastLogTerm. Server {candidate} requested votes with too old a \
+                           term for its log."
     );
-    let details = format!(
-        ", although it had entry {} of term {} at {}",
-        entry.index,
-        entry.term,
-        format_time(entry.proof.at)
-    );
-    let rule = "No entry in a log has a later term than the last one, also after a restart or a \
-                snapshot.";
-    Some(Diagnosis::new(
-        vote.request_event(cause).with_index(index),
-        &details,
-        rule,
-        [],
-    ))
+    let restart = analysis.restart_event(candidate, entry.proof.at, vote.sent);
+    let diagnosis = Diagnosis::new(summary, LAST_LOG_TERM_RULE)
+        .cause(cause)
+        .evidence(required_entry_event(candidate, entry))
+        .help_if(restart.is_some(), PERSIST_ENTRIES_HELP)
+        .help("check that conflicting entries are replaced, and how you fill in lastLogTerm")
+        .context(restart);
+    Some(diagnosis)
 }
 
 /// Explains that a server voted for a candidate whose log is less up to date than the voter's
@@ -175,101 +191,92 @@ fn diagnose_voter_log(
     } = vote;
     let index = vote.index?;
     let index_term = vote.index_term?;
-    if find_loss_cause(analysis, voter, entry.proof.at, vote.answered?).is_some() {
-        let cause =
-            format!("server {voter} has lost an entry when it votes for server {candidate}");
-        return diagnose_missing_entry(analysis, vote.reply_event(cause), ":", entry, "");
-    }
-    let cause = format!("server {voter} votes for server {candidate}, whose log is behind its own");
-    let details = format!(": the candidate's ends with entry {index} of term {index_term}, and");
-    let rule = "A server votes only for a candidate whose log is at least as up to date as its \
-                own: first the last terms count, then the lengths. And it keeps what it has \
-                confirmed until a newer leader replaces it.";
-    diagnose_missing_entry(analysis, vote.reply_event(cause), &details, entry, rule)
-}
-
-/// Explains that `cause` is inconsistent with an `entry` that its server must have.
-///
-/// `lead_in` precedes the description of the proof. If a restart or a snapshot could explain the
-/// loss of the entry, the rule for that replaces `default_rule`.
-fn diagnose_missing_entry(
-    analysis: &Analysis<'_>,
-    cause: Event,
-    lead_in: &str,
-    entry: RequiredEntry<'_>,
-    default_rule: &str,
-) -> Option<Diagnosis> {
-    let RequiredEntry { index, term, proof } = entry;
-    let server = cause.server(&analysis.servers)?;
-    let (verb, evidence) = match proof.kind {
-        PrefixProofKind::Sent => {
-            let description = format!("server {server} sends entry {index}");
-            ("sent", proof.rpc.request_event(description))
-        }
-        PrefixProofKind::Confirmed => {
-            let description = format!("server {server} confirms entry {index}");
-            ("confirmed", proof.rpc.reply_event(description))
-        }
-        PrefixProofKind::CountedSelf => {
-            let description = format!("server {server} takes entry {index} for committed");
-            ("counted itself for", proof.rpc.request_event(description))
-        }
-    };
-    let mut details = format!(
-        "{lead_in} it had {verb} entry {index} of term {term} at {}",
-        format_time(proof.at)
+    let cause = vote.reply_event(format!(
+        "server {voter} voted for server {candidate} (lastLogIndex {index}, lastLogTerm \
+         {index_term})"
+    ));
+    let summary = format!(
+        "vote for an outdated log. Server {voter} voted for a candidate that \
+                           was behind it."
     );
-    let mut rule = default_rule;
-    if let Some(loss) = find_loss_cause(analysis, server, proof.at, cause.at) {
-        details += &loss.details;
-        rule = loss.rule;
-    }
-    Some(Diagnosis::new(
-        cause.with_index(index),
-        &details,
-        rule,
-        [evidence.with_index(index)],
-    ))
+    let rule = "a server votes only for a candidate whose log is at least as up-to-date as its \
+                own (section 5.4.1)";
+    let diagnosis = Diagnosis::new(summary, rule)
+        .cause(cause.with_index(entry.index))
+        .evidence(required_entry_event(voter, entry));
+    let diagnosis = add_loss_causes(diagnosis, analysis, voter, entry, vote.answered?)
+        .help(
+            "in RequestVote, compare the last terms first, and the last indexes only if those \
+               are equal",
+        )
+        .help("check that AppendEntries removes entries only if they conflict");
+    Some(diagnosis)
 }
 
-/// A restart or snapshot installation in which a server may have lost log entries.
-struct LossCause {
-    /// A clause such as ", and restarted at 1.2000 s".
-    details: String,
-    /// The rule that the server violated if it lost entries in this way.
-    rule: &'static str,
+/// Creates the event that proves that `server` had `entry`.
+fn required_entry_event(server: usize, entry: RequiredEntry<'_>) -> Event {
+    let RequiredEntry { index, term, proof } = entry;
+    let describe = |verb| format!("server {server} {verb} entry {index} (term {term})");
+    let event = match proof.kind {
+        PrefixProofKind::Sent => proof.rpc.request_event(describe("sent")),
+        PrefixProofKind::Confirmed => proof.rpc.reply_event(describe("acknowledged")),
+        PrefixProofKind::CountedSelf => proof
+            .rpc
+            .request_event(describe("counted its own copy to commit")),
+    };
+    event.with_index(index)
 }
 
-/// Looks for a restart of `server` between `begin` and `end`, or else for a snapshot installation.
-fn find_loss_cause(
+/// Explains that `cause` shows that `server` no longer had `entry`.
+fn diagnose_lost_entry(
     analysis: &Analysis<'_>,
     server: usize,
-    begin: Duration,
-    end: Duration,
-) -> Option<LossCause> {
-    if let Some(restart) = analysis.last_restart(server, begin, end) {
-        let details = format!(", and restarted at {}", format_time(restart));
-        return Some(LossCause {
-            details,
-            rule: PERSIST_ENTRIES_RULE,
-        });
-    }
-    let snapshot = analysis.rpcs.iter().rfind(|rpc| {
-        rpc.kind == RpcKind::Snapshot
-            && rpc.to == server
-            && rpc
-                .answered
-                .is_some_and(|answered| begin < answered && answered < end)
-    })?;
-    let details = format!(
-        ", and took a snapshot up to index {} at {}",
-        snapshot.index?,
-        format_time(snapshot.answered?)
+    cause: Event,
+    entry: RequiredEntry<'_>,
+) -> Diagnosis {
+    let end = cause.at;
+    let has_restarted = analysis.last_restart(server, entry.proof.at, end).is_some();
+    let summary = format!(
+        "lost entry. Server {server} no longer had entry {} in its log.",
+        entry.index
     );
-    Some(LossCause {
-        details,
-        rule: "A snapshot replaces the entries up to its end alone.",
-    })
+    let rule = if has_restarted {
+        PERSIST_ENTRIES_RULE
+    } else {
+        KEEP_ENTRIES_RULE
+    };
+    let diagnosis = Diagnosis::new(summary, rule)
+        .cause(cause.with_index(entry.index))
+        .evidence(required_entry_event(server, entry));
+    add_loss_causes(diagnosis, analysis, server, entry, end)
+        .help_if(!has_restarted, TRUNCATION_HELP)
+}
+
+/// Adds each restart or snapshot in which `server` may have lost `entry` before time `end`.
+fn add_loss_causes(
+    diagnosis: Diagnosis,
+    analysis: &Analysis<'_>,
+    server: usize,
+    entry: RequiredEntry<'_>,
+    end: Duration,
+) -> Diagnosis {
+    let restart = analysis.restart_event(server, entry.proof.at, end);
+    let snapshot = analysis
+        .last_installed_snapshot(server, end)
+        .filter(|snapshot| snapshot.answered > Some(entry.proof.at));
+    diagnosis
+        .help_if(restart.is_some(), PERSIST_ENTRIES_HELP)
+        .help_if(
+            restart.is_some() && analysis.servers.has_snapshots,
+            "with a snapshot, persist the current log and state in the same call",
+        )
+        .help_if(
+            snapshot.is_some(),
+            "in InstallSnapshot, keep the entries after the snapshot if its last entry matches, \
+             and ignore a snapshot that is older than commitIndex",
+        )
+        .context(restart)
+        .context(snapshot.map(RaftRpc::snapshot_event))
 }
 
 /// Finds a follower that rejected AppendEntries although it must have the entry at `prevLogIndex`.
@@ -279,23 +286,34 @@ pub(super) fn find_rejected_matching_append(input: &CheckerInput<'_, '_>) -> Opt
         .iter()
         .filter(|rpc| rpc.kind == RpcKind::Append && input.is_rejected_in_same_term(rpc));
     rejections.find_map(|rpc| {
-        let &RaftRpc { from, to, .. } = rpc;
+        let follower = rpc.to;
         let index = rpc.index?;
         let answered = rpc.answered?;
         let incarnation = rpc.receiver_incarnation?;
         let entry =
-            input.last_required_entry(to, incarnation, rpc.term?, rpc.arrived?, answered)?;
+            input.last_required_entry(follower, incarnation, rpc.term?, rpc.arrived?, answered)?;
         let own_term = input.sender_entry_term(entry.proof.rpc, index);
         let has_prev_entry =
             entry.index >= index && own_term.is_some() && own_term == rpc.index_term;
         // A follower may reject entries that it knows are committed. They could be in its snapshot.
-        if !has_prev_entry || input.may_know_committed(to, index + 1, answered) {
+        if !has_prev_entry || input.may_know_committed(follower, index + 1, answered) {
             return None;
         }
-        let cause = format!("server {to} refuses what leader {from} sends to follow entry {index}");
-        let rule = "A server keeps what it has confirmed until a newer leader replaces it; but it \
-                    may have another reason to refuse.";
-        diagnose_missing_entry(input, rpc.reply_event(cause), ", although", entry, rule)
+        // A RequestVote since the last restart may show that the entry survived.
+        let has_survived_restart = rpcs.iter().any(|vote| {
+            vote.kind == RpcKind::Vote
+                && vote.from == follower
+                && vote.sender_incarnation == Some(incarnation)
+                && vote.sent <= answered
+                && vote.index >= Some(entry.index)
+                && vote.index_term >= Some(entry.term)
+        });
+        let mut diagnosis =
+            diagnose_wrong_rejection(input, rpc)?.evidence(required_entry_event(follower, entry));
+        if !has_survived_restart {
+            diagnosis = add_loss_causes(diagnosis, input, follower, entry, answered);
+        }
+        Some(diagnosis.help(TRUNCATION_HELP))
     })
 }
 
@@ -407,18 +425,24 @@ fn check_prev_entry(
     {
         return None;
     }
-    let cause = format!(
-        "server {to} accepts entries of leader {from} that follow entry {index} of term {term}"
+    let summary = format!(
+        "skipped consistency check. Server {to} accepted entries that do not \
+                           fit its log."
     );
-    let details = ", although nobody has sent it this entry";
-    let rule = "A follower refuses an append if its log has no entry at the index before the new \
-                ones, or has one of another term there.";
-    Some(Diagnosis::new(
-        rpc.reply_event(cause).with_index(index),
-        details,
-        rule,
-        [],
-    ))
+    let cause = format!(
+        "server {to} accepted AppendEntries from leader {from} (prevLogIndex \
+                         {index}, prevLogTerm {term})"
+    );
+    let diagnosis = Diagnosis::new(summary, CONSISTENCY_CHECK_RULE)
+        .cause(rpc.reply_event(cause).with_index(index))
+        .note(format!(
+            "no leader had sent it entry {index} with term {term}"
+        ))
+        .help(
+            "reply false if the log has no entry at prevLogIndex, or if that entry's term \
+               differs",
+        );
+    Some(diagnosis)
 }
 
 /// Finds a leader that sent two different terms for the same log index during one term.
@@ -431,33 +455,35 @@ pub(super) fn find_changed_entry_term(analysis: &Analysis<'_>) -> Option<Diagnos
         })?;
         let original = log.get(&index)?;
         let &RaftRpc { from, to, .. } = rpc;
-        let request = if rpc.kind == RpcKind::Snapshot {
-            "a snapshot"
-        } else {
-            "an append"
-        };
+        let summary = format!(
+            "changed entry. Leader {from} sent entry {index} with two different \
+                               terms."
+        );
+        let rule = "a leader never overwrites or deletes entries in its log (Leader Append-Only, \
+                    Figure 3)";
         let cause = format!(
-            "leader {from} sends server {to} {request}, with term {term} for entry {index}"
+            "leader {from} sent server {to} {} with term {term} for entry {index}",
+            rpc.kind.name()
         );
-        let details = format!(
-            ", after it has sent this entry with term {} at {}",
-            original.term,
-            format_time(original.first_rpc.sent)
-        );
-        let rule = "While a server leads, nothing in its log is replaced, and each entry keeps the \
-                    term in which a leader got it. A handler that was called before must look at \
-                    the term under the lock under which it changes the log.";
         let evidence = format!(
-            "leader {from} sends entry {index} with term {}",
+            "leader {from} sent {} with term {} for entry {index}",
+            original.first_rpc.kind.name(),
             original.term
         );
-        let evidence = original.first_rpc.request_event(evidence).with_index(index);
-        Some(Diagnosis::new(
-            rpc.request_event(cause).with_index(index),
-            &details,
-            rule,
-            [evidence],
-        ))
+        let involves_snapshot =
+            rpc.kind == RpcKind::Snapshot || original.first_rpc.kind == RpcKind::Snapshot;
+        let diagnosis = Diagnosis::new(summary, rule)
+            .cause(rpc.request_event(cause).with_index(index))
+            .evidence(original.first_rpc.request_event(evidence).with_index(index))
+            .help_if(
+                involves_snapshot || analysis.servers.has_snapshots,
+                "lastIncludedTerm must be the term of the snapshot's last entry",
+            )
+            .help(
+                "check the term and the role under the same lock under which you read or change \
+                   the log",
+            );
+        Some(diagnosis)
     })
 }
 
@@ -468,14 +494,11 @@ pub(super) fn find_entry_from_future_term(analysis: &Analysis<'_>) -> Option<Dia
     rpcs.iter()
         .filter(|rpc| rpc.sender_incarnation.is_some())
         .find_map(|rpc| {
-            let (entry_term, action) = match rpc.kind {
-                RpcKind::Vote if rpc.index_term >= rpc.term => (rpc.index_term?, "asks for votes"),
+            let entry_term = match rpc.kind {
+                RpcKind::Vote if rpc.index_term >= rpc.term => rpc.index_term?,
                 RpcKind::Append => {
                     let newest_term = rpc.known_entries().map(|(_, term)| term).max();
-                    (
-                        newest_term.filter(|term| Some(*term) > rpc.term)?,
-                        "sends an append",
-                    )
+                    newest_term.filter(|term| Some(*term) > rpc.term)?
                 }
                 _ => return None,
             };
@@ -493,13 +516,25 @@ pub(super) fn find_entry_from_future_term(analysis: &Analysis<'_>) -> Option<Dia
             if rpcs.iter().any(may_explain_entry) {
                 return None;
             }
+            let request = rpc.kind.name();
+            let summary = format!(
+                "impossible entry. Server {server} sent {request} with too new a term for \
+                         an entry."
+            );
+            let rule = "an entry has the term in which a leader received it (section 5.3)";
             let cause = format!(
-                "server {server} {action} in term {}, and tells of an entry of term {entry_term}",
+                "server {server} sent {request} in term {}, describing an entry from term \
+                 {entry_term}",
                 rpc.term?
             );
-            let rule = "An entry keeps the term in which a leader got it; a message tells of one \
-                    moment: of a term, and of the log in this term.";
-            Some(Diagnosis::new(rpc.request_event(cause), "", rule, []))
+            let diagnosis = Diagnosis::new(summary, rule)
+                .cause(rpc.request_event(cause))
+                .help_if(
+                    rpc.kind == RpcKind::Vote,
+                    "lastLogTerm is the term of the last entry, not currentTerm",
+                )
+                .help("build the whole request under one lock, with copies of the entries");
+            Some(diagnosis)
         })
 }
 
@@ -619,28 +654,38 @@ fn check_applied_entry(
         return None;
     }
 
+    let summary = format!(
+        "conflicting entry. Server {server} applied an entry that it should \
+                           have replaced."
+    );
     let cause = format!(
-        "server {server} accepts an append of leader {}, whose entry {index} is of term \
+        "server {server} accepted AppendEntries from leader {}, whose entry {index} has term \
          {leader_entry_term}",
         append.from
     );
-    let mut details = String::new();
-    let mut rule = "An entry with another term than the leader's is no match: the leader's entries \
-                    replace it and all that follow it.";
-    if let Some(restart) = analysis.last_restart(server, append.answered?, at) {
-        details = format!(", restarts at {}", format_time(restart));
-        rule = PERSIST_ENTRIES_RULE;
-    }
-    details += &format!(
-        ", and applies entry {index} of term {applied_term} at {}",
-        format_time(at)
-    );
-    let evidence = format!("server {server} applies entry {index} of term {applied_term}");
-    let evidence = Event::for_command(apply, evidence).with_index(index);
-    Some(Diagnosis::new(
-        append.reply_event(cause).with_index(index),
-        &details,
-        rule,
-        [evidence],
-    ))
+    let evidence = format!("server {server} applied entry {index} with term {applied_term}");
+    let restart = analysis.restart_event(server, append.answered?, at);
+    let carried_entry = append.index < Some(index);
+    let rule = if restart.is_some() && carried_entry {
+        PERSIST_ENTRIES_RULE
+    } else if carried_entry {
+        "a follower deletes a conflicting entry and all that follow it (Figure 2, AppendEntries, \
+         step 3)"
+    } else {
+        CONSISTENCY_CHECK_RULE
+    };
+    let diagnosis = Diagnosis::new(summary, rule)
+        .cause(append.reply_event(cause).with_index(index))
+        .evidence(Event::for_command(apply, evidence).with_index(index))
+        .help_if(restart.is_some(), PERSIST_ENTRIES_HELP)
+        .help_if(
+            !carried_entry,
+            "check prevLogIndex and prevLogTerm in every AppendEntries, even a heartbeat",
+        )
+        .help(
+            "compare the term of every new entry with the one in your log, and replace from the \
+               first that differs",
+        )
+        .context(restart);
+    Some(diagnosis)
 }

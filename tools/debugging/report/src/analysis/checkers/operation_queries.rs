@@ -161,7 +161,7 @@ impl Analysis<'_> {
     }
 
     /// Returns the last InstallSnapshot RPC that `server` had handled by `time`.
-    pub(super) fn last_installed_snapshot(
+    pub(crate) fn last_installed_snapshot(
         &self,
         server: usize,
         time: Duration,

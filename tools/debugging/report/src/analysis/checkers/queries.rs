@@ -1,5 +1,6 @@
 //! Queries about terms, restarts and commit indexes that several checkers share.
 
+use crate::analysis::event::{Anchor, Event};
 use crate::analysis::facts::Fact;
 use crate::analysis::inference::Analysis;
 use crate::analysis::raft_rpc::{RaftRpc, RpcKind};
@@ -38,6 +39,21 @@ impl<'a> Analysis<'a> {
             .filter(|event| event.is_up)
             .last()
             .map(|event| event.at)
+    }
+
+    /// Like [`last_restart`](Self::last_restart), but returns an event.
+    pub(super) fn restart_event(
+        &self,
+        server: usize,
+        begin: Duration,
+        end: Duration,
+    ) -> Option<Event> {
+        let at = self.last_restart(server, begin, end)?;
+        Some(Event::new(
+            at,
+            Anchor::Start(server),
+            format!("server {server} restarted after a crash"),
+        ))
     }
 
     /// Iterates over the commit indexes that `server` had received by `time`, each with the RPC

@@ -1,5 +1,6 @@
 //! Checkers for liveness bugs that keep entries from being replicated, committed or applied.
 
+use super::catch_up::{diagnose_wrong_rejection, may_have_prev_entry};
 use super::diagnosis::Diagnosis;
 use super::thresholds::{
     MAX_HEARTBEAT_INTERVAL, MAX_REACTION_TIME, MIN_REPEATED_ROUNDS, MIN_REPEATED_RPCS,
@@ -53,13 +54,8 @@ fn rejection_streaks<'a>(analysis: &'a Analysis<'_>) -> impl Iterator<Item = Vec
     streaks.filter(|streak| streak.len() >= MIN_REPEATED_RPCS)
 }
 
-/// Creates the event for a follower's rejection of AppendEntries with this `prevLogIndex`.
-fn rejection_event(rpc: &RaftRpc, prev_index: u64) -> Event {
-    let &RaftRpc { from, to, .. } = rpc;
-    let description =
-        format!("server {to} refuses what leader {from} sends after index {prev_index}");
-    rpc.reply_event(description).with_index(prev_index)
-}
+const BACK_UP_RULE: &str = "after a rejection, a leader decrements nextIndex and retries (Figure \
+                            2, Leaders)";
 
 /// Finds a leader that keeps sending later entries to a follower that rejects them, instead of
 /// backing up `nextIndex`.
@@ -124,29 +120,28 @@ fn check_leader_backs_up(analysis: &Analysis<'_>, requests: &[&RaftRpc]) -> Opti
         || last_sent < reply_received + MAX_REACTION_TIME
         || last_sent + MAX_TIME_SINCE_REJECTIONS < analysis.end
         || analysis.find_proof_of_prev_entry(first).is_some()
+        || may_have_prev_entry(analysis, first)
     {
         return None;
     }
 
     let &RaftRpc { from, to, .. } = *first;
+    let summary = format!(
+        "nextIndex not decremented. Leader {from} never backed up for server \
+                           {to}."
+    );
     let cause = format!(
-        "leader {from} sends server {to} entries that follow index {}",
+        "leader {from} sent server {to} later entries (prevLogIndex {})",
         later.index?
     );
-    let details = format!(
-        " without those before them: server {to} had refused at {} what follows index {index}, and \
-         has refused {rejection_count} appends in a row, but the leader has never gone back",
-        format_time(first.answered?)
-    );
-    let rule = "Each refusal moves nextIndex back, until the follower accepts; from there on it \
-                gets all entries in their order.";
-    let cause = later.request_event(cause).with_index(index);
-    Some(Diagnosis::new(
-        cause,
-        &details,
-        rule,
-        [rejection_event(first, index)],
-    ))
+    let diagnosis = Diagnosis::new(summary, BACK_UP_RULE)
+        .cause(later.request_event(cause).with_index(index))
+        .evidence(first.rejection_event()?.outside_handler())
+        .note(format!(
+            "server {to} rejected {rejection_count} requests in a row"
+        ))
+        .help("lower nextIndex when a reply has success false and your own term");
+    Some(diagnosis)
 }
 
 /// Finds a leader that keeps sending the same `prevLogIndex` although the follower rejects it.
@@ -171,37 +166,61 @@ pub(super) fn find_repeatedly_rejected_append(analysis: &Analysis<'_>) -> Option
         }
 
         let &RaftRpc { from, to, .. } = first;
-        let cause = rejection_event(first, prev_index);
-        let mut details = format!(", and has refused {} such appends since", repeats.len());
+        let cause = first.rejection_event()?;
+        let repetitions = format!(
+            "server {to} rejected {} requests with this prevLogIndex",
+            repeats.len()
+        );
         if let Some(proof) = analysis.find_proof_of_prev_entry(first) {
             // If the follower really received the entry, either side could be at fault.
-            if proof.entry_count != Some(0) {
+            if proof.entry_count != Some(0) || proof.kind != RpcKind::Append {
                 return None;
             }
-            details += &format!(
-                ", although it had accepted an append without entries after entry {} at {}",
-                proof.last_index()?,
-                format_time(proof.answered?)
+            let summary = format!(
+                "inconsistent replies. Server {to} accepted a heartbeat, but rejects the \
+                         entries."
             );
-            let rule = "A follower compares its log for such an append too, or its leader does not \
-                        count the answer.";
-            let evidence = proof.reply_event(format!("server {to} has entry {prev_index}"));
-            return Some(Diagnosis::new(
-                cause,
-                &details,
-                rule,
-                [evidence.with_index(prev_index)],
-            ));
+            let rule = "the consistency check applies to heartbeats too (Figure 2, AppendEntries, \
+                        step 2)";
+            let evidence = format!(
+                "server {to} accepted a heartbeat with prevLogIndex {}",
+                proof.last_index()?
+            );
+            let diagnosis = Diagnosis::new(summary, rule)
+                .cause(cause)
+                .evidence(proof.reply_event(evidence).with_index(prev_index))
+                .note(repetitions)
+                .help("check prevLogIndex and prevLogTerm even if there are no entries");
+            return Some(diagnosis);
         }
-        let rule = if prev_index == 0 && !analysis.knows_committed(to, 1, last.sent) {
-            "Before the first entry, all logs are the same: a follower accepts what follows index \
-             0, and its reply says so."
-        } else {
-            "Each refusal takes a leader further back in its log, down to where the follower's is \
-             the same."
-        };
-        let evidence = last.request_event(format!("leader {from} sends the same again"));
-        Some(Diagnosis::new(cause, &details, rule, [evidence]))
+        if prev_index == 0 && !analysis.knows_committed(to, 1, last.sent) {
+            let diagnosis = diagnose_wrong_rejection(analysis, first)?
+                .note(repetitions)
+                .help("every log matches at prevLogIndex 0, so set success to true there");
+            return Some(diagnosis);
+        }
+        // The leader has nowhere to back up to if the logs already match.
+        if may_have_prev_entry(analysis, first) {
+            return None;
+        }
+        let summary = format!(
+            "no progress. Leader {from} kept sending server {to} a request that \
+                               it rejects."
+        );
+        let evidence = format!("leader {from} sent the same prevLogIndex again");
+        let diagnosis = Diagnosis::new(summary, BACK_UP_RULE)
+            .cause(cause.outside_handler())
+            .evidence(last.request_event(evidence))
+            .note(repetitions)
+            .help(
+                "check that each rejection lowers nextIndex, whatever hint the follower's reply \
+                   has",
+            )
+            .help_if(
+                analysis.servers.has_snapshots,
+                "send InstallSnapshot if the entry before nextIndex is no longer in the log",
+            );
+        Some(diagnosis)
     })
 }
 
@@ -225,26 +244,29 @@ pub(super) fn find_slow_log_backtracking(analysis: &Analysis<'_>) -> Option<Diag
         if single_steps.len() < MIN_REPEATED_RPCS / 2
             || last.sent < first.sent + MIN_SLOW_BACKTRACKING_TIME
             || last.sent + AGREEMENT_TIMEOUT < analysis.end
+            || may_have_prev_entry(analysis, first)
         {
             return None;
         }
         let &RaftRpc { from, to, .. } = first;
-        let cause =
-            format!("leader {from} goes back by one entry after each refusal of server {to}");
-        let details = format!(
-            ": {rejection_count} appends in a row are refused, which are for the entries after the \
-             indexes {first_index}, {} and so on to {last_index}",
+        let summary = format!(
+            "slow backtracking. Leader {from} backed up by only one entry per \
+                               rejection."
+        );
+        let rule = "a rejection can tell the leader how far to back up (end of section 5.3)";
+        let cause = format!(
+            "leader {from} sent server {to} prevLogIndex {}, after {first_index} was rejected",
             first_index - 1
         );
-        let rule = "A refusal can tell a leader how far to go back.";
-        let evidence = format!("server {to} refuses what follows index {last_index}");
-        let evidence = last.reply_event(evidence).with_index(last_index);
-        Some(Diagnosis::new(
-            single_steps[1].rpc.request_event(cause),
-            &details,
-            rule,
-            [evidence],
-        ))
+        let diagnosis = Diagnosis::new(summary, rule)
+            .cause(single_steps[1].rpc.request_event(cause))
+            .evidence(last.rejection_event()?)
+            .note(format!(
+                "{rejection_count} requests in a row were rejected, from index {first_index} down \
+                 to {last_index}"
+            ))
+            .help("return the conflicting term and its first index, and skip that whole term");
+        Some(diagnosis)
     })
 }
 
@@ -337,22 +359,30 @@ impl<'a> LeaderProgress<'a> {
         {
             return None;
         }
+        let leader = rpc.from;
+        let summary = format!(
+            "missing commit. Leader {leader} did not commit an entry that a \
+                               majority had."
+        );
+        let rule = "a leader commits an entry from its term once a majority has it (Figure 2, \
+                    Leaders)";
         let cause = format!(
-            "leader {} tells server {} that only index {} is committed",
-            rpc.from, first.to, first.commit?
+            "leader {leader} sent server {} leaderCommit {}",
+            first.to, first.commit?
         );
-        let details = format!(
-            ", although {followers_needed} of the other servers had confirmed entry {index} of its \
-             term to it more than a second before"
+        let replicas = format!(
+            "counting the leader, {} of the {} servers had had entry {index} for over a second",
+            followers_needed + 1,
+            analysis.servers.count
         );
-        let rule = "An entry of a leader's term is committed as soon as more than half of all \
-                    servers have it, the leader among them.";
-        Some(Diagnosis::new(
-            first.request_event(cause),
-            &details,
-            rule,
-            [],
-        ))
+        let diagnosis = Diagnosis::new(summary, rule)
+            .cause(first.request_event(cause))
+            .note(replicas)
+            .help(
+                "update matchIndex and commitIndex after each successful reply, and count the \
+                   leader itself",
+            );
+        Some(diagnosis)
     }
 }
 
@@ -405,22 +435,31 @@ fn check_server_applies(analysis: &Analysis<'_>, server: usize) -> Option<Diagno
         return None;
     }
 
-    let (symptom, rule) = if commands.iter().any(CommandEvent::is_applied) {
-        (
-            "has not applied this entry",
-            "A server applies all that is committed, also if only a heartbeat tells it so, and \
-             nothing more happens. If a thread waits for news, it must not miss what comes while \
-             it works.",
-        )
+    let has_any_apply = commands.iter().any(CommandEvent::is_applied);
+    let summary = format!("missing apply. Server {server} never applied committed entry {index}.");
+    let rule = "a server applies every entry up to commitIndex (Figure 2, All Servers)";
+    let symptom = if has_any_apply {
+        "it had not applied the entry"
     } else {
-        (
-            "no service has got a command",
-            "A server sends each committed command to its service, in a message whose \
-             `command_valid` is true.",
-        )
+        "no server had applied anything"
     };
-    let details = format!(", and {symptom} by {}", format_time(analysis.end));
-    Some(Diagnosis::new(cause, &details, rule, []))
+    let diagnosis = Diagnosis::new(summary, rule)
+        .help_if(
+            has_any_apply && cause.handled_rpc.is_some(),
+            "advance commitIndex on every AppendEntries that you accept, even a heartbeat",
+        )
+        .help_if(
+            has_any_apply,
+            "wake the applier whenever commitIndex advances, and check its condition under the \
+             lock that it waits with",
+        )
+        .help_if(
+            !has_any_apply,
+            "send each committed entry on the apply channel, with `command_valid` set to true",
+        )
+        .cause(cause)
+        .note(format!("{symptom} by {}", format_time(analysis.end)));
+    Some(diagnosis)
 }
 
 /// Returns the first event that shows that an incarnation of `server` had the command at `index`
@@ -472,7 +511,7 @@ fn find_commit_knowledge(
         rpc.from == server && rpc.sender_incarnation == Some(incarnation) && commits_command(rpc)
     });
 
-    let description = format!("server {server} knows that index {index} is committed");
+    let description = format!("server {server} had entry {index} and knew that it was committed");
     let events = [
         as_follower.map(|rpc| rpc.reply_event(description.clone())),
         as_leader.map(|rpc| rpc.request_event(description.clone())),
@@ -519,22 +558,27 @@ pub(super) fn find_wrong_start_index(analysis: &Analysis<'_>) -> Option<Diagnosi
         if commands.iter().any(is_competing_start) {
             return None;
         }
+        let summary = format!(
+            "wrong index. Server {} returned an index from `start` that was not the entry's.",
+            start.server
+        );
+        let rule = "`start` returns the entry's log index, and the first index is 1 (Figure 2, \
+                    State)";
         let cause = format!(
-            "`start` of server {} returns index {} for command {}",
-            start.server, start.index, apply.command
+            "start({}) on server {} returned index {}",
+            apply.command, start.server, start.index
         );
         let evidence = format!(
-            "server {} applies this command at index {}",
+            "server {} applied this command at index {}",
             apply.server, apply.index
         );
-        let details = format!(", and {evidence}");
-        let rule = "Both are the index of the entry in the log, and the first entry has index 1.";
-        let evidence = Event::for_command(apply, evidence);
-        Some(Diagnosis::new(
-            Event::for_command(start, cause),
-            &details,
-            rule,
-            [evidence],
-        ))
+        let diagnosis = Diagnosis::new(summary, rule)
+            .cause(Event::for_command(start, cause))
+            .evidence(Event::for_command(apply, evidence))
+            .help(
+                "choose the index and append the entry under one lock, and use the same \
+                   numbering for `command_index`",
+            );
+        Some(diagnosis)
     })
 }

@@ -22,7 +22,7 @@ fn diagnose_recording(recording: &Recording) -> Option<String> {
             .iter()
             .find_map(|checker| checker.run(&input))
     })?;
-    Some(result.diagnosis.text)
+    Some(result.diagnosis.to_string())
 }
 
 /// Returns the server that a diagnosis blames, which is the first number in its text.

@@ -1,14 +1,20 @@
 //! Checkers for Raft's rules about terms and votes.
 
 use super::diagnosis::Diagnosis;
-use crate::analysis::event::{Anchor, Event, format_time};
+use crate::analysis::event::{Anchor, Event};
 use crate::analysis::facts::{Fact, Role};
 use crate::analysis::inference::Analysis;
 use crate::analysis::raft_rpc::{RaftRpc, RpcKind};
 use crate::analysis::vec_map::{VecMap, VecSet};
+use record::ObservedState;
 use std::time::Duration;
 
-const REJECT_STALE_TERM_RULE: &str = "A server refuses what comes from an older term.";
+const REJECT_STALE_TERM_RULE: &str = "a server rejects every RPC from an older term (section 5.1)";
+
+const MONOTONIC_TERM_RULE: &str = "currentTerm never decreases (Figure 2, State)";
+
+const STALE_SNAPSHOT_TERM_HELP: &str =
+    "in InstallSnapshot, return at once if the request's term is older than currentTerm";
 
 impl Fact<'_> {
     /// Creates an event for the message or observation that this fact came from.
@@ -67,33 +73,123 @@ fn diagnose_term_regression(
 ) -> Diagnosis {
     let &Fact { server, term, .. } = older;
     let newer_term = newer.term;
-    let since = format_time(newer.latest);
-    let evidence = newer.source_event(format!("server {server} is in term {newer_term}"));
-    if newer.incarnation < older.incarnation {
-        let restart = format_time(analysis.incarnations.start_time(server, older.incarnation));
-        let cause = format!("server {server} goes back from term {newer_term} to {term}");
-        let details = format!(
-            ": it had told others of term {newer_term} at {since}, and restarted at {restart}"
-        );
-        let rule = "A server saves its term before it tells anybody.";
-        return Diagnosis::new(older.source_event(cause), &details, rule, [evidence]);
-    }
-    let request = if rpc.kind == RpcKind::Vote {
-        "a request for its vote"
+    let evidence = newer.source_event(format!("server {server} was in term {newer_term}"));
+    let request = rpc.kind.name();
+    let cause = older.source_event(if rpc.from == server {
+        format!("server {server} sent {request} in term {term}")
     } else {
-        "an append"
+        format!(
+            "server {server} accepted {request} from server {} in term {term}",
+            rpc.from
+        )
+    });
+    if newer.incarnation < older.incarnation {
+        let summary = format!(
+            "term lost. Server {server} went back from term {newer_term} to \
+                               term {term} after a restart."
+        );
+        let rule = "a server persists currentTerm before it responds to an RPC (Figure 2, State)";
+        return Diagnosis::new(summary, rule)
+            .context(analysis.restart_event(server, newer.earliest, older.latest))
+            .cause(cause)
+            .evidence(evidence)
+            .help("persist whenever currentTerm changes, and restore it at startup");
+    }
+    let summary = format!("stale term. Server {server} accepted {request} from an older term.");
+    let stale_snapshot = analysis.rpcs.iter().rfind(|other| {
+        other.kind == RpcKind::Snapshot
+            && other.to == server
+            && other.term <= Some(term)
+            && other.arrived > Some(newer.latest)
+            && other
+                .answered
+                .is_some_and(|answered| answered <= older.latest)
+    });
+    Diagnosis::new(summary, REJECT_STALE_TERM_RULE)
+        .cause(cause)
+        .evidence(evidence)
+        .context(stale_snapshot.map(stale_request_event))
+        .help("compare the request's term with currentTerm under the same lock as the change")
+        .help_if(stale_snapshot.is_some(), STALE_SNAPSHOT_TERM_HELP)
+        .help("check that no request or reply can lower currentTerm")
+}
+
+/// Creates the event for the handling of a request from an older term.
+fn stale_request_event(rpc: &RaftRpc) -> Event {
+    rpc.reply_event(format!(
+        "server {} handled {} from server {} in term {}",
+        rpc.to,
+        rpc.kind.name(),
+        rpc.from,
+        rpc.term.unwrap_or(0)
+    ))
+}
+
+/// Finds a running server whose `get_state()` returned a lower term than it had before.
+pub(super) fn find_decreasing_term(analysis: &Analysis<'_>) -> Option<Diagnosis> {
+    let mut previous_states: Vec<Option<&ObservedState>> = vec![None; analysis.servers.count];
+    analysis.servers.states.iter().find_map(|state| {
+        let previous = previous_states.get_mut(state.server)?.replace(state)?;
+        let incarnation = |time| analysis.incarnations.running_at(state.server, time);
+        let is_same_incarnation =
+            incarnation(state.at).is_some() && incarnation(previous.asked) == incarnation(state.at);
+        let has_decreased =
+            is_same_incarnation && previous.at <= state.asked && state.term < previous.term;
+        has_decreased.then(|| diagnose_decreasing_term(analysis, previous, state))
+    })
+}
+
+/// Explains the decrease from `before` to `after`, and names the message that carried the old term.
+fn diagnose_decreasing_term(
+    analysis: &Analysis<'_>,
+    before: &ObservedState,
+    after: &ObservedState,
+) -> Diagnosis {
+    let &ObservedState { server, term, .. } = after;
+    let state_event = |state: &ObservedState| {
+        let description = format!(
+            "get_state() on server {server} returned term {}",
+            state.term
+        );
+        Event::new(state.at, Anchor::Role(server), description)
     };
-    let cause = format!(
-        "server {server} accepts {request} of server {} in term {term}",
-        rpc.from
+    let is_in_between =
+        |time: Option<Duration>| time.is_some_and(|time| (before.asked..=after.at).contains(&time));
+    let request = analysis
+        .rpcs
+        .iter()
+        .rfind(|rpc| rpc.to == server && rpc.term == Some(term) && is_in_between(rpc.answered));
+    let reply = analysis.rpcs.iter().rfind(|rpc| {
+        rpc.from == server
+            && rpc.has_reply
+            && rpc.reply_term == Some(term)
+            && is_in_between(rpc.ended)
+    });
+    let reply_event = reply.map(|rpc| {
+        let description = format!(
+            "server {server} got a reply to {} with term {term}",
+            rpc.kind.name()
+        );
+        Event::new(
+            rpc.ended.unwrap_or(after.at),
+            Anchor::Message(server),
+            description,
+        )
+    });
+    let summary = format!(
+        "term went backward. Server {server} went from term {} to term {term}.",
+        before.term
     );
-    let details = format!(", although it has been in term {newer_term} since {since} or longer");
-    Diagnosis::new(
-        older.source_event(cause),
-        &details,
-        REJECT_STALE_TERM_RULE,
-        [evidence],
-    )
+    Diagnosis::new(summary, MONOTONIC_TERM_RULE)
+        .cause(state_event(after))
+        .evidence(state_event(before))
+        .context(request.map(stale_request_event))
+        .context(reply_event)
+        .help_if(
+            request.is_some_and(|rpc| rpc.kind == RpcKind::Snapshot),
+            STALE_SNAPSHOT_TERM_HELP,
+        )
+        .help("adopt the term of a request or reply only if it is greater than currentTerm")
 }
 
 /// Finds a follower that replied with success to entries from a term older than its own.
@@ -104,22 +200,19 @@ pub(super) fn find_accepted_stale_append(analysis: &Analysis<'_>) -> Option<Diag
     suspects.find_map(|rpc| {
         let newer = analysis.receiver_newer_term(rpc)?;
         let &RaftRpc { from, to, .. } = rpc;
+        let summary = format!("stale term. Server {to} accepted AppendEntries from an older term.");
         let cause = format!(
-            "server {to} accepts entries of server {from} in term {}",
+            "server {to} replied with success to entries from server {from} in term {}",
             rpc.term?
         );
-        let details = format!(
-            ", although it has been in term {} since {} or longer",
-            newer.term,
-            format_time(newer.latest)
-        );
-        let evidence = newer.source_event(format!("server {to} is in term {}", newer.term));
-        Some(Diagnosis::new(
-            rpc.reply_event(cause),
-            &details,
-            REJECT_STALE_TERM_RULE,
-            [evidence],
-        ))
+        let diagnosis = Diagnosis::new(summary, REJECT_STALE_TERM_RULE)
+            .cause(rpc.reply_event(cause))
+            .evidence(newer.source_event(format!("server {to} was in term {}", newer.term)))
+            .help(
+                "if the request's term is older than currentTerm, reply false and change \
+                   nothing",
+            );
+        Some(diagnosis)
     })
 }
 
@@ -181,7 +274,7 @@ impl CastVote<'_> {
 
     fn to_event(&self) -> Event {
         let description = format!(
-            "server {} votes for {} in term {}",
+            "server {} voted for {} in term {}",
             self.voter,
             self.candidate_name(),
             self.request.term.unwrap_or(0)
@@ -239,17 +332,31 @@ pub(super) fn find_double_vote(analysis: &Analysis<'_>) -> Option<Diagnosis> {
         }
         let cause = vote.to_event();
         let evidence = first_vote.to_event();
-        let mut details = format!(
-            ", although it voted for {} at {}",
-            first_vote.candidate_name(),
-            format_time(evidence.at)
+        let voter = vote.voter;
+        let restart = analysis.restart_event(voter, evidence.at, cause.at);
+        let has_restarted = restart.is_some();
+        let summary = format!(
+            "double vote. Server {voter} voted for two candidates in term \
+                               {term}."
         );
-        if let Some(restart) = analysis.last_restart(vote.voter, evidence.at, cause.at) {
-            details += &format!("; it restarted at {}", format_time(restart));
-        }
-        let rule = "A server has one vote in a term, also after a restart: a candidate gives it to \
-                    itself.";
-        return Some(Diagnosis::new(cause, &details, rule, [evidence]));
+        let rule = "a server votes for at most one candidate in a term (section 5.2)";
+        let diagnosis = Diagnosis::new(summary, rule)
+            .cause(cause)
+            .evidence(evidence)
+            .context(restart)
+            .help_if(
+                has_restarted,
+                "persist votedFor before you reply or request votes, and restore it at startup",
+            )
+            .help_if(
+                vote.is_for_self() || first_vote.is_for_self(),
+                "a candidate must record its vote for itself in votedFor",
+            )
+            .help(
+                "check and set votedFor under one lock, and clear it only when the term \
+                   increases",
+            );
+        return Some(diagnosis);
     }
     None
 }
@@ -277,26 +384,39 @@ pub(super) fn find_leader_without_majority(analysis: &Analysis<'_>) -> Option<Di
             .map(ToString::to_string)
             .collect::<Vec<_>>()
             .join(" and ");
-        let mut rule = "Only the votes of this term count, and one of each server.";
+        let has_campaigned = vote_requests(analysis, leader).next().is_some();
         let votes = match voters.len() {
-            0 if vote_requests(analysis, leader).next().is_none() => {
-                rule = "A server leads only in the term in which it was elected: when its term \
-                        changes, it becomes a follower, and what it still sends as a leader has \
-                        the old term.";
-                "it has asked no other server for its vote".to_string()
-            }
-            0 => "no other server has voted for it".to_string(),
-            1 => format!("of the others, only server {names} has voted for it"),
-            _ => format!("of the others, only servers {names} have voted for it"),
+            0 if !has_campaigned => format!("it sent no RequestVote in term {term}"),
+            0 => format!("no other server had voted for it in term {term}"),
+            1 => format!("only server {names} had voted for it in term {term}"),
+            _ => format!("only servers {names} had voted for it in term {term}"),
         };
-        let cause = format!("server {server} leads in term {term} without a majority");
-        let details = format!(": {votes} in this term");
-        return Some(Diagnosis::new(
-            leader.source_event(cause),
-            &details,
-            rule,
-            [],
-        ));
+        let summary = format!(
+            "unelected leader. Server {server} acted as leader in term {term} \
+                               without a majority."
+        );
+        let rule = "a candidate becomes leader only with votes from a majority in its term \
+                    (section 5.2)";
+        let cause = match leader.source {
+            Some(rpc) => format!("server {server} sent {} in term {term}", rpc.kind.name()),
+            None => format!(
+                "get_state() on server {server} said that it was leader in term \
+                             {term}"
+            ),
+        };
+        let diagnosis = Diagnosis::new(summary, rule)
+            .cause(leader.source_event(cause))
+            .note(votes)
+            .help_if(
+                has_campaigned,
+                "count only votes from the current term, and each voter only once",
+            )
+            .help_if(!has_campaigned, "step down whenever currentTerm increases")
+            .help(
+                "check the role and read the term under the same lock when you become leader or \
+                   build a request",
+            );
+        return Some(diagnosis);
     }
     None
 }

@@ -8,6 +8,7 @@ use super::{
     diagnose_failure,
 };
 use crate::analysis::client_requests::ClientRequest;
+use crate::analysis::event::MAX_LINE_WIDTH;
 use crate::analysis::inference::Analysis;
 use crate::analysis::recording::Recording;
 use crate::analysis::test_fixtures::{
@@ -147,12 +148,28 @@ fn diagnose_script(
     check(&CheckerInput::new(&analysis))
 }
 
+/// Compares the diagnoses of all cases with `diagnoses.txt`, which shows what students read.
+fn assert_matches_snapshot(actual: &str) {
+    for line in actual.lines() {
+        assert!(line.chars().count() <= MAX_LINE_WIDTH, "too long: {line}");
+    }
+    if actual != include_str!("diagnoses.txt") {
+        let path = concat!(
+            env!("CARGO_MANIFEST_DIR"),
+            "/src/analysis/checkers/diagnoses.txt"
+        );
+        std::fs::write(format!("{path}.new"), actual).unwrap();
+        panic!("the diagnoses changed. Review {path}.new, and rename it to diagnoses.txt.");
+    }
+}
+
 #[test]
 fn each_checker_gives_the_expected_diagnosis_for_its_scripts() {
     let cases = include_str!("cases.txt").replace(";\n", "; ");
     let mut current_checker = None;
     let mut tested_checkers = BTreeSet::new();
     let mut failures = Vec::new();
+    let mut rendered = Vec::new();
     for line in cases
         .lines()
         .filter(|line| !line.is_empty() && !line.starts_with('#'))
@@ -163,7 +180,12 @@ fn each_checker_gives_the_expected_diagnosis_for_its_scripts() {
         };
         let checker = current_checker.unwrap_or_else(|| panic!("no known checker above: {line}"));
         tested_checkers.insert(checker.name);
-        let actual = diagnose_script(checker.check, script).map(|diagnosis| diagnosis.text);
+        let actual = diagnose_script(checker.check, script).map(|diagnosis| diagnosis.to_string());
+        if let Some(text) = &actual
+            && !rendered.contains(text)
+        {
+            rendered.push(text.clone());
+        }
         let expected = expected.trim();
         let is_expected = match &actual {
             Some(text) => !expected.is_empty() && text.contains(expected),
@@ -174,6 +196,7 @@ fn each_checker_gives_the_expected_diagnosis_for_its_scripts() {
         }
     }
     assert!(failures.is_empty(), "{}", failures.join("\n\n"));
+    assert_matches_snapshot(&(rendered.join("\n\n") + "\n"));
     for checker in all_checkers() {
         assert!(
             tested_checkers.contains(checker.name),
@@ -209,7 +232,7 @@ fn liveness_checkers_are_skipped_when_a_server_thread_panicked() {
             "0 put x 9; 5 start 0 2 x 1; 90 apply 1 1 x",
         )
     };
-    let text = diagnose(false).unwrap().text;
-    assert!(text.contains("returns index 2"), "{text}");
+    let text = diagnose(false).unwrap().to_string();
+    assert!(text.contains("returned index 2"), "{text}");
     assert!(diagnose(true).is_none());
 }

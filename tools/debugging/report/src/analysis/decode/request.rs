@@ -80,6 +80,10 @@ pub(super) fn decode_request_with_layout(
         Scalar::Length(count) if !has_opaque_entries => Some(count as u64),
         _ => None,
     });
+    let is_snapshot_chunk = kind == RpcKind::Snapshot
+        && fields
+            .iter_normalized()
+            .any(|(name, _)| contains_any(&name, &["offset", "chunk", "part", "done"]));
     RaftRpc {
         kind: if kind == RpcKind::Vote {
             classify_vote_request(&fields)
@@ -96,6 +100,7 @@ pub(super) fn decode_request_with_layout(
         index_term: fields.integer_at(layout.index_term),
         entry_count,
         entries: entries.into(),
+        is_snapshot_chunk,
         commit: fields.integer_at(layout.commit),
         ..RaftRpc::default()
     }

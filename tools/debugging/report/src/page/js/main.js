@@ -1,19 +1,31 @@
 // The entry point. Fills in the header and the toolbar, and shows the initial view.
 "use strict";
 
-// The header shows this many lines of the failure message until it is expanded.
+// The header shows at least this many lines of the failure message until it is expanded.
 const COLLAPSED_MESSAGE_LINES = 4;
 
-// Sorts the lines of the failure message so that the most useful ones are visible in the header:
-// the diagnosis, the violated rule, all other text, and finally the source locations.
-function sortMessageLines(message) {
+// The collapsed header grows to at most this many lines to show the whole diagnosis.
+const MAX_DIAGNOSIS_LINES = 10;
+
+// Removes the diagnosis from `lines` and returns it. It is the first "Why:" line and the indented
+// lines after it.
+function takeDiagnosis(lines) {
+  const start = lines.findIndex((line) => line.startsWith("Why: "));
+  if (start < 0) return [];
+  let end = start + 1;
+  while (lines[end]?.startsWith("  ")) end++;
+  return lines.splice(start, end - start);
+}
+
+// Sorts the other lines of the failure message so that the most useful ones come first: the
+// violated rule, all other text, and finally the source locations.
+function sortMessageLines(lines) {
   const rank = (line) => {
-    if (line.startsWith("Why: ")) return 0;
-    if (line.startsWith("This breaks ")) return 1;
+    if (line.startsWith("This breaks ")) return 0;
     const isSourceLocation = /^\s+(\(no line|(at )?\S+\.rs:\d+)/.test(line);
-    return isSourceLocation ? 3 : 2;
+    return isSourceLocation ? 2 : 1;
   };
-  return message.split("\n").sort((a, b) => rank(a) - rank(b));
+  return lines.sort((a, b) => rank(a) - rank(b));
 }
 
 function fillHeader() {
@@ -22,9 +34,16 @@ function fillHeader() {
   byId("result").textContent = data.failed
     ? `✗ FAILED after ${toSecondsText(testEnd, 1)} s`
     : "✓ passed";
-  const lines = sortMessageLines(data.message);
+  const otherLines = data.message.split("\n");
+  const diagnosis = takeDiagnosis(otherLines);
+  const lines = [...diagnosis, ...sortMessageLines(otherLines)];
+  const visibleLines = Math.max(
+    COLLAPSED_MESSAGE_LINES,
+    Math.min(diagnosis.length, MAX_DIAGNOSIS_LINES),
+  );
+  byId("message").style.setProperty("--lines", visibleLines);
   byId("message").textContent = lines.join("\n");
-  byId("expand-message").hidden = lines.length <= COLLAPSED_MESSAGE_LINES;
+  byId("expand-message").hidden = lines.length <= visibleLines;
   byId("expand-message").textContent = `all ${lines.length} lines`;
 }
 

@@ -9,8 +9,15 @@ use crate::child::source_files::read_lock_name;
 use crate::child::thread_groups::{ThreadGroup, sum_by_name};
 use crate::child::thread_status::ThreadStatus;
 use crate::child::wait_reason::WaitReason;
+use report::Diagnosis;
 use std::collections::BTreeMap;
 use std::time::Duration;
+
+pub(super) const NO_BLOCKING_RULE: &str =
+    "a thread must not wait for another thread while it holds a lock";
+
+pub(super) const RELEASE_BEFORE_CALL_HELP: &str =
+    "build the request, release the lock, and then make the call";
 
 /// The maximum number of source lines that a diagnosis lists for the waiting threads.
 const MAX_LISTED_WAIT_LOCATIONS: usize = 4;
@@ -62,7 +69,7 @@ pub(super) struct HeldLock {
     pub(super) holder: String,
     /// The RPC that the holder is waiting for, if it is waiting for one that was recorded.
     pub(super) rpc: Option<PendingRpc>,
-    pub(super) diagnosis: String,
+    pub(super) diagnosis: Diagnosis,
     /// The entries to add to the event history.
     pub(super) events: Vec<HangEvent>,
 }
@@ -195,24 +202,43 @@ struct HeldLockEvidence<'a> {
 }
 
 impl HeldLockEvidence<'_> {
-    fn diagnosis(&self) -> String {
-        let verb = if self.is_certain { "is" } else { "looks like" };
-        let problem = match self.holder_status.wait_reason {
-            WaitReason::RpcReply => "a lock held across an RPC. Release the lock before the call",
-            _ => "a send into a channel with the lock held. Release the lock before the send",
+    fn diagnosis(&self) -> Diagnosis {
+        let server = self.server;
+        let verb = if self.is_certain {
+            "holds"
+        } else {
+            "seems to hold"
+        };
+        let (summary, help) = match self.holder_status.wait_reason {
+            WaitReason::RpcReply => (
+                format!(
+                    "lock held across an RPC. Server {server} {verb} a lock while it waits \
+                         for a reply."
+                ),
+                RELEASE_BEFORE_CALL_HELP,
+            ),
+            _ => (
+                format!(
+                    "lock held across a send. Server {server} {verb} a lock while it waits on \
+                         a channel."
+                ),
+                "copy what you need, release the lock, and then send",
+            ),
         };
         let threads_wait = match self.waiters.thread_count() {
             1 => "1 thread waits".to_string(),
             count => format!("{count} threads wait"),
         };
-        format!(
-            "This {verb} {problem}: of server {}, {threads_wait} for {} at {}, and \"{}\" {}.",
-            self.server,
-            self.waiters.lock.describe(),
-            format_wait_locations(&self.waiters.groups),
-            self.holder_name,
-            self.describe_holder_wait()
-        )
+        let lock = self.waiters.lock.describe();
+        let locations = format_wait_locations(&self.waiters.groups);
+        Diagnosis::new(summary, NO_BLOCKING_RULE)
+            .note(format!(
+                "\"{}\" {}",
+                self.holder_name,
+                self.describe_holder_wait()
+            ))
+            .note(format!("{threads_wait} for {lock} at {locations}"))
+            .help(help)
     }
 
     /// Returns a verb phrase that says why and where the holder is waiting.
@@ -222,7 +248,7 @@ impl HeldLockEvidence<'_> {
             return status.to_string();
         }
         let rpc = self.rpc.map_or("an RPC".to_string(), PendingRpc::to_string);
-        let mut text = format!("waits for the reply of {rpc}, at {}", status.current_line);
+        let mut text = format!("waits for the reply to {rpc}, at {}", status.current_line);
         if let Some(caller) = status.displayed_callers().next() {
             text += &format!(", called from {caller}");
         }
@@ -235,11 +261,11 @@ impl HeldLockEvidence<'_> {
         };
         let describe_call = |target: usize| {
             format!(
-                "server {} sends {} to server {target}, and waits for the reply",
+                "server {} sent {} to server {target} and waited for the reply",
                 self.server, rpc.method
             )
         };
-        let hedge = if self.is_certain { "" } else { "it seems " };
+        let hedge = if self.is_certain { "" } else { "apparently " };
         let with_lock = format!("{hedge}with {} held", self.waiters.lock.describe());
 
         let mut events = Vec::new();

@@ -1,15 +1,16 @@
 //! Detects a distributed deadlock. For example, servers 0 and 1 each hold their own lock while they
 //! call the other server. Each RPC handler needs its server's lock, so neither call returns.
 
-use super::held_locks::{HeldLock, LockId};
+use super::held_locks::{HeldLock, LockId, NO_BLOCKING_RULE, RELEASE_BEFORE_CALL_HELP};
 use crate::child::thread_groups::ThreadGroup;
 use labrpc::TaskName;
+use report::Diagnosis;
 
 /// Returns the diagnosis for a cycle of servers that wait for each other, if there is one.
 pub(super) fn describe_rpc_cycle(
     groups: &[ThreadGroup],
     held_locks: &[HeldLock],
-) -> Option<String> {
+) -> Option<Diagnosis> {
     let cycle = held_locks
         .iter()
         .find_map(|start| find_cycle_from(start, groups, held_locks))?;
@@ -20,17 +21,16 @@ pub(super) fn describe_rpc_cycle(
         let target = rpc.target;
         servers.push(held.server.to_string());
         waits.push(format!(
-            "server {} waits for the {} handler of server {target}, which waits for a lock of \
-             server {target}",
+            "server {} waits for the {} handler of server {target}, which waits for a lock",
             held.server, rpc.method
         ));
     }
-    Some(format!(
-        "This looks like a lock held across an RPC, and a deadlock of servers {}. Release the lock \
-         before the call: {}.",
-        servers.join(" and "),
-        waits.join("; ")
-    ))
+    let summary = format!(
+        "lock held across an RPC. Servers {} seem to be deadlocked.",
+        servers.join(" and ")
+    );
+    let diagnosis = Diagnosis::new(summary, NO_BLOCKING_RULE).help(RELEASE_BEFORE_CALL_HELP);
+    Some(waits.into_iter().fold(diagnosis, Diagnosis::note))
 }
 
 /// Follows the chain of blocked RPCs from `start`, and returns it if it leads back to that server.

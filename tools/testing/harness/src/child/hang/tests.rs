@@ -81,8 +81,8 @@ fn dump_names_the_holders_of_two_nested_locks() {
     let held_locks = held_locks_without_rpcs(&groups);
     assert_eq!(held_locks.len(), 1);
     assert_contains(
-        &held_locks[0].diagnosis,
-        "of server 2, 1 thread waits for its lock at raft/src/raft.rs:8 f, and",
+        &held_locks[0].diagnosis.to_string(),
+        "note: 1 thread waits for its lock at raft/src/raft.rs:8 f\n",
     );
     let dump = format_thread_dump(&groups, &held_locks);
     assert_contains(
@@ -180,8 +180,8 @@ fn known_holder_takes_precedence_over_guessing() {
     assert_eq!(held_locks.len(), 1);
     assert_eq!(held_locks[0].holder, "server 1: ticker");
     assert_contains(
-        &held_locks[0].diagnosis,
-        "This is a lock held across an RPC.",
+        &held_locks[0].diagnosis.to_string(),
+        "Why: lock held across an RPC. Server 1 holds a lock",
     );
     assert_contains(
         &format_thread_dump(&groups, &held_locks),

@@ -1,0 +1,345 @@
+//! Checkers for a follower that never catches up with its leader.
+//!
+//! Either side can cause this, so a checker blames one only if the RPCs rule out the other.
+
+use super::diagnosis::Diagnosis;
+use super::thresholds::{MAX_REACTION_TIME, MIN_REPEATED_ROUNDS, MIN_REPEATED_RPCS};
+use crate::analysis::event::Event;
+use crate::analysis::inference::Analysis;
+use crate::analysis::raft_rpc::{RaftRpc, RpcKind};
+use std::time::Duration;
+
+/// A follower explains a failure only if it was still behind this close to it.
+const MAX_TIME_SINCE_REQUEST: Duration = Duration::from_secs(1);
+
+/// Returns the requests that one leader sent to one follower in one term and that got a reply, for
+/// each follower of the newest leader.
+fn answered_requests<'a>(analysis: &'a Analysis<'_>) -> Vec<Vec<&'a RaftRpc>> {
+    let leader_requests = || {
+        let rpcs = analysis.complete_rpcs().unwrap_or_default();
+        rpcs.iter()
+            .filter(|rpc| rpc.is_from_leader() && rpc.sender_incarnation.is_some())
+    };
+    let newest_term = leader_requests().map(|rpc| rpc.term).max().flatten();
+    let mut by_follower = vec![Vec::new(); analysis.servers.count];
+    for rpc in leader_requests() {
+        if rpc.term == newest_term && rpc.has_reply && rpc.reply_term <= rpc.term {
+            by_follower[rpc.to].push(rpc);
+        }
+    }
+    by_follower
+}
+
+/// Returns the rejected AppendEntries RPCs since the follower last accepted one, if there are many
+/// and they continued until the end of the test.
+fn final_rejections<'a>(
+    analysis: &Analysis<'_>,
+    requests: &[&'a RaftRpc],
+) -> Option<Vec<&'a RaftRpc>> {
+    let mut rejections = Vec::new();
+    for &rpc in requests.iter().filter(|rpc| rpc.kind == RpcKind::Append) {
+        if analysis.is_rejected_in_same_term(rpc) {
+            rejections.push(rpc);
+        } else if rpc.index.is_some() {
+            rejections.clear();
+        }
+    }
+    let first = rejections.first()?;
+    let last = rejections.last()?;
+    let is_stuck = rejections.len() >= MIN_REPEATED_RPCS
+        && first.ended? + MAX_REACTION_TIME <= last.sent
+        && analysis.end <= last.sent + MAX_TIME_SINCE_REQUEST;
+    is_stuck.then_some(rejections)
+}
+
+/// Whether the follower that rejected `rejected` had the entry at its `prevLogIndex` at some point.
+pub(super) fn may_have_prev_entry(analysis: &Analysis<'_>, rejected: &RaftRpc) -> bool {
+    rejected.index == Some(0) || find_prev_entry(analysis, rejected).is_some()
+}
+
+/// Returns the last RPC before `rejected` in which its receiver sent or acknowledged the entry at
+/// `prevLogIndex`.
+fn find_prev_entry<'a>(analysis: &'a Analysis<'_>, rejected: &RaftRpc) -> Option<&'a RaftRpc> {
+    let follower = rejected.to;
+    let index = rejected.index?;
+    let term = rejected.index_term?;
+    analysis.rpcs.iter().rfind(|rpc| {
+        if rpc.from == follower && rpc.kind == RpcKind::Vote {
+            return rpc.sent < rejected.sent
+                && rpc.index == Some(index)
+                && rpc.index_term == Some(term);
+        }
+        let has_index = if rpc.from == follower {
+            rpc.is_from_leader() && rpc.sent < rejected.sent && rpc.last_index() >= Some(index)
+        } else {
+            rpc.to == follower
+                && rpc.answered < Some(rejected.sent)
+                && rpc.confirmed_index() >= Some(index)
+        };
+        has_index && analysis.sender_entry_term(rpc, index) == Some(term)
+    })
+}
+
+/// Whether the receiver of `rejected` may have committed entry `index` by `time`, and so may have
+/// replaced it with a snapshot. A request that it rejected cannot have advanced its commit index.
+fn may_have_committed(
+    analysis: &Analysis<'_>,
+    rejected: &RaftRpc,
+    index: u64,
+    time: Duration,
+) -> bool {
+    let follower = rejected.to;
+    let was_told = analysis
+        .received_commit_indexes(follower, time)
+        .any(|(rpc, commit)| {
+            commit >= index && !(rpc.kind == RpcKind::Append && rpc.is_rejected())
+        });
+    // As the leader of a term before that of the previous entry, it cannot have committed this one.
+    was_told
+        || analysis.rpcs.iter().any(|rpc| {
+            rpc.from == follower
+                && rpc.is_from_leader()
+                && rpc.term >= rejected.index_term
+                && rpc.may_have_succeeded_by(time)
+                && rpc.last_index().is_none_or(|last| last >= index)
+        })
+}
+
+/// Starts the diagnosis for a follower that rejected `rpc` although its log should have matched.
+pub(super) fn diagnose_wrong_rejection(
+    analysis: &Analysis<'_>,
+    rpc: &RaftRpc,
+) -> Option<Diagnosis> {
+    let follower = rpc.to;
+    let summary = format!(
+        "wrong rejection. Server {follower} rejected AppendEntries that should \
+                           match its log."
+    );
+    let rule = "a follower rejects AppendEntries only for an older term or a mismatch at \
+                prevLogIndex (Figure 2, AppendEntries)";
+    let other_vote = find_vote_for_rival(analysis, rpc);
+    let diagnosis = Diagnosis::new(summary, rule)
+        .cause(rpc.rejection_event()?)
+        .help_if(
+            other_vote.is_some(),
+            "accept the leader of the current term even as a candidate, and whatever votedFor is",
+        )
+        .help("check each condition under which the handler replies false")
+        .context(other_vote);
+    Some(diagnosis)
+}
+
+/// Returns the event in which the receiver of `append` voted for another server than its sender,
+/// in the same term.
+fn find_vote_for_rival(analysis: &Analysis<'_>, append: &RaftRpc) -> Option<Event> {
+    let follower = append.to;
+    let term = append.term?;
+    let vote = analysis.rpcs.iter().find(|rpc| {
+        rpc.kind == RpcKind::Vote
+            && rpc.term == append.term
+            && rpc.from != append.from
+            && (rpc.from == follower || (rpc.to == follower && rpc.is_accepted()))
+    })?;
+    Some(if vote.from == follower {
+        vote.request_event(format!("server {follower} was a candidate in term {term}"))
+    } else {
+        let description = format!(
+            "server {follower} voted for server {} in term {term}",
+            vote.from
+        );
+        vote.reply_event(description).outside_handler()
+    })
+}
+
+/// Finds a follower that keeps rejecting AppendEntries right after an entry that it has.
+pub(super) fn find_follower_rejecting_matching_log(analysis: &Analysis<'_>) -> Option<Diagnosis> {
+    answered_requests(analysis).iter().find_map(|requests| {
+        let rejections = final_rejections(analysis, requests)?;
+        let last = *rejections.last()?;
+        let follower = last.to;
+        let index = last.index?;
+        let proof = find_prev_entry(analysis, last)?;
+        let proof_incarnation = if proof.from == follower {
+            proof.sender_incarnation
+        } else {
+            proof.receiver_incarnation
+        };
+        let may_replace_entry = |rpc: &RaftRpc| {
+            rpc.to == follower
+                && rpc.is_from_leader()
+                && rpc.term >= proof.term
+                && rpc.is_granted != Some(false)
+                && rpc.arrived.is_some()
+                && analysis.sender_entry_term(rpc, index) != last.index_term
+        };
+        if proof_incarnation != last.receiver_incarnation
+            || analysis.rpcs.iter().any(may_replace_entry)
+            || (analysis.servers.has_snapshots
+                && may_have_committed(analysis, last, index + 1, analysis.end))
+        {
+            return None;
+        }
+        let description = format!(
+            "server {follower} had entry {index} (term {})",
+            last.index_term?
+        );
+        let evidence = if proof.from == follower {
+            proof.request_event(description)
+        } else {
+            proof.reply_event(description)
+        };
+        let diagnosis = diagnose_wrong_rejection(analysis, last)?
+            .evidence(evidence.with_index(index))
+            .note(format!(
+                "it rejected {} requests in a row",
+                rejections.len()
+            ))
+            .help("check that the handler stores every entry that it acknowledges, and keeps it");
+        Some(diagnosis)
+    })
+}
+
+/// Finds a follower that acknowledged a snapshot, but keeps rejecting the entries right after it.
+pub(super) fn find_rejection_after_snapshot(analysis: &Analysis<'_>) -> Option<Diagnosis> {
+    answered_requests(analysis).iter().find_map(|requests| {
+        let rejections = final_rejections(analysis, requests)?;
+        let last = *rejections.last()?;
+        let follower = last.to;
+        let index = last.index?;
+        let is_same_entry =
+            |rpc: &RaftRpc| rpc.index == last.index && rpc.index_term == last.index_term;
+        let snapshot = requests
+            .iter()
+            .find(|rpc| is_acknowledged_snapshot(rpc) && is_same_entry(rpc))?;
+        // A follower may install a snapshot in the background, so the first rejections prove nothing.
+        let installed_by = snapshot.answered? + MAX_REACTION_TIME;
+        let late_count = rejections
+            .iter()
+            .filter(|rpc| is_same_entry(rpc) && rpc.sent >= installed_by)
+            .count();
+        if late_count < MIN_REPEATED_ROUNDS
+            || last.index_term.is_none()
+            || may_have_committed(analysis, last, index + 1, analysis.end)
+        {
+            return None;
+        }
+        let summary = format!(
+            "snapshot not installed. Server {follower} rejects the entries \
+                               right after its snapshot."
+        );
+        let rule = "unless its entry at lastIncludedIndex has lastIncludedTerm, a follower \
+                    discards its whole log (Figure 13, steps 6 and 7)";
+        let restart = analysis.restart_event(follower, snapshot.sent, last.sent);
+        let diagnosis = Diagnosis::new(summary, rule)
+            .cause(snapshot.snapshot_event().with_index(index))
+            .evidence(last.rejection_event()?)
+            .note(format!(
+                "prevLogTerm and lastIncludedTerm were both {}",
+                last.index_term?
+            ))
+            .help(
+                "in InstallSnapshot, take lastIncludedTerm from the request, not from your own \
+                   log",
+            )
+            .help(
+                "in AppendEntries, compare prevLogTerm with lastIncludedTerm at the snapshot's \
+                   index",
+            )
+            .help_if(
+                restart.is_some(),
+                "persist lastIncludedIndex and lastIncludedTerm",
+            )
+            .context(restart)
+            .context(find_vote_for_rival(analysis, last));
+        Some(diagnosis)
+    })
+}
+
+/// Whether `rpc` carried a whole snapshot, and its receiver did not reject it.
+fn is_acknowledged_snapshot(rpc: &RaftRpc) -> bool {
+    rpc.kind == RpcKind::Snapshot
+        && !rpc.is_snapshot_chunk
+        && rpc.is_granted != Some(false)
+        && rpc.reply_term == rpc.term
+}
+
+/// Finds a leader that keeps sending a snapshot that the follower has acknowledged.
+pub(super) fn find_repeated_snapshot(analysis: &Analysis<'_>) -> Option<Diagnosis> {
+    answered_requests(analysis).iter().find_map(|requests| {
+        let last = *requests.iter().rfind(|rpc| is_acknowledged_snapshot(rpc))?;
+        let index = last.index?;
+        let copies: Vec<_> = requests
+            .iter()
+            .filter(|rpc| is_acknowledged_snapshot(rpc) && rpc.index == last.index)
+            .collect();
+        let first = copies[0];
+        // If the follower rejects what comes next, the leader is right to send the snapshot again.
+        let is_rejected_since = requests.iter().any(|rpc| {
+            rpc.is_granted == Some(false) && rpc.index >= last.index && rpc.sent > first.sent
+        });
+        if copies.len() < MIN_REPEATED_ROUNDS
+            || last.sent < first.ended? + MAX_REACTION_TIME
+            || is_rejected_since
+        {
+            return None;
+        }
+        let &RaftRpc { from, to, .. } = last;
+        let summary = format!(
+            "repeated snapshot. Leader {from} kept sending a snapshot that \
+                               server {to} already had."
+        );
+        let rule = "after a successful reply, a leader updates nextIndex and matchIndex (Figure \
+                    2, Leaders)";
+        let evidence = format!(
+            "server {to} acknowledged InstallSnapshot (lastIncludedIndex \
+                                {index})"
+        );
+        let diagnosis = Diagnosis::new(summary, rule)
+            .cause(last.request_event(format!("leader {from} sent it the same snapshot again")))
+            .evidence(first.reply_event(evidence).outside_handler())
+            .note(format!(
+                "server {to} acknowledged this snapshot {} times",
+                copies.len()
+            ))
+            .help(
+                "when InstallSnapshot succeeds, set matchIndex to its lastIncludedIndex, and \
+                   nextIndex to one more",
+            );
+        Some(diagnosis)
+    })
+}
+
+/// Finds a follower that rejects everything from its leader, without blaming either of them.
+pub(super) fn find_stuck_follower(analysis: &Analysis<'_>) -> Option<Diagnosis> {
+    answered_requests(analysis).iter().find_map(|requests| {
+        let rejections = final_rejections(analysis, requests)?;
+        let last = *rejections.last()?;
+        // A leader that is still backing up is making progress.
+        let recent = &rejections[rejections.len() - MIN_REPEATED_RPCS..];
+        if recent.iter().all(|rpc| rpc.index >= last.index) && recent[0].index != last.index {
+            return None;
+        }
+        let &RaftRpc { from, to, .. } = last;
+        let summary = format!("stuck follower. Server {to} never caught up with leader {from}.");
+        let rule = "a leader retries AppendEntries until the follower's log matches its own \
+                    (section 5.3)";
+        let snapshot = requests.iter().rfind(|rpc| rpc.kind == RpcKind::Snapshot);
+        let other_vote = find_vote_for_rival(analysis, last);
+        let diagnosis = Diagnosis::new(summary, rule)
+            .cause(last.rejection_event()?)
+            .evidence(rejections[0].rejection_event()?)
+            .context(snapshot.map(|rpc| rpc.snapshot_event()))
+            .note(format!(
+                "it rejected {} requests in a row; the RPCs do not show which side is wrong",
+                rejections.len()
+            ))
+            .help("log why the follower replies false, and how the leader then changes nextIndex")
+            .help_if(
+                other_vote.is_some(),
+                "accept the leader of the current term even as a candidate, and whatever votedFor \
+                 is",
+            )
+            .context(other_vote);
+        Some(diagnosis)
+    })
+}
