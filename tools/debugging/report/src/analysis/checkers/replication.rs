@@ -371,7 +371,7 @@ impl<'a> LeaderProgress<'a> {
             first.to, first.commit?
         );
         let replicas = format!(
-            "counting the leader, {} of the {} servers had had entry {index} for over a second",
+            "counting the leader, {} of the {} servers had entry {index} over a second earlier",
             followers_needed + 1,
             analysis.servers.count
         );
