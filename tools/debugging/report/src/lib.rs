@@ -36,6 +36,6 @@ pub use event_history::{EventHistory, Mistake, event_history};
 pub use report_input::ReportInput;
 pub use simulated_run::{DebuggerStop, SimulatedRun, package_name, replay_command};
 pub use terminal::{
-    TIMEOUT_MESSAGE_PREFIX, failure_summary, format_event_history, format_operations,
-    with_diagnosis,
+    DETAILS_HEADING, TIMEOUT_MESSAGE_PREFIX, failure_summary, format_event_history,
+    format_operations, with_diagnosis,
 };

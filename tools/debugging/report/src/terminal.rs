@@ -6,6 +6,9 @@ use crate::analysis::inference::Analysis;
 use crate::event_history::EventHistory;
 use record::Invocation;
 
+/// Separates a diagnosis from indented lines after it, which would seem to be part of it.
+pub const DETAILS_HEADING: &str = "Details of the failure:";
+
 /// The start of the failure message of a test that exceeded its time limit.
 pub const TIMEOUT_MESSAGE_PREFIX: &str = "test took longer than";
 
@@ -49,13 +52,11 @@ pub fn with_diagnosis(message: &str, history: &EventHistory) -> String {
     let (first_line, rest) = message.split_at(message.find('\n').unwrap_or(message.len()));
     match &history.diagnosis {
         Some(diagnosis) if !rest.starts_with(&format!("\n{DIAGNOSIS_PREFIX}")) => {
-            // Without a heading, indented lines would seem to be part of the diagnosis.
-            let heading = if rest.starts_with("\n ") {
-                "\nDetails of the failure:"
+            if rest.starts_with("\n ") {
+                format!("{first_line}\n{diagnosis}\n{DETAILS_HEADING}{rest}")
             } else {
-                ""
-            };
-            format!("{first_line}\n{diagnosis}{heading}{rest}")
+                format!("{first_line}\n{diagnosis}{rest}")
+            }
         }
         _ => message.to_string(),
     }

@@ -46,9 +46,11 @@ pub(super) fn leadership_events(analysis: &Analysis<'_>) -> Vec<Event> {
             leaderships[server] = None;
             // A crash has an event of its own.
             if crash.is_none() && !change.is_leader() {
-                let description = format!(
-                    "server {server} stepped down as leader of term {old_term} (now in term {term})"
-                );
+                let mut description =
+                    format!("server {server} stepped down as leader of term {old_term}");
+                if term != old_term {
+                    description += &format!(" (now in term {term})");
+                }
                 events.push(Event::new(at, Anchor::Role(server), description).lasting_until(at));
             }
         }

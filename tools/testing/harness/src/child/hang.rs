@@ -59,6 +59,9 @@ pub(super) fn analyze_hang() -> HangReport {
     for finding in findings.take(MAX_DIAGNOSES) {
         diagnosis += &format!("{finding}\n");
     }
+    if !diagnosis.is_empty() {
+        diagnosis += &format!("{}\n", report::DETAILS_HEADING);
+    }
     for held in &held_locks {
         for event in &held.events {
             record::add_hang_suspect(event.time, held.server, event.description.clone());
@@ -67,7 +70,7 @@ pub(super) fn analyze_hang() -> HangReport {
     if let Some((server, since)) = record::unresponsive_server() {
         let seconds = (record::elapsed() - since).as_secs_f64();
         diagnosis +=
-            &format!("  note: server {server} has not answered get_state() for {seconds:.1} s\n");
+            &format!("  server {server} has not answered get_state() for {seconds:.1} s\n");
     }
     HangReport {
         diagnosis,

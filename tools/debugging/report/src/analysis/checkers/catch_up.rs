@@ -295,7 +295,9 @@ pub(super) fn find_repeated_snapshot(analysis: &Analysis<'_>) -> Option<Diagnosi
                                 {index})"
         );
         let diagnosis = Diagnosis::new(summary, rule)
-            .cause(last.request_event(format!("leader {from} sent it the same snapshot again")))
+            .cause(last.request_event(format!(
+                "leader {from} sent server {to} this snapshot again"
+            )))
             .evidence(first.reply_event(evidence).outside_handler())
             .note(format!(
                 "server {to} acknowledged this snapshot {} times",
