@@ -1,6 +1,6 @@
 # shellcheck shell=bash disable=SC2154
 # `course/judge diagnoses [NAME...]` prints a Markdown table of each mutant's bug and its diagnosis.
-# It also saves each failure message in target/diagnoses, so that you can read it as a student would.
+# It also saves each failure message in target/diagnoses, for you to read as a student would.
 
 messages_folder=$root/target/diagnoses
 

@@ -62,8 +62,8 @@ pub fn with_diagnosis(message: &str, history: &EventHistory) -> String {
     }
 }
 
-/// Shortens a failure message to its first line and the summary of its diagnosis. For a timeout with a diagnosis,
-/// the first line adds nothing and is dropped too.
+/// Shortens a failure message to its first line and the summary of its diagnosis. For a timeout
+/// with a diagnosis, the first line adds nothing and is dropped too.
 pub fn failure_summary(message: &str) -> String {
     let mut lines = message.lines();
     let first_line = lines.next().unwrap_or_default();

@@ -98,9 +98,9 @@ const KEY_VALUE_CHECKERS: &[Checker] = checkers! {
     clerks::find_acknowledged_uncommitted_write:
         "A server acknowledges a write that is not committed.",
     clerks::find_write_applied_twice:
-        "A retried write is applied twice, because its ID changed or the server missed the duplicate.",
+        "A retried write is applied twice, because its ID changed or the server did not detect it.",
     clerks::find_stale_read:
-        "A Get misses a completed write, because its server was behind or a snapshot lacked the write.",
+        "A Get misses a completed write, because its server was behind or a snapshot lacked it.",
     clerks::find_state_differing_from_log:
         "A Get lacks or repeats a write that the committed log has once.",
     clerks::find_clerk_never_trying_leader:

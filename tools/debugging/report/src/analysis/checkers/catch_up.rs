@@ -211,7 +211,7 @@ pub(super) fn find_rejection_after_snapshot(analysis: &Analysis<'_>) -> Option<D
         let snapshot = requests
             .iter()
             .find(|rpc| is_acknowledged_snapshot(rpc) && is_same_entry(rpc))?;
-        // A follower may install a snapshot in the background, so the first rejections prove nothing.
+        // A follower may install a snapshot in the background, so early rejections prove nothing.
         let installed_by = snapshot.answered? + MAX_REACTION_TIME;
         let late_count = rejections
             .iter()

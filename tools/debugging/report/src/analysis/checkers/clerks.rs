@@ -40,6 +40,8 @@ const EXACTLY_ONCE_RULE: &str = "a server applies each client request only once 
 const FRESH_READ_RULE: &str = "a Get reflects every write that completed before it was called \
                                (section 8)";
 
+const EARLY_COMMIT_HELP: &str = "if you already do, check that Raft commits only with a majority";
+
 const SNAPSHOT_CONTENTS_HELP: &str = "a snapshot must hold the values and the duplicate table exactly as of its last index, and \
      restoring it must replace both";
 
@@ -74,6 +76,18 @@ fn completion_event(write: &HistoryEntry) -> Option<Event> {
         write,
         &format!("completed {}", write.call.what),
     ))
+}
+
+/// Whether a follower may have acknowledged new entries to the server while `handler` ran. If so,
+/// the handler may have waited correctly for an entry that Raft committed too soon.
+fn may_have_replicated(analysis: &Analysis<'_>, handler: &HandlerRun) -> bool {
+    analysis.rpcs.iter().any(|rpc| {
+        rpc.from == handler.server
+            && rpc.kind == RpcKind::Append
+            && rpc.entry_count != Some(0)
+            && rpc.ended >= Some(handler.arrived)
+            && rpc.may_have_succeeded_by(handler.answered)
+    })
 }
 
 /// Returns [`Layer::Server`] in a test without snapshots. With snapshots, a server's state also
@@ -252,8 +266,10 @@ pub(super) fn find_acknowledged_uncommitted_write(analysis: &Analysis<'_>) -> Op
                 "reply only once the entry has arrived on the apply channel, also for a retry",
             );
         // In Lab 3 the applied entries are not recorded, so Raft may have delivered this one early.
-        let is_raft_ruled_out = has_new_term || replicas.len() == 1;
-        Some(diagnosis.layer(is_raft_ruled_out.then_some(Layer::Server)))
+        if has_new_term || !may_have_replicated(analysis, &handler) {
+            return Some(diagnosis.layer(Some(Layer::Server)));
+        }
+        Some(diagnosis.help(EARLY_COMMIT_HELP))
     })
 }
 
@@ -577,9 +593,11 @@ fn diagnose_read_on_stale_server(
         .note(format!(
             "server {server} did not know that this write was committed"
         ))
-        .help("send Gets through the log, and reply only when the Get's own entry is applied")
-        .layer(Some(Layer::Server));
-    Some(diagnosis)
+        .help("send Gets through the log, and reply only when the Get's own entry is applied");
+    if may_have_replicated(analysis, handler) {
+        return Some(diagnosis.help(EARLY_COMMIT_HELP));
+    }
+    Some(diagnosis.layer(Some(Layer::Server)))
 }
 
 /// Returns a diagnosis if `get` lacks the value that the test found missing, because a snapshot

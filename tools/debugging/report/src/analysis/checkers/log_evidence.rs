@@ -18,6 +18,9 @@ use std::time::Duration;
 /// How many of the most recent terms with a [`MatchedPrefix`] are searched for a required entry.
 const MAX_TERMS_SEARCHED: usize = 8;
 
+const COMMIT_INDEX_AT_STARTUP_HELP: &str =
+    "after a restart, commitIndex starts at 0, or at the end of the snapshot";
+
 /// An [`Analysis`] plus its lazily computed [`LogEvidence`], which is expensive and which several
 /// checkers need.
 pub(super) struct CheckerInput<'r, 'a> {
@@ -455,10 +458,12 @@ impl<'a> LogEvidence<'a> {
         );
         let rule = "a follower commits only up to the last new entry of an AppendEntries that it \
                     accepts (Figure 2, AppendEntries, step 5)";
+        let restart = analysis.restart_event(server, rpc.sent, at);
         let diagnosis = Diagnosis::new(summary, rule)
+            .help_if(restart.is_some(), COMMIT_INDEX_AT_STARTUP_HELP)
             .cause(cause())
             .evidence(rpc.reply_event(evidence))
-            .context(analysis.restart_event(server, rpc.sent, at))
+            .context(restart)
             .note(format!(
                 "its log was known to match the leader's only up to index {matched_index}"
             ))
@@ -505,7 +510,7 @@ impl<'a> LogEvidence<'a> {
                 .note(format!(
                     "no leader had told it that entry {index} was committed"
                 ))
-                .help("after a restart, commitIndex starts at 0, or at the end of the snapshot");
+                .help(COMMIT_INDEX_AT_STARTUP_HELP);
         }
         if analysis.is_majority(follower_count + 1) {
             let rule = "a leader commits by counting replicas only for entries from its current \
