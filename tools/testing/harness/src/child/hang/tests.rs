@@ -125,8 +125,8 @@ fn events_start_with_the_first_rpc_in_a_series() {
     assert_eq!(first_event.time, Duration::from_millis(200));
     assert_contains(
         &first_event.description,
-        "server 1 sends Raft.AppendEntries to server 0, and waits for the reply until 0.3700 s, \
-         it seems with",
+        "server 1 sent Raft.AppendEntries to server 0 and waited for the reply until 0.3700 s, \
+         apparently with",
     );
 }
 
