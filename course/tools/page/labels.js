@@ -7,11 +7,11 @@ const SCREENSHOT_LABELS = [
   { selector: "#event-history", top: 1, text: "event history: click, or step with , and ." },
   {
     selector: "#timeline",
-    top: 312,
+    top: 262,
     text: "timeline: leaders, terms and RPCs (replies are dashed)",
   },
   { selector: "#logs", top: 38, text: "the servers’ logs at the selected time" },
-  { selector: "#details", top: 34, text: "details of the selection" },
+  { selector: "#details", top: 30, text: "details of the selection" },
 ];
 
 for (const { selector, top, text } of SCREENSHOT_LABELS) {

@@ -21,6 +21,9 @@ const PERSIST_ENTRIES_HELP: &str =
 const KEEP_ENTRIES_RULE: &str = "a server removes an entry only if it conflicts with a leader's \
                                  (Figure 2, AppendEntries, step 3)";
 
+const STORE_ENTRIES_HELP: &str =
+    "store every entry that you acknowledge, and replace any entry that conflicts with it";
+
 const TRUNCATION_HELP: &str = "truncate the log only at a conflicting entry, because an old \
                                AppendEntries can arrive late";
 
@@ -313,7 +316,7 @@ pub(super) fn find_rejected_matching_append(input: &CheckerInput<'_, '_>) -> Opt
         if !has_survived_restart {
             diagnosis = add_loss_causes(diagnosis, input, follower, entry, answered);
         }
-        Some(diagnosis.help(TRUNCATION_HELP))
+        Some(diagnosis.help(STORE_ENTRIES_HELP).help(TRUNCATION_HELP))
     })
 }
 
