@@ -1,201 +1,156 @@
-//! The key/value service as real processes: `make serve` has a prompt, and `make storm` disturbs them.
+//! Runs the key/value service as real processes.
+//!
+//! The [`supervisor`] starts one `store-server` process for each server, and injects faults. Under
+//! `make serve`, the user chooses the faults at a prompt ([`serve`]). Under `make storm`, they are
+//! random, and the clients' history is checked ([`storm`]).
 #![forbid(unsafe_code)]
 
 #[path = "../../../../kvraft/tests/clerk.rs"]
 mod clerk;
-mod processes;
+mod network;
+mod serve;
 mod storm;
+mod supervisor;
 
-use anyhow::{Context, Result, bail};
+use anyhow::{Context, Result, bail, ensure};
 use clap::{Parser, value_parser};
 use harness::record;
-use harness::record::actions::{Action, Steps};
-use kvraft::make_clerk;
 use lab::Part;
-use labrpc::ClientEnd;
-use processes::Processes;
-use std::io::{IsTerminal, stdin};
 use std::net::TcpListener;
 use std::ops::Range;
 use std::path::PathBuf;
-use std::process::Command;
 use std::sync::Arc;
-use std::sync::mpsc::{Receiver, Sender, channel};
-use std::thread::{park, sleep, spawn};
 use std::time::Duration;
-use store_server::disk;
-use store_server::net::Peers;
+use store_server::peers::Peers;
+use store_server::{data_dir, link, listener};
+use supervisor::{ClusterConfig, Supervisor};
 
-/// The size of Raft's state, in bytes, at which a server takes a snapshot.
-const SNAPSHOTS_AT: usize = 16 << 20;
-/// The same in a storm.
-const OFTEN: usize = 5000;
+/// The default snapshot threshold. A solution may rewrite its whole log on every save, so this also
+/// bounds the cost of a Put.
+const DEFAULT_SNAPSHOT_BYTES: usize = 64 << 10;
 
-/// How long the first answer may take.
-const PATIENCE: Duration = Duration::from_secs(10);
+/// The default snapshot threshold in a storm, which should exercise snapshots often.
+const STORM_SNAPSHOT_BYTES: usize = 5000;
 
-const NO_ANSWER: &str =
-    "No answer for 10 s. Does a majority of the servers run? Does your code pass make lab3a?
-RUST_LOG=debug make serve shows what your servers log.";
+/// The ports that a storm may use. Systems assign higher ones to outgoing connections.
+const STORM_PORTS: Range<u16> = 10_000..30_000;
 
-const HELP: &str = "  put KEY VALUE, append KEY VALUE, get KEY
-  crash N, restart N, pause N SECONDS, crash N before a save, crash N after a save
-  cut N, join N, split N N | N, heal: cuts links between servers, or restores them
-  build: builds your changed code, and restarts the servers one by one
-  Ctrl-C ends the servers; make serve goes on with their data";
-
-/// What the Makefile passes.
+/// Runs the key/value service as real processes. Use `make serve` or `make storm` to start it.
 #[derive(Parser)]
-struct Settings {
-    /// 3B: the servers take snapshots.
+struct Options {
+    /// 3A, or 3B to take snapshots
     #[arg(long, default_value = "3A")]
     lab: String,
-    /// How many servers there are.
+    /// The size of Raft's state at which a server takes a snapshot (needs --lab 3B)
+    #[arg(long, value_parser = value_parser!(u32).range(1000..))]
+    snapshot_bytes: Option<u32>,
+    /// The number of servers
     #[arg(long, default_value_t = 3, value_parser = value_parser!(u16).range(1..10))]
     servers: u16,
-    /// The folder with their data.
+    /// The folder for the servers' data
     #[arg(long, default_value = "store-data")]
     data: PathBuf,
-    /// The port of the first server.
+    /// The port of the first server
     #[arg(long, default_value_t = 7100, value_parser = value_parser!(u16).range(1024..65000))]
     port: u16,
-    /// The addresses of servers on several machines: host0:7100,host1:7100,host2:7100.
+    /// The addresses of servers on several machines, as in host0:7100,host1:7100,host2:7100
     #[arg(long, value_delimiter = ',', requires = "me")]
     peers: Vec<String>,
-    /// The place in this list of the server that runs here.
+    /// This machine's position in --peers, starting at 0
     #[arg(long, requires = "peers")]
     me: Option<usize>,
-    /// Disturbs the servers for so many seconds, and checks what clients saw.
+    /// Inject random faults for this many seconds, and check the clients' history
     #[arg(long, value_parser = value_parser!(u64).range(1..3600))]
     storm: Option<u64>,
 }
 
-fn main() {
-    store_server::end(run());
-}
+impl Options {
+    fn snapshot_threshold(&self) -> Result<Option<usize>> {
+        let chosen = self.snapshot_bytes.map(|bytes| bytes as usize);
+        let default = match self.storm {
+            Some(_) => STORM_SNAPSHOT_BYTES,
+            None => DEFAULT_SNAPSHOT_BYTES,
+        };
+        match Part::from_lab_variable(&self.lab)? {
+            Some(Part::Lab3A) if chosen.is_none() => Ok(None),
+            Some(Part::Lab3A) => bail!("SNAPSHOT_BYTES needs snapshots. Add LAB=3B."),
+            Some(Part::Lab3B | Part::Lab3) => Ok(Some(chosen.unwrap_or(default))),
+            _ => bail!("the store needs Lab 3. Use LAB=3A, or LAB=3B to take snapshots."),
+        }
+    }
 
-fn run() -> Result<()> {
-    let Settings {
-        lab,
-        servers,
-        data,
-        port,
-        peers,
-        me,
-        storm,
-    } = Settings::parse();
-    let snapshots = match Part::from_lab_variable(&lab)? {
-        Some(Part::Lab3A) => 0,
-        Some(Part::Lab3B | Part::Lab3) if storm.is_some() => OFTEN,
-        Some(Part::Lab3B | Part::Lab3) => SNAPSHOTS_AT,
-        _ => bail!("the store is Lab 3: LAB=3A, or LAB=3B, with snapshots"),
-    };
-    // A storm disturbs no servers that run already.
-    let is_free =
-        |port: &u16| (0..servers).all(|i| TcpListener::bind(("127.0.0.1", port + i)).is_ok());
-    let free = || {
-        (rand::random_range(10_000..30_000)..)
-            .find(is_free)
-            .unwrap_or(port)
-    };
-    let port = if storm.is_some() { free() } else { port };
-    let local = || {
-        (0..servers)
-            .map(|i| format!("127.0.0.1:{}", port + i))
-            .collect()
-    };
-    let addresses: Vec<String> = if peers.is_empty() { local() } else { peers };
-    let own = me.map_or(0..addresses.len(), |me| me..me + 1);
-    addresses
-        .get(own.clone())
-        .context("ME must be the place of this machine in PEERS, from 0 on")?;
-    if storm.is_some() {
-        storm::protect_users_data(&data, servers.into())?;
+    fn addresses(&self) -> Result<Vec<String>> {
+        if !self.peers.is_empty() {
+            return Ok(self.peers.iter().map(|peer| peer.trim().into()).collect());
+        }
+        let first_port = match self.storm {
+            Some(_) => find_free_ports(self.servers)?,
+            None => self.port,
+        };
+        let ports = first_port..first_port + self.servers;
+        Ok(ports.map(|port| format!("127.0.0.1:{port}")).collect())
     }
-    let _lock = disk::lock(&data)?;
-    let peers = Peers {
-        addresses: addresses.clone(),
-        secret: disk::secret(&data)?,
-        ..Peers::default()
-    };
-    let ends = Arc::new(peers)
-        .links()
-        .into_iter()
-        .map(|link| ClientEnd::over(link))
-        .collect();
-    record::start_clock();
-    let program = std::env::current_exe()?.with_file_name("store-server");
-    if storm.is_none() {
-        disk::compare_code(&data, &program)?;
-        println!(
-            "{} save to {}. Type help.",
-            addresses.join(", "),
-            data.display()
-        );
-    }
-    let processes = Processes::new(program, addresses, data, snapshots, storm.is_some());
-    match storm {
-        Some(seconds) => storm::storm(&processes, ends, Duration::from_secs(seconds)),
-        None => serve(&processes, own, ends),
-    }
-}
 
-fn serve(processes: &Arc<Processes>, own: Range<usize>, ends: Vec<ClientEnd>) -> Result<()> {
-    own.clone()
-        .try_for_each(|i| processes.perform(&Action::Restart(i)))?;
-    let (orders, lines) = channel();
-    let (n, (ready, is_ready)) = (ends.len(), channel());
-    spawn(move || operate(ends, &lines, &ready));
-    match is_ready.recv_timeout(PATIENCE) {
-        Ok(()) => println!("The store answers."),
-        Err(_) => println!("{NO_ANSWER}"),
-    }
-    for line in stdin().lines().map_while(Result::ok) {
-        match line.split_whitespace().collect::<Vec<&str>>()[..] {
-            [] => {}
-            ["put" | "append", _, _, ..] | ["get", _] => orders.send(line)?,
-            ["build"] => {
-                let cargo = std::env::var("CARGO").unwrap_or_else(|_| "cargo".to_string());
-                let built = Command::new(cargo)
-                    .args(["build", "--package", "store", "--package", "store-server"])
-                    .status()?;
-                for i in own.clone().filter(|_| built.success()) {
-                    println!("restarts server {i}");
-                    processes.perform(&Action::Restart(i))?;
-                    sleep(Duration::from_secs(1));
-                }
+    fn cluster_config(&self) -> Result<ClusterConfig> {
+        let addresses = self.addresses()?;
+        let local_servers = match self.me {
+            Some(me) if self.storm.is_none() => {
+                ensure!(
+                    me < addresses.len(),
+                    "ME={me} is out of range. Use this machine's position in PEERS, starting at 0."
+                );
+                me..me + 1
             }
-            _ => match format!("0 {line}").parse::<Steps>() {
-                Ok(steps) => match steps.check_server_numbers(n) {
-                    Ok(()) => {
-                        for step in steps.as_slice() {
-                            processes.perform(&step.act)?;
-                        }
-                    }
-                    Err(error) => println!("{error}"),
-                },
-                Err(_) => println!("{HELP}"),
-            },
-        }
+            _ => 0..addresses.len(),
+        };
+        Ok(ClusterConfig {
+            // Look the binary up now, because `build` replaces the current executable.
+            server_binary: std::env::current_exe()?.with_file_name("store-server"),
+            addresses,
+            local_servers,
+            folder: self.data.clone(),
+            snapshot_threshold: self.snapshot_threshold()?,
+            logs_to_files: self.storm.is_some(),
+        })
     }
-    // Without a terminal, as in a container, the servers go on.
-    while !stdin().is_terminal() {
-        park();
-    }
-    Ok(())
 }
 
-fn operate(ends: Vec<ClientEnd>, lines: &Receiver<String>, ready: &Sender<()>) {
-    let mut clerk = make_clerk(ends);
-    clerk.get("");
-    // Ignore the error: nobody waits any more.
-    let _ = ready.send(());
-    for line in lines {
-        match line.trim().splitn(3, ' ').collect::<Vec<&str>>()[..] {
-            ["put", key, value] => clerk.put(key, value),
-            ["append", key, value] => clerk.append(key, value),
-            ["get", key] => println!("{:?}", clerk.get(key)),
-            _ => println!("{HELP}"),
-        }
+/// Returns the first of `count` consecutive free ports, so that a storm can run beside other
+/// servers.
+fn find_free_ports(count: u16) -> Result<u16> {
+    let is_free = |port| TcpListener::bind(("127.0.0.1", port)).is_ok();
+    std::iter::repeat_with(|| rand::random_range(STORM_PORTS))
+        .take(STORM_PORTS.len())
+        .find(|first| (*first..first + count).all(is_free))
+        .context("cannot find free ports on 127.0.0.1")
+}
+
+fn main() {
+    store_server::exit_with(run(&Options::parse()));
+}
+
+fn run(options: &Options) -> Result<()> {
+    let config = options.cluster_config()?;
+    if options.storm.is_some() {
+        storm::protect_users_data(&config.folder, config.addresses.len())?;
     }
+    let _lock = data_dir::lock(&config.folder)?;
+    // Report a port in use once, before any server has started.
+    for server in config.local_servers.clone() {
+        listener::bind(&config.addresses[server])?;
+    }
+    let peers = Arc::new(Peers {
+        addresses: config.addresses.clone(),
+        secret: data_dir::load_or_create_secret(&config.folder)?,
+        ..Peers::default()
+    });
+    let ends = link::endpoints(&peers.links());
+    record::start_clock();
+    let (supervisor, notices) = Supervisor::new(config);
+    let result = match options.storm {
+        Some(seconds) => storm::run(&supervisor, &notices, &ends, Duration::from_secs(seconds)),
+        None => serve::run(&supervisor, notices, ends),
+    };
+    supervisor.stop_all();
+    result
 }

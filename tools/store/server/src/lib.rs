@@ -1,15 +1,40 @@
-//! What the key/value service needs to run for real: a network ([`net`]), a disk ([`disk`]), and clients ([`redis`]). The student's four files run
-//! unchanged in the program `store-server`. The program `store` starts the servers.
+//! Everything that the key/value service needs to run as a real process.
+//!
+//! The `store-server` binary links this library with the student's four files, and the `store`
+//! binary supervises those processes. Redis clients and other servers connect to the same port:
+//!
+//! ```text
+//! listener -+- a Redis client: resp -> command -> session -> clerk_pool -> the student's Clerk
+//!           +- another server: auth -> peers -> the student's RPC handlers
+//! ```
+//!
+//! Outgoing RPCs travel over a [`link`], and the persister writes to a [`wal`] in the [`data_dir`].
+//! The supervisor and a server exchange the messages in [`control`].
 #![forbid(unsafe_code)]
 
-pub mod disk;
-pub mod net;
-pub mod redis;
+mod auth;
+pub mod clerk_pool;
+mod command;
+mod compat;
+pub mod control;
+pub mod data_dir;
+mod info;
+pub mod leader_watch;
+pub mod link;
+pub mod listener;
+pub mod peers;
+mod resp;
+pub mod save_monitor;
+mod session;
+pub mod wal;
 
-/// Ends the process. If something has failed, says what in one line.
-pub fn end(result: anyhow::Result<()>) -> ! {
-    result
-        .as_ref()
-        .inspect_err(|e| eprintln!("{e:#}"))
-        .map_or_else(|_| std::process::exit(1), |()| std::process::exit(0))
+pub use compat::*;
+
+/// Exits the process. If `result` is an error, prints it and exits with code 1.
+pub fn exit_with(result: anyhow::Result<()>) -> ! {
+    if let Err(error) = result {
+        eprintln!("{error:#}");
+        std::process::exit(1);
+    }
+    std::process::exit(0)
 }

@@ -1,138 +1,195 @@
-//! One server. The program `store` starts it, and writes orders to its standard input. The server ends when this input ends, and so with the program.
+//! One server of the store. The `store` binary starts it with these arguments:
 //!
-//!     store-server BEGUN NUMBER FOLDER SNAPSHOTS-AT ADDRESS...    BEGUN is the time 0 of its log, in microseconds since 1970
+//! ```text
+//! store-server LOG_EPOCH NUMBER FOLDER SNAPSHOT_BYTES ADDRESS...
+//! ```
+//!
+//! The server exits when its standard input is closed, so it never outlives its supervisor.
 #![forbid(unsafe_code)]
 
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, ensure};
 use kvraft::start_kv_server;
-use labrpc::{ClientEnd, Server, make_service};
-use lines::{LogLine, Who};
-use raft::Persister;
-use rustix::process::{Resource, Rlimit, Signal, getpid, getrlimit, kill_process, setrlimit};
-use std::io::Write;
-use std::net::{IpAddr, TcpListener};
-use std::path::Path;
+use labrpc::{Server, make_service};
+use lines::{LogLine, LogSource};
+use raft::{Persister, Raft};
+use rustix::process::{Resource, Signal, getpid, getrlimit, kill_process, setrlimit};
+use std::fs::File;
+use std::io::{self, Write};
+use std::os::fd::AsFd;
+use std::path::PathBuf;
 use std::sync::Arc;
-use std::sync::atomic::Ordering::Relaxed;
+use std::thread::{self, sleep};
 use std::time::{Duration, SystemTime};
-use store_server::net::{CUT, Link, Peers};
-use store_server::{disk, redis};
+use store_server::clerk_pool::ClerkPool;
+use store_server::control::{self, Control, Event, ServerStatus};
+use store_server::leader_watch::LeaderWatch;
+use store_server::link::{self, Link};
+use store_server::peers::Peers;
+use store_server::save_monitor::SaveMonitor;
+use store_server::{data_dir, exit_with, listener};
 
-/// How many files and connections a server may have, if the system allows it. Usually it gives 1024 to who does not ask.
-const FILES: u64 = 4096;
+/// The limit on open files that a server requests. The usual 1024 are too few for its connections,
+/// and a save fails if none is left.
+const MAX_OPEN_FILES: u64 = 8192;
+
+/// How often the server checks its term and role.
+const STATUS_INTERVAL: Duration = Duration::from_millis(20);
+
+/// How long a server waits before it crashes ahead of a save. Messages that it sent too early can
+/// leave in this time, which exposes the bug.
+const CRASH_DELAY: Duration = Duration::from_millis(2);
+
+struct Arguments {
+    /// Time 0 of the log, measured from the Unix epoch. It is passed in microseconds.
+    log_epoch: Duration,
+    me: usize,
+    folder: PathBuf,
+    /// The service's `maxraftstate`. `None` is passed as 0.
+    snapshot_threshold: Option<usize>,
+    addresses: Vec<String>,
+}
+
+impl Arguments {
+    fn parse() -> Result<Arguments> {
+        let arguments: Vec<String> = std::env::args().skip(1).collect();
+        let ([log_epoch, me, folder, snapshot_bytes], addresses) = arguments
+            .split_first_chunk()
+            .context("there are too few arguments")?;
+        let me = me.parse()?;
+        ensure!(me < addresses.len(), "server {me} has no address");
+        Ok(Arguments {
+            log_epoch: Duration::from_micros(log_epoch.parse()?),
+            me,
+            folder: folder.into(),
+            snapshot_threshold: Some(snapshot_bytes.parse()?).filter(|bytes| *bytes > 0),
+            addresses: addresses.to_vec(),
+        })
+    }
+}
 
 fn main() {
-    store_server::end(run());
+    exit_with(run());
 }
 
 fn run() -> Result<()> {
-    let args: Vec<String> = std::env::args().skip(1).collect();
-    let ([begun, me, folder, snapshots], addresses) =
-        args.split_first_chunk().context("type make serve")?;
-    let (begun, me): (_, usize) = (Duration::from_micros(begun.parse()?), me.parse()?);
-    let line = move |record: &log::Record<'_>| {
-        let (at, text) = (
-            SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default(),
-            record.args().to_string(),
-        );
-        let (at, who) = (at.saturating_sub(begun), Who::Server(me));
-        LogLine {
-            at,
-            who,
-            state: None,
-            topic: "-".to_string(),
-            level: None,
-            text,
-        }
-    };
-    env_logger::Builder::from_default_env()
-        .format(move |out, record| writeln!(out, "{}", line(record)))
-        .init();
-    // A client needs a file, and another while its request is with the leader. If no file is left, a save fails.
-    let limit = getrlimit(Resource::Nofile);
-    setrlimit(
-        Resource::Nofile,
-        Rlimit {
-            current: Some(limit.maximum.map_or(FILES, |most| most.min(FILES))),
-            ..limit
-        },
-    )?;
-    let secret = disk::secret(Path::new(folder))?;
+    let arguments = Arguments::parse().context("start this program with make serve")?;
+    let me = arguments.me;
+    init_logger(arguments.log_epoch, me);
+    raise_open_file_limit()?;
+    let supervisor = Arc::new(File::from(io::stdin().as_fd().try_clone_to_owned()?));
+    let socket = listener::bind(&arguments.addresses[me])?;
+    let persister = Arc::new(open_persister(&arguments, supervisor.clone())?);
     let peers = Arc::new(Peers {
-        addresses: addresses.to_vec(),
-        secret,
+        secret: data_dir::load_or_create_secret(&arguments.folder)?,
+        addresses: arguments.addresses,
         me: Some(me),
         ..Peers::default()
     });
-    let persister = Arc::new(disk::open(
-        &Path::new(folder).join(format!("server-{me}")),
-        &peers.title(me),
-    )?);
-    // A machine's own name may lead to an address that others do not reach.
-    let (host, port) = addresses[me]
-        .rsplit_once(':')
-        .context("an address has no port")?;
-    let is_exact = host == "localhost" || host.parse::<IpAddr>().is_ok();
-    let bound = if is_exact {
-        addresses[me].clone()
-    } else {
-        format!("0.0.0.0:{port}")
-    };
-    let listener = TcpListener::bind(&bound)
-        .with_context(|| format!("server {me} cannot listen at {bound}"))?;
     let links = peers.links();
-    let ends: Vec<ClientEnd> = links
-        .iter()
-        .map(|link| ClientEnd::over(link.clone()))
-        .collect();
-    std::thread::spawn({
+    let ends = link::endpoints(&links);
+    thread::spawn({
         let persister = persister.clone();
-        move || obey(&links, &persister)
+        move || exit_with(control_loop(&links, &persister))
     });
-    std::thread::spawn({
-        let (peers, ends) = (peers.clone(), ends.clone());
-        move || redis::listen(&listener, &peers, &ends)
+
+    let watch = LeaderWatch::start(&ends);
+    let clerks = ClerkPool::new(ends.clone(), {
+        let watch = watch.clone();
+        move || watch.is_leader_reachable()
+    });
+    thread::spawn({
+        let peers = peers.clone();
+        move || listener::accept_connections(&socket, peers, clerks)
     });
     peers.find_itself(me)?;
-    let kv = start_kv_server(
-        ends,
-        me,
-        persister,
-        snapshots.parse().ok().filter(|at| *at > 0),
-    );
-    let mut server = Server::new();
-    server.add_service(make_service(kv.raft()));
-    server.add_service(make_service(kv.clone()));
-    // Ignore the error: it was not set.
-    let _ = peers.own.set(server);
-    let mut last = (0, false);
-    loop {
-        let state = kv.raft().get_state();
-        if state.1 && state != last {
-            println!("server {me} leads in term {}", state.0);
-            log::info!("leads in term {}", state.0);
+
+    let kv = start_kv_server(ends, me, persister.clone(), arguments.snapshot_threshold);
+    let mut handlers = Server::new();
+    handlers.add_service(make_service(kv.raft()));
+    handlers.add_service(make_service(kv.clone()));
+    handlers.add_service(make_service(watch.clone()));
+    peers.own.get_or_init(|| handlers);
+    report_status(&kv.raft(), &persister, &watch, &supervisor)
+}
+
+/// Logs in the format of the tests, so that failure reports and `make logview` can read the lines.
+fn init_logger(log_epoch: Duration, me: usize) {
+    let mut logger = env_logger::Builder::from_default_env();
+    logger.format(move |out, record| {
+        let now = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default();
+        let line = LogLine {
+            at: now.saturating_sub(log_epoch),
+            who: LogSource::Server(me),
+            state: None,
+            topic: "-".to_string(),
+            level: None,
+            text: record.args().to_string(),
+        };
+        writeln!(out, "{line}")
+    });
+    logger.init();
+}
+
+fn raise_open_file_limit() -> Result<()> {
+    let mut limit = getrlimit(Resource::Nofile);
+    limit.current = Some(limit.maximum.unwrap_or(u64::MAX).min(MAX_OPEN_FILES));
+    setrlimit(Resource::Nofile, limit).context("cannot raise the limit on open files")
+}
+
+fn open_persister(arguments: &Arguments, supervisor: Arc<File>) -> Result<Persister> {
+    let mut monitor = SaveMonitor::new(arguments.snapshot_threshold);
+    let server_count = arguments.addresses.len();
+    data_dir::open_persister(&arguments.folder, arguments.me, server_count, move |save| {
+        if let Some(report) = monitor.observe(save) {
+            send_event(&supervisor, &Event::LargeSaves(report));
         }
-        last = state;
-        std::thread::sleep(Duration::from_millis(20));
+    })
+}
+
+/// Executes the supervisor's commands until it closes the socket.
+fn control_loop(links: &[Arc<Link>], persister: &Persister) -> Result<()> {
+    for command in control::receive(io::stdin()) {
+        match command.context("the supervisor sent an invalid command")? {
+            Control::CrashBeforeSave => persister.before_save(|| {
+                sleep(CRASH_DELAY);
+                crash();
+            }),
+            Control::CrashAfterSave => persister.after_save(crash),
+            Control::SetLinks(states) => {
+                for (link, state) in links.iter().zip(states) {
+                    link.set_state(state);
+                }
+            }
+        }
+    }
+    Ok(())
+}
+
+fn crash() {
+    kill_process(getpid(), Signal::KILL).expect("a process may kill itself");
+}
+
+/// Keeps the leader watch and the supervisor up to date, for as long as the process runs.
+fn report_status(raft: &Raft, persister: &Persister, watch: &LeaderWatch, supervisor: &File) -> ! {
+    let mut reported = None;
+    loop {
+        let (term, is_leader) = raft.get_state();
+        watch.set_is_leader(is_leader);
+        let status = ServerStatus {
+            term,
+            is_leader,
+            raft_state_bytes: persister.raft_state_size(),
+            snapshot_bytes: persister.snapshot_size(),
+        };
+        if reported != Some(status) {
+            send_event(supervisor, &Event::Status(status));
+            reported = Some(status);
+        }
+        sleep(STATUS_INTERVAL);
     }
 }
 
-/// Obeys orders: `crash before a save`, `crash after a save`, or, for each server, the delay of messages to it in microseconds. `-` cuts it off.
-fn obey(links: &[Arc<Link>], persister: &Persister) {
-    let crash = || kill_process(getpid(), Signal::KILL).expect("a process may end itself");
-    for order in std::io::stdin().lines().map_while(Result::ok) {
-        let words: Vec<&str> = order.split(' ').collect();
-        match words[..] {
-            ["crash", "before", ..] => persister.before_save(move || {
-                // What the server says before it has saved gets through.
-                std::thread::sleep(Duration::from_millis(2));
-                crash();
-            }),
-            ["crash", ..] => persister.after_save(crash),
-            _ => links.iter().zip(words).for_each(|(link, word)| {
-                link.delay.store(word.parse().unwrap_or(CUT), Relaxed);
-            }),
-        }
-    }
-    std::process::exit(0)
+fn send_event(supervisor: &File, event: &Event) {
+    // If the supervisor is gone, `control_loop` ends the process.
+    let _ = control::send(supervisor, event);
 }

@@ -1,0 +1,130 @@
+"""Runs target/debug/store for the tests, and provides a minimal Redis client.
+
+The tests wait for conditions, with timeouts that only a hang can exceed, so that they pass on a
+busy machine.
+"""
+import contextlib
+import random
+import re
+import socket
+import subprocess
+import threading
+import time
+
+HOST = "127.0.0.1"
+STORE_BINARY = "target/debug/store"
+TIMEOUT_SECONDS = 60
+
+
+def wait_until(condition, description):
+    """Returns the first true result of `condition()`."""
+    deadline = time.monotonic() + TIMEOUT_SECONDS
+    while not (result := condition()):
+        if time.monotonic() > deadline:
+            raise AssertionError(f"timed out waiting for {description}")
+        time.sleep(0.02)
+    return result
+
+
+def find_free_ports(count):
+    """Returns the first of `count` consecutive free ports, below the ephemeral range."""
+    while True:
+        first = random.randrange(10_000, 30_000)
+        with contextlib.suppress(OSError):
+            for port in range(first, first + count):
+                socket.create_server((HOST, port)).close()
+            return first
+
+
+def encode(*words):
+    words = [word if isinstance(word, bytes) else word.encode() for word in words]
+    return b"*%d\r\n" % len(words) + b"".join(b"$%d\r\n%s\r\n" % (len(w), w) for w in words)
+
+
+class Client:
+    """One connection. A reply is a bulk string's text, None, or a line such as "+OK"."""
+
+    def __init__(self, port):
+        self.socket = socket.create_connection((HOST, port), TIMEOUT_SECONDS)
+        self.reader = self.socket.makefile("rb")
+
+    def call(self, *words):
+        self.socket.sendall(encode(*words))
+        return self.read_reply()
+
+    def call_until_available(self, *words):
+        """Repeats a command while it is rejected with CLUSTERDOWN, which means it did not run."""
+        for _ in range(20):
+            reply = self.call(*words)
+            if not (reply or "").startswith("-CLUSTERDOWN"):
+                break
+        return reply
+
+    def read_reply(self):
+        line = self.reader.readline().decode().rstrip()
+        if line == "$-1":
+            return None
+        if line.startswith("$"):
+            return self.reader.read(int(line[1:]) + 2)[:-2].decode()
+        return line
+
+    def info(self, field):
+        return int(re.search(rf"{field}:(\d+)", self.call("INFO"))[1])
+
+    def close(self):
+        self.reader.close()
+        self.socket.close()
+
+
+class Cluster:
+    """The program behind `make serve`, with its prompt."""
+
+    def __init__(self, folder, *options, port=None):
+        self.port = port or find_free_ports(5)
+        self.output = ""
+        self.process = subprocess.Popen(
+            [STORE_BINARY, "--data", folder, "--port", str(self.port), *options],
+            stdin=subprocess.PIPE,
+            stdout=subprocess.PIPE,
+            stderr=subprocess.STDOUT,
+            text=True,
+        )
+        self.collector = threading.Thread(target=self.collect_output, daemon=True)
+        self.collector.start()
+
+    def collect_output(self):
+        for line in self.process.stdout:
+            self.output += line
+
+    def expect(self, pattern, start=0):
+        """Waits until the output from offset `start` matches, and returns the match."""
+        try:
+            return wait_until(lambda: re.search(pattern, self.output[start:], re.M), pattern)
+        except AssertionError as error:
+            raise AssertionError(f"{error} in:\n{self.output}") from None
+
+    def wait_until_ready(self):
+        self.expect("The store answers|No answer after")
+        self.type("get unused", '^""$')
+
+    def type(self, line, pattern=""):
+        """Types a line at the prompt, and waits for new output that matches."""
+        start = len(self.output)
+        self.process.stdin.write(line + "\n")
+        self.process.stdin.flush()
+        return self.expect(pattern, start)
+
+    def wait_for_exit(self):
+        code = self.process.wait(TIMEOUT_SECONDS)
+        self.collector.join()
+        return code
+
+    def stop(self):
+        if self.process.poll() is None:
+            self.type("quit")
+        try:
+            return self.wait_for_exit()
+        finally:
+            self.process.kill()
+            self.process.stdin.close()
+            self.process.stdout.close()

@@ -1,0 +1,96 @@
+"""Tests the store with real Redis clients. Run it with `course/check store/clients`."""
+import contextlib
+import subprocess
+import tempfile
+import unittest
+from pathlib import Path
+
+import redis
+from cluster import HOST, TIMEOUT_SECONDS, Client, Cluster, encode
+
+
+class ClientTests(unittest.TestCase):
+    @classmethod
+    def setUpClass(cls):
+        folder = tempfile.TemporaryDirectory()
+        cls.addClassCleanup(folder.cleanup)
+        # Clients see no difference between one server and three. With one, a busy machine cannot
+        # cause an election, during which commands might be rejected.
+        cluster = Cluster(folder.name, "--servers", "1")
+        cls.addClassCleanup(cluster.stop)
+        cluster.wait_until_ready()
+        cls.port = cluster.port
+        with contextlib.closing(Client(cls.port)) as client:
+            client.call_until_available("GET", "unused")
+
+    def connect(self):
+        client = Client(self.port)
+        self.addCleanup(client.close)
+        return client
+
+    def run_program(self, *command, stdin=b""):
+        result = subprocess.run(command, input=stdin, capture_output=True, timeout=TIMEOUT_SECONDS)
+        self.assertEqual((result.returncode, result.stderr), (0, b""), result.stdout)
+        return result.stdout.decode()
+
+    def run_tool(self, program, *arguments, stdin=b""):
+        return self.run_program(program, "-h", HOST, "-p", str(self.port), *arguments, stdin=stdin)
+
+    def test_redis_py(self):
+        for options in [{}, {"protocol": 2}, {"protocol": 3}]:
+            with self.subTest(options), redis.Redis(HOST, self.port, **options) as client:
+                self.assertIsNone(client.get("py"))
+                self.assertTrue(client.set("py", "ä"))
+                self.assertEqual(client.append("py", "b"), 3)
+                self.assertEqual(client.strlen("py"), 3)
+                self.assertEqual(client.exists("py", "missing", "py"), 2)
+                with self.assertRaisesRegex(redis.ResponseError, "cannot be atomic"):
+                    client.pipeline().set("py", "changed").execute()
+                pipeline = client.pipeline(transaction=False).get("py").delete("py", "missing")
+                self.assertEqual(pipeline.execute(), ["äb".encode(), 1])
+                self.assertEqual(client.info()["loading"], 0)
+                self.assertEqual(client.config_get("appendonly"), {"appendonly": "yes"})
+
+    def test_node_redis_and_ioredis(self):
+        script = Path(__file__).with_name("node_clients.js")
+        self.assertEqual(self.run_program("node", script, str(self.port)), "passed\n")
+
+    def test_redis_cli(self):
+        self.assertEqual(self.run_tool("redis-cli", "set", "cli", "a"), "OK\n")
+        piped = self.run_tool("redis-cli", "--pipe", stdin=b"APPEND cli b\r\n" * 3)
+        self.assertIn("errors: 0, replies: 3", piped)
+        self.assertEqual(self.run_tool("redis-cli", "-3", "get", "cli"), "abbb\n")
+
+    def test_redis_benchmark(self):
+        output = self.run_tool("redis-benchmark", "-t", "ping,set,get", "-n", "50", "--csv")
+        for test in ["PING_INLINE", "PING_MBULK", "SET", "GET"]:
+            self.assertIn(f'"{test}"', output)
+
+    def test_a_discarded_transaction_changes_nothing(self):
+        client = self.connect()
+        self.assertRegex(client.call("MULTI"), "^-ERR")
+        self.assertRegex(client.call("SET", "discarded", "1"), "^-ERR")
+        self.assertEqual(client.call("DISCARD"), "+OK")
+        self.assertIsNone(client.call("GET", "discarded"))
+
+    def test_the_body_of_an_http_request_does_not_run(self):
+        for start in [b"POST / HTTP/1.1\r\n", b"PUT / HTTP/1.1\r\nHost: localhost\r\n"]:
+            client = self.connect()
+            client.socket.sendall(start + b"\r\nSET http 1\r\nQUIT\r\n")
+            with contextlib.suppress(ConnectionResetError):
+                client.reader.read()
+            self.assertIsNone(self.connect().call("GET", "http"))
+
+    def test_an_oversized_command_is_rejected_with_the_limit(self):
+        client = self.connect()
+        self.assertIn("limit of 16777216 bytes", client.call("SET", "big", bytes(16 << 20)))
+        self.assertIsNone(client.call("GET", "big"))
+
+    def test_quit_closes_the_connection(self):
+        client = self.connect()
+        client.socket.sendall(encode("QUIT"))
+        self.assertEqual(client.reader.read(), b"+OK\r\n")
+
+
+if __name__ == "__main__":
+    unittest.main()

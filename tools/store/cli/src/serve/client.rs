@@ -1,0 +1,76 @@
+//! The prompt's clerk. It has its own thread, so the user can repair the cluster while it waits.
+
+use anyhow::{Result, ensure};
+use kvraft::make_clerk;
+use labrpc::ClientEnd;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::mpsc::{Sender, channel};
+use std::thread::{self, JoinHandle};
+
+/// A key/value operation that the user typed.
+#[derive(Debug, PartialEq)]
+pub enum Operation {
+    Get { key: String },
+    Put { key: String, value: String },
+    Append { key: String, value: String },
+}
+
+/// A thread that runs operations in order, and prints their results.
+pub struct Client {
+    operations: Sender<Operation>,
+    unfinished: Arc<AtomicUsize>,
+    thread: JoinHandle<()>,
+}
+
+impl Client {
+    /// Starts the thread. It first reads a key, so it becomes idle once the store answers.
+    pub fn start(ends: Vec<ClientEnd>) -> Client {
+        let (operations, receiver) = channel();
+        let unfinished = Arc::new(AtomicUsize::new(1));
+        let thread = thread::spawn({
+            let unfinished = unfinished.clone();
+            move || {
+                let mut clerk = make_clerk(ends);
+                clerk.get("");
+                unfinished.fetch_sub(1, Ordering::SeqCst);
+                for operation in receiver {
+                    match operation {
+                        Operation::Get { key } => println!("{:?}", clerk.get(&key)),
+                        Operation::Put { key, value } => clerk.put(&key, &value),
+                        Operation::Append { key, value } => clerk.append(&key, &value),
+                    }
+                    unfinished.fetch_sub(1, Ordering::SeqCst);
+                }
+            }
+        });
+        Client {
+            operations,
+            unfinished,
+            thread,
+        }
+    }
+
+    /// Queues an operation.
+    pub fn submit(&self, operation: Operation) {
+        self.unfinished.fetch_add(1, Ordering::SeqCst);
+        // If the thread has panicked, `check_alive` reports that.
+        let _ = self.operations.send(operation);
+    }
+
+    /// Returns whether all operations have completed. Fails if the clerk has panicked.
+    pub fn is_idle(&self) -> Result<bool> {
+        self.check_alive()?;
+        Ok(self.unfinished.load(Ordering::SeqCst) == 0)
+    }
+
+    /// Fails if the clerk has panicked.
+    pub fn check_alive(&self) -> Result<()> {
+        ensure!(
+            !self.thread.is_finished(),
+            "make serve stopped, because your clerk panicked (see above).\n\
+             Fix kvraft/src/client.rs, and check it with make lab3a."
+        );
+        Ok(())
+    }
+}

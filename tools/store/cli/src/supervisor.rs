@@ -1,0 +1,401 @@
+//! Starts, crashes, pauses and partitions the server processes, and collects their reports.
+
+use crate::network::Network;
+use anyhow::{Context, Result, bail};
+use harness::record;
+use harness::record::actions::{Action, CrashPoint};
+use parking_lot::Mutex;
+use rustix::process::{Pid, Signal, kill_process};
+use std::fmt;
+use std::fs::File;
+use std::ops::Range;
+use std::os::fd::OwnedFd;
+use std::os::unix::net::UnixStream;
+use std::os::unix::process::{CommandExt, ExitStatusExt};
+use std::path::PathBuf;
+use std::process::{Child, Command, ExitStatus, Stdio};
+use std::sync::Arc;
+use std::sync::mpsc::{Receiver, Sender, channel};
+use std::thread;
+use std::time::{Duration, SystemTime};
+use store_server::control::{self, Control, Event, LargeSaves, LinkState, ServerStatus};
+
+/// The settings of a cluster.
+pub struct ClusterConfig {
+    pub server_binary: PathBuf,
+    pub addresses: Vec<String>,
+    /// The servers that run on this machine.
+    pub local_servers: Range<usize>,
+    pub folder: PathBuf,
+    /// The service's `maxraftstate`.
+    pub snapshot_threshold: Option<usize>,
+    /// Whether each server writes a debug log to a file, instead of using the terminal.
+    pub logs_to_files: bool,
+}
+
+impl ClusterConfig {
+    /// Returns the path of a server's debug log.
+    pub fn log_path(&self, server: usize) -> PathBuf {
+        self.folder.join(format!("server-{server}.log"))
+    }
+}
+
+/// Something that a server did on its own.
+pub enum Notice {
+    Elected {
+        server: usize,
+        term: u64,
+        at: Duration,
+    },
+    /// The server reached the crash point that a step had set.
+    Crashed {
+        server: usize,
+    },
+    Exited(UnexpectedExit),
+    LargeSaves {
+        server: usize,
+        saves: LargeSaves,
+    },
+}
+
+/// The exit of a server that was not told to crash.
+#[derive(Clone, Copy)]
+pub struct UnexpectedExit {
+    pub server: usize,
+    pub status: ExitStatus,
+}
+
+impl fmt::Display for UnexpectedExit {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let UnexpectedExit { server, status } = self;
+        write!(f, "server {server} exited unexpectedly ({status})")
+    }
+}
+
+/// The state of a server's process.
+#[derive(Clone, Copy, PartialEq)]
+pub enum ProcessState {
+    /// The server belongs to another machine.
+    Remote,
+    Starting,
+    Running,
+    Paused,
+    /// A step crashed the server, or it was never started.
+    Down,
+    /// The server exited although no step crashed it.
+    Exited,
+}
+
+/// A snapshot of the supervisor's knowledge about one server.
+pub struct ServerView {
+    pub state: ProcessState,
+    /// The latest status of the current process, if there is one.
+    pub status: Option<ServerStatus>,
+    pub links: Vec<LinkState>,
+}
+
+/// The parent of the server processes, which exit when this process does.
+pub struct Supervisor {
+    pub config: ClusterConfig,
+    /// Time 0 of the servers' logs, measured from the Unix epoch.
+    log_epoch: Duration,
+    notices: Sender<Notice>,
+    cluster: Mutex<Cluster>,
+}
+
+struct Cluster {
+    slots: Vec<Slot>,
+    network: Network,
+    first_unexpected_exit: Option<UnexpectedExit>,
+}
+
+enum Slot {
+    Up(Process),
+    Down,
+    Exited,
+}
+
+struct Process {
+    child: Child,
+    socket: UnixStream,
+    status: Option<ServerStatus>,
+    /// The link states that the process has been sent.
+    links: Vec<LinkState>,
+    /// How many pauses have not ended yet.
+    pauses: usize,
+    is_told_to_crash: bool,
+}
+
+impl Supervisor {
+    /// Creates a supervisor with no running servers, and the channel for its notices.
+    pub fn new(config: ClusterConfig) -> (Arc<Supervisor>, Receiver<Notice>) {
+        let (notices, receiver) = channel();
+        let now = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default();
+        let cluster = Cluster {
+            slots: config.addresses.iter().map(|_| Slot::Down).collect(),
+            network: Network::new(config.addresses.len()),
+            first_unexpected_exit: None,
+        };
+        let supervisor = Supervisor {
+            config,
+            log_epoch: now.saturating_sub(record::elapsed()),
+            notices,
+            cluster: Mutex::new(cluster),
+        };
+        (Arc::new(supervisor), receiver)
+    }
+
+    pub fn server_count(&self) -> usize {
+        self.config.addresses.len()
+    }
+
+    /// Whether a server has a process, which may be paused.
+    pub fn is_up(&self, server: usize) -> bool {
+        matches!(self.cluster.lock().slots[server], Slot::Up(_))
+    }
+
+    /// Returns the first unexpected exit, even if that server was restarted later.
+    pub fn first_unexpected_exit(&self) -> Option<UnexpectedExit> {
+        self.cluster.lock().first_unexpected_exit
+    }
+
+    /// Returns the local server that claims to be the leader in the highest term.
+    pub fn leader(&self) -> Option<usize> {
+        let views = self.views().into_iter().enumerate();
+        let statuses = views.filter_map(|(server, view)| Some((server, view.status?)));
+        let leaders = statuses.filter(|(_, status)| status.is_leader);
+        let (server, _) = leaders.max_by_key(|(_, status)| status.term)?;
+        Some(server)
+    }
+
+    /// Returns a view of each server.
+    pub fn views(&self) -> Vec<ServerView> {
+        let cluster = self.cluster.lock();
+        let view = |(server, slot): (usize, &Slot)| ServerView {
+            state: match slot {
+                _ if !self.config.local_servers.contains(&server) => ProcessState::Remote,
+                Slot::Up(process) if process.pauses > 0 => ProcessState::Paused,
+                Slot::Up(process) if process.status.is_none() => ProcessState::Starting,
+                Slot::Up(_) => ProcessState::Running,
+                Slot::Down => ProcessState::Down,
+                Slot::Exited => ProcessState::Exited,
+            },
+            status: match slot {
+                Slot::Up(process) => process.status,
+                Slot::Down | Slot::Exited => None,
+            },
+            links: cluster.network.links_from(server),
+        };
+        cluster.slots.iter().enumerate().map(view).collect()
+    }
+
+    /// Performs a step of `make play`. Fails if that is impossible with real processes.
+    pub fn perform(self: &Arc<Supervisor>, action: &Action) -> Result<()> {
+        if let Action::Crash(server)
+        | Action::CrashAt(server, _)
+        | Action::Restart(server)
+        | Action::Pause(server, _) = action
+            && !self.config.local_servers.contains(server)
+        {
+            bail!("server {server} runs on another machine. Type the command there.");
+        }
+        record::record_action(action.clone());
+        let cluster = &mut *self.cluster.lock();
+        match *action {
+            Action::Crash(server) => self.kill(cluster, server),
+            Action::Restart(server) => {
+                self.kill(cluster, server);
+                cluster.slots[server] = Slot::Up(self.spawn(server)?);
+                record::server_started(server);
+            }
+            Action::CrashAt(server, CrashPoint::BeforeSave) => {
+                cluster.arm_crash(server, &Control::CrashBeforeSave);
+            }
+            Action::CrashAt(server, CrashPoint::AfterSave) => {
+                cluster.arm_crash(server, &Control::CrashAfterSave);
+            }
+            Action::Pause(server, duration) => self.pause(cluster, server, duration),
+            Action::Cut(server) => cluster.network.cut(server),
+            Action::Join(server) => cluster.network.join(server),
+            Action::Split(ref groups) => cluster.network.split(groups),
+            Action::Heal => cluster.network.heal(),
+            Action::Slow(from, to, max_delay) => cluster.network.slow(from, to, max_delay),
+            Action::Wait => {}
+            _ => bail!("`{action}` works only in make play."),
+        }
+        cluster.publish_links();
+        Ok(())
+    }
+
+    /// Kills all servers, and waits until they have released their ports and the data folder.
+    pub fn stop_all(&self) {
+        let cluster = &mut *self.cluster.lock();
+        for server in 0..self.server_count() {
+            self.kill(cluster, server);
+        }
+    }
+
+    fn spawn(self: &Arc<Supervisor>, server: usize) -> Result<Process> {
+        let config = &self.config;
+        let (socket, child_socket) = UnixStream::pair()?;
+        let events = socket.try_clone()?;
+        let mut command = Command::new(&config.server_binary);
+        command
+            .arg(self.log_epoch.as_micros().to_string())
+            .arg(server.to_string())
+            .arg(&config.folder)
+            .arg(config.snapshot_threshold.unwrap_or(0).to_string())
+            .args(&config.addresses)
+            .stdin(OwnedFd::from(child_socket))
+            // Ctrl-C should reach only the supervisor. The servers then see their sockets close.
+            .process_group(0);
+        if config.logs_to_files {
+            let path = config.log_path(server);
+            let log = File::options().create(true).append(true).open(&path);
+            let log = log.with_context(|| format!("cannot open {}", path.display()))?;
+            command.stdout(Stdio::null()).stderr(log);
+            command.env("RUST_LOG", "debug");
+        }
+        let child = command
+            .spawn()
+            .with_context(|| format!("cannot start {}", config.server_binary.display()))?;
+        let supervisor = self.clone();
+        let process_id = child.id();
+        thread::spawn(move || supervisor.watch(server, process_id, events));
+        Ok(Process {
+            child,
+            socket,
+            status: None,
+            links: Vec::new(),
+            pauses: 0,
+            is_told_to_crash: false,
+        })
+    }
+
+    /// Handles the events of one process, and then its exit, which closes the socket.
+    fn watch(&self, server: usize, process_id: u32, socket: UnixStream) {
+        for event in control::receive(socket).flatten() {
+            match event {
+                Event::Status(status) => self.update_status(server, process_id, status),
+                Event::LargeSaves(saves) => self.notify(Notice::LargeSaves { server, saves }),
+            }
+        }
+        let cluster = &mut *self.cluster.lock();
+        if cluster.find_process(server, process_id).is_some() {
+            self.reap(cluster, server);
+            if matches!(cluster.slots[server], Slot::Down) {
+                self.notify(Notice::Crashed { server });
+            }
+        }
+    }
+
+    fn update_status(&self, server: usize, process_id: u32, status: ServerStatus) {
+        let mut cluster = self.cluster.lock();
+        let Some(process) = cluster.find_process(server, process_id) else {
+            return;
+        };
+        let previous = process.status.replace(status);
+        let was_leader = previous.is_some_and(|old| old.is_leader && old.term == status.term);
+        if status.is_leader && !was_leader {
+            self.notify(Notice::Elected {
+                server,
+                term: status.term,
+                at: record::elapsed(),
+            });
+        }
+    }
+
+    fn kill(&self, cluster: &mut Cluster, server: usize) {
+        if let Slot::Up(process) = &mut cluster.slots[server] {
+            process.is_told_to_crash = true;
+            process.signal(Signal::KILL);
+            self.reap(cluster, server);
+        }
+    }
+
+    /// Waits for a dying process and empties its slot. Reports an unexpected exit.
+    fn reap(&self, cluster: &mut Cluster, server: usize) {
+        let Slot::Up(mut process) = std::mem::replace(&mut cluster.slots[server], Slot::Down)
+        else {
+            return;
+        };
+        record::server_crashed(server);
+        let status = process.child.wait().unwrap_or_default();
+        if process.is_told_to_crash && status.signal() == Some(Signal::KILL.as_raw()) {
+            return;
+        }
+        let exit = UnexpectedExit { server, status };
+        cluster.slots[server] = Slot::Exited;
+        cluster.first_unexpected_exit.get_or_insert(exit);
+        self.notify(Notice::Exited(exit));
+    }
+
+    fn pause(self: &Arc<Supervisor>, cluster: &mut Cluster, server: usize, duration: Duration) {
+        let Slot::Up(process) = &mut cluster.slots[server] else {
+            return;
+        };
+        process.pauses += 1;
+        process.signal(Signal::STOP);
+        let supervisor = self.clone();
+        let process_id = process.child.id();
+        thread::spawn(move || {
+            thread::sleep(duration);
+            if let Some(process) = supervisor.cluster.lock().find_process(server, process_id) {
+                process.pauses -= 1;
+                if process.pauses == 0 {
+                    process.signal(Signal::CONT);
+                }
+            }
+        });
+    }
+
+    fn notify(&self, notice: Notice) {
+        // The receiver is gone only while this program exits.
+        let _ = self.notices.send(notice);
+    }
+}
+
+impl Cluster {
+    /// Returns a server's process, unless it has exited or been replaced.
+    fn find_process(&mut self, server: usize, process_id: u32) -> Option<&mut Process> {
+        match &mut self.slots[server] {
+            Slot::Up(process) if process.child.id() == process_id => Some(process),
+            _ => None,
+        }
+    }
+
+    fn arm_crash(&mut self, server: usize, command: &Control) {
+        if let Slot::Up(process) = &mut self.slots[server] {
+            process.is_told_to_crash = true;
+            process.send(command);
+        }
+    }
+
+    /// Sends the current link states to the recording, and to each process whose links changed.
+    fn publish_links(&mut self) {
+        for (from, slot) in self.slots.iter_mut().enumerate() {
+            let links = self.network.links_from(from);
+            for (to, link) in links.iter().enumerate() {
+                record::link_changed(from, to, *link != LinkState::Down);
+            }
+            if let Slot::Up(process) = slot
+                && process.links != links
+            {
+                process.send(&Control::SetLinks(links.clone()));
+                process.links = links;
+            }
+        }
+    }
+}
+
+// Both methods ignore errors, which mean that the process has just exited. `watch` reports that.
+impl Process {
+    fn send(&self, command: &Control) {
+        let _ = control::send(&self.socket, command);
+    }
+
+    fn signal(&self, signal: Signal) {
+        // The child has not been waited for, so no other process can have its ID.
+        let _ = kill_process(Pid::from_child(&self.child), signal);
+    }
+}

@@ -1,0 +1,78 @@
+//! The messages between the supervisor and a server.
+//!
+//! Each message is one line of JSON. They travel in both directions over a Unix socket, which is
+//! the server's standard input. That leaves its standard output to the student's code.
+
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+use std::io::{self, BufRead, BufReader, Read, Write};
+use std::time::Duration;
+
+/// A command from the supervisor.
+#[derive(Debug, Serialize, Deserialize)]
+pub enum Control {
+    /// Crash just before the next save.
+    CrashBeforeSave,
+    /// Crash just after the next save.
+    CrashAfterSave,
+    /// Set the state of the link to each server.
+    SetLinks(Vec<LinkState>),
+}
+
+/// The state of the link from one server to another.
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+pub enum LinkState {
+    /// Messages are delivered.
+    Up {
+        /// Each message is delayed by a random time up to this.
+        max_delay: Duration,
+    },
+    /// Messages are dropped.
+    Down,
+}
+
+/// A report from a server.
+#[derive(Debug, Serialize, Deserialize)]
+pub enum Event {
+    /// The server started, or its status changed.
+    Status(ServerStatus),
+    /// The server keeps saving large amounts of data.
+    LargeSaves(LargeSaves),
+}
+
+/// A server's Raft state, as far as the lab's interface reveals it.
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+pub struct ServerStatus {
+    /// The current term.
+    pub term: u64,
+    /// Whether the server believes that it is the leader.
+    pub is_leader: bool,
+    /// The size of Raft's persisted state.
+    pub raft_state_bytes: usize,
+    /// The size of the snapshot.
+    pub snapshot_bytes: usize,
+}
+
+/// The kind of save that has become expensive, with the size of the latest one in bytes.
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+pub enum LargeSaves {
+    /// Each save rewrites a long log.
+    WholeLog(usize),
+    /// Each snapshot is far larger than the log that it replaces.
+    Snapshots(usize),
+}
+
+/// Sends one message.
+pub fn send(mut socket: impl Write, message: &impl Serialize) -> io::Result<()> {
+    let mut line = serde_json::to_vec(message)?;
+    line.push(b'\n');
+    socket.write_all(&line)
+}
+
+/// Returns the incoming messages, until the other process closes the socket.
+pub fn receive<T: DeserializeOwned>(
+    socket: impl Read,
+) -> impl Iterator<Item = serde_json::Result<T>> {
+    let lines = BufReader::new(socket).lines().map_while(Result::ok);
+    lines.map(|line| serde_json::from_str(&line))
+}

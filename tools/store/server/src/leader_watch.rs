@@ -1,0 +1,97 @@
+//! Finds out whether a command could succeed now, without looking inside the student's RPCs.
+//!
+//! Each server regularly asks every server, including itself, whether it is the leader and reaches
+//! a majority. The second condition matters because in Figure 2 of the Raft paper, an isolated
+//! leader never steps down.
+
+use labrpc::{ClientEnd, Service};
+use parking_lot::Mutex;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::thread;
+use std::time::Duration;
+
+/// The time between two probes of the same server.
+const PROBE_INTERVAL: Duration = Duration::from_millis(50);
+
+/// One server's view of the cluster.
+pub struct LeaderWatch {
+    is_leader: AtomicBool,
+    /// The result of the latest probe of each server.
+    probes: Mutex<Vec<Probe>>,
+}
+
+#[derive(Clone, Copy, PartialEq)]
+enum Probe {
+    Unreachable,
+    Reachable,
+    LeaderWithMajority,
+}
+
+impl LeaderWatch {
+    /// Starts one thread for each server, which probes it for as long as the process runs.
+    pub fn start(ends: &[ClientEnd]) -> Arc<LeaderWatch> {
+        let watch = Arc::new(LeaderWatch {
+            is_leader: AtomicBool::new(false),
+            probes: Mutex::new(vec![Probe::Unreachable; ends.len()]),
+        });
+        for (server, end) in ends.iter().cloned().enumerate() {
+            let watch = watch.clone();
+            thread::spawn(move || watch.probe_forever(server, &end));
+        }
+        watch
+    }
+
+    /// Records whether this server believes that it is the leader.
+    pub fn set_is_leader(&self, is_leader: bool) {
+        self.is_leader.store(is_leader, Ordering::Relaxed);
+    }
+
+    /// Whether this server reaches a leader that in turn reaches a majority.
+    pub fn is_leader_reachable(&self) -> bool {
+        self.probes.lock().contains(&Probe::LeaderWithMajority)
+    }
+
+    fn probe_forever(&self, server: usize, end: &ClientEnd) {
+        loop {
+            let mut can_commit = false;
+            let has_replied = end.call("LeaderWatch.CanCommit", &(), &mut can_commit);
+            self.probes.lock()[server] = match (has_replied, can_commit) {
+                (false, _) => Probe::Unreachable,
+                (true, false) => Probe::Reachable,
+                (true, true) => Probe::LeaderWithMajority,
+            };
+            thread::sleep(PROBE_INTERVAL);
+        }
+    }
+
+    fn can_commit(&self, _: &(), reply: &mut bool) {
+        let probes = self.probes.lock();
+        let reachable = probes.iter().filter(|probe| **probe != Probe::Unreachable);
+        *reply = self.is_leader.load(Ordering::Relaxed) && reachable.count() > probes.len() / 2;
+    }
+}
+
+impl labrpc::Receiver for LeaderWatch {
+    fn service(self: Arc<LeaderWatch>) -> Service {
+        Service::new("LeaderWatch").method("CanCommit", &self, LeaderWatch::can_commit)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_isolated_leader_cannot_commit() {
+        for (other_server, expected) in [(Probe::Unreachable, false), (Probe::Reachable, true)] {
+            let watch = LeaderWatch {
+                is_leader: AtomicBool::new(true),
+                probes: Mutex::new(vec![Probe::Reachable, other_server, Probe::Unreachable]),
+            };
+            let mut can_commit = false;
+            watch.can_commit(&(), &mut can_commit);
+            assert_eq!(can_commit, expected);
+        }
+    }
+}

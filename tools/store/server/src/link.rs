@@ -1,0 +1,180 @@
+//! Sends RPCs to one server over pooled TCP connections, and injects delays and partitions.
+
+use crate::control::LinkState;
+use crate::peers::{MAX_RPC_BYTES, Peers};
+use crate::resp::{read_array, write_array};
+use labrpc::{Answer, ClientEnd, Transport};
+use parking_lot::Mutex;
+use std::collections::HashSet;
+use std::io::{self, BufReader, ErrorKind};
+use std::net::TcpStream;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::thread::sleep;
+use std::time::Duration;
+
+/// The value of [`Link::delay`] that drops every message.
+pub const CUT: u64 = u64::MAX;
+
+/// A request of at least this size may not fit in a socket's buffer, so sending it can block.
+const LARGE_REQUEST_BYTES: usize = 64 << 10;
+
+/// How long a server may take to reply to a small request.
+const REPLY_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// A large request gets enough extra time to travel at this rate.
+const MIN_BYTES_PER_SECOND: f64 = 2e6;
+
+/// A failed RPC takes at least this long, so that a caller that retries at once does not spin.
+const FAILURE_DELAY: Duration = Duration::from_millis(20);
+
+type Connection = BufReader<TcpStream>;
+
+/// The route from this process to one server.
+#[derive(Default)]
+pub struct Link {
+    peers: Arc<Peers>,
+    server: usize,
+    /// The maximum extra delay of a message in microseconds, or [`CUT`].
+    pub delay: AtomicU64,
+    idle_connections: Mutex<Vec<Connection>>,
+    /// The Raft methods for which a large request is in flight.
+    busy_methods: Mutex<HashSet<String>>,
+}
+
+impl Peers {
+    /// Creates a link to each server.
+    pub fn links(self: &Arc<Peers>) -> Vec<Arc<Link>> {
+        let new_link = |server| Link {
+            peers: self.clone(),
+            server,
+            ..Link::default()
+        };
+        let servers = 0..self.addresses.len();
+        servers.map(new_link).map(Arc::new).collect()
+    }
+}
+
+/// Wraps links in the endpoints that Raft and clerks use.
+pub fn endpoints(links: &[Arc<Link>]) -> Vec<ClientEnd> {
+    let links = links.iter().cloned();
+    links.map(|link| ClientEnd::over(link)).collect()
+}
+
+impl Link {
+    /// Cuts, restores or slows down the link.
+    pub fn set_state(&self, state: LinkState) {
+        let delay = match state {
+            LinkState::Up { max_delay } => max_delay.as_micros() as u64,
+            LinkState::Down => CUT,
+        };
+        self.delay.store(delay, Ordering::Relaxed);
+    }
+
+    /// Delays or drops one message, according to the link's state.
+    fn inject_faults(&self) -> io::Result<()> {
+        match self.delay.load(Ordering::Relaxed) {
+            0 => {}
+            CUT => return Err(ErrorKind::NotConnected.into()),
+            delay => sleep(Duration::from_micros(rand::random_range(0..delay))),
+        }
+        Ok(())
+    }
+
+    /// Sends a request if that cannot block, and returns the connection that it used. This saves a
+    /// thread switch for most RPCs.
+    fn try_send_now(&self, method: &str, args: &[u8]) -> Option<io::Result<Connection>> {
+        if args.len() >= LARGE_REQUEST_BYTES || self.delay.load(Ordering::Relaxed) != 0 {
+            return None;
+        }
+        let connection = self.idle_connections.lock().pop()?;
+        let result = write_array(connection.get_ref(), &[method.as_bytes(), args]);
+        Some(result.map(|()| connection))
+    }
+
+    /// Sends a request and waits for its reply.
+    fn call(&self, method: &str, args: &[u8]) -> io::Result<Option<Vec<u8>>> {
+        self.inject_faults()?;
+        if args.len() < LARGE_REQUEST_BYTES || !method.starts_with("Raft.") {
+            return self.exchange(method, args);
+        }
+        // A leader resends unacknowledged entries with every heartbeat. On a slow network, the
+        // copies would crowd each other out until none arrived in time, so they are dropped.
+        if !self.busy_methods.lock().insert(method.to_string()) {
+            return Ok(None);
+        }
+        let reply = self.exchange(method, args);
+        self.busy_methods.lock().remove(method);
+        reply
+    }
+
+    fn exchange(&self, method: &str, args: &[u8]) -> io::Result<Option<Vec<u8>>> {
+        let idle_connection = self.idle_connections.lock().pop();
+        let mut connection = match idle_connection {
+            Some(connection) => connection,
+            None => self.peers.connect(self.server)?,
+        };
+        let transfer_time = Duration::from_secs_f64(args.len() as f64 / MIN_BYTES_PER_SECOND);
+        set_timeout(&connection, REPLY_TIMEOUT + transfer_time)?;
+        write_array(connection.get_ref(), &[method.as_bytes(), args])?;
+        let reply = read_array(&mut connection, MAX_RPC_BYTES)?.pop();
+        set_timeout(&connection, REPLY_TIMEOUT)?;
+        self.idle_connections.lock().push(connection);
+        Ok(reply)
+    }
+
+    /// Waits for the reply to a request that `try_send_now` sent.
+    fn receive(&self, mut connection: Connection) -> io::Result<Option<Vec<u8>>> {
+        let reply = read_array(&mut connection, MAX_RPC_BYTES)?.pop();
+        self.idle_connections.lock().push(connection);
+        Ok(reply)
+    }
+
+    /// Completes an RPC. `sent` is the result of `try_send_now`.
+    fn complete(
+        &self,
+        method: &str,
+        args: &[u8],
+        sent: Option<io::Result<Connection>>,
+    ) -> io::Result<Option<Vec<u8>>> {
+        if self.peers.me == Some(self.server) {
+            return Ok(self.peers.run_handler(method, args));
+        }
+        let reply = match sent {
+            Some(connection) => self.receive(connection?)?,
+            None => self.call(method, args)?,
+        };
+        self.inject_faults()?;
+        Ok(reply)
+    }
+
+    fn handle_error(&self, error: &io::Error) {
+        // The other connections are probably broken too.
+        self.idle_connections.lock().clear();
+        if error.kind() == ErrorKind::InvalidData {
+            let address = &self.peers.addresses[self.server];
+            self.peers.log(format!("cannot use {address}: {error}"));
+        }
+    }
+}
+
+fn set_timeout(connection: &Connection, timeout: Duration) -> io::Result<()> {
+    connection.get_ref().set_read_timeout(Some(timeout))?;
+    connection.get_ref().set_write_timeout(Some(timeout))
+}
+
+impl Transport for Link {
+    fn send(self: Arc<Link>, svc_meth: &str, args: Vec<u8>) -> Answer {
+        let sent = self.try_send_now(svc_meth, &args);
+        let method = svc_meth.to_string();
+        Box::new(move || {
+            match self.complete(&method, &args, sent) {
+                Ok(Some(reply)) => return Some(reply),
+                Ok(None) => {}
+                Err(error) => self.handle_error(&error),
+            }
+            sleep(FAILURE_DELAY);
+            None
+        })
+    }
+}

@@ -1,0 +1,216 @@
+//! Accepts connections, limits their number, and tells Redis clients from other servers.
+
+use crate::auth::PEER_GREETING;
+use crate::clerk_pool::ClerkPool;
+use crate::info::{MAX_CLIENTS, Statistics};
+use crate::peers::Peers;
+use crate::resp::Request;
+use crate::session::{self, Session, Shared};
+use anyhow::{Context, bail};
+use std::io::{self, BufReader, ErrorKind, Write};
+use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr, TcpListener, TcpStream, ToSocketAddrs};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::thread::sleep;
+use std::time::Duration;
+
+/// How many more connections are accepted when all client slots are taken, so that clients cannot
+/// lock Raft out. A peer gives up its slot as soon as it has authenticated.
+const PEER_HEADROOM: usize = 500;
+
+/// How long a connection in the headroom may take to show that it comes from a peer.
+const GREETING_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// How long to wait after `accept` fails, which it does if there are too many open files.
+const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(50);
+
+/// The size limit for a command if all servers run on one machine.
+const MAX_LOCAL_COMMAND_BYTES: usize = 16 << 20;
+
+/// The size limit on several machines. Followers start an election unless an entry reaches them
+/// within their timeout, and sending this much to two of them takes 0.17 s at 100 Mbit/s.
+const MAX_NETWORK_COMMAND_BYTES: usize = 1 << 20;
+
+/// Opens the listening socket for a server's address.
+pub fn bind(address: &str) -> anyhow::Result<TcpListener> {
+    match TcpListener::bind(local_address(address)?) {
+        Err(error) if error.kind() == ErrorKind::AddrInUse => bail!(
+            "cannot listen on {address}, because the port is already in use.\n\
+             Stop the program that uses it, or choose other ports with PORT or PEERS."
+        ),
+        Err(error) if error.kind() == ErrorKind::AddrNotAvailable => bail!(
+            "cannot listen on {address}, because this machine does not have that address.\n\
+             Set ME to this machine's position in PEERS, starting at 0."
+        ),
+        result => result.with_context(|| format!("cannot listen on {address}")),
+    }
+}
+
+/// Returns the address to bind. An IP address or `localhost` is bound exactly. Any other name binds
+/// all interfaces, because a machine often resolves its own name to a loopback address.
+fn local_address(address: &str) -> anyhow::Result<SocketAddr> {
+    if let Ok(exact) = address.parse() {
+        return Ok(exact);
+    }
+    let (host, port) = address
+        .rsplit_once(':')
+        .and_then(|(host, port)| Some((host, port.parse::<u16>().ok()?)))
+        .with_context(|| format!("{address:?} is not an address. Write HOST:PORT."))?;
+    // The name may not resolve yet. The server then waits until it can reach itself.
+    let resolved = address
+        .to_socket_addrs()
+        .ok()
+        .and_then(|mut all| all.next());
+    Ok(match resolved {
+        Some(loopback) if host == "localhost" => loopback,
+        Some(SocketAddr::V6(_)) => (Ipv6Addr::UNSPECIFIED, port).into(),
+        _ => (Ipv4Addr::UNSPECIFIED, port).into(),
+    })
+}
+
+fn is_loopback(address: &str) -> bool {
+    match address.parse::<SocketAddr>() {
+        Ok(address) => address.ip().is_loopback(),
+        Err(_) => address.starts_with("localhost:"),
+    }
+}
+
+/// Serves each connection on its own thread, for as long as the process runs.
+pub fn accept_connections(listener: &TcpListener, peers: Arc<Peers>, clerks: ClerkPool) -> ! {
+    let max_command_bytes = if peers.addresses.iter().all(|address| is_loopback(address)) {
+        MAX_LOCAL_COMMAND_BYTES
+    } else {
+        MAX_NETWORK_COMMAND_BYTES
+    };
+    let acceptor = Arc::new(Acceptor {
+        peers,
+        headroom_used: AtomicUsize::new(0),
+        shared: Shared {
+            clerks,
+            statistics: Statistics::default(),
+            max_command_bytes,
+        },
+    });
+    loop {
+        let Ok((socket, from)) = listener.accept() else {
+            sleep(ACCEPT_RETRY_DELAY);
+            continue;
+        };
+        let acceptor = acceptor.clone();
+        labrpc::go(format!("the connection from {from}"), move || {
+            if let Err(error) = acceptor.serve(socket)
+                && error.kind() == ErrorKind::InvalidData
+            {
+                let message = format!("closed a connection from {}: {error}", from.ip());
+                acceptor.peers.log(message);
+            }
+        });
+    }
+}
+
+struct Acceptor {
+    peers: Arc<Peers>,
+    headroom_used: AtomicUsize,
+    shared: Shared,
+}
+
+impl Acceptor {
+    fn serve(&self, socket: TcpStream) -> io::Result<()> {
+        socket.set_nodelay(true)?;
+        let connected_clients = &self.shared.statistics.connected_clients;
+        let client_slot = Slot::take(connected_clients, MAX_CLIENTS);
+        let mut headroom_slot = None;
+        if client_slot.is_none() {
+            headroom_slot = Slot::take(&self.headroom_used, PEER_HEADROOM);
+            if headroom_slot.is_none() {
+                return reject_client(&socket);
+            }
+            socket.set_read_timeout(Some(GREETING_TIMEOUT))?;
+        }
+        let mut stream = BufReader::new(socket);
+        match session::read_request(&mut stream, self.shared.max_command_bytes) {
+            Ok(Request::Words(words)) if words[0] == PEER_GREETING => {
+                self.peers.authenticate(&words, &mut stream)?;
+                drop(client_slot);
+                drop(headroom_slot);
+                self.peers.serve_requests(stream)
+            }
+            _ if client_slot.is_none() => reject_client(stream.get_ref()),
+            request => {
+                let request = request?;
+                Session::new(&self.shared, &mut stream).run(request)
+            }
+        }
+    }
+}
+
+fn reject_client(mut socket: &TcpStream) -> io::Result<()> {
+    socket.write_all(b"-ERR max number of clients reached\r\n")
+}
+
+/// One unit of a limited count, which is released when this is dropped.
+struct Slot<'a>(&'a AtomicUsize);
+
+impl Slot<'_> {
+    fn take(used: &AtomicUsize, limit: usize) -> Option<Slot<'_>> {
+        let is_free = used.fetch_add(1, Ordering::Relaxed) < limit;
+        // If the slot is not free, dropping it undoes the increment.
+        let slot = Slot(used);
+        is_free.then_some(slot)
+    }
+}
+
+impl Drop for Slot<'_> {
+    fn drop(&mut self) {
+        self.0.fetch_sub(1, Ordering::Relaxed);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn peers(address: &str, secret: [u8; 32]) -> Arc<Peers> {
+        Arc::new(Peers {
+            addresses: vec![address.to_string()],
+            secret,
+            me: Some(0),
+            ..Peers::default()
+        })
+    }
+
+    /// Starts a server without RPC handlers, and waits until it has found itself.
+    fn start_server(secret: [u8; 32]) -> String {
+        let listener = bind("127.0.0.1:0").unwrap();
+        let address = listener.local_addr().unwrap().to_string();
+        let server = peers(&address, secret);
+        std::thread::spawn({
+            let server = server.clone();
+            move || accept_connections(&listener, server, ClerkPool::new(Vec::new(), || false))
+        });
+        server.find_itself(0).unwrap();
+        address
+    }
+
+    #[test]
+    fn a_server_does_not_take_the_place_of_another() {
+        let address = start_server([1; 32]);
+        let error = peers(&address, [1; 32]).find_itself(0).unwrap_err();
+        let expected = format!("ME=0 refers to {address}");
+        assert!(error.to_string().contains(&expected), "{error}");
+    }
+
+    #[test]
+    fn a_port_in_use_is_named() {
+        let address = start_server([1; 32]);
+        let error = bind(&address).unwrap_err();
+        assert!(error.to_string().contains("already in use"), "{error}");
+    }
+
+    #[test]
+    fn an_ip_address_is_bound_exactly() {
+        for address in ["[::1]:7100", "127.0.0.1:7100"] {
+            assert_eq!(local_address(address).unwrap().to_string(), address);
+        }
+    }
+}

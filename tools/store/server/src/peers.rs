@@ -1,0 +1,143 @@
+//! Opens and serves the connections between servers.
+//!
+//! After the handshake, a connection carries one RPC at a time. A request is an array of the method
+//! and the arguments. The response is an array of the reply, or is empty if no handler ran.
+
+use crate::auth;
+use crate::resp::{protocol_error, read_array, write_array};
+use labrpc::Server;
+use parking_lot::Mutex;
+use std::collections::HashMap;
+use std::io::{self, BufReader, ErrorKind};
+use std::net::{TcpStream, ToSocketAddrs};
+use std::sync::OnceLock;
+use std::thread::sleep;
+use std::time::{Duration, Instant};
+
+/// The maximum size of a request or a reply. A snapshot travels in one request.
+pub(crate) const MAX_RPC_BYTES: usize = 1 << 30;
+
+/// How long connecting may take, and how long each step of the handshake may take.
+const CONNECT_TIMEOUT: Duration = Duration::from_millis(500);
+
+/// A recurring error is logged again only after it has not occurred for this long.
+const LOG_QUIET_PERIOD: Duration = Duration::from_secs(60);
+
+/// The cluster, as one process sees it.
+#[derive(Default)]
+pub struct Peers {
+    /// The address of each server.
+    pub addresses: Vec<String>,
+    /// The secret that all servers share.
+    pub secret: [u8; 32],
+    /// The number of the server in this process, or `None` if the process has only clerks.
+    pub me: Option<usize>,
+    /// The start of the challenge that [`Peers::find_itself`] sent, until it arrives here.
+    pub sought: Mutex<Option<[u8; 8]>>,
+    /// The RPC handlers in this process, once its server has started.
+    pub own: OnceLock<Server>,
+    /// When each logged error last occurred.
+    pub logged: Mutex<HashMap<String, Instant>>,
+}
+
+impl Peers {
+    /// Returns a server's title, such as "server 1 of 3".
+    pub fn title(&self, server: usize) -> String {
+        crate::wal::owner_title(server, self.addresses.len())
+    }
+
+    /// Returns a server's name in the handshake. It includes all addresses, because machines with
+    /// different lists could disagree about which server is which.
+    fn handshake_name(&self, server: usize) -> String {
+        format!("server {server} of {}", self.addresses.join(","))
+    }
+
+    /// Logs an error, unless it also occurred recently.
+    pub fn log(&self, error: String) {
+        let mut logged = self.logged.lock();
+        logged.retain(|_, last| last.elapsed() < LOG_QUIET_PERIOD);
+        if logged.insert(error.clone(), Instant::now()).is_none() {
+            log::error!("{error}");
+        }
+    }
+
+    /// Waits until a connection to server `me`'s address arrives in this process. Fails if it
+    /// arrives elsewhere, which happens if two machines have the same `ME`.
+    pub fn find_itself(&self, me: usize) -> anyhow::Result<()> {
+        let address = &self.addresses[me];
+        loop {
+            match self.connect(me) {
+                Ok(_) if self.sought.lock().is_none() => return Ok(()),
+                Err(error) if error.kind() != ErrorKind::InvalidData => {
+                    self.log(format!("cannot reach itself at {address} yet: {error}"));
+                    sleep(CONNECT_TIMEOUT);
+                }
+                _ => anyhow::bail!(
+                    "ME={me} refers to {address}, but another server answers there.\n\
+                     Set ME to this machine's position in PEERS, starting at 0."
+                ),
+            }
+        }
+    }
+
+    /// Opens an authenticated connection to a server.
+    pub(crate) fn connect(&self, server: usize) -> io::Result<BufReader<TcpStream>> {
+        let mut addresses = self.addresses[server].to_socket_addrs()?;
+        let address = addresses.next().ok_or(ErrorKind::NotFound)?;
+        let socket = TcpStream::connect_timeout(&address, CONNECT_TIMEOUT)?;
+        socket.set_nodelay(true)?;
+        socket.set_read_timeout(Some(CONNECT_TIMEOUT))?;
+        let challenge: auth::Challenge = rand::random();
+        if self.me == Some(server) {
+            *self.sought.lock() = challenge.first_chunk().copied();
+        }
+        let mut stream = BufReader::new(socket);
+        let name = self.handshake_name(server);
+        auth::call(&mut stream, &self.secret, &name, challenge)?;
+        Ok(stream)
+    }
+
+    /// Authenticates a caller that sent `greeting`, and serves it until the connection ends.
+    pub fn serve(&self, greeting: &[Vec<u8>], mut stream: BufReader<TcpStream>) -> io::Result<()> {
+        self.authenticate(greeting, &mut stream)?;
+        self.serve_requests(stream)
+    }
+
+    pub(crate) fn authenticate(
+        &self,
+        greeting: &[Vec<u8>],
+        stream: &mut BufReader<TcpStream>,
+    ) -> io::Result<()> {
+        let challenge = auth::parse_greeting(greeting)?;
+        self.sought
+            .lock()
+            .take_if(|sought| challenge.starts_with(sought));
+        let name = self.handshake_name(self.me.unwrap_or_default());
+        stream.get_ref().set_read_timeout(Some(CONNECT_TIMEOUT))?;
+        auth::answer(stream, &self.secret, &name, challenge)?;
+        stream.get_ref().set_read_timeout(None)
+    }
+
+    pub(crate) fn serve_requests(&self, mut stream: BufReader<TcpStream>) -> io::Result<()> {
+        loop {
+            let request = read_array(&mut stream, MAX_RPC_BYTES)?;
+            let [method, args] = &request[..] else {
+                return Err(protocol_error("it sent a malformed request"));
+            };
+            let reply = self.run_handler(&String::from_utf8_lossy(method), args);
+            write_array(stream.get_ref(), reply.as_deref().as_slice())?;
+        }
+    }
+
+    /// Runs a handler in this process. Returns `None` if the server has not started yet, or if the
+    /// request came from a different version of the student's code.
+    pub(crate) fn run_handler(&self, method: &str, args: &[u8]) -> Option<Vec<u8>> {
+        match self.own.get()?.answer(method, args) {
+            Ok(reply) => Some(reply),
+            Err(error) => {
+                self.log(format!("rejected a request: {error}"));
+                None
+            }
+        }
+    }
+}

@@ -1,0 +1,236 @@
+//! Serves one Redis client: reads its commands, runs them in order, and sends the replies.
+
+use crate::clerk_pool::{ClerkPool, NoClerk};
+use crate::command::{self, Command, DataCommand};
+use crate::info::{self, Statistics};
+use crate::resp::{self, Protocol, Reply, Request};
+use kvraft::Clerk;
+use rustix::event::{PollFd, PollFlags, Timespec, poll};
+use std::io::{self, BufReader, Write};
+use std::net::TcpStream;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+/// How long a command waits for a leader. This is shorter than the usual timeouts of clients, so
+/// they get an error instead of sending the command again.
+const LEADER_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// The state that all sessions of a server share.
+pub(crate) struct Shared {
+    pub(crate) clerks: ClerkPool,
+    pub(crate) statistics: Statistics,
+    pub(crate) max_command_bytes: usize,
+}
+
+/// The state of one client's connection.
+pub(crate) struct Session<'a> {
+    shared: &'a Shared,
+    stream: &'a mut BufReader<TcpStream>,
+    id: usize,
+    name: Vec<u8>,
+    protocol: Protocol,
+    /// Whether the client sent `MULTI`, but no `EXEC` or `DISCARD` yet. Libraries send a whole
+    /// transaction without waiting for replies, so rejecting `MULTI` alone would not stop it.
+    is_in_transaction: bool,
+    /// Whether a command in the current pipeline timed out. The others then fail without waiting.
+    has_timed_out: bool,
+    is_closing: bool,
+}
+
+impl<'a> Session<'a> {
+    pub(crate) fn new(shared: &'a Shared, stream: &'a mut BufReader<TcpStream>) -> Session<'a> {
+        let earlier_clients = &shared.statistics.total_clients;
+        Session {
+            shared,
+            stream,
+            id: earlier_clients.fetch_add(1, Ordering::Relaxed) + 1,
+            name: Vec::new(),
+            protocol: Protocol::Resp2,
+            is_in_transaction: false,
+            has_timed_out: false,
+            is_closing: false,
+        }
+    }
+
+    /// Answers `request` and all later ones, until the connection ends.
+    pub(crate) fn run(mut self, mut request: Request) -> io::Result<()> {
+        let max_bytes = self.shared.max_command_bytes;
+        loop {
+            let reply = match request {
+                Request::Words(words) if is_http(&words[0]) => return Ok(()),
+                Request::Words(words) => self.answer(&words),
+                Request::TooLarge => Reply::error(format!(
+                    "the command exceeds this store's limit of {max_bytes} bytes"
+                )),
+            };
+            let total_commands = &self.shared.statistics.total_commands;
+            total_commands.fetch_add(1, Ordering::Relaxed);
+            let mut socket = self.stream.get_ref();
+            socket.write_all(&reply.encode(self.protocol))?;
+            if self.is_closing {
+                return Ok(());
+            }
+            if self.stream.buffer().is_empty() {
+                self.has_timed_out = false;
+            }
+            request = read_request(self.stream, max_bytes)?;
+        }
+    }
+
+    fn answer(&mut self, words: &[Vec<u8>]) -> Reply {
+        let command = match command::parse(&words[0], &words[1..]) {
+            Ok(command) => command,
+            Err(error) => return error,
+        };
+        match command {
+            Command::Quit => {
+                self.is_closing = true;
+                Reply::OK
+            }
+            Command::Multi => {
+                self.is_in_transaction = true;
+                command::not_atomic_error("A transaction (MULTI)")
+            }
+            Command::Exec if self.is_in_transaction => {
+                self.is_in_transaction = false;
+                Reply::Error("EXECABORT Transaction discarded because of previous errors.".into())
+            }
+            Command::Discard if self.is_in_transaction => {
+                self.is_in_transaction = false;
+                Reply::OK
+            }
+            _ if self.is_in_transaction => {
+                Reply::error("the command did not run, because it follows MULTI. Send DISCARD.")
+            }
+            Command::Exec => Reply::error("EXEC without MULTI"),
+            Command::Discard => Reply::error("DISCARD without MULTI"),
+            Command::Data(command) => {
+                self.answer_with_clerk(&command, words.iter().map(Vec::len).sum())
+            }
+            Command::Hello {
+                protocol,
+                client_name,
+            } => {
+                self.protocol = protocol.unwrap_or(self.protocol);
+                if let Some(name) = client_name {
+                    self.name = name.to_vec();
+                }
+                info::hello(self.protocol, self.id)
+            }
+            Command::Info { sections } => {
+                let held_clients = self.shared.clerks.waiting_count();
+                info::info(sections, &self.shared.statistics, held_clients)
+            }
+            Command::ConfigGet { patterns } => {
+                info::config(patterns, self.shared.max_command_bytes)
+            }
+            Command::ClientId => Reply::Integer(self.id),
+            Command::ClientGetName if self.name.is_empty() => Reply::Null,
+            Command::ClientGetName => Reply::Bulk(self.name.clone()),
+            Command::ClientSetName(name) => {
+                self.name = name.to_vec();
+                Reply::OK
+            }
+            Command::Stateless(reply) => reply,
+        }
+    }
+
+    fn answer_with_clerk(&mut self, command: &DataCommand<'_>, command_bytes: usize) -> Reply {
+        let timeout = if self.has_timed_out {
+            Duration::ZERO
+        } else {
+            LEADER_TIMEOUT
+        };
+        let result = self.shared.clerks.with_clerk(
+            command_bytes,
+            timeout,
+            || has_disconnected(self.stream.get_ref()),
+            |clerk| execute(clerk, command),
+        );
+        match result {
+            Ok(reply) => reply,
+            Err(NoClerk::NoLeader) => {
+                self.has_timed_out = true;
+                Reply::Error(
+                    "CLUSTERDOWN This server cannot reach a leader with a majority. \
+                     The command did not run."
+                        .into(),
+                )
+            }
+            Err(NoClerk::Abandoned) => {
+                self.is_closing = true;
+                // A client that closed only its sending side can still read this.
+                Reply::error("the command did not run, because the client left while it waited")
+            }
+        }
+    }
+}
+
+/// Reads a request. If it is malformed, tells the client before returning the error.
+pub(crate) fn read_request(
+    stream: &mut BufReader<TcpStream>,
+    max_bytes: usize,
+) -> io::Result<Request> {
+    let request = resp::read_request(stream, max_bytes);
+    if let Err(error) = &request
+        && error.kind() == io::ErrorKind::InvalidData
+    {
+        write!(stream.get_ref(), "-ERR Protocol error: {error}\r\n")?;
+    }
+    request
+}
+
+fn execute(clerk: &mut Clerk, command: &DataCommand<'_>) -> Reply {
+    // The lab's service does not distinguish an empty value from a missing key.
+    match command {
+        DataCommand::Get { key } => match clerk.get(key) {
+            value if value.is_empty() => Reply::Null,
+            value => Reply::text(value),
+        },
+        DataCommand::Set { key, value } => {
+            clerk.put(key, value);
+            Reply::OK
+        }
+        DataCommand::Append { key, value } => {
+            clerk.append(key, value);
+            // Another client may write before this read, so the length can be stale.
+            Reply::Integer(clerk.get(key).len())
+        }
+        DataCommand::Del { keys } => {
+            let mut deleted = 0;
+            for key in keys {
+                // Another client may write after this read, so the count can be stale.
+                if !clerk.get(key).is_empty() {
+                    clerk.put(key, "");
+                    deleted += 1;
+                }
+            }
+            Reply::Integer(deleted)
+        }
+        DataCommand::Exists { keys } => {
+            Reply::Integer(keys.iter().filter(|key| !clerk.get(key).is_empty()).count())
+        }
+        DataCommand::Strlen { key } => Reply::Integer(clerk.get(key).len()),
+    }
+}
+
+/// Whether a command's name is part of an HTTP request. Any web page can make a browser send one to
+/// localhost, and the lines of its body must not run as inline commands.
+fn is_http(name: &[u8]) -> bool {
+    name.eq_ignore_ascii_case(b"POST") || name.eq_ignore_ascii_case(b"Host:")
+}
+
+/// Whether the client has closed the connection. Does not block or consume any input.
+fn has_disconnected(socket: &TcpStream) -> bool {
+    // Linux reports the hang-up even if unread commands precede it.
+    #[cfg(target_os = "linux")]
+    let hang_up = PollFlags::HUP | PollFlags::RDHUP;
+    #[cfg(not(target_os = "linux"))]
+    let hang_up = PollFlags::HUP;
+
+    let mut sockets = [PollFd::new(socket, PollFlags::IN | hang_up)];
+    if !matches!(poll(&mut sockets, Some(&Timespec::default())), Ok(1)) {
+        return false;
+    }
+    sockets[0].revents().intersects(hang_up) || !matches!(socket.peek(&mut [0]), Ok(1))
+}
