@@ -33,6 +33,8 @@ pub(crate) struct NetworkState {
     /// The test's callback that decides whether to deliver, drop or delay each message. Most tests
     /// do not set one.
     pub(crate) fate_callback: OnceLock<Box<FateCallback>>,
+    /// Set only if the test delivers the messages itself.
+    pub(crate) tap: OnceLock<Box<TapCallback>>,
 }
 
 impl NetworkState {
@@ -43,6 +45,7 @@ impl NetworkState {
             has_stalls: AtomicBool::new(false),
             departure_hook: DepartureHook::default(),
             fate_callback: OnceLock::new(),
+            tap: OnceLock::new(),
         }
     }
 
@@ -152,12 +155,13 @@ pub(crate) fn process_request(
             args,
         };
         if matches!(fate, Fate::GivenUp(_)) {
-            reporter.report(Step::Fails(Failure::CutOff));
-            let timeout = distributions::sample_unreachable_timeout(rng, false).min(delay);
-            call.clone().finish_after(timeout, None);
+            call.clone().give_up(delay);
         }
-        net.timer
-            .schedule(delay, call, DelayedCallEvent::Deliver(Box::new(request)));
+        call.transmit(
+            svc_meth,
+            delay,
+            DelayedCallEvent::Deliver(Box::new(request)),
+        );
     } else {
         call.run_handler(svc_meth.into(), args);
     }
@@ -250,7 +254,7 @@ impl Call {
             MessageDigest(&reply)
         );
         match delay {
-            Some(delay) => self.finish_after(delay, Some(reply)),
+            Some(delay) => self.transmit(svc_meth, delay, DelayedCallEvent::Finish(Some(reply))),
             None => {
                 worker.mark_idle();
                 self.finish(Some(reply));
@@ -310,9 +314,36 @@ impl Call {
 
     /// Schedules [`Call::finish`] to run after `delay`.
     fn finish_after(self: Arc<Call>, delay: Duration, reply: Option<Vec<u8>>) {
+        self.schedule(delay, DelayedCallEvent::Finish(reply));
+    }
+
+    fn schedule(self: Arc<Call>, delay: Duration, event: DelayedCallEvent) {
         let net = self.net.clone();
-        net.timer
-            .schedule(delay, self, DelayedCallEvent::Finish(reply));
+        net.timer.schedule(delay, self, event);
+    }
+
+    /// Schedules a message to arrive after `delay`, or passes it to the test's tap.
+    fn transmit(self: Arc<Call>, svc_meth: &str, delay: Duration, event: DelayedCallEvent) {
+        let net = self.net.clone();
+        match net.tap.get() {
+            Some(tap) => {
+                let message = Message {
+                    call: self,
+                    event,
+                    delay,
+                };
+                tap(message, svc_meth);
+            }
+            None => net.timer.schedule(delay, self, event),
+        }
+    }
+
+    /// Makes the call time out within `max_timeout`, although its request may still arrive.
+    fn give_up(self: Arc<Call>, max_timeout: Duration) {
+        self.reporter.report(Step::Fails(Failure::CutOff));
+        let timeout =
+            distributions::sample_unreachable_timeout(&mut rand::rng(), false).min(max_timeout);
+        self.finish_after(timeout, None);
     }
 
     /// Passes `reply` to the caller, unless the call has already completed.
@@ -345,6 +376,49 @@ pub(crate) enum DelayedCallEvent {
     Deliver(Box<DelayedRequest>),
     /// The call completes with this reply, or fails if there is none.
     Finish(Option<Vec<u8>>),
+}
+
+/// A test's callback that receives each [`Message`] along with the name of its RPC's method.
+pub(crate) type TapCallback = dyn Fn(Message, &str) + Send + Sync;
+
+/// A request or a reply in flight. See [`Network::tap`](crate::Network::tap).
+///
+/// It arrives only after [`Message::deliver`] is called. Dropping it loses it.
+pub struct Message {
+    call: Arc<Call>,
+    event: DelayedCallEvent,
+    /// The message's latency on the network.
+    delay: Duration,
+}
+
+impl Message {
+    /// Returns the name of the caller's endpoint.
+    pub fn endpoint_name(&self) -> &str {
+        &self.call.endpoint.name
+    }
+
+    /// Whether this is the reply rather than the request.
+    pub fn is_reply(&self) -> bool {
+        matches!(self.event, DelayedCallEvent::Finish(_))
+    }
+
+    /// Returns the encoded arguments or reply.
+    pub fn payload(&self) -> &[u8] {
+        match &self.event {
+            DelayedCallEvent::Deliver(request) => &request.args,
+            DelayedCallEvent::Finish(reply) => reply.as_deref().unwrap_or_default(),
+        }
+    }
+
+    /// Makes the call time out. A request can still be delivered afterward.
+    pub fn fail_call(&self) {
+        self.call.clone().give_up(Duration::MAX);
+    }
+
+    /// Sends the message on its way, with its normal latency.
+    pub fn deliver(self) {
+        self.call.schedule(self.delay, self.event);
+    }
 }
 
 /// A request that is waiting in the timer's queue to be delivered.

@@ -17,6 +17,7 @@
 //! | Inspect locks | [`lock_holder`], [`record_lock_waits`], [`take_lock_waits`] |
 //! | Profile a run | [`Profiler`], [`set_profiler`], [`symbolize`] |
 //! | Delay threads | [`pause_threads`], [`stall_thread`], [`release_thread`], [`limit_pauses`] |
+//! | Choose where threads stall | [`set_stall_hook`] |
 //! | Set up threads | [`set_spawn_hook`], [`mark_daemon`] |
 //! | Stop in a debugger | [`set_break_condition`], [`break_at_failure`] |
 //! | Detect stack overflows | [`catch_stack_overflows`], [`stack_overflow_backtrace`] |
@@ -61,10 +62,12 @@ pub use imp::{
     SUPPORTED, break_at_failure, catch_stack_overflows, elapsed, flush_trace, fork,
     is_instrumented, is_simulated, is_tracing, limit_pauses, live_threads, lock_holder,
     mark_daemon, pause_threads, peak_thread_count, prepare_fork, record_lock_waits, release_thread,
-    run, set_break_condition, set_profiler, set_spawn_hook, stack_overflow_backtrace, stall_thread,
-    symbolize, take_lock_waits, thread_backtraces, trace, unsimulated, with_sim_clock_only,
+    run, set_break_condition, set_profiler, set_spawn_hook, set_stall_hook,
+    stack_overflow_backtrace, stall_thread, symbolize, take_lock_waits, thread_backtraces, trace,
+    unsimulated, with_sim_clock_only,
 };
 pub use options::{
-    Frame, Hooks, LockWait, MAX_LOCK_WAITS, Options, Outcome, Profiler, Switcher, ThreadInit,
+    Frame, Hooks, LockWait, MAX_LOCK_WAITS, Options, Outcome, PointVisit, Profiler, StallDecision,
+    StallHook, Switcher, ThreadInit,
 };
 pub use strategy::{Strategy, UnknownStrategy};

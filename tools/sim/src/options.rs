@@ -121,3 +121,30 @@ pub struct Outcome {
     /// The names of the threads that were still alive at the end.
     pub left: Vec<String>,
 }
+
+/// A thread's arrival at a preemption point, as reported to a [`StallHook`].
+#[derive(Clone, Copy, Debug)]
+pub struct PointVisit {
+    /// The ID of the preemption point.
+    pub point: usize,
+    /// Whether the thread is about to acquire a resource, such as a lock, that it just had.
+    pub is_reacquire: bool,
+    /// Whether the thread holds a `parking_lot` lock.
+    pub holds_lock: bool,
+    /// The ID of the thread.
+    pub thread: usize,
+}
+
+/// The answer of a [`StallHook`].
+#[derive(Clone, Copy, Debug)]
+pub enum StallDecision {
+    /// Continue, and do not ask about this point again until the hook is reinstalled.
+    Never,
+    /// Continue this time.
+    NotNow,
+    /// Stall the thread for this long, or until [`release_thread`](crate::release_thread).
+    StallFor(Duration),
+}
+
+/// Decides whether to stall the calling thread. It runs with the simulation turned off.
+pub type StallHook = fn(PointVisit) -> StallDecision;

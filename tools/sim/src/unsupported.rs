@@ -48,6 +48,8 @@ pub fn stall_thread(_server: usize, _max_duration: Duration) -> Option<usize> {
 
 pub fn release_thread(_thread: usize) {}
 
+pub fn set_stall_hook(_hook: Option<crate::StallHook>) {}
+
 pub fn live_threads() -> Option<Vec<(usize, String)>> {
     None
 }

@@ -294,7 +294,17 @@ pub fn stall_thread(server: usize, max_duration: Duration) -> Option<usize> {
     pausing::stall_thread(me, server, max_duration.as_nanos() as u64)
 }
 
-/// Resumes a thread that was stalled by [`stall_thread`].
+/// Installs or removes a callback that may stall threads at preemption points.
+///
+/// While a hook is installed, a point's ID also depends on the depth of the stack, which separates
+/// the callers of a helper such as `fn lock(&self)`.
+pub fn set_stall_hook(hook: Option<crate::StallHook>) {
+    if is_simulated() {
+        scheduler::stall_hook::set_stall_hook(hook);
+    }
+}
+
+/// Resumes a thread that was stalled by [`stall_thread`] or by the stall hook.
 pub fn release_thread(thread: usize) {
     if is_simulated() {
         pausing::release_thread(thread);

@@ -28,6 +28,10 @@ static POINT_COOLDOWN_ENDS: [AtomicU64; POINT_ID_COUNT] =
 /// scheduled, with the most recent one first.
 pub(super) static RECENTLY_ACQUIRED_ADDRESSES: [AtomicU64; 2] = [const { AtomicU64::new(0) }; 2];
 
+/// The bits of the stack pointer that contribute to a point's ID. All stacks begin at the same
+/// offset in a page, so the bits within a page depend only on the chain of callers.
+static STACK_POINTER_MASK: AtomicUsize = AtomicUsize::new(0);
+
 /// The memory-mapped contents of [`Options::sites`](crate::Options::sites): the ID of each point
 /// that the run visits, in order. IDs are stored with their lowest bit set, so that 0 can mark an
 /// entry that has not been recorded yet.
@@ -45,6 +49,7 @@ const MAX_RECORDED_VISITS: usize = 1 << 26;
 pub(super) enum PointSubscriber {
     Policy = 1,
     StallTrigger = 2,
+    StallHook = 4,
 }
 
 /// Records that the running thread has reached the preemption point at `code_offset`, and returns
@@ -63,8 +68,10 @@ pub(super) fn visit_point(code_offset: usize, acquired: Option<usize>) -> Preemp
             RECENTLY_ACQUIRED_ADDRESSES[1].store(last, Relaxed);
         }
     }
-    // Hash the offset to 12 bits, and leave the lowest bit of the ID free.
-    let own_id = ((code_offset as u32).wrapping_mul(0x9e37_79b1) >> 20 << 1) as u16;
+    let stack_depth = (&raw const is_reacquire).addr() & STACK_POINTER_MASK.load(Relaxed);
+    let location = code_offset ^ (stack_depth << 16);
+    // Hash the location to 12 bits, and leave the lowest bit of the ID free.
+    let own_id = ((location as u32).wrapping_mul(0x9e37_79b1) >> 20 << 1) as u16;
     let id = match RECORDED_POINT_IDS.get() {
         Some(recorded_ids) => next_recorded_id(recorded_ids, own_id),
         None => own_id,
@@ -73,6 +80,11 @@ pub(super) fn visit_point(code_offset: usize, acquired: Option<usize>) -> Preemp
         id: usize::from(id) | usize::from(is_reacquire),
         is_reacquire,
     }
+}
+
+/// Sets whether a point gets a different ID for each depth of the stack at which it is reached.
+pub(super) fn distinguish_callers(is_enabled: bool) {
+    STACK_POINTER_MASK.store(if is_enabled { 0xfff } else { 0 }, Relaxed);
 }
 
 /// Returns the ID to use for the preemption point that the running thread has just reached. If an

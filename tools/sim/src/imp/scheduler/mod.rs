@@ -15,6 +15,7 @@ pub(super) mod lock_waits;
 pub(super) mod pausing;
 pub(super) mod preemption;
 mod simulation;
+pub(super) mod stall_hook;
 mod switching;
 pub(super) mod syscalls;
 #[cfg(test)]

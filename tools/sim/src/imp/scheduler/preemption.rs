@@ -5,6 +5,7 @@
 //! when it reaches zero.
 
 use super::simulation::{SchedulingDecision, Simulation, with_simulation, with_simulation_fast};
+use super::stall_hook::consult_stall_hook;
 use super::switching::apply_decision;
 use crate::imp::clock::{ALLOCATION_COST_NS, ATOMIC_BATCH_COST_NS, BYTES_FILLED_PER_NS, Clock};
 use crate::imp::preemption_points::{self, PointSubscriber, RECENTLY_ACQUIRED_ADDRESSES};
@@ -128,6 +129,9 @@ fn at_preemption_point_slow(point: PreemptionPoint) {
     let Some(me) = current_if_intercepted() else {
         return;
     };
+    if preemption_points::is_subscribed(point, PointSubscriber::StallHook) {
+        consult_stall_hook(me, point);
+    }
     if preemption_points::needs_pause_decision(point) {
         pause_if_requested(me, point);
     }
@@ -193,6 +197,7 @@ fn requested_pause_end(sim: &mut Simulation, me: &Thread, point: PreemptionPoint
                 sim.stall_trigger
                     .at_preemption_point(point, me.id, now, runs_server)
             }
+            PointSubscriber::StallHook => continue,
             PointSubscriber::Policy => {
                 sim.policy
                     .at_preemption_point(point, now, &mut sim.scheduler_rng)

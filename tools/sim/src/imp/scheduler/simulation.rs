@@ -26,6 +26,7 @@ pub(super) struct Simulation {
     pub(super) threads: ThreadTable,
     pub(super) policy: Box<dyn SchedulingPolicy>,
     pub(super) stall_trigger: StallTrigger,
+    pub(super) stall_hook: Option<crate::StallHook>,
     /// The source of randomness for the scheduler and its policy.
     pub(super) scheduler_rng: Rng,
     /// The source of the random bytes that the program requests.
@@ -123,6 +124,7 @@ impl Simulation {
             threads: ThreadTable::default(),
             policy: strategy.new_policy(),
             stall_trigger: StallTrigger::default(),
+            stall_hook: None,
             scheduler_rng: Rng::new(seed, 1),
             program_rng: Rng::new(seed, 2),
             clock_reads: 0,

@@ -1,0 +1,43 @@
+//! Lets a test's callback stall threads at preemption points of its choice.
+
+use super::simulation::with_simulation;
+use super::switching::apply_decision;
+use crate::imp::preemption_points::{self, PointSubscriber};
+use crate::imp::thread::Thread;
+use crate::imp::thread_table::ThreadState;
+use crate::imp::{lock_owners, unsimulated};
+use crate::options::{PointVisit, StallDecision, StallHook};
+use crate::strategy::policy::PreemptionPoint;
+
+/// Installs or removes the hook.
+pub(crate) fn set_stall_hook(hook: Option<StallHook>) {
+    with_simulation(|sim| sim.stall_hook = hook);
+    preemption_points::distinguish_callers(hook.is_some());
+    if hook.is_some() {
+        preemption_points::subscribe_to_all(PointSubscriber::StallHook);
+    }
+}
+
+/// Stalls the calling thread if the hook asks for that at `point`.
+pub(super) fn consult_stall_hook(me: &'static Thread, point: PreemptionPoint) {
+    let (hook, holds_lock) =
+        with_simulation(|sim| (sim.stall_hook, lock_owners::holds_any_lock(me)));
+    let visit = PointVisit {
+        point: point.id,
+        is_reacquire: point.is_reacquire,
+        holds_lock,
+        thread: me.id,
+    };
+    match hook.map_or(StallDecision::Never, |hook| unsimulated(|| hook(visit))) {
+        StallDecision::Never => preemption_points::unsubscribe(point, PointSubscriber::StallHook),
+        StallDecision::NotNow => {}
+        StallDecision::StallFor(duration) => {
+            let decision = with_simulation(|sim| {
+                let until = sim.clock.now() + duration.as_nanos() as u64;
+                sim.threads.park(me.id, ThreadState::Paused, Some(until));
+                sim.reschedule()
+            });
+            apply_decision(me, decision);
+        }
+    }
+}
