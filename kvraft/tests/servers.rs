@@ -1,6 +1,6 @@
 //! Tells a test cluster how to start and kill key/value servers.
 
-use cluster::{Incarnation, NodeDriver};
+use cluster::{Incarnation, NodeDriver, PersistedSize};
 use kvraft::{KVServer, start_kv_server};
 use labrpc::{ClientEnd, Server, make_service};
 use raft::Persister;
@@ -18,6 +18,13 @@ impl NodeDriver for KvServers {
 
     fn copy(disk: &Persister) -> Persister {
         disk.copy()
+    }
+
+    fn persisted_size(disk: &Persister) -> PersistedSize {
+        PersistedSize {
+            state: disk.raft_state_size(),
+            snapshot: disk.snapshot_size(),
+        }
     }
 
     fn on_save(

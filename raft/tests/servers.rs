@@ -1,6 +1,6 @@
 //! Tells a test cluster how to start and kill Raft servers, and how to read their apply channels.
 
-use cluster::{Incarnation, NodeDriver};
+use cluster::{Incarnation, NodeDriver, PersistedSize};
 use crossbeam_channel::{Receiver, Select, Sender, bounded, select, unbounded};
 use labrpc::{ClientEnd, Server, make_service};
 use raft::{ApplyMsg, Persister, Raft};
@@ -63,6 +63,13 @@ impl NodeDriver for Rafts {
 
     fn copy(disk: &Persister) -> Persister {
         disk.copy()
+    }
+
+    fn persisted_size(disk: &Persister) -> PersistedSize {
+        PersistedSize {
+            state: disk.raft_state_size(),
+            snapshot: disk.snapshot_size(),
+        }
     }
 
     fn on_save(

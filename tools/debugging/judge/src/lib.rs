@@ -5,14 +5,24 @@
 //! third longer. This crate therefore compiles the `analysis` module of `report` a second time,
 //! and the workspace's profile optimizes only this copy.
 //!
-//! The module is private here, so the compiler generates code only for the functions that
-//! [`has_safety_violation`] calls. As a library crate of its own, all of it would be optimized.
+//! The crate also has the part of the hunt's persistence audit that interprets RPCs. See
+//! [`examine_recording`].
+//!
+//! The `analysis` module is private here, so the compiler generates code only for the functions
+//! that the exported ones call. As a library crate of its own, all of it would be optimized.
 #![forbid(unsafe_code)]
 
 #[path = "../../report/src/analysis/mod.rs"]
 #[allow(dead_code, reason = "the rest of the module is used by `report`")]
 mod analysis;
 mod compat;
+mod examination;
+#[path = "../../report/src/promises.rs"]
+mod promises;
+mod votes;
 
 pub use analysis::checkers::has_safety_violation;
 pub use compat::*;
+pub use examination::{Examination, examine_recording};
+pub use promises::{Circumstances, EntryPromise, Promises, Save, TermPromise, VotePromise};
+pub use votes::{Candidacy, RivalRequest, VoteFormat};

@@ -69,6 +69,9 @@ impl EventHistory {
 /// `server_thread_failed` is whether the failure happened on one of a server's own threads, rather
 /// than on a thread of the test.
 pub fn event_history(analysis: &Analysis<'_>, server_thread_failed: bool) -> EventHistory {
+    if !analysis.servers.evidence.is_empty() {
+        return history_from_evidence(analysis);
+    }
     let mut history = EventHistory::default();
     let mut key_events = focus::focus_events(analysis);
     let mut involved_servers = Vec::new();
@@ -103,10 +106,39 @@ pub fn event_history(analysis: &Analysis<'_>, server_thread_failed: bool) -> Eve
     let end = focus::focused_operation(analysis)
         .and_then(|position| return_time(&analysis.operations[position]))
         .unwrap_or(analysis.end);
+    select_events(&mut history, analysis, key_events, &involved_servers, end);
+    history
+}
+
+/// Builds the history of a failure for which the test supplied the evidence. It ends with the last
+/// piece of evidence.
+fn history_from_evidence(analysis: &Analysis<'_>) -> EventHistory {
+    let mut key_events = Vec::new();
+    let mut involved_servers = Vec::new();
+    let mut end = Duration::ZERO;
+    for (at, server, description) in &analysis.servers.evidence {
+        key_events.push(Event::new(*at, Anchor::Message(*server), description));
+        involved_servers.push(*server);
+        end = end.max(*at);
+    }
+    let mut history = EventHistory::default();
+    select_events(&mut history, analysis, key_events, &involved_servers, end);
+    history
+}
+
+/// Fills `history` with `key_events`, and with the background events that overlap the time from
+/// the first of them to `end`.
+fn select_events(
+    history: &mut EventHistory,
+    analysis: &Analysis<'_>,
+    mut key_events: Vec<Event>,
+    involved_servers: &[usize],
+    end: Duration,
+) {
     let first_key_event = key_events.iter().map(|event| event.at).min();
     let begin = first_key_event.unwrap_or(end.saturating_sub(DEFAULT_HISTORY_WINDOW));
 
-    let mut events = background_events(analysis, &involved_servers, end);
+    let mut events = background_events(analysis, involved_servers, end);
     let total_count = events.len();
     events.retain(|event| event.until >= begin);
     let expired_count = total_count - events.len();
@@ -124,7 +156,6 @@ pub fn event_history(analysis: &Analysis<'_>, server_thread_failed: bool) -> Eve
         printed_lines.insert((format_seconds(event.at), event.description.clone()))
     });
     history.events = events;
-    history
 }
 
 /// Adds the events of a diagnosis to `events`, skipping those that are already there. The cause

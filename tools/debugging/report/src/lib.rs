@@ -21,6 +21,9 @@ mod log_file;
 mod log_replay;
 mod page;
 mod partitions;
+#[cfg(test)]
+#[allow(dead_code, reason = "the `judge` crate uses the rest")]
+mod promises;
 mod report_input;
 mod simulated_run;
 mod terminal;

@@ -1,12 +1,13 @@
 //! The optional hunt after the tests (`--hunt`).
 //!
 //! The hunt runs many short simulated trials, each with different faults, until one fails or time
-//! runs out. See docs/hunt.md.
+//! runs out. See docs/hunt.md. Only a reproducible wrong result or lack of progress costs points.
+//! If there is none, a short audit follows, whose findings are only shown.
 
 use crate::reaper;
 use crate::time_budget::MAX_SHRINK_TIME;
 use anyhow::Result;
-use hunt::{Search, SearchResult, Trial, TrialOutcome};
+use hunt::{Failure, Search, SearchResult, Trial, TrialOutcome};
 use parking_lot::Mutex;
 use std::time::{Duration, Instant};
 
@@ -18,8 +19,20 @@ const MAX_PARALLEL_TRIALS: usize = 2;
 /// before the hunt's deadline. A typical trial takes a few milliseconds.
 const MIN_TRIAL_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// A function that runs one trial with the given timeout.
-type TrialRunner<'a> = dyn Fn(&Trial, Duration) -> Result<TrialOutcome> + Sync + 'a;
+/// The longest time that the audit may take.
+const MAX_AUDIT_TIME: Duration = Duration::from_secs(2);
+
+/// The checks that can fail a trial.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum TrialChecks {
+    /// Only the checks of results and progress, which may cost points.
+    Graded,
+    /// Also the persistence audit and the safety checkers, which interpret the submission's RPCs.
+    WithAudit,
+}
+
+/// A function that runs one trial with the given checks and timeout.
+type TrialRunner<'a> = dyn Fn(&Trial, TrialChecks, Duration) -> Result<TrialOutcome> + Sync + 'a;
 
 /// Configures a hunt that searches for the `requested` time and ends within `time_left`.
 ///
@@ -52,7 +65,7 @@ pub fn run_search(run_trial: &TrialRunner<'_>, search: &Search) -> Result<Search
     let first_error = Mutex::new(None);
     let run_once = |trial: &Trial| {
         let time_left = deadline.saturating_duration_since(Instant::now());
-        match run_trial(trial, time_left.max(MIN_TRIAL_TIMEOUT)) {
+        match run_trial(trial, TrialChecks::Graded, time_left.max(MIN_TRIAL_TIMEOUT)) {
             Ok(outcome) => outcome,
             Err(error) => {
                 first_error.lock().get_or_insert(error);
@@ -65,12 +78,29 @@ pub fn run_search(run_trial: &TrialRunner<'_>, search: &Search) -> Result<Search
         }
     };
     let run_confirmed = |trial: &Trial| run_and_confirm_failure(&|| run_once(trial));
-    let search_result = search.run(&run_confirmed, &|_| ());
+    let search_result = search.run_for_grading(&run_confirmed);
     reaper::kill_descendants();
     match first_error.into_inner() {
         Some(error) => Err(error),
         None => Ok(search_result),
     }
+}
+
+/// Repeats the first trials of a search that found nothing, this time with the audit, and returns
+/// the first finding. It uses only time that was reserved for shrinking.
+pub fn run_audit(run_trial: &TrialRunner<'_>, search: &Search) -> Option<Failure> {
+    let audit = Search {
+        time: MAX_AUDIT_TIME.min(search.shrinking.saturating_sub(MIN_TRIAL_TIMEOUT)),
+        shrinking: Duration::ZERO,
+        ..search.clone()
+    };
+    // The audit cannot change the score, so a trial that the grader fails to run is just skipped.
+    let run_audited = |trial: &Trial| {
+        run_trial(trial, TrialChecks::WithAudit, MIN_TRIAL_TIMEOUT).unwrap_or_default()
+    };
+    let result = audit.run_for_grading(&run_audited);
+    reaper::kill_descendants();
+    result.failure
 }
 
 /// Runs a trial, and reruns it if it fails. A failure that does not recur becomes a warning.

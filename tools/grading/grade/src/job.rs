@@ -272,7 +272,7 @@ impl GradingJob {
         print_text("hunt ... ");
         let search =
             hunt_stage::plan_search(requested, time_left, first_seed, part_uses_snapshots(part));
-        let run_trial = |trial: &_, timeout| runner.run_hunt_trial(trial, timeout);
+        let run_trial = |trial: &_, checks, timeout| runner.run_hunt_trial(trial, checks, timeout);
         let search_result = hunt_stage::run_search(&run_trial, &search)?;
 
         let summary = hunt_stage::summarize_search(&search_result, requested);
@@ -284,6 +284,11 @@ impl GradingJob {
             bug = Some(Reason::from_test_message(&failure.message));
         } else {
             print_line(&summary);
+            if let Some(finding) = hunt_stage::run_audit(&run_trial, &search) {
+                print_line("warning: the audit found a possible bug. This costs no points.");
+                print_text(&quote_output(&finding.message));
+                print_text(&reproduce::hunt_failure_instructions(part, &finding));
+            }
         }
         if let Some(warning) = &search_result.warning {
             print_text(&quote_output(&format!("warning: {warning}")));

@@ -1,5 +1,6 @@
 //! Runs a binary that was built from the submission, one test at a time, in the sandbox.
 
+use crate::hunt_stage::TrialChecks;
 use crate::options::Options;
 use crate::procfs;
 use crate::reaper;
@@ -94,8 +95,14 @@ impl TestRunner<'_> {
     /// Runs one trial of the hunt. The runner's binary must be the one that was built for `--hunt`.
     ///
     /// Several threads may call this at once, so it is up to the caller to kill leftover processes.
-    pub fn run_hunt_trial(&self, trial: &Trial, timeout: Duration) -> Result<TrialOutcome> {
+    pub fn run_hunt_trial(
+        &self,
+        trial: &Trial,
+        checks: TrialChecks,
+        timeout: Duration,
+    ) -> Result<TrialOutcome> {
         let simulation = SimulatedRun {
+            judged: checks == TrialChecks::WithAudit,
             seed: trial.seed,
             strategy: trial.scenario.strategy,
             scenario: Some(trial.scenario.to_string()),

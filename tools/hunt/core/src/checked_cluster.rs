@@ -2,6 +2,7 @@
 //! records the nemesis's actions as steps, so that a trial can be turned into a script.
 
 use crate::fault::Fault;
+use crate::holds;
 use crate::scenario::Scenario;
 use cluster::{Action, AnyCluster, NodeDriver};
 use harness::record;
@@ -90,6 +91,10 @@ impl CheckedCluster {
         cluster.watch_departures();
         cluster.start_state_polling();
         cluster.enable_interception();
+        cluster.keep_disk_copies();
+        if cluster.scenario.has_fault(Fault::Adaptive) {
+            holds::install(&cluster, cluster.scenario.snapshots_at.is_some());
+        }
         for i in 0..cluster.n {
             cluster.start_disconnected(i);
         }

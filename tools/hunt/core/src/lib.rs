@@ -13,12 +13,15 @@
 //! | `cli`, `commands`, `survey` | the command line and its output |
 //! | `runner`, `fork_server` | start each trial in a process of its own |
 //! | `trial_run`, `checked_cluster`, `nemesis` | the servers, faults and checks of a trial |
+//! | `holds` | holds messages and threads for the `adaptive` fault |
+//! | `audit` | after a trial, checks that the persisted state kept every promise |
 //!
 //! A hunt binary passes a [`HuntTarget`] to [`main`]. The target's test performs one trial. It
 //! starts the servers with [`TrialRun::start`], keeps clients busy during
 //! [`TrialRun::inject_faults`], and then checks the results. A failed check calls `harness::fail`.
 #![forbid(unsafe_code)]
 
+mod audit;
 mod batch;
 mod checked_cluster;
 mod cli;
@@ -26,6 +29,7 @@ mod commands;
 mod compat;
 mod fault;
 mod fork_server;
+mod holds;
 mod nemesis;
 mod runner;
 mod scenario;

@@ -1,7 +1,10 @@
 //! The nemesis, which injects a scenario's faults into the cluster.
 
+mod adaptive;
+
 use crate::checked_cluster::{CheckedCluster, WorkloadMode};
 use crate::fault::{Fault, FaultTiming};
+use crate::holds;
 use cluster::{Action, CrashPoint, Endpoint};
 use harness::{StallGuard, record};
 use labrpc::Fate;
@@ -63,10 +66,14 @@ pub(crate) fn monitor_leaders(cluster: &CheckedCluster, is_finished: &AtomicBool
 }
 
 /// Performs the scenario's steps and injects its faults, and returns when the fault phase is over.
-pub(crate) fn run_nemesis(cluster: &Arc<CheckedCluster>) {
+///
+/// `check_progress` must wait for the clients' pending work. It is called only when there are no
+/// faults, except that the minority in its argument is isolated.
+pub(crate) fn run_nemesis(cluster: &Arc<CheckedCluster>, check_progress: &dyn Fn(&[usize])) {
     let n = cluster.n;
     let mut nemesis = Nemesis {
         cluster,
+        check_progress,
         end: Instant::now() + cluster.scenario.duration(),
         restarts: vec![None; n],
         heal_at: None,
@@ -93,6 +100,7 @@ impl Drop for RecordedStall {
 
 struct Nemesis<'a> {
     cluster: &'a Arc<CheckedCluster>,
+    check_progress: &'a dyn Fn(&[usize]),
     end: Instant,
     /// For each server that is down, the time at which to restart it.
     restarts: Vec<Option<Instant>>,
@@ -153,6 +161,9 @@ impl Nemesis<'_> {
 
     fn tick(&mut self) {
         self.is_over = Instant::now() >= self.end;
+        if self.cluster.scenario.has_fault(Fault::Adaptive) {
+            holds::release_due();
+        }
         self.cluster.kill_crashed();
         if self.heal_at.is_some_and(|at| Instant::now() >= at) {
             self.heal_at = None;
@@ -245,6 +256,7 @@ impl Nemesis<'_> {
                     .disconnect_clients(|client, server| (client, server) == (cut, i));
                 self.heal_within(millis..millis + 1);
             }
+            Fault::Adaptive => self.run_adaptive_episode(),
             Fault::ClientAway => self.send_client_away(),
             Fault::ThreeLeaders => self.chase_a_request(),
             Fault::TwoCamps => self.split_clients(),

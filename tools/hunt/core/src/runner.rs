@@ -1,5 +1,6 @@
 //! Runs each trial in a process of its own, which is either forked or newly started.
 
+use crate::audit::is_naming_warning;
 use crate::fork_server::{ForkServer, serve_requests};
 use crate::trial::{Trial, TrialOutcome};
 use harness::{
@@ -43,9 +44,9 @@ pub(crate) struct RunnerConfig {
 pub(crate) struct TrialRunner {
     config: RunnerConfig,
     idle_fork_servers: Mutex<Vec<ForkServer>>,
-    /// Whether any trial has produced a warning. Once one has, later trials skip the check for
-    /// leaked threads, because only the first leak warning is shown, and locating leaked threads
-    /// takes as long as the trial itself.
+    /// Whether any trial has produced a warning, other than the audit's about names. Once one has,
+    /// later trials skip the check for leaked threads, because only the first leak warning is
+    /// shown, and locating leaked threads takes as long as the trial itself.
     has_warned: AtomicBool,
 }
 
@@ -73,7 +74,9 @@ impl TrialRunner {
         };
         let check_leaks = !self.has_warned.load(Ordering::Relaxed);
         let outcome = server.run_trial(trial, check_leaks)?;
-        if outcome.warning.is_some() {
+        if let Some(warning) = &outcome.warning
+            && !is_naming_warning(warning)
+        {
             self.has_warned.store(true, Ordering::Relaxed);
         }
         self.idle_fork_servers.lock().push(server);

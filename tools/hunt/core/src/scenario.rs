@@ -62,6 +62,11 @@ impl Scenario {
         self.strategy == Strategy::Uniform
     }
 
+    /// Whether the cluster is free of faults between two episodes of [`Fault::Adaptive`].
+    pub(crate) fn allows_progress_check(&self) -> bool {
+        self.faults.len() == 1 && self.steps == Steps::NONE && self.strategy != Strategy::SlowPlaces
+    }
+
     /// The longest time by which any of the faults or steps can delay a message.
     pub(crate) fn max_message_delay(&self) -> Duration {
         let steps = self.steps.as_slice().iter();

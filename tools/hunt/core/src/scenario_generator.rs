@@ -21,6 +21,10 @@ use std::str::FromStr;
 const SERVER_COUNT_CHOICES: [usize; 20] =
     [3, 3, 3, 3, 3, 3, 3, 3, 3, 3, 3, 5, 5, 5, 5, 5, 5, 5, 5, 7];
 
+/// One in this many trials gets an additional server, so that half of the servers are not a
+/// majority. A grader's trials never do.
+const EVEN_CLUSTER_ONE_IN: u32 = 8;
+
 /// The numbers of clients to choose from in a hunt without snapshots. Few clients are needed to
 /// expose bugs in Raft itself, and each client costs time.
 const CLIENT_COUNT_CHOICES: [usize; 4] = [1, 1, 2, 3];
@@ -136,6 +140,17 @@ impl Scenario {
         Scenario::generate_with_weights(&FaultWeights::default(), seed, snapshots)
     }
 
+    /// Like [`Scenario::generate`], but always with three, five or seven servers, and never with
+    /// [`Fault::Adaptive`].
+    pub fn generate_for_grading(seed: u64, snapshots: bool) -> Scenario {
+        let rng = &mut StdRng::seed_from_u64(seed);
+        let mut weights = FaultWeights::default();
+        weights
+            .per_fault
+            .retain(|(fault, _)| *fault != Fault::Adaptive);
+        Scenario::generate_basic(&weights, rng, snapshots)
+    }
+
     /// Like [`Scenario::generate`], but with custom weights for the faults.
     pub(crate) fn generate_with_weights(
         weights: &FaultWeights,
@@ -143,6 +158,15 @@ impl Scenario {
         snapshots: bool,
     ) -> Scenario {
         let rng = &mut StdRng::seed_from_u64(seed);
+        let mut scenario = Scenario::generate_basic(weights, rng, snapshots);
+        if scenario.servers < 7 && rng.random_ratio(1, EVEN_CLUSTER_ONE_IN) {
+            scenario.servers += 1;
+        }
+        scenario
+    }
+
+    /// Generates a scenario with an odd number of servers.
+    fn generate_basic(weights: &FaultWeights, rng: &mut StdRng, snapshots: bool) -> Scenario {
         // An occasional trial measures election timeouts. Other faults would distort the result.
         if rng.random_ratio(1, 200) {
             return Scenario {
@@ -197,6 +221,14 @@ impl Scenario {
         if needs_three_clients {
             self.clients = self.clients.max(3);
         }
+        if self.has_fault(Fault::Adaptive) {
+            // Its moves take long, and it stalls threads by itself.
+            self.millis *= 2;
+            self.clients = self.clients.max(2);
+            if self.strategy == Strategy::SlowPlaces {
+                self.strategy = Strategy::Uniform;
+            }
+        }
         if self.has_fault(Fault::LeaderAgain) {
             self.servers = self.servers.max(5);
         }
@@ -209,7 +241,7 @@ impl Scenario {
 fn choose_faults(weights: &FaultWeights, rng: &mut StdRng) -> BTreeSet<Fault> {
     let count = choose_uniformly(&FAULT_COUNT_CHOICES, rng);
     let mut candidates = Fault::ALL.to_vec();
-    candidates.retain(|fault| *fault != Fault::ServerAlone);
+    candidates.retain(|fault| ![Fault::ServerAlone, Fault::Adaptive].contains(fault));
     candidates.shuffle(rng);
     candidates.truncate(count);
     // The weights favor faults that expose race conditions, because most bugs that the lab's tests
@@ -243,6 +275,13 @@ mod tests {
             let is_generated = scenarios.iter().any(|scenario| scenario.has_fault(fault));
             assert!(is_generated, "{}", fault.name());
         }
+    }
+
+    #[test]
+    fn every_cluster_size_from_three_to_seven_is_generated() {
+        let scenarios = sample_scenarios();
+        let sizes: BTreeSet<usize> = scenarios.iter().map(|scenario| scenario.servers).collect();
+        assert_eq!(Vec::from_iter(sizes), [3, 4, 5, 6, 7]);
     }
 
     #[test]

@@ -63,6 +63,16 @@ impl Search {
         self.run_with_scripting(run_trial, on_progress, &|_| None, &Instant::now)
     }
 
+    /// Like [`Search::run`], but with scenarios from [`Scenario::generate_for_grading`].
+    pub fn run_for_grading(
+        &self,
+        run_trial: &(dyn Fn(&Trial) -> TrialOutcome + Sync),
+    ) -> SearchResult {
+        let clock = &Instant::now;
+        let result = self.find_failure(Scenario::generate_for_grading, run_trial, &|_| (), clock);
+        self.shrink_failure(result, run_trial, &|_| (), &|_| None, clock)
+    }
+
     /// Like [`Search::run`], but shrinking has a second stage if there is time left for it.
     ///
     /// In that stage, `to_scripted` converts the smallest trial to a scenario with scripted steps
@@ -75,7 +85,19 @@ impl Search {
         to_scripted: &dyn Fn(&Trial) -> Option<Scenario>,
         clock: Clock<'_>,
     ) -> SearchResult {
-        let mut result = self.find_failure(run_trial, on_progress, clock);
+        let result = self.find_failure(Scenario::generate, run_trial, on_progress, clock);
+        self.shrink_failure(result, run_trial, on_progress, to_scripted, clock)
+    }
+
+    /// Shrinks the failure in `result`, if there is one.
+    fn shrink_failure(
+        &self,
+        mut result: SearchResult,
+        run_trial: &(dyn Fn(&Trial) -> TrialOutcome + Sync),
+        on_progress: &(dyn Fn(SearchProgress) + Sync),
+        to_scripted: &dyn Fn(&Trial) -> Option<Scenario>,
+        clock: Clock<'_>,
+    ) -> SearchResult {
         let Some(failure) = &mut result.failure else {
             return result;
         };
@@ -104,6 +126,7 @@ impl Search {
     /// Runs trials with consecutive seeds until one fails or the time runs out.
     fn find_failure(
         &self,
+        generate_scenario: fn(u64, bool) -> Scenario,
         run_trial: &(dyn Fn(&Trial) -> TrialOutcome + Sync),
         on_progress: &(dyn Fn(SearchProgress) + Sync),
         clock: Clock<'_>,
@@ -112,7 +135,7 @@ impl Search {
             let seed = self.first_seed.wrapping_add(number);
             let scenario = match &self.scenario {
                 Some(scenario) => scenario.clone(),
-                None => Scenario::generate(seed, self.snapshots),
+                None => generate_scenario(seed, self.snapshots),
             };
             Trial { seed, scenario }
         };
@@ -194,6 +217,23 @@ mod tests {
             failure.message,
             format!("State Machine Safety: at index {}", failure.smallest.seed)
         );
+    }
+
+    #[test]
+    fn a_graders_search_and_shrinking_use_only_odd_cluster_sizes() {
+        let sizes = Mutex::new(std::collections::BTreeSet::new());
+        let run_trial = |trial: &Trial| {
+            sizes.lock().insert(trial.scenario.servers);
+            assert!(!trial.scenario.has_fault(Fault::Adaptive));
+            let fails = trial.seed > 500 && trial.scenario.servers >= 5;
+            TrialOutcome {
+                failure: fails.then(|| "Election Safety".to_string()),
+                ..TrialOutcome::default()
+            }
+        };
+        let result = search_for(Duration::from_secs(60)).run_for_grading(&run_trial);
+        assert_eq!(result.failure.unwrap().smallest.scenario.servers, 5);
+        assert_eq!(Vec::from_iter(sizes.into_inner()), [3, 5, 7]);
     }
 
     #[test]

@@ -115,8 +115,17 @@ impl Scenario {
         for removed in halves.chain((0..step_count).map(|i| i..i + 1)) {
             add_candidate(&|scenario| scenario.steps = self.steps.without(&removed));
         }
-        if self.servers > 3 && self.steps.check_server_numbers(self.servers - 2).is_ok() {
-            add_candidate(&|scenario| scenario.servers -= 2);
+        // An odd cluster never becomes even, because a grader may use only odd ones.
+        let removable_servers: &[usize] = if self.servers.is_multiple_of(2) {
+            &[2, 1]
+        } else {
+            &[2]
+        };
+        for removed in removable_servers {
+            let remaining = self.servers.saturating_sub(*removed);
+            if remaining >= 3 && self.steps.check_server_numbers(remaining).is_ok() {
+                add_candidate(&|scenario| scenario.servers = remaining);
+            }
         }
         if self.clients > 1 {
             add_candidate(&|scenario| scenario.clients = 1);

@@ -1,10 +1,12 @@
 //! The phases and liveness checks of one trial, inside the trial's own process.
 
+use crate::audit::audit_persistence;
 use crate::checked_cluster::CheckedCluster;
 use crate::nemesis::{TICK_INTERVAL, monitor_leaders, run_nemesis};
 use crate::scenario::Scenario;
 use cluster::{Action, NodeDriver};
 use harness::{DIAGNOSIS_PREFIX, LockMonitor, Task, record};
+use judge::{Examination, Save};
 use parking_lot::Mutex;
 use rand::RngExt;
 use rand::seq::SliceRandom;
@@ -66,8 +68,7 @@ pub struct TrialRun {
     /// [`LIVENESS_TIMEOUT`], extended by the time for which RPCs from the fault phase may stay
     /// pending.
     liveness_timeout: Duration,
-    /// The servers that [`TrialRun::with_each_majority`] is currently isolating, formatted as a
-    /// list.
+    /// The servers that are isolated during the current liveness check, formatted as a list.
     isolated_servers: Mutex<Option<String>>,
 }
 
@@ -135,8 +136,20 @@ impl TrialRun {
     /// Injects the scenario's faults for its duration, then ends them and checks that a leader is
     /// elected. The caller must keep its clients running until this returns.
     pub fn inject_faults(&self) {
+        self.inject_faults_checking_progress(&|| ());
+    }
+
+    /// Like [`TrialRun::inject_faults`], but may suspend all faults and call `check_progress`,
+    /// which must assert that the clients' pending work eventually completes. Otherwise, the
+    /// next command or snapshot could hide that a server was stuck.
+    pub fn inject_faults_checking_progress(&self, check_progress: &dyn Fn()) {
         let cluster = &self.cluster;
-        run_nemesis(cluster);
+        run_nemesis(cluster, &|isolated| {
+            record::add_history_note("the hunt stopped injecting faults to wait for pending work");
+            *self.isolated_servers.lock() = (!isolated.is_empty()).then(|| format!("{isolated:?}"));
+            check_progress();
+            *self.isolated_servers.lock() = None;
+        });
         record::add_history_note("the faults ended; all servers were running and connected");
         cluster.quiesce();
         let faults_ended = harness::elapsed();
@@ -162,7 +175,7 @@ impl TrialRun {
     /// takes more than a few seconds. `describe_failure` says which expected event did not
     /// happen.
     ///
-    /// Call this only after the faults have ended.
+    /// Call this only while there are no faults.
     pub fn assert_eventually(
         &self,
         mut condition: impl FnMut() -> bool,
@@ -281,13 +294,28 @@ impl TrialRun {
         ));
     }
 
-    /// Stops the servers. If the run's RPCs were recorded for checking, first fails the trial if
-    /// they show that a server violated the Raft protocol.
+    /// Stops the servers. If the run's RPCs were recorded for checking, also fails the trial if
+    /// they show that a server violated the Raft protocol, or if the persistence audit finds a bug.
     pub fn finish(self) {
-        harness::check_raft_rules(judge::has_safety_violation);
+        let copies = self.cluster.take_disk_copies();
+        let mut examination = Examination::default();
+        harness::check_raft_rules(|| {
+            let saves: Vec<Save> = copies
+                .iter()
+                .map(|copy| Save {
+                    server: copy.server,
+                    at: copy.at,
+                })
+                .collect();
+            examination = judge::examine_recording(&saves);
+            examination.has_safety_violation
+        });
         self.is_finished.store(true, Ordering::SeqCst);
         self.leader_monitor.wait();
         self.cluster.cleanup();
+        audit_persistence(&self.cluster, &copies, &examination);
+        // The process is about to exit, which frees the copies faster.
+        std::mem::forget(copies);
     }
 }
 

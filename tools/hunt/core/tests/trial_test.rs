@@ -1,5 +1,6 @@
 //! Tests how a trial injects and ends faults, using stub servers that only answer one RPC.
 
+use cluster::Action;
 use hunt::{Incarnation, NodeDriver, TrialRun};
 use labrpc::{ClientEnd, Server, Service, make_service};
 use parking_lot::Mutex;
@@ -12,6 +13,10 @@ fn main() -> ExitCode {
     harness::run_with_simulated(
         &[],
         &[
+            (
+                "holds_are_recorded_as_steps_and_released",
+                holds_are_recorded_as_steps_and_released,
+            ),
             (
                 "crashes_stop_when_too_many_threads_leak",
                 crashes_stop_when_too_many_threads_leak,
@@ -97,6 +102,44 @@ fn crash_after_request_affects_only_the_sender() {
         "requests sent after the crash must fail"
     );
     run.finish();
+}
+
+/// Some trials hold no messages at all, so this runs trials until one does.
+fn holds_are_recorded_as_steps_and_released() {
+    let has_hold_step = || {
+        let steps = harness::unsimulated(harness::record::recorded_steps);
+        let mut actions = steps.as_slice().iter().map(|step| &step.act);
+        actions.any(|action| matches!(action, Action::Decide(..)))
+    };
+    for _ in 0..50 {
+        let scenario = "3 servers, 1 client, 2000 ms, uniform: adaptive";
+        let scenario = scenario.parse().expect("the scenario is valid");
+        let run = TrialRun::start(StubDriver::default(), scenario, "Hunt");
+        let should_stop = Arc::new(AtomicBool::new(false));
+        let caller = harness::spawn("caller", {
+            let cluster = run.cluster.clone();
+            let should_stop = should_stop.clone();
+            move || {
+                while !should_stop.load(Ordering::SeqCst) {
+                    if let Some((server, _)) = cluster.running_server::<StubDriver>(0) {
+                        server.ends[1].call("Stub.Answer", &(), &mut ());
+                    }
+                    std::thread::sleep(Duration::from_millis(1));
+                }
+            }
+        });
+        run.inject_faults();
+        should_stop.store(true, Ordering::SeqCst);
+        run.assert_eventually(
+            || !caller.result().is_empty(),
+            || "a message is still held".to_string(),
+        );
+        run.finish();
+        if has_hold_step() {
+            return;
+        }
+    }
+    panic!("no trial recorded a hold");
 }
 
 const LEAKED_THREADS_PER_SERVER: usize = 10;

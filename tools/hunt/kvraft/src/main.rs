@@ -50,7 +50,7 @@ fn hunt_kvraft() {
     let clients: Vec<Task<()>> = (0..run.cluster.scenario.clients)
         .map(|number| spawn_random_client(number, &run.cluster, &history, &should_stop))
         .collect();
-    run.inject_faults();
+    run.inject_faults_checking_progress(&|| assert_no_pending_operations(&run));
     should_stop.store(true, Ordering::SeqCst);
     assert_clients_finish(&run, &clients);
     run_final_checks(&run, &history);
@@ -103,6 +103,23 @@ fn random_operation() -> KvInput {
         _ => format!("{}.", NEXT_VALUE.fetch_add(1, Ordering::SeqCst)),
     };
     KvInput { op, key, value }
+}
+
+/// Fails the trial unless the operations in progress complete. The clients must start no new ones.
+fn assert_no_pending_operations(run: &TrialRun) {
+    let find_busy_client = || {
+        record::with_operations(|operations| {
+            let oldest = operations.pending().next();
+            oldest.map(|invocation| invocation.who.to_string())
+        })
+    };
+    run.assert_eventually(
+        || find_busy_client().is_none(),
+        || {
+            record::focus_on_client(&find_busy_client().unwrap_or_default());
+            "a pending operation has not completed".to_string()
+        },
+    );
 }
 
 /// Fails the trial unless every client's last operation completes.

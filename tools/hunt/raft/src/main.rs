@@ -11,6 +11,7 @@ mod servers;
 use harness::Task;
 use hunt::{CheckedCluster, HuntTarget, TrialRun, WorkloadMode, poll_backoff};
 use ledger::{Command, Ledger, Started};
+use parking_lot::Mutex;
 use rand::RngExt;
 use rand::seq::{IndexedRandom, SliceRandom};
 use servers::Rafts;
@@ -78,7 +79,9 @@ fn hunt_raft() {
     let run = TrialRun::start(driver, hunt::current_scenario(), "Hunt: Raft");
 
     let client_count = run.cluster.scenario.clients;
+    let newest_command = Arc::new(Mutex::new(None));
     let new_client = |number| Client {
+        newest_command: newest_command.clone(),
         cluster: run.cluster.clone(),
         ledger: ledger.clone(),
         number,
@@ -96,7 +99,7 @@ fn hunt_raft() {
             })
         })
         .collect();
-    run.inject_faults();
+    run.inject_faults_checking_progress(&|| new_client(client_count).assert_newest_applied(&run));
     should_stop.store(true, Ordering::SeqCst);
     for thread in client_threads {
         thread.wait();
@@ -123,6 +126,8 @@ fn hunt_raft() {
 struct Client {
     cluster: Arc<CheckedCluster>,
     ledger: Arc<Ledger>,
+    /// The last command that any client started during the faults.
+    newest_command: Arc<Mutex<Option<Started>>>,
     number: usize,
     command_count: usize,
 }
@@ -157,7 +162,10 @@ impl Client {
                 WorkloadMode::Usual => self.start_batch(load.random_batch_size(), None),
             };
             match last_started {
-                Some(started) => self.wait_until_applied(&started),
+                Some(started) => {
+                    self.wait_until_applied(&started);
+                    *self.newest_command.lock() = Some(started);
+                }
                 None => sleep(Duration::from_millis(10)),
             }
             sleep(rand::rng().random_range(Duration::ZERO..load.max_think_time));
@@ -232,6 +240,29 @@ impl Client {
             format!("not all servers have applied a new command: {progress}")
         });
         latency.unwrap_or_else(|| first_attempt_time.elapsed())
+    }
+
+    /// Fails the trial unless all servers reach the newest command's index, without the help of a
+    /// later command.
+    ///
+    /// A correct solution passes, because a leader that stays in office and reaches all servers
+    /// commits the entries of its term.
+    fn assert_newest_applied(&self, run: &TrialRun) {
+        let Some(started) = self.newest_command.lock().take() else {
+            return;
+        };
+        let is_settled = || {
+            (0..self.cluster.n).all(|server| self.ledger.last_applied(server) >= started.index)
+                || !started.incarnation.is_alive()
+                || self.cluster.state(started.server) != Some((started.term, true))
+        };
+        run.assert_eventually(is_settled, || {
+            let progress = self.describe_apply_progress();
+            format!(
+                "not all servers have applied index {}: {progress}",
+                started.index
+            )
+        });
     }
 
     /// Whether every server has applied `command` at `index`.

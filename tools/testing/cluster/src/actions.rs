@@ -4,8 +4,8 @@ use crate::cluster::{AnyCluster, Interception};
 use crate::endpoint_names::parse_endpoint_name;
 use crossbeam_channel::bounded;
 use harness::StallGuard;
-use labrpc::Fate;
-use record::actions::Action;
+use labrpc::{Fate, Message};
+use record::actions::{Action, Endpoint};
 use record::on_server;
 use std::time::{Duration, Instant};
 
@@ -28,6 +28,15 @@ const MAX_FIRST_HEARTBEAT_DELAY: Duration = Duration::from_millis(20);
 
 /// A server whose `get_state` takes longer than this is assumed to be blocked on its lock.
 const RESPONSIVENESS_TIMEOUT: Duration = Duration::from_millis(2);
+
+/// The sender and the receiver of a request or a reply.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Route {
+    /// The sender.
+    pub from: Endpoint,
+    /// The receiver.
+    pub to: Endpoint,
+}
 
 impl AnyCluster {
     /// Makes the harness perform this run's scripted steps, if it has any, on this cluster.
@@ -212,6 +221,19 @@ impl AnyCluster {
         for (from, to) in slow_links {
             self.slow_link(from, to, Duration::ZERO);
         }
+    }
+
+    /// Passes each message to `tap` instead of delivering it, along with its route and the name of
+    /// its RPC's method. See [`labrpc::Network::tap`].
+    pub fn tap_messages(&self, tap: fn(Message, Route, &str)) {
+        self.net.tap(move |message, method| {
+            let route = match parse_endpoint_name(message.endpoint_name()) {
+                Some((to, from)) if message.is_reply() => Route { from, to },
+                Some((from, to)) => Route { from, to },
+                None => return message.deliver(),
+            };
+            tap(message, route, method);
+        });
     }
 
     /// Installs the network hook that [`Action::Decide`] needs to drop or delay single messages.

@@ -1,5 +1,6 @@
 //! The cluster's state. Sibling modules add most of its methods.
 
+use crate::disk_copies::DiskCopies;
 use crate::node_driver::{AnyNodeDriver, ErasedHandle, Incarnation, NodeDriver, downcast_arc};
 use harness::StallGuard;
 use labrpc::{Fate, Latency, Network};
@@ -84,6 +85,7 @@ pub struct AnyCluster {
     pub(crate) stalled_threads: Mutex<Vec<StallGuard>>,
     /// Crashed servers on which `kill()` has not been called yet, each with its index.
     pub(crate) awaiting_kill: Mutex<Vec<(usize, ErasedHandle)>>,
+    pub(crate) disk_copies: DiskCopies,
     baseline: Mutex<MeasurementBaseline>,
     pub(crate) weak_self: Weak<AnyCluster>,
 }
@@ -165,6 +167,7 @@ impl AnyCluster {
             paused_servers: Mutex::default(),
             stalled_threads: Mutex::default(),
             awaiting_kill: Mutex::default(),
+            disk_copies: DiskCopies::default(),
             baseline: Mutex::new(MeasurementBaseline {
                 started: Instant::now(),
                 rpcs: 0,

@@ -12,15 +12,20 @@ mod actions;
 mod cluster;
 mod compat;
 mod crashes;
+mod disk_copies;
 mod endpoint_names;
 mod leaders;
 mod links;
 mod node_driver;
 mod startup;
+mod throwaway_servers;
 
+pub use actions::Route;
 pub use cluster::{AnyCluster, Cluster};
 pub use compat::*;
-pub use node_driver::{Incarnation, NodeDriver};
+pub use disk_copies::DiskCopy;
+pub use node_driver::{Incarnation, NodeDriver, PersistedSize};
 pub use record::actions::{
     Action, CrashPoint, Endpoint, InvalidStep, STEP_SYNTAX, Step, Steps, Verb,
 };
+pub use throwaway_servers::ThrowawayServer;

@@ -16,6 +16,11 @@ pub trait NodeDriver: Send + Sync + 'static {
     /// Returns an independent copy of `disk`.
     fn copy(disk: &Self::Disk) -> Self::Disk;
 
+    /// Returns the size of the contents of `disk`. The default implementation returns zero.
+    fn persisted_size(_disk: &Self::Disk) -> PersistedSize {
+        PersistedSize::default()
+    }
+
     /// Installs hooks that run before and after every write to `disk`, on the writing thread.
     fn on_save(
         disk: &Self::Disk,
@@ -41,6 +46,15 @@ pub trait NodeDriver: Send + Sync + 'static {
 
     /// Tells the threads of a crashed server to exit.
     fn kill(&self, server: &Self::Server);
+}
+
+/// The number of bytes on a server's disk.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct PersistedSize {
+    /// The size of Raft's state.
+    pub state: usize,
+    /// The size of the snapshot.
+    pub snapshot: usize,
 }
 
 /// A token for one incarnation of a server, which lasts from a start to the next crash.
@@ -75,6 +89,7 @@ pub(crate) type SaveHook = Box<dyn Fn() + Send + Sync>;
 pub(crate) trait AnyNodeDriver: Send + Sync {
     fn new_disk(&self) -> ErasedHandle;
     fn copy_disk(&self, disk: &ErasedHandle) -> ErasedHandle;
+    fn persisted_size(&self, disk: &ErasedHandle) -> PersistedSize;
     fn on_save(&self, disk: &ErasedHandle, before: SaveHook, after: SaveHook);
     fn start(
         &self,
@@ -95,6 +110,10 @@ impl<D: NodeDriver> AnyNodeDriver for D {
 
     fn copy_disk(&self, disk: &ErasedHandle) -> ErasedHandle {
         Arc::new(D::copy(downcast_ref(disk)))
+    }
+
+    fn persisted_size(&self, disk: &ErasedHandle) -> PersistedSize {
+        D::persisted_size(downcast_ref(disk))
     }
 
     fn on_save(&self, disk: &ErasedHandle, before: SaveHook, after: SaveHook) {

@@ -42,10 +42,11 @@ impl AnyCluster {
         for ((_, to), max_delay) in self.slow_links.lock().range((i, 0)..(i + 1, 0)) {
             self.net.slow(&names[*to], *max_delay);
         }
+        let after_save = self.crash_point_hook(i, &incarnation, CrashPoint::AfterSave);
         self.driver.on_save(
             &disk,
             self.crash_point_hook(i, &incarnation, CrashPoint::BeforeSave),
-            self.crash_point_hook(i, &incarnation, CrashPoint::AfterSave),
+            self.disk_copy_hook(i, &disk, &incarnation, after_save),
         );
 
         let server = on_server(i, || {

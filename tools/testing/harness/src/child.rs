@@ -27,6 +27,7 @@ mod thread_status;
 mod wait_reason;
 mod watchdog;
 
+pub use current_thread::running_server;
 pub use lock_contention::LockMonitor;
 pub use pauses::{StallGuard, pause_server, resume_server};
 pub use simulation::{latency, prepare_to_fork, scenario};

@@ -58,8 +58,8 @@ mod thread_limit;
 pub use child::{
     LockMonitor, SolutionLocation, StallGuard, Task, WaitReason, begin_test, busy_thread_count,
     check_raft_rules, fail, is_graded, latency, mark_passed, pause_server, prepare_to_fork,
-    resume_server, scenario, send_metrics, set_step_handler, solution_location, spawn,
-    spawn_client, steps, time_left, warn,
+    resume_server, running_server, scenario, send_metrics, set_step_handler, solution_location,
+    spawn, spawn_client, steps, time_left, warn,
 };
 pub use compat::*;
 pub use entry_points::{is_child, run, run_with_simulated, run_with_time_limit};
@@ -77,7 +77,10 @@ pub use record::{Operation, begin_operation, elapsed, excerpt, set_state_probe};
 pub use report::{
     Artifacts, DIAGNOSIS_PREFIX, DebuggerStop, SimulatedRun, appended_entries, replay_command,
 };
-pub use sim::{Strategy, limit_pauses};
+pub use sim::{
+    PointVisit, StallDecision, Strategy, limit_pauses, release_thread, set_stall_hook, unsimulated,
+    with_sim_clock_only,
+};
 pub use status_line::StatusLine;
 pub use terminal::format_for_terminal;
 pub use test::Test;

@@ -43,6 +43,9 @@ pub struct ClusterEvents {
     pub findings: Vec<Counterexample>,
     /// The events that probably made the test hang, each as its time, server and description.
     pub suspects: Vec<(Duration, usize, String)>,
+    /// The events that prove the failure, if the test found it after the fact. Each is its time,
+    /// server and description.
+    pub evidence: Vec<(Duration, usize, String)>,
 }
 
 /// A server's term and role, as reported by `get_state()`. The server was in this state at some
@@ -194,6 +197,7 @@ impl ClusterEvents {
             notes: Vec::new(),
             findings: Vec::new(),
             suspects: Vec::new(),
+            evidence: Vec::new(),
         }
     }
 

@@ -68,7 +68,8 @@ pub use hooks::cluster::{
 };
 pub use hooks::debug_log::{push_log_line, push_log_line_within_budget, recorded_log};
 pub use hooks::event_history::{
-    add_hang_suspect, add_history_note, record_action, recorded_steps, set_action_duration,
+    add_failure_evidence, add_hang_suspect, add_history_note, record_action, recorded_steps,
+    set_action_duration,
 };
 pub use hooks::operation::{Operation, begin_operation, set_counterexamples};
 pub use log_buffer::LogBuffer;

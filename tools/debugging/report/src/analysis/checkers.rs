@@ -10,7 +10,7 @@ mod clerks;
 pub(crate) mod diagnosis;
 mod elections;
 mod log_evidence;
-mod log_safety;
+pub(crate) mod log_safety;
 mod operation_queries;
 mod queries;
 #[cfg(test)]
@@ -208,7 +208,7 @@ pub fn has_safety_violation() -> bool {
 }
 
 /// Returns the earliest provable violation of a safety rule.
-fn first_safety_violation(analysis: &Analysis<'_>) -> Option<CheckerResult> {
+pub(crate) fn first_safety_violation(analysis: &Analysis<'_>) -> Option<CheckerResult> {
     earliest_result(&CheckerInput::new(analysis), SAFETY_CHECKERS.iter())
 }
 

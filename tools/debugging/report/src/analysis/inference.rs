@@ -30,7 +30,7 @@ pub struct Analysis<'a> {
     /// The servers' terms and roles, sorted by the time at which they became known.
     pub(super) facts: Vec<Fact<'a>>,
     /// Each leader's log, keyed by `(term, leader)`. A leader never changes an entry in its term.
-    pub(super) leader_logs: VecMap<(u64, usize), AdvertisedLog<'a>>,
+    pub(crate) leader_logs: VecMap<(u64, usize), AdvertisedLog<'a>>,
     /// The positions in `operations` of the operations that may be involved in the failure.
     pub(super) related_operations: Vec<usize>,
     /// The IDs of the operations that returned a wrong result.

@@ -37,10 +37,19 @@ pub(super) fn is_running_server_code(wanted: Option<usize>) -> bool {
     let Some(task) = task_name() else {
         return !is_test_thread();
     };
-    let server = task
-        .server()
-        .or_else(|| record::current_server().filter(|_| is_client_thread()));
+    let server = server_run_by(&task);
     server.is_some() && (wanted.is_none() || wanted == server)
+}
+
+/// Returns the server whose code the current thread is running, if that is known. The thread is
+/// either one of the server's own, or a client thread that has called into the server.
+pub fn running_server() -> Option<usize> {
+    server_run_by(&task_name()?)
+}
+
+fn server_run_by(task: &TaskName) -> Option<usize> {
+    task.server()
+        .or_else(|| record::current_server().filter(|_| is_client_thread()))
 }
 
 /// Calls `f` with the current thread marked as a client thread.

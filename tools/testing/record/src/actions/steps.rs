@@ -1,6 +1,7 @@
 //! Steps, which are timed actions, and the list of steps that scripts a run.
 
 use super::action::{Action, to_seconds};
+use labrpc::Fate;
 use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::ops::Range;
@@ -51,10 +52,13 @@ impl Steps {
         self.0.len() - 1
     }
 
-    /// Sets the duration of the pause or stall at `index`. Does nothing for any other action.
+    /// Sets the duration of the pause, stall or hold at `index`. Ignores any other action.
     pub(crate) fn set_duration(&mut self, index: usize, duration: Duration) {
         if let Some(step) = self.0.get_mut(index)
-            && let Action::Pause(_, recorded) | Action::Stall(_, recorded) = &mut step.act
+            && let Action::Pause(_, recorded)
+            | Action::Stall(_, recorded)
+            | Action::Decide(_, _, Fate::Late(recorded) | Fate::GivenUp(recorded)) =
+                &mut step.act
         {
             *recorded = round_down(duration);
         }

@@ -12,7 +12,7 @@ pub fn record_action(action: Action) -> usize {
     sim::unsimulated(|| lock(&RECORDING.steps).push(elapsed(), action))
 }
 
-/// Sets the duration of a recorded pause or stall whose length was unknown when it began.
+/// Sets the duration of a recorded pause, stall or hold whose length was unknown when it began.
 /// `step_index` is the value that [`record_action`] returned.
 pub fn set_action_duration(step_index: usize, duration: Duration) {
     sim::unsimulated(|| lock(&RECORDING.steps).set_duration(step_index, duration));
@@ -35,4 +35,10 @@ pub fn add_history_note(text: &'static str) {
 /// sending an RPC while it holds its lock.
 pub fn add_hang_suspect(at: Duration, server: usize, description: String) {
     with_cluster_events(|events| events.suspects.push((at, server, description)));
+}
+
+/// Adds an earlier event on `server` that proves the upcoming failure. The event history then ends
+/// with the last such event, and the checkers add no diagnosis of their own.
+pub fn add_failure_evidence(at: Duration, server: usize, description: String) {
+    with_cluster_events(|events| events.evidence.push((at, server, description)));
 }

@@ -49,7 +49,7 @@ pub(super) fn find_lost_entry(input: &CheckerInput<'_, '_>) -> Option<Diagnosis>
 ///
 /// If they do, the `prevLogIndex` of a new leader's first AppendEntries normally equals the
 /// `lastLogIndex` of its RequestVote. Without any evidence, the result is true.
-fn vote_indexes_match_append_indexes(rpcs: &[RaftRpc]) -> bool {
+pub(crate) fn vote_indexes_match_append_indexes(rpcs: &[RaftRpc]) -> bool {
     // The first RequestVote of each candidate and term, until the candidate sends something else.
     let mut pending_votes: VecMap<(usize, Option<u64>), Option<&RaftRpc>> = VecMap::default();
     let mut has_mismatch = false;
