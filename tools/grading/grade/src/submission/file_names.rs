@@ -56,11 +56,13 @@ pub(super) fn normalized_source_file_stem(name: &str) -> Option<String> {
 }
 
 /// Returns whether `name` is a mangled form of the file name `expected`. It may differ in case,
-/// have a prefix such as `bell_12_`, or have a suffix such as ` (1)`.
+/// have a prefix such as `bell_12_` or `Late Submission - `, or have a suffix such as ` (1)`.
 pub(super) fn is_variant_of_file_name(name: &str, expected: &str) -> bool {
     let stem = normalized_source_file_stem(name).unwrap_or_default();
     let last_word = stem.rsplit('_').next().map(str::trim);
+    let after_prefix = name.split_once(" - ").map(|(_, rest)| rest);
     last_word == expected.strip_suffix(".rs")
+        || after_prefix.is_some_and(|rest| is_variant_of_file_name(rest, expected))
 }
 
 /// Returns whether the last word of `name` directly follows a number, as in `bell_12_34_server.rs`.
