@@ -41,33 +41,45 @@ impl StableHasher {
         self.0.write(&[0xff]);
     }
 
+    fn add_solution(&mut self, solution: &Solution) {
+        self.add_number(match solution.lab {
+            Lab::Two => 0,
+            Lab::Three => 1,
+        });
+        self.add_number(solution.files.len() as u64);
+        for (file, text) in &solution.files {
+            self.add_text(file.name);
+            self.add_text(file.path);
+            self.add_text(text);
+        }
+    }
+
     fn finish(self) -> u64 {
         self.0.finish()
     }
 }
 
-/// Derives a class's first seed from all its solutions, so that machines that each grade a share of
+/// Derives a class's first seed from all its solutions, so that machines that each grade a shard of
 /// the class agree on it. A student without a usable solution has `None`.
 pub fn derive_first_seed(solutions: &[Option<Solution>]) -> u64 {
     let mut hasher = StableHasher::new();
     hasher.add_number(solutions.len() as u64);
     for solution in solutions {
         hasher.add_number(solution.is_some().into());
-        let Some(solution) = solution else {
-            continue;
-        };
-        hasher.add_number(match solution.lab {
-            Lab::Two => 0,
-            Lab::Three => 1,
-        });
-        hasher.add_number(solution.files.len() as u64);
-        for (file, text) in &solution.files {
-            hasher.add_text(file.name);
-            hasher.add_text(file.path);
-            hasher.add_text(text);
+        if let Some(solution) = solution {
+            hasher.add_solution(solution);
         }
     }
     1 + hasher.finish() % MAX_FIRST_SEED
+}
+
+/// Hashes a solution together with the `configuration` that it is graded with. The hash names the
+/// file with the stored test results.
+pub fn hash_test_run(configuration: &str, solution: &Solution) -> u64 {
+    let mut hasher = StableHasher::new();
+    hasher.add_text(configuration);
+    hasher.add_solution(solution);
+    hasher.finish()
 }
 
 /// Hashes the source of the tests in `workspace`, and the selected `tests` with their points.

@@ -138,18 +138,19 @@ fn instructor_guide_states_the_test_count_and_points_of_each_part() {
     assert!(row_count > 4, "found only {row_count} rows for parts");
 }
 
-/// Every `grade folder` command in the instructor guide passes `--part`. That command ignores the
-/// `LAB` variable, so without `--part` it would silently grade 3A.
+/// Every `grade folder` command in the guide that has grader options passes `--part`. That command
+/// ignores the `LAB` variable, so without `--part` it would silently grade 3A.
 #[test]
 fn class_commands_in_the_instructor_guide_name_the_part() {
-    let text = read_file("course/docs/instructor.md").replace("\\\n", "");
+    let text = read_file("course/docs/class.md").replace("\\\n", "");
     let mut commands: Vec<String> = text
         .lines()
         .filter(|line| line.contains("-p grade -- folder"))
         .map(str::to_string)
         .collect();
     assert!(!commands.is_empty(), "the guide has no class commands");
-    commands.retain(|command| !command.contains(" -- --part "));
+    // A command without any options for the grader uses the remembered ones.
+    commands.retain(|command| command.contains(" -- --") && !command.contains(" -- --part "));
     assert_no_problems("these commands need --part", &commands);
 }
 

@@ -1,0 +1,125 @@
+//! The command line of `grade folder`.
+
+use crate::lateness::parse_deadline;
+use clap::{Parser, ValueEnum};
+use jiff::tz::TimeZone;
+use std::ffi::OsString;
+use std::path::PathBuf;
+
+/// Grades a whole class. An interrupted run resumes when you repeat the command.
+#[derive(Parser)]
+#[command(name = "grade folder", bin_name = "grade folder")]
+pub struct Arguments {
+    /// The folder with the submissions: one archive or folder per student, or an export from
+    /// Autolab, Blackboard, Brightspace, Canvas, GitHub Classroom, Gradescope, ILIAS, Moodle or
+    /// Submitty.
+    pub folder: PathBuf,
+    /// The folder for the ledger, your corrections, the grades and the feedback. It remembers
+    /// --roster, --column, --out-of, --full-marks, --due, --time-zone, --late-rule and the options
+    /// after `--`.
+    #[arg(long, value_name = "FOLDER", required_unless_present = "list")]
+    pub out: Option<PathBuf>,
+    /// Print the ledger, which shows who submitted each file and when, and grade nothing.
+    #[arg(long)]
+    pub list: bool,
+    /// How many submissions to grade at a time. Use one job per core with `--time simulated`, and
+    /// one per two cores otherwise.
+    #[arg(long, value_name = "N", default_value_t = 1)]
+    #[arg(value_parser = clap::value_parser!(u8).range(1..))]
+    pub jobs: u8,
+    /// Regrade this student's submission. Can be repeated.
+    #[arg(long, value_name = "NAME", allow_hyphen_values = true)]
+    pub again: Vec<String>,
+    /// Grade only one shard of the class, such as 3/10 for the third of ten. A later run without
+    /// this option grades any that are missing and writes the complete tables.
+    #[arg(long, value_name = "K/N", value_parser = parse_shard)]
+    pub share: Option<Shard>,
+    /// A table of the students' names, email addresses or IDs, such as a grade book from Canvas or
+    /// Moodle.
+    #[arg(long, value_name = "FILE")]
+    pub roster: Option<PathBuf>,
+    /// Assign a submission to a student, or to `nobody`, by adding a line to corrections.csv. For a
+    /// group, repeat the option for each member in one command.
+    #[arg(long, value_name = "FILE=STUDENT", allow_hyphen_values = true)]
+    pub is: Vec<String>,
+    /// The roster's column for the grades. The start of its name is enough. Default: Moodle's grade
+    /// column, or a new column.
+    #[arg(long, value_name = "NAME")]
+    pub column: Option<String>,
+    /// Scale the grades so that full marks are worth this many points. Extra credit comes on top.
+    #[arg(long, value_name = "POINTS", conflicts_with = "out_of")]
+    #[arg(value_parser = grade::parse_positive_number)]
+    pub full_marks: Option<f64>,
+    /// Scale the grades so that all tests, including extra credit, are worth this many points.
+    #[arg(long, value_name = "POINTS", value_parser = grade::parse_positive_number)]
+    pub out_of: Option<f64>,
+    /// The deadline, such as "2026-12-01 23:59" or 2026-12-01. It lasts to the end of that minute
+    /// or day. Default: the course system decides which submissions are late.
+    #[arg(long, value_name = "TIME", value_parser = check_deadline)]
+    pub due: Option<String>,
+    /// The course's time zone, such as America/New_York. Default: this machine's time zone.
+    #[arg(long, value_name = "ZONE", value_parser = check_time_zone)]
+    pub time_zone: Option<String>,
+    /// Deduct 10% for each day late, and do not accept submissions after the third day.
+    #[arg(long)]
+    pub late_rule: bool,
+    /// Reset a remembered setting to its default. Can be repeated.
+    #[arg(long, value_name = "SETTING", value_enum)]
+    pub forget: Vec<SettingName>,
+    /// The options of `grade handin`, which apply to every submission.
+    #[arg(last = true)]
+    pub options: Vec<OsString>,
+}
+
+/// A setting that `--forget` can reset.
+#[derive(Clone, Copy, ValueEnum)]
+pub enum SettingName {
+    Roster,
+    Column,
+    FullMarks,
+    OutOf,
+    Due,
+    TimeZone,
+    LateRule,
+}
+
+/// The part of the class that one machine grades.
+#[derive(Clone, Copy)]
+pub struct Shard {
+    number: usize,
+    count: usize,
+}
+
+impl Shard {
+    /// Returns whether the student at this position in the ledger belongs to the shard.
+    pub fn contains(self, student: usize) -> bool {
+        student % self.count + 1 == self.number
+    }
+}
+
+fn parse_shard(text: &str) -> Result<Shard, &'static str> {
+    let parse = || {
+        let (number, count) = text.split_once('/')?;
+        Some(Shard {
+            number: number.parse().ok()?,
+            count: count.parse().ok()?,
+        })
+    };
+    parse()
+        .filter(|shard| (1..=shard.count).contains(&shard.number))
+        .ok_or("expected a shard such as 3/10")
+}
+
+fn check_deadline(text: &str) -> Result<String, &'static str> {
+    match parse_deadline(text, &TimeZone::UTC) {
+        Some(_) => Ok(text.to_string()),
+        None => Err("expected a time such as \"2026-12-01 23:59\""),
+    }
+}
+
+fn check_time_zone(name: &str) -> Result<String, &'static str> {
+    match TimeZone::get(name) {
+        Ok(_) => Ok(name.to_string()),
+        Err(_) => Err("expected a time zone such as America/New_York"),
+    }
+}

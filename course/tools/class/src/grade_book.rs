@@ -1,0 +1,139 @@
+//! Fills the grades into a copy of the roster, which the instructor imports into the course system.
+
+use crate::identifier::normalize_name;
+use crate::roster::{Roster, is_points_possible_row};
+use crate::table_reader::{Table, cell, parse_number};
+use crate::table_writer::to_csv;
+use anyhow::{Result, bail};
+use regex_lite::Regex;
+
+/// The normalized marks for an excused student.
+const EXCUSED_MARKS: [&str; 4] = ["ex", "excused", "exempt", "exempted"];
+
+/// The normalized placeholders for a missing grade. A dash normalizes to the empty string.
+const EMPTY_MARKS: [&str; 4] = ["", "needsgrading", "needsmarking", "inprogress"];
+
+/// The existing contents of a student's cell in the grade book.
+#[derive(Clone, Debug, PartialEq)]
+pub enum Mark {
+    Empty,
+    Number(f64),
+    Excused,
+    /// Text that may mean "excused" in another language.
+    Unrecognized(String),
+}
+
+/// A roster, and the column that receives the grades.
+pub struct GradeBook<'a> {
+    pub roster: &'a Roster,
+    /// `None` means that a new column is added.
+    column: Option<usize>,
+}
+
+impl<'a> GradeBook<'a> {
+    /// Selects the column whose header is `name` or starts with it. The default is Moodle's grade
+    /// column, or else a new column.
+    pub fn new(roster: &'a Roster, name: Option<&str>) -> Result<GradeBook<'a>> {
+        let Some(name) = name else {
+            let column = roster.layout.moodle_maximum_column.map(|index| index - 1);
+            return Ok(GradeBook { roster, column });
+        };
+        let header = header(roster);
+        let matches: Vec<usize> = (0..header.len())
+            .filter(|&index| cell(header, index).starts_with(name))
+            .collect();
+        let exact = matches.iter().find(|&&index| cell(header, index) == name);
+        let column = match (exact, &matches[..]) {
+            (Some(&index), _) | (None, &[index]) => Some(index),
+            (None, []) => bail!("--column {name}: no column of the roster starts with this name"),
+            _ => bail!("--column {name}: several columns of the roster start with this name"),
+        };
+        Ok(GradeBook { roster, column })
+    }
+
+    /// Returns the assignment's maximum, if the grade book states it.
+    pub fn maximum(&self) -> Option<f64> {
+        let column = self.column?;
+        let rows = &self.roster.table.rows;
+        // Brightspace writes "<Numeric MaxPoints:60>", and Blackboard "[Total Pts: 60 Score]".
+        let pattern = Regex::new(r"(?:MaxPoints:|Total Pts: )\D*(\d+(\.\d+)?)").ok()?;
+        if let Some(groups) = pattern.captures(cell(header(self.roster), column)) {
+            return parse_number(&groups[1]);
+        }
+        if self.rejects_grades_above_maximum() {
+            return parse_number(cell(&rows[self.roster.students[0].row], column + 1));
+        }
+        let canvas_row = rows.iter().find(|row| is_points_possible_row(row))?;
+        parse_number(cell(canvas_row, column))
+    }
+
+    /// Returns whether the column is Moodle's grade column, which has no room for extra credit.
+    pub fn rejects_grades_above_maximum(&self) -> bool {
+        let maximum_column = self.roster.layout.moodle_maximum_column;
+        self.column.is_some_and(|c| maximum_column == Some(c + 1))
+    }
+
+    /// Returns the existing contents of a student's cell.
+    pub fn mark(&self, student: usize) -> Mark {
+        let row = &self.roster.table.rows[self.roster.students[student].row];
+        let text = self.column.map_or("", |column| cell(row, column));
+        let word = normalize_name(text);
+        // Blackboard adds the previous grade to its placeholders, as in "Needs Grading(7.00)".
+        let word = word.trim_end_matches(|c: char| c.is_ascii_digit());
+        if let Some(number) = parse_number(text) {
+            Mark::Number(number)
+        } else if EXCUSED_MARKS.contains(&word) {
+            Mark::Excused
+        } else if EMPTY_MARKS.contains(&word) {
+            Mark::Empty
+        } else {
+            Mark::Unrecognized(text.to_string())
+        }
+    }
+
+    /// Returns the roster as CSV with one grade per student. A student without a grade keeps the
+    /// existing cell. If a new column is needed, it gets this `title` and `maximum`.
+    pub fn to_csv(&self, title: &str, maximum: f64, grades: &[Option<f64>]) -> Result<Vec<u8>> {
+        let mut table = self.roster.table.clone();
+        let column = match self.column {
+            Some(column) => column,
+            None => self.add_column(&mut table, title, maximum),
+        };
+        for (student, grade) in self.roster.students.iter().zip(grades) {
+            if let Some(grade) = grade {
+                let row = &mut table.rows[student.row];
+                row.resize(row.len().max(column + 1), String::new());
+                row[column] = grade.to_string();
+            }
+        }
+        to_csv(&table)
+    }
+
+    /// Adds a column to `table`, and returns its index.
+    fn add_column(&self, table: &mut Table, title: &str, maximum: f64) -> usize {
+        let is_brightspace_end = |name: &String| normalize_name(name) == "endoflineindicator";
+        let brightspace_end = header(self.roster).iter().position(is_brightspace_end);
+        let width = table.rows.iter().map(Vec::len).max().unwrap_or_default();
+        let column = brightspace_end.unwrap_or(width);
+        for (index, row) in table.rows.iter_mut().enumerate() {
+            let is_header = self.roster.layout.header_row == Some(index);
+            let text = if is_header && brightspace_end.is_some() {
+                format!("{title} Points Grade")
+            } else if is_header {
+                title.to_string()
+            } else if is_points_possible_row(row) {
+                maximum.to_string()
+            } else {
+                String::new()
+            };
+            row.resize(row.len().max(column), String::new());
+            row.insert(column, text);
+        }
+        column
+    }
+}
+
+fn header(roster: &Roster) -> &[String] {
+    let index = roster.layout.header_row;
+    index.map_or(&[], |index| &roster.table.rows[index])
+}

@@ -1,0 +1,78 @@
+//! Reports which grades changed since the last run.
+
+use crate::grades::Grade;
+use crate::table_reader::{cell, parse_number, parse_table};
+use crate::table_writer::unescape_formula;
+use anyhow::Result;
+use std::collections::BTreeMap;
+use std::fs;
+use std::path::Path;
+
+/// The file with the grades of the last complete run.
+pub const HISTORY_FILE: &str = "last-grades.json";
+
+/// The grades of the last complete run.
+pub struct GradeHistory {
+    grades: BTreeMap<String, f64>,
+    /// False for a folder from a release that stored only the points before scaling.
+    is_scaled: bool,
+}
+
+impl GradeHistory {
+    /// Reads the history from a results folder. Returns `None` before the first complete run.
+    pub fn read(results: &Path) -> Option<GradeHistory> {
+        let bytes = fs::read(results.join(HISTORY_FILE)).ok()?;
+        Some(GradeHistory {
+            grades: serde_json::from_slice(&bytes).ok()?,
+            is_scaled: true,
+        })
+    }
+
+    /// Reads the points from the score table of a release that kept no history.
+    pub fn from_score_table(path: &Path) -> Option<GradeHistory> {
+        let table = parse_table(&fs::read(path).ok()?, |_| 0).ok()?;
+        let grades = table.rows.iter().filter_map(|row| {
+            let student = unescape_formula(cell(row, 0));
+            Some((student.to_string(), parse_number(cell(row, 1))?))
+        });
+        Some(GradeHistory {
+            grades: grades.collect(),
+            is_scaled: false,
+        })
+    }
+
+    pub fn save(results: &Path, grades: &[Grade]) -> Result<()> {
+        let json = serde_json::to_string_pretty(&by_student(grades, true))?;
+        handin::write_atomically(&results.join(HISTORY_FILE), json)
+    }
+
+    /// Returns one line for each student whose grade is now different.
+    pub fn changes(&self, grades: &[Grade]) -> Vec<String> {
+        let current = by_student(grades, self.is_scaled);
+        let mut students: Vec<&String> = self.grades.keys().chain(current.keys()).collect();
+        students.sort();
+        students.dedup();
+        let show = |grade: Option<&f64>| grade.map_or("no grade".to_string(), f64::to_string);
+        let mut lines = Vec::new();
+        for student in students {
+            let old = show(self.grades.get(student));
+            let new = show(current.get(student));
+            if old != new {
+                lines.push(format!("{student}: {old} -> {new}"));
+            }
+        }
+        lines
+    }
+}
+
+fn by_student(grades: &[Grade], is_scaled: bool) -> BTreeMap<String, f64> {
+    let entries = grades.iter().filter_map(|grade| {
+        let value = if is_scaled {
+            grade.book_grade
+        } else {
+            grade.points
+        };
+        Some((grade.student.clone(), value?))
+    });
+    entries.collect()
+}

@@ -1,0 +1,295 @@
+//! Computes grades. A grade is a pure function of the test results, the student's record in the
+//! ledger, and the settings.
+
+use crate::grade_book::GradeBook;
+use crate::lateness::Lateness;
+use crate::ledger::{Decision, Record};
+use crate::settings::Settings;
+use anyhow::{Result, ensure};
+use grade::{GradingResult, LATE_PENALTY_PERCENT_PER_DAY, MAX_LATE_DAYS, Options, Reason};
+
+/// The name under which a failed build is listed among the failed tests.
+pub const BUILD_STAGE: &str = "the build";
+
+/// How points become a grade.
+pub struct Scheme {
+    /// The points for all tests, including extra credit.
+    pub all_points: f64,
+    /// The points for full marks, which exclude extra credit.
+    full_marks: f64,
+    /// The factor that converts points to the grade book's scale.
+    scale: f64,
+    /// The highest grade that the grade book accepts.
+    cap: Option<f64>,
+    /// The maximum for a new column in the grade book.
+    pub new_column_maximum: f64,
+    has_late_penalty: bool,
+}
+
+impl Scheme {
+    pub fn new(
+        options: &Options,
+        settings: &Settings,
+        grade_book: Option<&GradeBook<'_>>,
+    ) -> Result<Scheme> {
+        let all_points: f64 = options.selected_tests()?.iter().map(|test| test.1).sum();
+        let full_marks = options.max_regular_points()?;
+        let scale = match (settings.full_marks, settings.out_of) {
+            (Some(maximum), _) => maximum / full_marks,
+            (None, Some(maximum)) => maximum / all_points,
+            (None, None) => 1.0,
+        };
+        ensure!(
+            scale.is_finite(),
+            "The grades cannot be scaled, because the selected tests have no regular points."
+        );
+        let cap = grade_book
+            .filter(|book| settings.full_marks.is_some() && book.rejects_grades_above_maximum())
+            .and_then(GradeBook::maximum);
+        let chosen_maximum = settings.full_marks.or(settings.out_of);
+        Ok(Scheme {
+            all_points,
+            full_marks,
+            scale,
+            cap,
+            new_column_maximum: chosen_maximum.unwrap_or(all_points),
+            has_late_penalty: settings.late_rule,
+        })
+    }
+
+    /// Returns advice if the scale does not fit the grade book's maximum.
+    pub fn advice(&self, grade_book: &GradeBook<'_>) -> Option<String> {
+        let maximum = grade_book.maximum()?;
+        let full_grade = self.to_grade(self.full_marks);
+        if full_grade != maximum && self.full_marks > 0.0 {
+            return Some(format!(
+                "The grade book's maximum is {maximum}, but full marks earn {full_grade}. To scale \
+                 them, pass --full-marks {maximum}."
+            ));
+        }
+        let is_rejected =
+            grade_book.rejects_grades_above_maximum() && self.to_grade(self.all_points) > maximum;
+        is_rejected.then(|| {
+            format!(
+                "Moodle rejects extra credit above the maximum. To cap it, pass --full-marks \
+                 {maximum}."
+            )
+        })
+    }
+
+    fn to_grade(&self, points: f64) -> f64 {
+        let grade = (points * self.scale * 100.0).round() / 100.0;
+        self.cap.map_or(grade, |cap| grade.min(cap))
+    }
+}
+
+/// Whether a student has a grade, and if not, why.
+#[derive(Clone, Copy, Debug, Default, PartialEq)]
+pub enum Status {
+    Graded,
+    /// The tests have not run yet.
+    #[default]
+    Pending,
+    NoSubmission,
+    Excused,
+    /// The ledger has an open question.
+    NeedsCorrection,
+    /// The grader stopped without a score, which is not the student's fault.
+    GraderFailed,
+}
+
+/// One student's grade, and how it came about.
+#[derive(Clone, Debug, Default)]
+pub struct Grade {
+    pub student: String,
+    pub emails: Vec<String>,
+    pub status: Status,
+    pub test_results: Option<GradingResult>,
+    /// The points after the late penalty and any adjustment.
+    pub points: Option<f64>,
+    /// The points on the grade book's scale.
+    pub book_grade: Option<f64>,
+    /// A one-line explanation for the score table.
+    pub reason: String,
+    /// The calculation for the student, one step per line.
+    pub steps: Vec<String>,
+}
+
+impl Grade {
+    /// Computes a grade. `log` is the grader's output for the submission that counts, if it ran.
+    pub fn compute(record: &Record, log: Option<&str>, scheme: &Scheme) -> Grade {
+        let mut grade = Grade {
+            student: record.name.clone(),
+            emails: record.emails.clone(),
+            test_results: log.and_then(GradingResult::parse),
+            ..Grade::default()
+        };
+        let mut notes = Vec::new();
+        grade.status = if record.excused_by.is_some() {
+            notes.push("excused".to_string());
+            Status::Excused
+        } else if let Some(question) = &record.question {
+            notes.push(format!("needs a correction: {}", question.problem));
+            Status::NeedsCorrection
+        } else if record.attempts.is_empty() {
+            notes.push("nothing was submitted".to_string());
+            match record.corrections.adjustment {
+                Some(_) => Status::Graded,
+                None => Status::NoSubmission,
+            }
+        } else if grade.test_results.is_some() {
+            Status::Graded
+        } else if let Some(log) = log {
+            let last_line = log.lines().next_back();
+            notes.push(
+                last_line
+                    .unwrap_or("the grader printed nothing")
+                    .to_string(),
+            );
+            Status::GraderFailed
+        } else {
+            notes.push("not graded yet".to_string());
+            Status::Pending
+        };
+        if grade.status == Status::Graded {
+            grade.calculate(record, scheme, &mut notes);
+        }
+        notes.extend(grade.summarize_failures());
+        grade.reason = notes.join("; ");
+        grade
+    }
+
+    /// Sets the points, the grade and the steps, and adds `notes` for the score table.
+    fn calculate(&mut self, record: &Record, scheme: &Scheme, notes: &mut Vec<String>) {
+        let results = self.test_results.as_ref();
+        let mut points = round(results.map_or(0.0, GradingResult::total_points));
+        if let Some(attempt) = record.counted() {
+            notes.extend(describe_choice(record));
+            if let Some(choice) = describe_choice(record) {
+                self.steps.push(format!("Graded: {choice}"));
+            }
+            self.steps
+                .push(format!("Tests: {points} of {} points", scheme.all_points));
+            let lateness = attempt.late.lateness;
+            if let Lateness::Days(days @ 1..) = lateness
+                && scheme.has_late_penalty
+            {
+                let percent = if days > MAX_LATE_DAYS {
+                    100.0
+                } else {
+                    LATE_PENALTY_PERCENT_PER_DAY * f64::from(days)
+                };
+                points = round(points * (1.0 - percent / 100.0));
+                let note = format!("{lateness}, which costs {percent}%");
+                self.steps.push(format!("{note}: {points} points"));
+                notes.push(note);
+            } else if lateness.is_late() {
+                notes.push(lateness.to_string());
+            }
+        } else {
+            self.steps.push("No submission: 0 points".to_string());
+        }
+        if let Some(adjustment) = &record.corrections.adjustment {
+            points = round((points + adjustment.value).max(0.0));
+            let note = format!("adjusted by {:+}", adjustment.value);
+            self.steps.push(format!("Manually {note}: {points} points"));
+            notes.push(note);
+        }
+        if scheme.scale != 1.0 {
+            let full_marks = scheme.full_marks;
+            let full_grade = round(full_marks * scheme.scale);
+            let step = format!("Scaled so that {full_marks} points are worth {full_grade}");
+            self.steps.push(step);
+        }
+        if let Some(cap) = scheme.cap.filter(|cap| round(points * scheme.scale) > *cap) {
+            self.steps.push(format!("Capped at the maximum of {cap}"));
+        }
+        self.points = Some(points);
+        self.book_grade = Some(scheme.to_grade(points));
+    }
+
+    /// Returns the name and the points of each test that has points.
+    pub fn test_scores(&self) -> Option<Vec<(&str, f64)>> {
+        let tests = self.test_results.as_ref()?.tests.iter();
+        let scores = tests.filter_map(|test| Some((test.name.as_str(), test.score?)));
+        Some(scores.collect())
+    }
+
+    /// Returns the failed build or the failed tests.
+    pub fn failures(&self) -> Vec<Finding<'_>> {
+        let build = self.test_results.iter().filter_map(|results| {
+            Some(Finding {
+                stage: BUILD_STAGE,
+                reason: results.build.as_ref()?,
+            })
+        });
+        build.chain(self.test_findings(false)).collect()
+    }
+
+    /// Returns why an instructor should read the submission: it did not build, or a test doubts
+    /// that its servers replicate through RPCs.
+    pub fn review_request(&self) -> Option<String> {
+        let mut findings = self.test_findings(true).chain(self.failures());
+        let finding = findings.find(|one| one.reason.look || one.stage == BUILD_STAGE)?;
+        Some(finding.describe())
+    }
+
+    fn test_findings(&self, has_passed: bool) -> impl Iterator<Item = Finding<'_>> {
+        let tests = self.test_results.iter().flat_map(|results| &results.tests);
+        let tests = tests.filter(move |test| test.has_passed == has_passed);
+        tests.filter_map(|test| {
+            Some(Finding {
+                stage: &test.name,
+                reason: test.reason.as_ref()?,
+            })
+        })
+    }
+
+    fn summarize_failures(&self) -> Option<String> {
+        let failures = self.failures();
+        let first = failures.first()?.describe();
+        Some(match failures.len() {
+            1 => first,
+            count => format!("{count} tests failed; {first}"),
+        })
+    }
+}
+
+/// The grader's message about the build or about one test.
+pub struct Finding<'a> {
+    pub stage: &'a str,
+    pub reason: &'a Reason,
+}
+
+impl Finding<'_> {
+    fn describe(&self) -> String {
+        let text = self.reason.single_line_text();
+        if self.stage == BUILD_STAGE {
+            text
+        } else {
+            format!("{}: {text}", self.stage)
+        }
+    }
+}
+
+/// Explains which submission was graded, if the student has several.
+fn describe_choice(record: &Record) -> Option<String> {
+    let count = record.attempts.len();
+    let has = |decision| record.attempts.iter().any(|a| a.decision == decision);
+    if count < 2 {
+        None
+    } else if has(Decision::Overridden) {
+        Some("the submission that the instructor chose".to_string())
+    } else if has(Decision::TooLate) && has(Decision::Counts) {
+        Some(format!(
+            "the newest submission that is at most {MAX_LATE_DAYS} days late"
+        ))
+    } else {
+        Some(format!("the newest of {count} submissions"))
+    }
+}
+
+/// Removes floating-point error, and the sign of a negative zero.
+fn round(points: f64) -> f64 {
+    (points * 1e6).round() / 1e6 + 0.0
+}

@@ -1,0 +1,196 @@
+//! Presents the ledger to the instructor: as a table, as a summary, and as a list of questions.
+
+use crate::discover::Discovery;
+use crate::lateness::{LatePolicy, Lateness, format_time};
+use crate::ledger::{Attempt, Decision, Ledger, Record};
+use crate::lms::COURSE_SYSTEMS;
+use crate::submission::{Submission, relative_path};
+use crate::table_reader::Row;
+use grade::replace_control_chars;
+use std::path::Path;
+
+/// How many names a line of the summary shows.
+const MAX_NAMES_PER_LINE: usize = 10;
+
+const COLUMN_NAMES: [&str; 9] = [
+    "student",
+    "file",
+    "time",
+    "days late",
+    "counts",
+    "student from",
+    "lateness from",
+    "decision",
+    "corrections",
+];
+
+/// Returns the header, a row for each submission of each student, a row for each student without a
+/// submission, and a row for each submission without a student.
+pub fn table(ledger: &Ledger, policy: &LatePolicy) -> Vec<Row> {
+    let format_time = |submission: &Submission| match submission.time {
+        Some(time) => format_time(&time.timestamp.to_zoned_datetime(policy.zone.clone())),
+        None => String::new(),
+    };
+    let to_row = |cells: [&str; 9]| -> Row { cells.map(str::to_string).into() };
+    let mut rows = vec![to_row(COLUMN_NAMES)];
+    for record in &ledger.records {
+        let name = &record.name;
+        let notes = &describe_corrections(record);
+        if record.attempts.is_empty() {
+            rows.push(to_row([
+                name,
+                "",
+                "",
+                "",
+                "",
+                "",
+                "",
+                "no submission",
+                notes,
+            ]));
+        }
+        for attempt in &record.attempts {
+            let days_late = match attempt.late.lateness {
+                Lateness::Days(days) => days.to_string(),
+                Lateness::LateByUnknownDays => "1 or more".to_string(),
+                Lateness::Unknown => "unknown".to_string(),
+            };
+            let (counts, decision) = describe_decision(record, attempt);
+            rows.push(to_row([
+                name,
+                &attempt.file,
+                &format_time(&attempt.submission),
+                &days_late,
+                counts,
+                &attempt.claim.source,
+                &attempt.late.source,
+                decision,
+                notes,
+            ]));
+        }
+    }
+    for unowned in &ledger.unowned {
+        let (counts, decision) = match unowned.question {
+            Some(_) => ("undecided", "needs a correction"),
+            None => ("no", "discarded"),
+        };
+        let file = &unowned.file;
+        let time = &format_time(&unowned.submission);
+        let source = &unowned.source;
+        rows.push(to_row([
+            "", file, time, "", counts, source, "", decision, "",
+        ]));
+    }
+    rows
+}
+
+/// Returns whether an attempt counts, and why.
+fn describe_decision(record: &Record, attempt: &Attempt) -> (&'static str, &'static str) {
+    match attempt.decision {
+        Decision::Counts if record.excused_by.is_some() => ("no", "excused"),
+        Decision::Counts if record.attempts.len() == 1 => ("yes", "only submission"),
+        Decision::Counts => ("yes", "newest accepted"),
+        Decision::Superseded => ("no", "superseded"),
+        Decision::Overridden => ("no", "another file was assigned"),
+        Decision::TooLate => ("no", "too late"),
+        Decision::Undecided => ("undecided", "needs a correction"),
+    }
+}
+
+fn describe_corrections(record: &Record) -> String {
+    let mut notes = Vec::new();
+    if let Some(source) = &record.excused_by {
+        notes.push(format!("excused ({source})"));
+    }
+    if let Some(points) = &record.corrections.adjustment {
+        notes.push(format!(
+            "adjustment {:+} ({})",
+            points.value,
+            points.source()
+        ));
+    }
+    if let Some(comment) = &record.corrections.comment {
+        notes.push(format!(
+            "comment {:?} ({})",
+            comment.value,
+            comment.source()
+        ));
+    }
+    notes.join("; ")
+}
+
+/// Summarizes the export in `folder`, and the students who need attention.
+pub fn summary(ledger: &Ledger, found: &Discovery, folder: &Path, policy: &LatePolicy) -> String {
+    let mut lines = Vec::new();
+    if let Some(deadline) = &policy.deadline {
+        let zone = policy.zone.iana_name().unwrap_or("this machine's zone");
+        lines.push(format!("Deadline: {} ({zone})", format_time(deadline)));
+    }
+    lines.push(format!("Students: {}", ledger.records.len()));
+    for system in &COURSE_SYSTEMS {
+        let count = found
+            .submissions
+            .iter()
+            .filter(|s| s.system == system)
+            .count();
+        if count > 0 {
+            lines.push(format!("Submissions ({}): {count}", system.name));
+        }
+    }
+    let names = |is_match: &dyn Fn(&Record) -> bool| -> Vec<String> {
+        let records = ledger.records.iter().filter(|record| is_match(record));
+        records.map(|record| record.name.clone()).collect()
+    };
+    let is_late = |record: &Record| record.counted().is_some_and(|a| a.late.lateness.is_late());
+    let has_no_time = |record: &Record| {
+        policy.deadline.is_some()
+            && record
+                .counted()
+                .is_some_and(|a| a.submission.time.is_none())
+    };
+    let ignored_files = found.ignored_files.iter();
+    let ignored_files = ignored_files.map(|p| relative_path(p, folder)).collect();
+    for (label, names) in [
+        ("Submitted more than once", names(&|r| r.attempts.len() > 1)),
+        ("Late", names(&is_late)),
+        ("No time to compare with --due", names(&has_no_time)),
+        ("No submission", names(&|r| r.attempts.is_empty())),
+        ("Excused", names(&|r| r.excused_by.is_some())),
+        ("Ignored files", ignored_files),
+    ] {
+        if !names.is_empty() {
+            lines.push(format!("{label} ({}): {}", names.len(), abbreviate(&names)));
+        }
+    }
+    to_terminal_lines(&lines)
+}
+
+/// Lists the open questions, each with the correction that answers it.
+pub fn questions(ledger: &Ledger) -> String {
+    let mut lines = Vec::new();
+    for (subject, question) in ledger.questions() {
+        if lines.is_empty() {
+            lines.push(String::new());
+            lines.push("These get no grade until you add a correction:".to_string());
+        }
+        lines.push(format!("  {subject}: {}", question.problem));
+        lines.push(format!("    {}", question.fix));
+    }
+    to_terminal_lines(&lines)
+}
+
+/// Joins the first few `names`, and counts the rest.
+pub fn abbreviate(names: &[String]) -> String {
+    match names.split_at_checked(MAX_NAMES_PER_LINE) {
+        Some((shown, rest)) if !rest.is_empty() => {
+            format!("{} and {} more", shown.join("; "), rest.len())
+        }
+        _ => names.join("; "),
+    }
+}
+
+/// Joins lines that may contain students' text into output that is safe to print.
+pub fn to_terminal_lines(lines: &[String]) -> String {
+    let to_line = |line: &String| replace_control_chars(line) + "\n";
+    lines.iter().map(to_line).collect()
+}

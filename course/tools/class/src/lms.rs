@@ -1,0 +1,180 @@
+//! The course systems: how each one names its exported files and its grade book's columns.
+
+use crate::identifier::Kind::{self, Email, Id, Login, Name};
+use Column::{FirstName, Group, Identifier, LastName, Status};
+use regex_lite::Regex;
+use std::sync::LazyLock;
+
+/// The meaning of a roster's column.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub enum Column {
+    Identifier(Kind),
+    FirstName,
+    LastName,
+    /// The name of a group that submits together.
+    Group,
+    /// Moodle's status, such as "Submitted for grading - 2 days 3 hours late".
+    Status,
+}
+
+/// A course system, also known as a learning management system (LMS).
+#[derive(Debug, PartialEq)]
+pub struct CourseSystem {
+    pub name: &'static str,
+    /// A regular expression for the names of the exported files, with these optional groups:
+    ///
+    /// - `email`, `login`, `id` and `name` identify the author.
+    /// - `key` is the key under which the export's metadata lists the authors.
+    /// - `attempt` is a number or a time that orders one student's submissions.
+    /// - `late` matches if the submission is late.
+    /// - `file` is a number that no other file has.
+    file_pattern: &'static str,
+    /// Whether `id` is an internal number that the system's rosters do not have.
+    pub has_internal_ids: bool,
+    /// Whether the export marks every late submission, so that an unmarked one is on time.
+    pub marks_late: bool,
+    /// The roster's columns, each with its normalized headers separated by spaces.
+    columns: &'static [(Column, &'static str)],
+}
+
+/// Files that the instructor collected, and rosters that the instructor wrote.
+pub const BY_HAND: CourseSystem = CourseSystem {
+    name: "Collected by hand",
+    file_pattern: "",
+    has_internal_ids: false,
+    marks_late: false,
+    columns: &[
+        (Identifier(Name), "student name fullname studentname"),
+        (FirstName, "firstname givenname vorname prenom nombre"),
+        (LastName, "lastname surname familyname nachname"),
+        (LastName, "nom nomdefamille apellidos"),
+        (Identifier(Email), "email emailaddress mail emailadresse"),
+        (Identifier(Email), "adressedecourriel correoelectronico"),
+        (Identifier(Login), "username login loginid userid netid"),
+        (Identifier(Login), "anmeldename"),
+        (Identifier(Id), "id sid studentid studentnumber idnumber"),
+        (Identifier(Id), "matrikelnummer"),
+        (Group, "group groupname team gruppe groupe grupo gruppo"),
+        (Group, "groep grupp grup"),
+    ],
+};
+
+const AUTOLAB: CourseSystem = CourseSystem {
+    name: "Autolab",
+    file_pattern: r"^(?<email>[^@]+@[^_]+)_(?<attempt>\d+)_.",
+    ..BY_HAND
+};
+
+const BLACKBOARD: CourseSystem = CourseSystem {
+    name: "Blackboard",
+    file_pattern: r"^(?<key>.+)_attempt_(?<attempt>\d{4}(-\d\d){5})(_.+|\.txt)$",
+    ..BY_HAND
+};
+
+const BRIGHTSPACE: CourseSystem = CourseSystem {
+    name: "Brightspace",
+    file_pattern: r"^(?<id>\d+)-\d+ - (?<name>.+?)( ?- (?<attempt>[^-]*\d{4}[^-]*?))?( - .+)?$",
+    has_internal_ids: true,
+    columns: &[(Identifier(Id), "orgdefinedid")],
+    ..BY_HAND
+};
+
+const CANVAS: CourseSystem = CourseSystem {
+    name: "Canvas",
+    file_pattern: concat!(
+        r"^((?<name>.+?)_)??(?<late>LATE_)?(?<id>\d+|anon_[0-9A-Za-z]+)_",
+        r"((?<file>\d{3,})_.+|text\.html|link\.html)$"
+    ),
+    marks_late: true,
+    columns: &[
+        (Identifier(Login), "sisloginid"),
+        (Identifier(Id), "sisuserid"),
+    ],
+    ..BY_HAND
+};
+
+/// Each clone's name starts with the assignment's name, so there is no fixed pattern.
+pub const GITHUB_CLASSROOM: CourseSystem = CourseSystem {
+    name: "GitHub Classroom",
+    columns: &[
+        (Identifier(Login), "githubusername"),
+        (Identifier(Id), "identifier"),
+    ],
+    ..BY_HAND
+};
+
+const GRADESCOPE: CourseSystem = CourseSystem {
+    name: "Gradescope",
+    file_pattern: r"^(?<key>submission_\d+)$",
+    ..BY_HAND
+};
+
+/// ILIAS replaces most non-ASCII letters with `_`. Such a name is ignored in favor of the login.
+pub const ILIAS: CourseSystem = CourseSystem {
+    name: "ILIAS",
+    file_pattern: r"^((?<name>[^_\d]+_[^_\d]+)|\D+_\D+)_(?<login>[^_].*)_(?<id>\d{3,})$",
+    has_internal_ids: true,
+    marks_late: true,
+    ..BY_HAND
+};
+
+/// A group's submission has the group's name and number. The default group has no number.
+pub const MOODLE: CourseSystem = CourseSystem {
+    name: "Moodle",
+    file_pattern: r"^(?<name>.+?)(_(?<id>\d+))?_assignsubmission_",
+    columns: &[
+        (Identifier(Id), "identificador identifiant identificativo"),
+        (Identifier(Id), "identificatie identifierare"),
+        (Identifier(Name), "vollstandigername volledigenaam"),
+        (Identifier(Name), "nomcomplet nombrecompleto nomecompleto"),
+        (Status, "status estado estat statut stato"),
+    ],
+    ..BY_HAND
+};
+
+/// Submitty exports one folder per student, which has a subfolder for each version.
+pub const SUBMITTY: CourseSystem = CourseSystem {
+    name: "Submitty",
+    ..BY_HAND
+};
+
+pub static COURSE_SYSTEMS: [CourseSystem; 10] = [
+    BY_HAND,
+    AUTOLAB,
+    BLACKBOARD,
+    BRIGHTSPACE,
+    CANVAS,
+    GITHUB_CLASSROOM,
+    GRADESCOPE,
+    ILIAS,
+    MOODLE,
+    SUBMITTY,
+];
+
+/// A course system with the compiled pattern for its file names.
+#[derive(Clone)]
+pub struct ExportFormat {
+    pub system: &'static CourseSystem,
+    pub pattern: Regex,
+}
+
+/// The formats of all systems that have a fixed pattern.
+pub static EXPORT_FORMATS: LazyLock<Vec<ExportFormat>> = LazyLock::new(|| {
+    COURSE_SYSTEMS
+        .iter()
+        .filter(|system| !system.file_pattern.is_empty())
+        .map(|system| ExportFormat {
+            system,
+            pattern: Regex::new(system.file_pattern).expect("the pattern is valid"),
+        })
+        .collect()
+});
+
+/// Returns the meaning of the column with this normalized header.
+pub fn column_with_header(header: &str) -> Option<Column> {
+    COURSE_SYSTEMS
+        .iter()
+        .flat_map(|system| system.columns)
+        .find(|(_, headers)| headers.split(' ').any(|known| known == header))
+        .map(|(column, _)| *column)
+}

@@ -1,0 +1,202 @@
+//! Matches submissions to students, using only the export and the roster.
+
+use crate::identifier::{Author, Kind, is_email, normalize_name, to_file_name};
+use crate::lms::{self, COURSE_SYSTEMS, CourseSystem};
+use crate::roster::Roster;
+use crate::submission::Submission;
+use std::collections::BTreeMap;
+
+/// The students of a class. Without a roster, there is one for each account in the export.
+pub struct Class<'a> {
+    pub roster: Option<&'a Roster>,
+    pub members: Vec<Member>,
+}
+
+/// One row of the score table.
+pub struct Member {
+    pub name: String,
+    /// A group's account has several addresses.
+    pub emails: Vec<String>,
+}
+
+/// A link from a submission to a student who made it or may have made it.
+#[derive(Clone)]
+pub struct Claim {
+    pub student: usize,
+    /// Identifies the author in the export. Two accounts may be two people with the same name.
+    pub account: String,
+    /// A phrase for the ledger, such as "login".
+    pub source: String,
+    /// False if the author's identifiers fit several students.
+    pub is_certain: bool,
+}
+
+impl<'a> Class<'a> {
+    pub fn new(roster: Option<&'a Roster>, submissions: &[Submission]) -> Class<'a> {
+        let mut members = Vec::new();
+        if let Some(roster) = roster {
+            members.extend(roster.students.iter().map(|student| Member {
+                name: student.name.clone(),
+                emails: student.email().into_iter().map(str::to_string).collect(),
+            }));
+        } else {
+            let accounts: BTreeMap<String, &str> = submissions
+                .iter()
+                .map(|one| (to_file_name(&one.account), one.account.as_str()))
+                .collect();
+            for (name, account) in accounts {
+                let emails = account.split(' ').filter(|word| is_email(word));
+                let emails = emails.map(str::to_string).collect();
+                members.push(Member { name, emails });
+            }
+        }
+        Class { roster, members }
+    }
+
+    /// Finds the students that an instructor may mean by `text`.
+    pub fn find(&self, text: &str) -> Vec<usize> {
+        if let Some(roster) = self.roster {
+            return roster.find(text);
+        }
+        if let Some(index) = self.members.iter().position(|member| member.name == text) {
+            return vec![index];
+        }
+        let name = normalize_name(text);
+        (0..self.members.len())
+            .filter(|&index| normalize_name(&self.members[index].name) == name)
+            .collect()
+    }
+
+    /// Returns the claims for each submission.
+    pub fn match_submissions(&self, submissions: &[Submission]) -> Vec<Vec<Claim>> {
+        let Some(roster) = self.roster else {
+            return submissions
+                .iter()
+                .map(|s| self.claim_by_account(s))
+                .collect();
+        };
+        let mut claims = vec![Vec::new(); submissions.len()];
+        for system in &COURSE_SYSTEMS {
+            let matcher = Matcher::new(roster, system, submissions);
+            for (submission, claims) in submissions.iter().zip(&mut claims) {
+                if submission.system == system {
+                    *claims = matcher.claims(submission);
+                }
+            }
+        }
+        claims
+    }
+
+    fn claim_by_account(&self, submission: &Submission) -> Vec<Claim> {
+        let students = self.find(&to_file_name(&submission.account));
+        let to_claim = |student| Claim {
+            student,
+            account: String::new(),
+            source: "name in the export".to_string(),
+            is_certain: true,
+        };
+        students.into_iter().map(to_claim).collect()
+    }
+}
+
+/// Looks up the authors of one course system's submissions in the roster.
+struct Matcher<'a> {
+    roster: &'a Roster,
+    system: &'a CourseSystem,
+    /// Whether each name starts with a group, as in Moodle's "Lab group 2-Anna Bell".
+    has_group_prefixes: bool,
+    /// The kinds of identifiers that mean the same in the export and in the roster, best first.
+    trusted_kinds: Vec<Kind>,
+}
+
+impl<'a> Matcher<'a> {
+    fn new(roster: &'a Roster, system: &'a CourseSystem, all: &[Submission]) -> Matcher<'a> {
+        let authors: Vec<&Author> = all
+            .iter()
+            .filter(|submission| submission.system == system)
+            .flat_map(|submission| &submission.authors)
+            .collect();
+        let has_prefix = |author: &&Author| author.get(Kind::Name).is_some_and(|n| n.contains('-'));
+        let mut matcher = Matcher {
+            roster,
+            system,
+            has_group_prefixes: authors.iter().all(has_prefix),
+            trusted_kinds: Vec::new(),
+        };
+        for kind in [Kind::Email, Kind::Id, Kind::Login] {
+            let is_internal = kind == Kind::Id && system.has_internal_ids;
+            if !is_internal && matcher.identifies_most(kind, &authors) {
+                matcher.trusted_kinds.push(kind);
+            }
+        }
+        matcher.trusted_kinds.extend([Kind::Name, Kind::Any]);
+        matcher
+    }
+
+    /// Returns whether identifiers of this kind lead most authors to a student with the same name.
+    /// If not, the export's numbers or logins may coincide with those of other students.
+    fn identifies_most(&self, kind: Kind, authors: &[&Author]) -> bool {
+        let mut total = 0;
+        let mut confirmed = 0;
+        for author in authors {
+            let Some(students) = self.look_up(author, kind) else {
+                continue;
+            };
+            total += 1;
+            if let [student] = students[..] {
+                let has_name = !self.roster.students[student].name_spellings.is_empty();
+                let namesakes = self.look_up(author, Kind::Name);
+                if !has_name || namesakes.is_none_or(|found| found.contains(&student)) {
+                    confirmed += 1;
+                }
+            }
+        }
+        2 * confirmed > self.roster.students.len().min(total)
+    }
+
+    /// Returns the students with the author's identifier, or `None` if the author lacks this kind.
+    fn look_up(&self, author: &Author, kind: Kind) -> Option<Vec<usize>> {
+        let mut text = author.get(kind)?;
+        loop {
+            let students = self.roster.find_by(kind, text);
+            let can_retry = students.is_empty() && kind == Kind::Name && self.has_group_prefixes;
+            match text.split_once('-') {
+                Some((_, rest)) if can_retry => text = rest,
+                _ => return Some(students),
+            }
+        }
+    }
+
+    /// Looks an author up by the best identifier. If a trusted identifier is not on the roster, the
+    /// author is not on it either, even if a student has the same name.
+    fn identify(&self, author: &Author) -> Option<(Kind, Vec<usize>)> {
+        let look_up = |kind: Kind| Some((kind, self.look_up(author, kind)?));
+        look_up(Kind::Email)
+            .filter(|(_, students)| !students.is_empty())
+            .or_else(|| self.trusted_kinds.iter().copied().find_map(look_up))
+            .filter(|(_, students)| !students.is_empty())
+    }
+
+    fn claims(&self, submission: &Submission) -> Vec<Claim> {
+        let mut claims: Vec<Claim> = Vec::new();
+        for author in &submission.authors {
+            let name = author.get(Kind::Name).or(author.get(Kind::Any));
+            let group = self.roster.find_group(name.unwrap_or_default());
+            // Moodle numbers groups and students separately, so a group's number means nothing.
+            let is_moodle_group = *self.system == lms::MOODLE && !group.is_empty();
+            let individual = self.identify(author).filter(|_| !is_moodle_group);
+            let source = individual.as_ref().map_or("group", |one| one.0.describe());
+            let is_certain = individual.as_ref().is_none_or(|one| one.1.len() == 1);
+            for student in individual.map_or(group, |one| one.1) {
+                claims.retain(|claim| claim.student != student);
+                claims.push(Claim {
+                    student,
+                    account: format!("{} {}", author.label(), submission.section),
+                    source: source.to_string(),
+                    is_certain,
+                });
+            }
+        }
+        claims
+    }
+}

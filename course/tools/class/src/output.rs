@@ -1,0 +1,121 @@
+//! Keeps the tables, the report and the feedback in the results folder up to date.
+
+use crate::feedback::{feedback_text, moodle_archive};
+use crate::grade_book::{GradeBook, Mark};
+use crate::grades::{Grade, Scheme};
+use crate::ledger::Ledger;
+use crate::ledger_view::abbreviate;
+use crate::report::Report;
+use crate::results_folder::{
+    AUTOLAB_FILE, GRADE_BOOK_FILE, MOODLE_FEEDBACK_FILE, REPORT_FILE, ResultsFolder, SCORES_FILE,
+    WORKBOOK_FILE, feedback_file_name,
+};
+use crate::score_export;
+use anyhow::Result;
+use handin::Solution;
+use jiff::ZonedDateTime;
+
+/// The state of a run, from which all output files are derived.
+pub struct Output<'a> {
+    pub results: &'a ResultsFolder,
+    pub ledger: &'a Ledger,
+    pub grade_book: Option<&'a GradeBook<'a>>,
+    pub scheme: &'a Scheme,
+    /// The assignment's name, such as "Lab 3A".
+    pub assignment: String,
+    /// Each student's solution.
+    pub solutions: &'a [Option<Solution>],
+    /// The grader's output for each student, if the tests have run.
+    pub logs: Vec<Option<String>>,
+}
+
+impl Output<'_> {
+    pub fn grade(&self, student: usize) -> Grade {
+        let log = self.logs[student].as_deref();
+        Grade::compute(&self.ledger.records[student], log, self.scheme)
+    }
+
+    pub fn grades(&self) -> Vec<Grade> {
+        (0..self.logs.len()).map(|i| self.grade(i)).collect()
+    }
+
+    pub fn write_feedback(&self, student: usize) -> Result<()> {
+        let record = &self.ledger.records[student];
+        let text = feedback_text(record, &self.grade(student), self.logs[student].as_deref());
+        let name = feedback_file_name(&record.name);
+        self.results.write_or_remove(&name, text)
+    }
+
+    /// Writes the score tables, the grade book and the report, and returns the report.
+    pub fn write_tables(&self) -> Result<Report> {
+        let results = self.results;
+        let grades = self.grades();
+        let date = ZonedDateTime::now().strftime("%-d %B %Y");
+        let title = format!("{}, {date}", self.assignment);
+        results.write(SCORES_FILE, score_export::to_csv(&grades))?;
+        results.write(WORKBOOK_FILE, score_export::to_workbook(&grades, &title)?)?;
+        results.write_or_remove(AUTOLAB_FILE, score_export::to_autolab_csv(&grades))?;
+        if let Some(book) = self.grade_book {
+            let values: Vec<Option<f64>> = grades.iter().map(|grade| grade.book_grade).collect();
+            let csv = book.to_csv(&self.assignment, self.scheme.new_column_maximum, &values)?;
+            results.write(GRADE_BOOK_FILE, csv)?;
+        }
+        let all_points = self.scheme.all_points;
+        let report = Report::new(title, &grades, all_points, self.ledger, self.solutions);
+        results.write(REPORT_FILE, report.to_html())?;
+        Ok(report)
+    }
+
+    /// Writes Moodle's feedback archive if the class uses Moodle. Returns notes for the instructor.
+    pub fn write_moodle_feedback(&self) -> Result<Vec<String>> {
+        let roster = self.grade_book.map(|book| book.roster);
+        let Some(archive) = moodle_archive(self.ledger, roster, &self.grades(), &self.logs)? else {
+            return Ok(Vec::new());
+        };
+        self.results.write(MOODLE_FEEDBACK_FILE, archive.bytes)?;
+        let path = self.results.path.join(MOODLE_FEEDBACK_FILE);
+        let mut notes = vec![format!("Feedback for Moodle: {}", path.display())];
+        if !archive.missing_students.is_empty() {
+            let names = abbreviate(&archive.missing_students);
+            notes.push(format!(
+                "  It omits students without a Moodle number: {names}"
+            ));
+        }
+        Ok(notes)
+    }
+
+    /// Describes how the new grade book differs from the cells that the roster already had.
+    pub fn describe_grade_book(&self) -> Vec<String> {
+        let Some(book) = self.grade_book else {
+            return Vec::new();
+        };
+        let mut replaced = Vec::new();
+        let mut kept = Vec::new();
+        for (student, grade) in self.grades().iter().enumerate() {
+            let old = match book.mark(student) {
+                Mark::Empty => continue,
+                Mark::Number(number) => number.to_string(),
+                Mark::Excused => "excused".to_string(),
+                Mark::Unrecognized(text) => text,
+            };
+            match grade.book_grade.map(|new| new.to_string()) {
+                Some(new) if new == old => {}
+                Some(new) => replaced.push(format!("{} ({old} -> {new})", grade.student)),
+                None => kept.push(format!("{} ({old})", grade.student)),
+            }
+        }
+        let path = self.results.path.join(GRADE_BOOK_FILE);
+        let mut lines = vec![format!("Grade book: {}", path.display())];
+        for (verb, cells) in [("replaced", replaced), ("kept", kept)] {
+            if !cells.is_empty() {
+                let count = cells.len();
+                lines.push(format!(
+                    "  Filled cells {verb} ({count}): {}",
+                    abbreviate(&cells)
+                ));
+            }
+        }
+        lines.extend(self.scheme.advice(book));
+        lines
+    }
+}

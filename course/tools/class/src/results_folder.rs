@@ -1,0 +1,310 @@
+//! The results folder, which holds the settings, the corrections and the stored test results.
+
+use crate::corrections::{CORRECTIONS_FILE, CorrectionsTable};
+use crate::grade_history::{GradeHistory, HISTORY_FILE};
+use crate::settings::Settings;
+use crate::stable_hash;
+use crate::submission::{file_name, read_solution};
+use anyhow::{Context, Result, bail, ensure};
+use grade::lab::Lab;
+use grade::{GradingResult, Options};
+use handin::{Solution, write_atomically};
+use std::ffi::OsString;
+use std::path::{Path, PathBuf};
+use std::{fs, io};
+
+pub const LEDGER_FILE: &str = "ledger.csv";
+pub const SCORES_FILE: &str = "scores.csv";
+pub const WORKBOOK_FILE: &str = "scores.xlsx";
+pub const GRADE_BOOK_FILE: &str = "grades.csv";
+pub const AUTOLAB_FILE: &str = "autolab.csv";
+pub const REPORT_FILE: &str = "report.html";
+pub const MOODLE_FEEDBACK_FILE: &str = "moodle-feedback.zip";
+const SETTINGS_FILE: &str = "grading-settings.json";
+
+/// The file with three lines: the grader's options, the hash of the tests, and the first seed.
+/// Early releases did not write the hash.
+const OPTIONS_FILE: &str = "options";
+
+/// The file in which earlier releases stored the values of `--is`.
+const LEGACY_ASSIGNMENTS_FILE: &str = "is";
+
+/// The folder with each student's source files, for plagiarism checks.
+const SOURCES_DIR: &str = "sources";
+
+/// The folder with the grader's output for every solution that was tested.
+const TEST_RUNS_DIR: &str = "test-runs";
+
+pub struct ResultsFolder {
+    pub path: PathBuf,
+}
+
+/// The stored test results for one set of options, tests and seeds.
+pub struct TestRuns {
+    dir: PathBuf,
+    /// The contents of the options file.
+    configuration: String,
+    pub first_seed: u64,
+    /// Why the results of the last run no longer apply, if they do not.
+    pub invalidated_by: Option<String>,
+}
+
+impl ResultsFolder {
+    /// Returns whether a release that did not store its settings graded a class in this folder.
+    pub fn is_from_earlier_release(&self) -> bool {
+        self.starts_with(OPTIONS_FILE, "[") && !self.path.join(SETTINGS_FILE).exists()
+    }
+
+    pub fn read_settings(&self) -> Result<Option<Settings>> {
+        let Some(bytes) = self.read(SETTINGS_FILE)? else {
+            return Ok(None);
+        };
+        serde_json::from_slice(&bytes).map(Some).with_context(|| {
+            let path = self.path.join(SETTINGS_FILE);
+            format!(
+                "{} is damaged. Delete it and repeat all options",
+                path.display()
+            )
+        })
+    }
+
+    pub fn save_settings(&self, settings: &Settings) -> Result<()> {
+        self.write(SETTINGS_FILE, serde_json::to_string_pretty(settings)?)
+    }
+
+    /// Returns the options after `--` of the last run that graded anything.
+    pub fn read_grader_args(&self) -> Result<Vec<OsString>> {
+        if !self.starts_with(OPTIONS_FILE, "[") {
+            return Ok(Vec::new());
+        }
+        let text = fs::read_to_string(self.path.join(OPTIONS_FILE))?;
+        // The line is Rust's debug output, which is JSON unless an option has unusual characters.
+        let args: Vec<String> = serde_json::from_str(text.lines().next().unwrap_or_default())
+            .context("The stored options cannot be read. Repeat the options after `--`")?;
+        Ok(args.into_iter().map(OsString::from).collect())
+    }
+
+    /// Returns the grades of the last complete run, if there was one.
+    pub fn read_history(&self) -> Option<GradeHistory> {
+        if self.path.join(TEST_RUNS_DIR).exists() {
+            GradeHistory::read(&self.path)
+        } else {
+            GradeHistory::from_score_table(&self.path.join(SCORES_FILE))
+        }
+    }
+
+    pub fn read_corrections(&self) -> Result<CorrectionsTable> {
+        let bytes = self.read(CORRECTIONS_FILE)?.unwrap_or_default();
+        let path = self.path.join(CORRECTIONS_FILE);
+        CorrectionsTable::parse(&bytes).with_context(|| format!("cannot read {}", path.display()))
+    }
+
+    /// Returns the `--is` values that an earlier release stored for files in `submissions`.
+    pub fn read_legacy_assignments(&self, submissions: &Path) -> Result<Vec<String>> {
+        if !self.starts_with(OPTIONS_FILE, "[") {
+            return Ok(Vec::new());
+        }
+        let bytes = self.read(LEGACY_ASSIGNMENTS_FILE)?.unwrap_or_default();
+        let file_exists = |line: &&str| {
+            let assignment = line.rsplit_once('=');
+            assignment.is_some_and(|(file, _)| submissions.join(file).exists())
+        };
+        let text = String::from_utf8_lossy(&bytes);
+        Ok(text.lines().filter(file_exists).map(String::from).collect())
+    }
+
+    /// Saves corrections that include any legacy assignments.
+    pub fn save_corrections(&self, table: &CorrectionsTable) -> Result<()> {
+        self.write(CORRECTIONS_FILE, table.to_csv()?)?;
+        if self.starts_with(OPTIONS_FILE, "[") {
+            self.remove(LEGACY_ASSIGNMENTS_FILE)?;
+        }
+        Ok(())
+    }
+
+    /// Fails if writing results would delete or replace files that the grader did not create.
+    pub fn protect_users_files(&self, submissions: &Path, students: &[&str]) -> Result<()> {
+        let sources = self.path.join(SOURCES_DIR);
+        if let Ok(real_sources) = sources.canonicalize() {
+            ensure!(
+                !submissions.canonicalize()?.starts_with(real_sources),
+                "--out {}: the grader replaces the contents of {}, which holds the submissions. \
+                 Name another folder for the results.",
+                self.path.display(),
+                sources.display()
+            );
+        }
+        let mut replaced = Vec::new();
+        if !self.path.join(SETTINGS_FILE).exists() {
+            let names = [
+                LEDGER_FILE,
+                MOODLE_FEEDBACK_FILE,
+                HISTORY_FILE,
+                TEST_RUNS_DIR,
+            ];
+            replaced.extend(names.map(String::from));
+        }
+        if !self.starts_with(OPTIONS_FILE, "[") {
+            replaced.extend([SOURCES_DIR, OPTIONS_FILE].map(String::from));
+            // The first release wrote only scores.csv and the students' feedback.
+            if !self.starts_with(SCORES_FILE, "hand-in,") {
+                let tables = [SCORES_FILE, AUTOLAB_FILE, GRADE_BOOK_FILE, WORKBOOK_FILE];
+                replaced.extend(tables.into_iter().chain([REPORT_FILE]).map(String::from));
+                replaced.extend(students.iter().map(|name| feedback_file_name(name)));
+            }
+        }
+        if let Some(name) = replaced.iter().find(|name| self.path.join(name).exists()) {
+            bail!(
+                "--out {}: the grader would replace {name}, which it did not create. Move that \
+                 file, or name a new folder.",
+                self.path.display()
+            );
+        }
+        Ok(())
+    }
+
+    /// Opens the stored test results for the grader's `args`, and records them as the current ones.
+    ///
+    /// The whole class gets the same first seed. Unless the instructor sets it, it is derived from
+    /// all `solutions`, so that shards agree on it.
+    pub fn open_test_runs(
+        &self,
+        args: &[OsString],
+        options: &Options,
+        solutions: &[Option<Solution>],
+    ) -> Result<TestRuns> {
+        let tests = options.selected_tests()?;
+        let tests_hash = stable_hash::hash_graded_tests(&options.workspace, &tests);
+        let tests_line = format!("lab {tests_hash}\n");
+        let args_line = format!("{args:?}\n");
+        let old = fs::read_to_string(self.path.join(OPTIONS_FILE)).unwrap_or_default();
+        let after_args = old.strip_prefix(&args_line);
+        let stored_seed = after_args.and_then(|rest| rest.lines().last()?.parse().ok());
+        let invalidated_by = match after_args {
+            None => old.lines().next().map(|old_args| {
+                format!("the options after `--` changed from {old_args} to {args:?}")
+            }),
+            Some(rest) if rest.starts_with("lab ") && !rest.starts_with(&tests_line) => {
+                Some("the lab's tests or points changed".to_string())
+            }
+            Some(_) => None,
+        };
+        let is_seed_arg = |arg: &OsString| arg.to_string_lossy().starts_with("--first-seed");
+        let first_seed = match stored_seed {
+            Some(seed) => seed,
+            None if args.iter().any(is_seed_arg) => options.first_seed,
+            None => stable_hash::derive_first_seed(solutions),
+        };
+        let runs = TestRuns {
+            dir: self.path.join(TEST_RUNS_DIR),
+            configuration: format!("{args_line}{tests_line}{first_seed}\n"),
+            first_seed,
+            invalidated_by,
+        };
+        if stored_seed.is_some() && runs.invalidated_by.is_none() {
+            self.import_legacy_runs(&runs, options.part.lab())?;
+        }
+        // Otherwise a later run could mistake outdated results for those of the new options.
+        if runs.invalidated_by.is_some() {
+            self.remove(SOURCES_DIR)?;
+        }
+        self.write(OPTIONS_FILE, &runs.configuration)?;
+        fs::create_dir_all(&runs.dir)?;
+        Ok(runs)
+    }
+
+    /// Imports the results of earlier releases, whose feedback files are the grader's plain output.
+    fn import_legacy_runs(&self, runs: &TestRuns, lab: Lab) -> Result<()> {
+        let entries = fs::read_dir(self.path.join(SOURCES_DIR));
+        for sources in entries.into_iter().flatten().flatten() {
+            let feedback_name = feedback_file_name(&file_name(&sources.path()));
+            if let Ok(log) = fs::read_to_string(self.path.join(feedback_name))
+                && GradingResult::parse(&log).is_some()
+                && let Some(solution) = read_solution(&[sources.path()], lab)
+            {
+                write_atomically(&runs.log_path(&solution), log)?;
+            }
+        }
+        Ok(())
+    }
+
+    pub fn sources_dir(&self, student: &str) -> PathBuf {
+        self.path.join(SOURCES_DIR).join(student)
+    }
+
+    /// Replaces a student's source files.
+    pub fn save_sources(&self, student: &str, solution: Option<&Solution>) -> Result<()> {
+        self.remove(&format!("{SOURCES_DIR}/{student}"))?;
+        for (file, text) in solution.iter().flat_map(|solution| &solution.files) {
+            write_atomically(&self.sources_dir(student).join(file.name), text)?;
+        }
+        Ok(())
+    }
+
+    pub fn write(&self, name: &str, content: impl AsRef<[u8]>) -> Result<()> {
+        write_atomically(&self.path.join(name), content)
+    }
+
+    /// Writes a file, or removes an outdated one if there is no `content`.
+    pub fn write_or_remove(&self, name: &str, content: Option<impl AsRef<[u8]>>) -> Result<()> {
+        match content {
+            Some(content) => self.write(name, content),
+            None => self.remove(name),
+        }
+    }
+
+    /// Removes a file or a folder, if it exists.
+    pub fn remove(&self, name: &str) -> Result<()> {
+        remove_if_present(&self.path.join(name))
+    }
+
+    fn read(&self, name: &str) -> Result<Option<Vec<u8>>> {
+        let path = self.path.join(name);
+        match fs::read(&path) {
+            Ok(bytes) => Ok(Some(bytes)),
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
+            Err(error) => Err(error).with_context(|| format!("cannot read {}", path.display())),
+        }
+    }
+
+    fn starts_with(&self, name: &str, prefix: &str) -> bool {
+        fs::read(self.path.join(name)).is_ok_and(|bytes| bytes.starts_with(prefix.as_bytes()))
+    }
+}
+
+impl TestRuns {
+    pub fn log_path(&self, solution: &Solution) -> PathBuf {
+        let hash = stable_hash::hash_test_run(&self.configuration, solution);
+        self.dir.join(format!("{hash:016x}.txt"))
+    }
+
+    /// Returns the path for the log of a submission that has no solution. Rejecting it takes no
+    /// time, so this log is never reused.
+    pub fn rejection_log_path(&self, student: &str) -> PathBuf {
+        self.dir.join(format!("rejected-{student}.txt"))
+    }
+
+    /// Returns the grader's output for `solution`, if a run ended with a score.
+    pub fn read_log(&self, solution: &Solution) -> Option<String> {
+        let bytes = fs::read(self.log_path(solution)).ok()?;
+        let log = String::from_utf8_lossy(&bytes).into_owned();
+        GradingResult::parse(&log).map(|_| log)
+    }
+
+    pub fn discard(&self, solution: &Solution) -> Result<()> {
+        remove_if_present(&self.log_path(solution))
+    }
+}
+
+pub fn feedback_file_name(student: &str) -> String {
+    format!("{student}.txt")
+}
+
+fn remove_if_present(path: &Path) -> Result<()> {
+    let result = match path.symlink_metadata() {
+        Ok(metadata) if metadata.is_dir() => fs::remove_dir_all(path),
+        Ok(_) => fs::remove_file(path),
+        Err(_) => Ok(()),
+    };
+    result.with_context(|| format!("cannot remove {}", path.display()))
+}

@@ -1,0 +1,192 @@
+//! Reading rosters, and writing the grade book and the feedback.
+
+use super::{TWO_STUDENTS, TestClass, assert_contains};
+use crate::grade_book::GradeBook;
+use crate::roster::Roster;
+use std::fs::File;
+use std::io::read_to_string;
+use zip::ZipArchive;
+
+const CANVAS_ROSTER: &str = "Student,ID,SIS Login ID,Section,Lab 3 (77),Current Score\n    \
+    Points Possible,,,,60,\n\"Bell, Anna\",11,abell,A,,\n\"Ek, Zoë\",12,zek,A,7,\n\
+    \"Bell, Anna\",13,abell2,B,,\n\"Student, Test\",99,x,A,,\n";
+
+fn names(bytes: impl AsRef<[u8]>) -> Vec<String> {
+    let students = Roster::parse(bytes.as_ref()).unwrap().students;
+    students.into_iter().map(|student| student.name).collect()
+}
+
+fn fill(roster: &str, column: Option<&str>, grades: &[Option<f64>]) -> String {
+    let roster = Roster::parse(roster.as_bytes()).unwrap();
+    let book = GradeBook::new(&roster, column).unwrap();
+    String::from_utf8(book.to_csv("Lab 3A", 60.0, grades).unwrap()).unwrap()
+}
+
+fn maximum(roster: &str, column: Option<&str>) -> Option<f64> {
+    let roster = Roster::parse(roster.as_bytes()).unwrap();
+    GradeBook::new(&roster, column).unwrap().maximum()
+}
+
+#[test]
+fn a_roster_is_read_as_people_save_it() {
+    let table = "Name;Email\r\n\"Bell, Anna\";a@x.edu\r\nZoë Ek;z@x.edu\r\n";
+    let utf16 = |to_bytes: fn(u16) -> [u8; 2], mark: &str| -> Vec<u8> {
+        let text = format!("{mark}{table}");
+        text.encode_utf16().flat_map(to_bytes).collect()
+    };
+    for bytes in [
+        table.into(),
+        format!("\u{feff}sep=;\r\n{table}").into(),
+        format!("The class of 2026;\r\n;\r\n{table};\r\n").into(),
+        table.replace(';', "\t").into(),
+        utf16(u16::to_le_bytes, "\u{feff}"),
+        utf16(u16::to_be_bytes, "\u{feff}"),
+        utf16(u16::to_le_bytes, ""),
+        include_bytes!("second-sheet.xlsx").to_vec(),
+    ] {
+        assert_eq!(names(&bytes), ["Bell, Anna", "Zoë Ek"]);
+        let roster = Roster::parse(&bytes).unwrap();
+        assert_eq!(roster.students[1].email(), Some("z@x.edu"));
+    }
+    for (bytes, message) in [
+        (&b"Name\nAnna\nZo\xeb\n"[..], "line 3 is not UTF-8"),
+        (b"\xd0\xcf\x11\xe0", "an old workbook"),
+        (b"Anna\nBen\n", "no column of names"),
+        (b"", "no column of names"),
+        (b"Name,Email\n", "no students"),
+    ] {
+        let error = Roster::parse(bytes).err().unwrap();
+        assert_contains(&format!("{error:#}"), message);
+    }
+}
+
+#[test]
+fn every_student_gets_a_distinct_file_name() {
+    let roster = "Name,Email\nAnna Bell,a@x\nANNA BELL,b@x\nAnna Bell,a@x\n...,c@x\nA/B,d@x\n";
+    let expected = ["Anna Bell (a@x)", "ANNA BELL (b@x)", "_", "A_B"];
+    assert_eq!(names(roster), expected);
+    let same_ids = "ID,Login\nAnna,a1\nAnna,a2\n";
+    assert_eq!(names(same_ids), ["Anna (a1)", "Anna (a2)"]);
+    assert_eq!(names("Name,Login\n,Zoe１\n"), ["Zoe１"]);
+    let expected = ["Bell, Anna (11)", "Ek, Zoë", "Bell, Anna (13)"];
+    assert_eq!(names(CANVAS_ROSTER), expected);
+}
+
+#[test]
+fn grades_go_into_the_column_that_the_system_expects() {
+    let grades = [Some(7.5), None, Some(0.0)];
+    let expected = CANVAS_ROSTER
+        .replace("abell,A,,", "abell,A,7.5,")
+        .replace("abell2,B,,", "abell2,B,0,");
+    assert_eq!(fill(CANVAS_ROSTER, Some("Lab 3"), &grades), expected);
+    let new_column = "Current Score,Lab 3A\n    Points Possible,,,,60,,60\n";
+    assert_contains(&fill(CANVAS_ROSTER, None, &grades), new_column);
+    assert_eq!(maximum(CANVAS_ROSTER, Some("Lab 3")), Some(60.0));
+    let roster = Roster::parse(CANVAS_ROSTER.as_bytes()).unwrap();
+    for unclear in ["Lab 4", "S"] {
+        assert!(GradeBook::new(&roster, Some(unclear)).is_err());
+    }
+
+    let by_hand = fill("\u{feff}Name;Grade\nAnna;12\n", None, &grades);
+    assert_eq!(by_hand, "\u{feff}Name;Grade;Lab 3A\nAnna;12;7.5\n");
+
+    let brightspace = "OrgDefinedId,Lab 2 <Numeric MaxPoints:45>,End-of-Line Indicator\n#7,,#\n";
+    let expected = "Lab 3A Points Grade,End-of-Line Indicator\n#7,,7.5,#\n";
+    assert_contains(&fill(brightspace, None, &grades), expected);
+    assert_eq!(maximum(brightspace, Some("Lab 2")), Some(45.0));
+    assert_eq!(maximum(brightspace, None), None);
+
+    let blackboard = "Last Name\tUsername\tLab 3 [Total Pts: 100 Score] |77\nBell\tabell\t\n";
+    assert_contains(&fill(blackboard, None, &grades), "Bell,abell,,7.5\n");
+    assert_eq!(maximum(blackboard, Some("Lab 3")), Some(100.0));
+
+    let moodle = "A,B,C,D,E\nTeilnehmer/in1,Anna Bell,Bewertet,\"60,00\",\"60,00\"\n";
+    assert_contains(&fill(moodle, None, &grades), "Bewertet,7.5,\"60,00\"");
+    assert_eq!(maximum(moodle, None), Some(60.0));
+}
+
+#[test]
+fn full_marks_scale_to_the_maximum_and_extra_credit_comes_on_top() {
+    let moodle = "Identifier,Full name,Status,Grade,Maximum grade\n\
+                  Participant 1,anna,Submitted,,90.00\nParticipant 2,ben,Submitted,,90.00\n";
+    let by_hand = "Name,A,B\nanna,,\nben,,\n";
+    for (roster, option, expected) in [
+        (by_hand, "--full-marks", ["90", "120"]),
+        (by_hand, "--out-of", ["67.5", "90"]),
+        (moodle, "--full-marks", ["90", "90"]),
+    ] {
+        let class = TestClass::new(roster);
+        for file in ["raft", "client", "server", "common"] {
+            class.submit(&format!("anna/{file}.rs"), 45);
+            class.submit(&format!("ben/{file}.rs"), 60);
+        }
+        let args = ["--out", "@results", "--roster", "@roster.csv", option, "90"];
+        class.run_exactly(&args).unwrap();
+        assert_eq!(class.column("grades.csv", 3), expected);
+    }
+}
+
+#[test]
+fn an_excused_mark_is_never_overwritten() {
+    let class = TestClass::new("Name,Lab\na,EX\nb,3\nc,Needs Grading\nd,befreit\n");
+    for name in ["a", "b", "c", "d"] {
+        class.submit(&format!("{name}/raft.rs"), 5);
+    }
+    assert!(class.run(&["--column", "Lab"]).is_err());
+    assert_eq!(class.column("grades.csv", 1), ["EX", "5", "5", "befreit"]);
+    class.correct("student,excused\na,no\nd,no\n");
+    class.run(&[]).unwrap();
+    assert_eq!(class.column("grades.csv", 1), ["EX", "5", "5", "5"]);
+}
+
+#[test]
+fn the_feedback_ends_with_the_calculation_of_the_grade() {
+    let class = TestClass::new(TWO_STUDENTS);
+    class.submit_to_blackboard("bcole", "2026-12-03-10-00-00", 5);
+    class.correct("student,adjustment\nbcole,1\n");
+    let args = ["--due", "2026-12-01", "--late-rule", "--out-of", "100"];
+    class.run(&args).unwrap();
+    let expected = "\nTests: 5 of 10 points\n2 days late, which costs 20%: 4 points\n\
+                    Manually adjusted by +1: 5 points\nScaled so that 10 points are worth 100\n\
+                    Grade: 50\n";
+    let feedback = class.result("Ben Cole.txt");
+    assert!(feedback.ends_with(expected), "{feedback}");
+    assert_eq!(class.column("grades.csv", 2), ["", "50"]);
+}
+
+fn moodle_feedback(class: &TestClass, number: usize) -> String {
+    let file = File::open(class.path("results/moodle-feedback.zip")).unwrap();
+    let name = format!("Participant_{number}_assignsubmission_file_/feedback.txt");
+    read_to_string(ZipArchive::new(file).unwrap().by_name(&name).unwrap()).unwrap()
+}
+
+#[test]
+fn moodles_feedback_archive_reaches_namesakes() {
+    let class = TestClass::new(
+        "Identifier,Full name,Status,Grade,Maximum grade\nParticipant 1,Ana Ruiz,Submitted,,10\n\
+         Participant 2,Ana Ruiz,Submitted,,10\nParticipant 3,Tom O'Dell,Submitted,,10\n",
+    );
+    for (number, name) in [(1, "Ana Ruiz"), (2, "Ana Ruiz"), (3, "Tom ODell")] {
+        let file = format!("{name}_{number}_assignsubmission_file/raft.rs");
+        class.submit(&file, number);
+    }
+    class.run(&[]).unwrap();
+    for number in 1..=3 {
+        assert_contains(
+            &moodle_feedback(&class, number),
+            &format!("Grade: {number}\n"),
+        );
+    }
+}
+
+#[test]
+fn a_groups_feedback_does_not_reveal_one_members_grade() {
+    let class = TestClass::new("Name,Group\nAnna Bell,Red\nBen Cole,Red\n");
+    class.submit("Red_7_assignsubmission_file/raft.rs", 5);
+    class.run(&[]).unwrap();
+    assert_contains(&moodle_feedback(&class, 7), "Grade: 5\n");
+    class.correct("student,adjustment,comment\nBen Cole,-1,private\n");
+    class.run(&[]).unwrap();
+    let feedback = moodle_feedback(&class, 7);
+    assert!(!feedback.contains("Grade:") && !feedback.contains("private"));
+}

@@ -1,0 +1,159 @@
+//! The late policy, and the sources of lateness.
+
+use super::{TWO_STUDENTS, TestClass, assert_contains};
+use crate::export_metadata::last_commit_time;
+use crate::lateness::{parse_deadline, parse_time};
+use jiff::tz::TimeZone;
+use std::process::Command;
+
+const LATE_RULE_ARGS: [&str; 3] = ["--due", "2026-12-01 23:59", "--late-rule"];
+
+#[test]
+fn each_late_day_costs_a_tenth_and_the_fourth_costs_everything() {
+    for (day, points) in [(1, "10"), (2, "9"), (3, "8"), (4, "7"), (5, "0")] {
+        let class = TestClass::new(TWO_STUDENTS);
+        class.submit_to_blackboard("abell", &format!("2026-12-0{day}-23-59-59"), 10);
+        class.run(&LATE_RULE_ARGS[..2]).unwrap();
+        assert_eq!(class.points(), ["10", ""]);
+        class.run(&LATE_RULE_ARGS).unwrap();
+        assert_eq!(class.points(), [points, ""]);
+    }
+}
+
+#[test]
+fn a_submission_that_is_too_late_does_not_replace_an_accepted_one() {
+    let class = TestClass::new(TWO_STUDENTS);
+    class.submit_to_blackboard("abell", "2026-12-01-20-00-00", 5);
+    class.submit_to_blackboard("abell", "2026-12-06-09-00-00", 10);
+    class.run(&LATE_RULE_ARGS).unwrap();
+    assert_eq!(class.points(), ["5", ""]);
+    class.correct("student,extension\nabell,2\n");
+    class.run(&[]).unwrap();
+    assert_eq!(class.points(), ["7", ""]);
+}
+
+#[test]
+fn days_are_calendar_days_when_the_clocks_change() {
+    for (due, first, second, expected) in [
+        (
+            "2026-10-31",
+            "2026-11-01-23-30",
+            "2026-11-03-23-30",
+            ["1", "3"],
+        ),
+        (
+            "2026-03-07",
+            "2026-03-08-23-59",
+            "2026-03-09-00-30",
+            ["1", "2"],
+        ),
+    ] {
+        let class = TestClass::new(TWO_STUDENTS);
+        class.submit_to_blackboard("abell", &format!("{first}-00"), 1);
+        class.submit_to_blackboard("bcole", &format!("{second}-00"), 2);
+        let class = class.listed(&["--due", due, "--time-zone", "America/New_York"]);
+        assert_eq!(class.days_late(), expected);
+    }
+}
+
+#[test]
+fn unknown_lateness_leaves_the_grade_empty_until_it_is_corrected() {
+    let class = TestClass::new("Name\nAnna Bell\nBen Cole\n");
+    class.submit("bellanna_LATE_1_100_raft.rs", 10);
+    class.submit("coleben_2_101_raft.rs", 5);
+    class.run(&[]).unwrap();
+    assert_eq!(class.points(), ["10", "5"]);
+    assert_contains(
+        &class.run(&LATE_RULE_ARGS).unwrap_err(),
+        "Corrections needed",
+    );
+    assert_eq!(class.points(), ["", "5"]);
+    assert_eq!(class.column("grades.csv", 1), ["", "5"]);
+    class.correct("student,days late\nAnna Bell,2\n");
+    class.run(&[]).unwrap();
+    assert_eq!(class.points(), ["8", "5"]);
+}
+
+#[test]
+fn a_missing_time_does_not_mean_on_time() {
+    let days_late = |files: &[&str], args: &[&str]| {
+        let class = TestClass::with_files(TWO_STUDENTS, files);
+        class.listed(args).days_late()
+    };
+    let by_hand = ["abell.tar", "bcole.tar"];
+    assert_eq!(days_late(&by_hand, &LATE_RULE_ARGS), ["unknown"; 2]);
+    let sorted_by_hand = ["late/abell.tar", "bcole.tar"];
+    assert_eq!(days_late(&sorted_by_hand, &[]), ["1 or more", "0"]);
+    let brightspace = [
+        "1-7 - Anna Bell - Dec 3, 2026 1201 AM/a.tar",
+        "2-7 - Ben Cole - 1 December 2026 1159 PM/a.tar",
+    ];
+    assert_eq!(days_late(&brightspace, &[]), ["unknown"; 2]);
+    assert_eq!(days_late(&brightspace, &LATE_RULE_ARGS), ["2", "0"]);
+}
+
+#[test]
+fn moodles_status_gives_the_days_late_or_a_question() {
+    let time = "2026-12-04 03:00";
+    for (status, time, expected) in [
+        ("Submitted for grading", time, "0"),
+        ("Submitted - 2 days 3 hours late - Released", time, "3"),
+        ("Submitted – 5 mins late", time, "1"),
+        ("Submitted - 1 year 2 days late", time, "365"),
+        (
+            "Submitted - Extension until: 5 December 2026, 9:00",
+            time,
+            "0",
+        ),
+        ("Abgegeben - 2 Tage 10 Stunden zu spät", time, "3"),
+        ("提出済み - 2 日 3 時間 遅く提出", time, "3"),
+        ("제출 - 3 시간 5 분 늦음", time, "1"),
+        ("Pateikta - 1 diena 2 valandos vėluojama", time, "2"),
+        ("Remis - En retard de 40 s", time, "1"),
+        ("Submitted - 2 days late", time, "1 or more"),
+        ("Imewasilishwa - siku 2 masaa 3", time, "1 or more"),
+        ("No submission - Overdue by: 9 days 5 hours", "-", "unknown"),
+    ] {
+        // None of these headers is known, and a spreadsheet has dropped the maximum's decimals.
+        let row = format!("Dalyvis101,Anna Bell,a@x.edu,\"{status}\",5,5,{time}");
+        let roster = format!("A,B,C,D,E,F,G\n{row}\n");
+        let files = ["Anna Bell_101_assignsubmission_file/a.tar"];
+        let class = TestClass::with_files(&roster, &files).listed(&[]);
+        assert_eq!(class.students(), ["Anna Bell"]);
+        assert_eq!(class.days_late(), [expected], "{status}");
+    }
+}
+
+#[test]
+fn a_deadline_lasts_to_the_end_of_its_minute_or_day() {
+    let zone = TimeZone::UTC;
+    let minute = parse_time("2026-12-01 23:59", &zone).unwrap().as_second();
+    for (text, seconds) in [
+        ("2026-12-01", 59),
+        ("2026-12-01 23:59", 59),
+        ("2026-12-01 23:59:30", 30),
+        ("2026-12-02 00:59 +01:00", 59),
+    ] {
+        let deadline = parse_deadline(text, &zone).unwrap().timestamp();
+        assert_eq!(deadline.as_second() - minute, seconds, "{text}");
+    }
+    assert!(parse_deadline("tomorrow", &zone).is_none());
+}
+
+#[test]
+fn a_clone_has_the_time_of_its_last_commit() {
+    let folder = tempfile::tempdir().unwrap();
+    let git = |args: &str| {
+        let mut command = Command::new("git");
+        command.args(args.split(' ')).current_dir(folder.path());
+        command.env("GIT_COMMITTER_DATE", "1790000000 +0100");
+        assert!(command.output().unwrap().status.success(), "git {args}");
+    };
+    git("init -q");
+    git("-c user.name=a -c user.email=a@x.edu commit -q --allow-empty -m a");
+    for args in ["status", "pack-refs --all", "checkout -q --detach"] {
+        git(args);
+        let time = last_commit_time(folder.path()).unwrap();
+        assert_eq!(time.as_second(), 1_790_000_000, "after git {args}");
+    }
+}

@@ -1,0 +1,162 @@
+//! Resuming, remembered settings, shards, and results folders from earlier releases.
+
+use super::{TWO_STUDENTS, TestClass, assert_contains};
+use crate::grade_history::GradeHistory;
+use crate::grades::Grade;
+use crate::settings::Settings;
+use std::fs;
+use std::process::Command;
+
+#[test]
+fn a_regrade_keeps_the_settings() {
+    let class = TestClass::new("Name,Login,Lab\nAnna Bell,abell,\nBen Cole,bcole,\n");
+    class.submit_to_blackboard("abell", "2026-12-01-20-00-00", 5);
+    class.submit_to_blackboard("bcole", "2026-12-03-10-00-00", 10);
+    let args = "--due 2026-12-01 --late-rule --out-of 100 --column Lab";
+    class.run(&args.split(' ').collect::<Vec<_>>()).unwrap();
+    let processes = || ["Anna Bell", "Ben Cole"].map(|name| class.grader_process(name));
+    let before = processes();
+
+    let rerun = |option: &str, value: &str| {
+        let args = ["--out", "@results", option, value];
+        class.run_exactly(&args).unwrap();
+        class.column("grades.csv", 2)
+    };
+    assert_eq!(rerun("--again", "abell"), ["50", "80"]);
+    assert_ne!(processes()[0], before[0]);
+    assert_eq!(rerun("--forget", "late-rule"), ["50", "100"]);
+    assert_eq!(rerun("--full-marks", "20"), ["10", "20"]);
+    assert_eq!(processes()[1], before[1]);
+}
+
+#[test]
+fn changed_settings_and_grades_are_listed() {
+    let settings = Settings {
+        out_of: Some(100.0),
+        ..Settings::default()
+    };
+    let changes = settings.changes_since(&Settings::default());
+    assert_eq!(changes, ["--out-of: not set -> 100"]);
+
+    let grade = |student: &str, book_grade| Grade {
+        student: student.to_string(),
+        book_grade,
+        ..Grade::default()
+    };
+    let folder = tempfile::tempdir().unwrap();
+    let old = [
+        grade("a", Some(1.0)),
+        grade("b", Some(2.0)),
+        grade("c", None),
+    ];
+    GradeHistory::save(folder.path(), &old).unwrap();
+    let new = [
+        grade("a", Some(1.0)),
+        grade("b", None),
+        grade("c", Some(3.0)),
+    ];
+    let changes = GradeHistory::read(folder.path()).unwrap().changes(&new);
+    assert_eq!(changes, ["b: 2 -> no grade", "c: no grade -> 3"]);
+}
+
+#[test]
+fn writing_results_never_replaces_the_users_files() {
+    for name in [
+        "sources/a.rs",
+        "anna.txt",
+        "scores.csv",
+        "options",
+        "ledger.csv",
+    ] {
+        let class = TestClass::with_files("", &["anna/raft.rs"]);
+        class.write(&format!("results/{name}"), "precious");
+        assert_contains(&class.run(&[]).unwrap_err(), "which it did not create");
+        assert_eq!(class.result(name), "precious");
+    }
+}
+
+#[test]
+fn submissions_inside_the_results_sources_are_refused() {
+    let class = TestClass::new("");
+    class.write("results/options", "[]\n1\n");
+    class.write("results/sources/anna/raft.rs", "//");
+    class.write("results/sources/anna/notes.md", "precious");
+    std::os::unix::fs::symlink("results/sources", class.path("handins")).unwrap();
+    assert!(class.run(&[]).is_err());
+    assert_eq!(class.result("sources/anna/notes.md"), "precious");
+}
+
+#[test]
+fn a_results_folder_of_the_first_release_can_be_reused() {
+    let class = TestClass::with_files("", &["anna/raft.rs"]);
+    class.write("results/scores.csv", "hand-in,points\n");
+    class.write("results/anna.txt", "old feedback");
+    class.run(&[]).unwrap();
+    assert_eq!(class.points(), ["0"]);
+}
+
+/// Returns a class with the results of a release that stored them only in the feedback files.
+fn class_from_earlier_release(tests_line: &str) -> TestClass {
+    let class = TestClass::new(TWO_STUDENTS);
+    class.submit("x/raft.rs", 2);
+    let options = format!("[\"--part\", \"2A\"]\n{tests_line}4242\n");
+    class.write("results/options", options);
+    class.write("results/is", "x=Anna Bell\ngone=abell\nx=Ben Cole");
+    class.write("results/sources/Anna Bell/raft.rs", "//");
+    class.write("results/Anna Bell.txt", "{}\n{\"scores\":{\"one\":7}}\n");
+    class
+}
+
+#[test]
+fn an_earlier_releases_results_and_assignments_survive() {
+    let class = class_from_earlier_release("").listed(&[]);
+    for _ in 0..2 {
+        class.run(&[]).unwrap();
+        assert_eq!(class.points(), ["7", "7"]);
+    }
+    assert_contains(&class.result("corrections.csv"), "Anna Bell + Ben Cole,x,");
+    class.run(&["--is", "x=bcole"]).unwrap();
+    class.run(&[]).unwrap();
+    assert_eq!(class.points(), ["", "7"]);
+}
+
+#[test]
+fn changed_tests_are_run_again_with_the_stored_seed() {
+    let class = class_from_earlier_release("lab 1\n");
+    class.run(&[]).unwrap();
+    assert_eq!(class.points(), ["2", "2"]);
+    assert_contains(&class.grader_process("Anna Bell"), "--first-seed 4242 ");
+}
+
+#[test]
+fn merged_shards_equal_one_run() {
+    let class = TestClass::new("");
+    // Some students have the same solution.
+    for i in 0..12 {
+        class.submit(&format!("s{i}/raft.rs"), i % 9);
+    }
+    let run_into = |out: &str, share: &[&str]| {
+        let args = [&["--out", out], share, &["--", "--part", "2A"]].concat();
+        class.run_exactly(&args).unwrap();
+    };
+    run_into("@whole", &[]);
+    for shard in 1..=3 {
+        let share = format!("{shard}/3");
+        run_into(
+            &format!("@shard{shard}"),
+            &["--share", &share, "--jobs", "2"],
+        );
+        let mut copy = Command::new("cp");
+        copy.arg("-r").arg(class.path(&format!("shard{shard}/.")));
+        assert!(copy.arg(class.path("results")).status().unwrap().success());
+    }
+    let processes = || (0..12).map(|i| class.grader_process(&format!("s{i}")));
+    let before: Vec<String> = processes().collect();
+    run_into("@results", &[]);
+    assert_eq!(processes().collect::<Vec<_>>(), before);
+    for name in ["scores.csv", "options"] {
+        let whole = fs::read_to_string(class.path("whole").join(name)).unwrap();
+        assert_eq!(class.result(name), whole);
+    }
+    assert_contains(&class.result("scores.csv"), "\"s7\",7,7,\"\"");
+}
