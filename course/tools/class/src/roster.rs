@@ -263,5 +263,8 @@ fn distinct_suffixes(students: &[Student], namesakes: &[usize]) -> Vec<String> {
         distinct.len() == namesakes.len()
     };
     // Past the last identifier, the suffixes are numbers, so the search ends.
-    (0..).map(suffixes_at).find(are_distinct).unwrap_or_default()
+    (0..)
+        .map(suffixes_at)
+        .find(are_distinct)
+        .unwrap_or_default()
 }

@@ -49,9 +49,12 @@ pub fn parse_table(bytes: &[u8], score: impl Fn(&[Row]) -> usize) -> Result<Tabl
     Ok(best.unwrap_or_default())
 }
 
-/// Parses a number with a decimal point or a decimal comma.
+/// The decimal separators other than the point, including those of Arabic and Urdu.
+const DECIMAL_SEPARATORS: [char; 3] = [',', '\u{66b}', '\u{6d4}'];
+
+/// Parses a number with any decimal separator.
 pub fn parse_number(cell: &str) -> Option<f64> {
-    let text = cell.trim().replace(',', ".").replace(['−', '–'], "-");
+    let text = cell.trim().replace(DECIMAL_SEPARATORS, ".").replace(['−', '–'], "-");
     text.parse().ok().filter(|number: &f64| number.is_finite())
 }
 

@@ -103,6 +103,8 @@ fn grades_go_into_the_column_that_the_system_expects() {
     let moodle = "A,B,C,D,E\nTeilnehmer/in1,Anna Bell,Bewertet,\"60,00\",\"60,00\"\n";
     assert_contains(&fill(moodle, None, &grades), "Bewertet,7.5,\"60,00\"");
     assert_eq!(maximum(moodle, None), Some(60.0));
+    let urdu = "A,B,C,D,E,F\nشریک1,Anna Bell,Submitted,,60\u{6d4}00,-\n";
+    assert_eq!(maximum(urdu, None), Some(60.0));
 }
 
 #[test]
