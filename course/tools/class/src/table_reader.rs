@@ -54,7 +54,10 @@ const DECIMAL_SEPARATORS: [char; 3] = [',', '\u{66b}', '\u{6d4}'];
 
 /// Parses a number with any decimal separator.
 pub fn parse_number(cell: &str) -> Option<f64> {
-    let text = cell.trim().replace(DECIMAL_SEPARATORS, ".").replace(['−', '–'], "-");
+    let text = cell
+        .trim()
+        .replace(DECIMAL_SEPARATORS, ".")
+        .replace(['−', '–'], "-");
     text.parse().ok().filter(|number: &f64| number.is_finite())
 }
 
