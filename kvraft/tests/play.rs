@@ -31,6 +31,8 @@ const SNAPSHOT_THRESHOLD_BYTES: usize = 100;
 
 fn play(maxraftstate: Option<usize>) {
     let run = Run::played(KvServers { maxraftstate }, "Play: key/value service");
+    // A playback has no scenario from which the recording could learn this.
+    harness::record::with_cluster_events(|events| events.has_snapshots = maxraftstate.is_some());
     let history = Arc::new(History::new());
     // Each client's queue of operations.
     let clients: Mutex<Vec<Sender<KvInput>>> = Mutex::default();

@@ -245,19 +245,19 @@
     return { chip, time };
   }
 
-  // Puts each chip at its time, in the first row that has room. If none has, shifts it to the
-  // right.
+  // Puts each chip at its time, in the first row that has room. If none has, the chip shrinks to a
+  // tick below the rows.
   function positionStepChips() {
     const rowEnds = new Array(STEP_BAR_ROWS).fill(0);
     for (const { chip, time } of stepBar.chips) {
       const x = timeToX(time);
-      let row = rowEnds.findIndex((end) => end <= x);
-      if (row < 0) row = rowEnds.indexOf(Math.min(...rowEnds));
-      const left = x < NAME_COLUMN_WIDTH ? x : Math.max(x, rowEnds[row]);
-      chip.hidden = left < NAME_COLUMN_WIDTH - 1;
-      chip.style.left = `${left}px`;
-      chip.style.top = `${2 + STEP_ROW_HEIGHT * row}px`;
-      if (!chip.hidden) rowEnds[row] = left + chip.offsetWidth;
+      const freeRow = rowEnds.findIndex((end) => end <= x);
+      const hasRoom = freeRow >= 0;
+      chip.hidden = x < NAME_COLUMN_WIDTH - 1;
+      chip.classList.toggle("tick", !hasRoom);
+      chip.style.left = `${x}px`;
+      chip.style.top = `${2 + STEP_ROW_HEIGHT * (hasRoom ? freeRow : STEP_BAR_ROWS)}px`;
+      if (hasRoom && !chip.hidden) rowEnds[freeRow] = x + chip.offsetWidth;
     }
   }
 
@@ -430,6 +430,19 @@
     timeline.addEventListener("drawn", updateControls);
   }
 
+  // Only a lab test can pass. Any other run can show only that nothing went wrong this time.
+  function showVerdict() {
+    if (data.failed || run.isLabTest) return;
+    const hasHadLeader = serverLanes.some((lane) => lane.bands.some((band) => band.leads));
+    document.getElementById("result").textContent = hasHadLeader ? "no violation" : "no leader";
+    document.body.classList.toggle("passed", hasHadLeader);
+    // The message is the test's last line of output, which says "Passed".
+    document.getElementById("message").textContent = hasHadLeader
+      ? ""
+      : "No server became the leader in this run.";
+    document.getElementById("expand-message").hidden = true;
+  }
+
   const serverButtonRows = serverLanes.map(createServerButtons);
   const networkButtonRow = createNetworkButtons();
   const stepBar = createStepBar();
@@ -437,6 +450,7 @@
   const cursorLine = appendElement(timeline, "div");
   cursorLine.id = "time-cursor";
 
+  showVerdict();
   installEventListeners();
   restoreViewState();
   // The controls changed the layout, so have the report fit its log table again.

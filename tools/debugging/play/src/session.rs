@@ -177,6 +177,7 @@ impl Session {
                 seed,
                 strategy: harness::strategy_from_env()?,
                 steps,
+                judged: matches!(self.mode, SessionMode::IdleCluster),
                 ..SimulatedRun::default()
             },
         })
@@ -191,10 +192,6 @@ impl Session {
             .iter()
             .map(ToString::to_string)
             .collect();
-        let test = match self.mode {
-            SessionMode::IdleCluster => None,
-            SessionMode::LabTest | SessionMode::HuntTrial { .. } => Some(&self.test),
-        };
         // Selects the controls that submit commands: a button that calls `start` on a Raft server,
         // or a form for key/value operations. A hunt trial has neither, as it runs its own clients.
         let commands = match (&self.mode, self.lab_package) {
@@ -202,8 +199,12 @@ impl Session {
             (_, "raft") => Some("start"),
             _ => Some("operate"),
         };
-        let settings =
-            json!({ "seed": run.seed, "steps": steps, "test": test, "commands": commands });
+        let settings = json!({
+            "seed": run.seed,
+            "steps": steps,
+            "isLabTest": matches!(self.mode, SessionMode::LabTest),
+            "commands": commands,
+        });
         format!(
             "<style>{}</style>\n\
              <script type=\"application/json\" id=\"play\">{settings}</script>\n\

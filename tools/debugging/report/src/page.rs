@@ -4,6 +4,7 @@
 //! [`script`] lists the script's files. [`report_json`] defines the main block of JSON, and
 //! [`rpc_table`] defines the other. All times in them are microseconds since the test began.
 
+mod connectivity;
 mod lanes;
 mod rpc_table;
 mod script;
@@ -131,6 +132,8 @@ fn report_json(
         "entries": logs.entries,
         "logs": logs.changes.iter().map(LogChange::to_json).collect::<Vec<Value>>(),
         "unclear": logs.warnings,
+        // Whether a server may replace committed entries with a snapshot that no RPC reveals.
+        "hasSnapshots": analysis.servers.has_snapshots,
         // The initial text of the search box.
         "sought": analysis.test.sought,
         // Pairs of the ID that a client uses in its requests and the name of its lane.

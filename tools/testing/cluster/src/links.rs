@@ -35,9 +35,13 @@ impl AnyCluster {
         should_enable: &dyn Fn(usize, usize, bool) -> bool,
     ) {
         let is_up: Vec<bool> = nodes.iter().map(|node| !node.links.is_empty()).collect();
+        let mut blocked = record::LinkSet::default();
         for (from, node) in nodes.iter_mut().enumerate() {
             for (to, link) in node.links.iter_mut().enumerate() {
                 let is_enabled = is_up[to] && should_enable(from, to, link.is_enabled);
+                if is_up[to] && !is_enabled {
+                    blocked.insert(from, to);
+                }
                 if is_enabled != link.is_enabled {
                     link.is_enabled = is_enabled;
                     self.net.enable(&link.endpoint_name, is_enabled);
@@ -49,6 +53,7 @@ impl AnyCluster {
                 record::link_changed(i, j, nodes[i].is_linked_to(j) || nodes[j].is_linked_to(i));
             }
         }
+        record::set_blocked_links(blocked);
     }
 
     /// Whether requests from server `from` can reach server `to`.

@@ -32,6 +32,8 @@ pub struct ClusterEvents {
     links: [[bool; MAX_SERVERS]; MAX_SERVERS],
     /// The partitions of the network after each change to a link.
     pub groups: Ring<PartitionChange>,
+    /// The changes in which running servers cannot send requests to which, each with its time.
+    pub blocked_links: Ring<(Duration, LinkSet)>,
     current_faults: NetworkFaults,
     /// The changes of the network's fault settings, each with its time.
     pub networks: Ring<(Duration, NetworkFaults)>,
@@ -94,6 +96,22 @@ pub struct PartitionChange {
     /// For each server, the lowest-numbered server that it can reach, directly or through others.
     /// Two servers are in the same partition if their values are equal.
     pub lowest: Vec<usize>,
+}
+
+/// A set of one-way links between servers. Bit `to` of element `from` stands for one link.
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+pub struct LinkSet([u16; MAX_SERVERS]);
+
+impl LinkSet {
+    /// Adds the link that carries requests from server `from` to server `to`.
+    pub fn insert(&mut self, from: usize, to: usize) {
+        self.0[from] |= 1 << to;
+    }
+
+    /// Returns whether the set has the link from server `from` to server `to`.
+    pub fn contains(&self, from: usize, to: usize) -> bool {
+        self.0[from] & (1 << to) != 0
+    }
 }
 
 /// The fault settings of the network.
@@ -188,6 +206,7 @@ impl ClusterEvents {
             pauses: Ring::new(EVENT_CAPACITY),
             links: [[false; MAX_SERVERS]; MAX_SERVERS],
             groups: Ring::new(EVENT_CAPACITY),
+            blocked_links: Ring::new(EVENT_CAPACITY),
             current_faults: NetworkFaults {
                 is_unreliable: false,
                 reorders: false,

@@ -52,8 +52,8 @@ mod state_probe;
 
 pub use clock::{elapsed, start_clock};
 pub use cluster_events::{
-    ClusterEvents, CommandEvent, CommandStage, Counterexample, LifecycleEvent, NetworkFaults,
-    ObservedState, PartitionChange, Pause,
+    ClusterEvents, CommandEvent, CommandStage, Counterexample, LifecycleEvent, LinkSet,
+    NetworkFaults, ObservedState, PartitionChange, Pause,
 };
 pub use compat::*;
 pub use excerpt::excerpt;
@@ -64,7 +64,8 @@ pub use failure_focus::{
 pub use hooks::cluster::{
     command_applied, command_started, declare_no_snapshots, leader_observed, link_changed,
     register_client_endpoint, register_server_endpoint, server_crashed, server_paused,
-    server_resumed, server_started, set_long_reordering, set_server_count, set_unreliable,
+    server_resumed, server_started, set_blocked_links, set_long_reordering, set_server_count,
+    set_unreliable,
 };
 pub use hooks::debug_log::{push_log_line, push_log_line_within_budget, recorded_log};
 pub use hooks::event_history::{

@@ -7,7 +7,7 @@ pub(crate) mod checkers;
 pub(crate) mod client_requests;
 pub(crate) mod decode;
 pub(crate) mod event;
-mod facts;
+pub(crate) mod facts;
 pub(crate) mod handling;
 pub(crate) mod inference;
 pub(crate) mod naming_hints;

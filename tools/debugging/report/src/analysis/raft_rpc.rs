@@ -64,7 +64,7 @@ pub(crate) struct RaftRpc {
 pub(crate) struct SentEntry {
     /// The entry's term, or `None` if no field was recognized as the term.
     pub(crate) term: Option<u64>,
-    /// The strings found in the command, such as a key and a value, joined by spaces.
+    /// The command if it is an integer, and otherwise the strings in it, joined by spaces.
     pub(crate) command: String,
 }
 

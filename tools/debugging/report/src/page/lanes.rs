@@ -1,9 +1,10 @@
 //! Builds the lanes of the timeline: one for the network, one for the RPC counts, and one for each
 //! client and server. The report's script draws them.
 
+use super::connectivity::{Connectivity, connectivity_changes};
 use crate::analysis::client_requests;
+use crate::analysis::facts::Role;
 use crate::analysis::inference::Analysis;
-use crate::partitions;
 use crate::report_input::ReportInput;
 use lines::{LogLine, LogSource};
 use record::{CommandStage, Focus, NetworkFaults, RecordedRpcs};
@@ -109,6 +110,8 @@ enum ItemKind {
         term: u64,
         #[serde(rename = "leads")]
         is_leader: bool,
+        /// `None` if the server is either a follower or a candidate.
+        role: Option<&'static str>,
         /// Whether the state is known only from RPCs, because polling had stopped.
         #[serde(rename = "hearsay")]
         is_inferred: bool,
@@ -135,6 +138,8 @@ enum ItemKind {
         /// list itself is `None` if all servers are connected.
         #[serde(rename = "letters")]
         group_labels: Option<Vec<Option<String>>>,
+        /// The links within a group that carry no requests, as pairs of sender and receiver.
+        blocked: Vec<(usize, usize)>,
     },
     /// A line of the debug log.
     #[serde(rename = "line")]
@@ -342,6 +347,12 @@ fn server_status_items(analysis: &Analysis<'_>, server: usize) -> Vec<Item> {
         let kind = ItemKind::RoleChange {
             term: change.term,
             is_leader: change.is_leader(),
+            role: match change.role {
+                Role::Leader => Some("leader"),
+                Role::Candidate => Some("candidate"),
+                Role::Follower => Some("follower"),
+                Role::NonLeader => None,
+            },
             is_inferred: analysis
                 .unresponsive
                 .is_some_and(|(_, since)| change.at >= since),
@@ -377,9 +388,9 @@ fn network_items(analysis: &Analysis<'_>) -> Vec<Item> {
         .iter()
         .map(|(at, faults)| network_mode_item(*at, *faults))
         .collect();
-    let mut partitions: Vec<Item> = partitions::partition_changes(cluster)
+    let mut partitions: Vec<Item> = connectivity_changes(cluster)
         .into_iter()
-        .map(|(at, groups)| partition_item(at, groups, cluster.count))
+        .map(|(at, connectivity)| partition_item(at, connectivity, cluster.count))
         .collect();
     extend_each_to_next(&mut modes, analysis.end);
     extend_each_to_next(&mut partitions, analysis.end);
@@ -398,15 +409,9 @@ fn network_mode_item(at: Duration, faults: NetworkFaults) -> Item {
     Item::new(at, description, ItemKind::NetworkMode { has_faults })
 }
 
-/// Creates the item for a partitioning. `groups` is empty if all servers are connected.
-fn partition_item(at: Duration, groups: Vec<Vec<usize>>, server_count: usize) -> Item {
-    if groups.is_empty() {
-        return Item::new(
-            at,
-            "all connected",
-            ItemKind::Partition { group_labels: None },
-        );
-    }
+fn partition_item(at: Duration, connectivity: Connectivity, server_count: usize) -> Item {
+    let description = connectivity.describe();
+    let Connectivity { groups, blocked } = connectivity;
     let group_label = |server: usize| {
         let index = groups.iter().position(|group| group.contains(&server))?;
         Some(if groups[index].len() == 1 {
@@ -415,11 +420,14 @@ fn partition_item(at: Duration, groups: Vec<Vec<usize>>, server_count: usize) ->
             char::from(b'A' + index as u8).to_string()
         })
     };
-    let group_labels = Some((0..server_count).map(group_label).collect());
+    let group_labels = (!groups.is_empty()).then(|| (0..server_count).map(group_label).collect());
     Item::new(
         at,
-        partitions::format_partition(&groups),
-        ItemKind::Partition { group_labels },
+        description,
+        ItemKind::Partition {
+            group_labels,
+            blocked,
+        },
     )
 }
 

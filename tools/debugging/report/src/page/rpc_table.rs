@@ -61,6 +61,12 @@ struct RpcOutcome {
     replied: bool,
     /// Whether the request is a heartbeat, which the timeline hides by default.
     heartbeat: bool,
+    /// The RPC's name in the Raft paper, or `None` if it was not recognized.
+    kind: Option<&'static str>,
+    /// The reply's `voteGranted` or `success`, if it was recognized.
+    granted: Option<bool>,
+    /// The number of entries in an AppendEntries request, if it is known.
+    entries: Option<u64>,
 }
 
 /// An RPC's request and reply, formatted for display. Either is `None` if it was not recorded.
@@ -90,6 +96,7 @@ impl RpcTable {
                 Sender::Client(name) => name.to_string(),
             };
             let to = rpc.server.map(|server| server_lane_name(server.into()));
+            let decoded = analysis.rpc(number);
             let outcome = RpcOutcome {
                 description: match &to {
                     Some(to) => describe_outcome(rpc, &from, to, &analysis.servers),
@@ -97,9 +104,10 @@ impl RpcTable {
                 },
                 failed: to.is_some() && rpc.failure.is_some(),
                 replied: rpc.has_reply,
-                heartbeat: analysis
-                    .rpc(number)
-                    .is_some_and(|decoded| analysis.naming.is_heartbeat(decoded)),
+                heartbeat: decoded.is_some_and(|decoded| analysis.naming.is_heartbeat(decoded)),
+                kind: decoded.and_then(|decoded| paper_name(decoded.kind)),
+                granted: decoded.and_then(|decoded| decoded.is_granted),
+                entries: decoded.and_then(|decoded| decoded.entry_count),
             };
             let sent = to_micros(rpc.sent());
             let micros_after_sent = |time: Option<Duration>| {
@@ -151,6 +159,16 @@ impl RpcTable {
             payloads,
             votes,
         }
+    }
+}
+
+fn paper_name(kind: RpcKind) -> Option<&'static str> {
+    match kind {
+        RpcKind::Vote => Some("RequestVote"),
+        RpcKind::PreVote => Some("PreVote"),
+        RpcKind::Append => Some("AppendEntries"),
+        RpcKind::Snapshot => Some("InstallSnapshot"),
+        RpcKind::Unknown => None,
     }
 }
 

@@ -362,10 +362,13 @@ impl SeedRunner {
 
     fn build_run_request(&self, name: &str, seed: u64, is_recorded: bool) -> RunRequest {
         let mut request = RunRequest::new(name, self.environment.options.clone());
-        request.is_recorded = is_recorded;
+        // The replay of a run from `make play` checks the rules of Raft, as that run did.
+        let is_playback = name.starts_with("play_");
+        request.is_recorded = is_recorded || is_playback;
         request.simulation = Some(SimulatedRun {
             seed,
             is_shown: true,
+            judged: is_playback,
             ..self.settings.template.clone()
         });
         if !is_recorded {

@@ -3,8 +3,8 @@
 //! These functions do not change the cluster. A test's `Config` calls them to report a change that
 //! it made or observed.
 
-use crate::clock::unique_timestamp;
-use crate::cluster_events::{CommandStage, MAX_SERVERS};
+use crate::clock::{elapsed, unique_timestamp};
+use crate::cluster_events::{CommandStage, LinkSet, MAX_SERVERS};
 use crate::failure_focus::{Focus, is_in_pending_operation, set_last_activity};
 use crate::recording::{is_enabled, with_cluster_events, with_rpcs};
 use crate::rpcs::Sender;
@@ -80,6 +80,19 @@ pub fn server_resumed(server: usize) {
 pub fn link_changed(i: usize, j: usize, is_connected: bool) {
     if is_enabled() && i != j {
         with_cluster_events(|events| events.record_link(unique_timestamp(), i, j, is_connected));
+    }
+}
+
+/// Records the links between running servers that carry no requests. Unlike [`link_changed`], this
+/// distinguishes the two directions.
+pub fn set_blocked_links(blocked: LinkSet) {
+    if is_enabled() {
+        with_cluster_events(|events| {
+            let previous = events.blocked_links.iter().next_back();
+            if previous.map_or(LinkSet::default(), |(_, links)| *links) != blocked {
+                events.blocked_links.push((elapsed(), blocked));
+            }
+        });
     }
 }
 

@@ -1,7 +1,7 @@
 //! Decodes the log entries in an AppendEntries request.
 //!
-//! A command is an encoded value of a type that only the student's service knows. It is therefore
-//! summarized by the strings found in its bytes, such as a key and a value.
+//! In Lab 2, a command is an encoded integer. In Lab 3, only the student's service knows its type,
+//! so it is summarized by the strings found in its bytes, such as a key and a value.
 
 use crate::analysis::raft_rpc::SentEntry;
 use labgob::{Field, Scalar};
@@ -60,8 +60,12 @@ fn find_entry_term(entry: &[Field], list_name: &str) -> Option<u64> {
     }
 }
 
-/// Returns the strings in an entry's command, joined by spaces.
+/// Returns an entry's command if it is an integer, and otherwise its strings, joined by spaces.
 fn summarize_command(entry: &[Field]) -> String {
+    let mut byte_strings = (0..entry.len()).filter_map(|start| leading_bytes(&entry[start..]));
+    if let Some(integer) = byte_strings.find_map(|bytes| decode_integer(&bytes)) {
+        return integer.to_string();
+    }
     let depth = entry_depth(entry);
     let mut strings = Vec::new();
     // A command of type `Vec<u8>` appears as one nested integer per byte.
@@ -77,6 +81,25 @@ fn summarize_command(entry: &[Field]) -> String {
     }
     strings.extend(extract_strings(&loose_bytes));
     strings.join(" ")
+}
+
+/// Returns the byte string or the list of bytes with which `fields` begins, if there is one.
+fn leading_bytes(fields: &[Field]) -> Option<Vec<u8>> {
+    let to_byte = |field: &Field| match field.value {
+        Scalar::Number(number) => u8::try_from(number).ok(),
+        _ => None,
+    };
+    match &fields.first()?.value {
+        Scalar::Bytes(bytes) => Some(bytes.clone()),
+        Scalar::Length(length) => fields.get(1..=*length)?.iter().map(to_byte).collect(),
+        _ => None,
+    }
+}
+
+/// Returns the integer whose encoding is exactly `bytes`, if there is one.
+fn decode_integer(bytes: &[u8]) -> Option<i64> {
+    let integer: i64 = labgob::decode(bytes).ok()?;
+    (labgob::encode(&integer).ok()? == bytes).then_some(integer)
 }
 
 /// Finds the printable strings in a labgob-encoded value of unknown type.
@@ -134,6 +157,33 @@ mod tests {
         };
         let bytes = labgob::encode(&args).unwrap();
         decode_entries(&labgob::fields::<AppendArgs<E>>(&bytes), true)
+    }
+
+    /// A test labels the commands that it starts with `to_string`. A different label for the same
+    /// command in an RPC would look like a safety violation.
+    #[test]
+    fn integer_command_of_any_size_is_labeled_as_itself_in_every_kind_of_entry() {
+        #[derive(Serialize, Deserialize)]
+        enum Payload {
+            Blank,
+            Command(Vec<u8>),
+        }
+        let around_powers_of_two = (0..63).flat_map(|bit| [(1 << bit) - 1, 1 << bit, -(1 << bit)]);
+        let integers = (-300..300)
+            .chain(around_powers_of_two)
+            .chain([i64::MIN, i64::MAX]);
+        for integer in integers {
+            let bytes = || labgob::encode(&integer).unwrap();
+            let decoded = [
+                round_trip(vec![(7_u64, bytes())]),
+                round_trip(vec![(7_u64, Some(bytes()))]),
+                round_trip(vec![(7_u64, labgob::Bytes::from(bytes()))]),
+                round_trip(vec![(7_u64, Payload::Command(bytes()))]),
+            ];
+            for entries in decoded {
+                assert_eq!(entries[0].command, integer.to_string());
+            }
+        }
     }
 
     #[test]

@@ -36,7 +36,7 @@ function drawNetworkLane(lane) {
     if (!overlapsView(item.t, item.end)) continue;
     const { left, right } = visibleSpan(item.t, item.end);
     const top = lane.top + (item.kind === "mode" ? 0 : TOP_ROW_HEIGHT);
-    const isFaulty = item.kind === "mode" ? item.bad : item.letters;
+    const isFaulty = item.kind === "mode" ? item.bad : item.letters || item.blocked?.length;
     fillRect(
       isFaulty ? colors.inactive : colors.surface,
       left,
@@ -93,8 +93,9 @@ function drawBand(band) {
 // Returns the alternative labels for a term and role, from longest to shortest.
 function roleLabels(band) {
   const term = band.hearsay ? `${band.term}?` : `${band.term}`;
-  const leaderLabels = [`LEADER, term ${term}`, `LEADER ${term}`, `L ${term}`, `L${term}`];
-  return [...(band.leads ? leaderLabels : []), `term ${term}`, term];
+  const hasNotableRole = band.leads || band.role === "candidate";
+  const roleLabel = `${band.leads ? "leader" : "candidate"}, term ${term}`;
+  return [...(hasNotableRole ? [roleLabel] : []), `term ${term}`, term];
 }
 
 // Returns the widest part of a band, between `left` and `right`, that no pause covers.

@@ -91,6 +91,10 @@ function relevantLogIndex(item) {
   return (item.kind === "message" ? rpcs.payloads(item.rpc).index : item.index) || 0;
 }
 
+// Returns whether a server may have replaced an entry with a snapshot. The recording shows only the
+// snapshots that are sent to another server.
+const mayBeInSnapshot = (log, index) => Boolean(data.hasSnapshots) && index <= log.commitIndex;
+
 // Formats an entry as "term·command".
 function formatEntry(entryId) {
   const [term, command] = data.entries[entryId];
@@ -146,6 +150,7 @@ function showLogTable() {
 
   byId("logs-time").textContent = `Logs at ${formatTime(time)}`;
   byId("logs-summary").textContent = focusIndex ? summarizeLogIndex(focusIndex, logs) : "";
+  byId("logs-snapshot-legend").hidden = !data.hasSnapshots;
   const hasWarnings = logs.some((log) => log.mayHaveMore) && data.unclear.length > 0;
   byId("logs-warnings").textContent = hasWarnings
     ? `Parts of the logs are unknown. ${data.unclear.join(".\n")}.`
@@ -204,6 +209,7 @@ function fillEntryCell(cell, lane, log, index) {
     cell.title = `${lane.name}, index ${index}: ${formatEntry(entry)}`;
     if (index <= log.lastApplied) cell.classList.add("applied");
     else if (index <= log.commitIndex) cell.classList.add("committed");
+    if (mayBeInSnapshot(log, index)) cell.classList.add("maybe-snapshot");
   }
   const [term] = data.entries[entry];
   if (term !== null) cell.style.setProperty("--hue", termHue(term));

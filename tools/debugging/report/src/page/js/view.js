@@ -116,8 +116,10 @@ function zoom(factor, anchor = defaultZoomAnchor()) {
   showTimeRange(anchor - (anchor - view.from) * factor, anchor + (view.to - anchor) * factor);
 }
 
-// Returns the middle of the selected item's visible part, or else the middle of the view.
+// Returns the instant that the user chose, the middle of the selected item's visible part, or else
+// the middle of the view.
 function defaultZoomAnchor() {
+  if (pinnedLogTime !== null && overlapsView(pinnedLogTime, pinnedLogTime)) return pinnedLogTime;
   if (selected && overlapsView(selected.t, selected.end)) {
     return (Math.max(selected.t, view.from) + Math.min(selected.end, view.to)) / 2;
   }

@@ -1,0 +1,74 @@
+//! Combines the partitions of the network with the links that are blocked inside a partition.
+
+use crate::partitions::{self, Partition, SAME_EVENT_WINDOW};
+use record::{ClusterEvents, LinkSet};
+use std::time::Duration;
+
+/// Which servers can send requests to which.
+#[derive(Default, PartialEq)]
+pub(super) struct Connectivity {
+    pub(super) groups: Partition,
+    /// The links within a group that carry no requests, as pairs of sender and receiver.
+    pub(super) blocked: Vec<(usize, usize)>,
+}
+
+impl Connectivity {
+    fn new(groups: Partition, links: LinkSet, server_count: usize) -> Connectivity {
+        let group_of = |server: usize| groups.iter().position(|group| group.contains(&server));
+        let blocked = (0..server_count)
+            .flat_map(|from| (0..server_count).map(move |to| (from, to)))
+            .filter(|&(from, to)| from != to && group_of(from) == group_of(to))
+            .filter(|&(from, to)| links.contains(from, to))
+            .collect();
+        Connectivity { groups, blocked }
+    }
+
+    /// Returns the label for the network's lane, such as "0 1 | 2 3 4" or "blocked: 0→1 2→1".
+    pub(super) fn describe(&self) -> String {
+        let mut parts = Vec::new();
+        if !self.groups.is_empty() {
+            parts.push(partitions::format_partition(&self.groups));
+        }
+        if !self.blocked.is_empty() {
+            let links = self.blocked.iter().map(|(from, to)| format!("{from}→{to}"));
+            parts.push(format!("blocked: {}", Vec::from_iter(links).join(" ")));
+        }
+        if parts.is_empty() {
+            return "all connected".to_string();
+        }
+        parts.join("; ")
+    }
+}
+
+/// Returns each change in the connectivity of the running servers, with its time.
+pub(super) fn connectivity_changes(cluster: &ClusterEvents) -> Vec<(Duration, Connectivity)> {
+    let partitions = partitions::partition_changes(cluster);
+    let blocked_links: Vec<(Duration, LinkSet)> = cluster.blocked_links.iter().copied().collect();
+    let mut times: Vec<Duration> = partitions.iter().map(|(at, _)| *at).collect();
+    times.extend(blocked_links.iter().map(|(at, _)| *at));
+    times.sort();
+
+    let mut changes: Vec<(Duration, Connectivity)> = Vec::new();
+    // A test changes links one at a time. Skip the intermediate states.
+    for burst in times.chunk_by(|time, next| *next <= *time + SAME_EVENT_WINDOW) {
+        let end = burst[burst.len() - 1];
+        let connectivity = Connectivity::new(
+            value_at(&partitions, end),
+            value_at(&blocked_links, end),
+            cluster.count,
+        );
+        if changes.last().is_none_or(|(_, last)| *last != connectivity) {
+            changes.push((end, connectivity));
+        }
+    }
+    changes
+}
+
+/// Returns the value of the last change at or before `time`, or the default if there is none.
+fn value_at<T: Clone + Default>(changes: &[(Duration, T)], time: Duration) -> T {
+    let earlier = &changes[..changes.partition_point(|(at, _)| *at <= time)];
+    earlier
+        .last()
+        .map(|(_, value)| value.clone())
+        .unwrap_or_default()
+}
