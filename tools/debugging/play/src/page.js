@@ -12,6 +12,13 @@
 
   // After a step is added, the cursor moves forward by at most this much.
   const MAX_CURSOR_ADVANCE_MICROS = 300000;
+  const CLUSTER_CURSOR_ADVANCE_MICROS = 200;
+
+  // In the cluster view, a step's time has this many decimals.
+  const CLUSTER_STEP_DECIMALS = 4;
+
+  // How long the cluster view's menu pauses a server.
+  const PAUSE_SECONDS = 1;
 
   // The step bar has several rows, so that steps that are close together remain readable.
   const STEP_BAR_ROWS = 3;
@@ -21,7 +28,7 @@
   const LANE_BUTTONS_BOTTOM = 37;
 
   const { report } = window;
-  const { NAME_COLUMN_WIDTH, data, lanes, view, timeToX, xToTime } = report;
+  const { NAME_COLUMN_WIDTH, cluster, data, lanes, view, timeToX, xToTime } = report;
   // The seed, the steps and the other settings from `controls_html` in session.rs.
   const run = JSON.parse(document.getElementById("play").textContent);
   const timeline = document.getElementById("timeline");
@@ -29,7 +36,7 @@
   const networkLane = lanes.find((lane) => lane.kind === "network");
 
   // The next step is added at `cursorTime`. Keyboard shortcuts apply to `cursorServer`.
-  let cursorTime = 1.5 * MICROS_PER_SECOND;
+  let cursorTime = 0;
   let cursorServer = 0;
 
   // The last selected item that the cursor has dealt with. It follows each new selection once.
@@ -54,7 +61,9 @@
   function formatStepTime(time) {
     const plotWidth = Math.max(1, timeline.clientWidth - NAME_COLUMN_WIDTH);
     const secondsPerPixel = (view.to - view.from) / MICROS_PER_SECOND / plotWidth;
-    const decimals = Math.min(6, Math.max(2, Math.ceil(-Math.log10(secondsPerPixel))));
+    const decimals = cluster.isOpen()
+      ? CLUSTER_STEP_DECIMALS
+      : Math.min(6, Math.max(2, Math.ceil(-Math.log10(secondsPerPixel))));
     // Converting to a number and back removes trailing zeros.
     return String(Number((Math.max(0, time) / MICROS_PER_SECOND).toFixed(decimals)));
   }
@@ -74,21 +83,31 @@
     const state = {
       time,
       server: cursorServer,
+      isClusterOpen: cluster.isOpen(),
       range: showsWholeRun ? null : [view.from, view.to],
     };
     sessionStorage.setItem(query, JSON.stringify(state));
   }
 
+  // Returns the time at which the first leader was elected, or 0 if there was none.
+  function firstElectionTime() {
+    const leaderBands = serverLanes.flatMap((lane) => lane.bands.filter((band) => band.leads));
+    return leaderBands.length > 0 ? Math.min(...leaderBands.map((band) => band.t)) : 0;
+  }
+
   function restoreViewState() {
     const state = JSON.parse(sessionStorage.getItem(location.search));
-    if (!state) return;
-    cursorTime = state.time;
-    cursorServer = state.server;
     handledSelection = report.selectedItem();
-    if (data.failed) return;
-    // Override the view that the URL's fragment chose, which may be the start of a clicked band.
-    if (state.range) report.showTimeRange(...state.range);
-    else report.showWholeTest();
+    cursorServer = state?.server ?? 0;
+    if (state && !data.failed) {
+      // Override the view that the URL's fragment chose, which may be the start of a clicked band.
+      if (state.range) report.showTimeRange(...state.range);
+      else report.showWholeTest();
+    }
+    cursorTime = state?.time ?? handledSelection?.t ?? firstElectionTime();
+    if (state?.isClusterOpen === false || serverLanes.length === 0) return;
+    // A failed run opens at the selected item, which is the cause of the failure.
+    cluster.open(data.failed ? undefined : cursorTime);
   }
 
   // Opens the run with these steps. The browser's back button returns to the current run and
@@ -101,9 +120,11 @@
   }
 
   // Opens the run with one more step, and moves the cursor a little past it, to where its effect
-  // shows.
+  // shows. The cluster view stays close to the step, so that the user can play the consequences.
   function addStep(action, seconds = formatStepTime(cursorTime)) {
-    const advance = Math.min(MAX_CURSOR_ADVANCE_MICROS, (view.to - view.from) / 10);
+    const advance = cluster.isOpen()
+      ? CLUSTER_CURSOR_ADVANCE_MICROS
+      : Math.min(MAX_CURSOR_ADVANCE_MICROS, (view.to - view.from) / 10);
     openRun([...run.steps, `${seconds} ${action}`], {
       nextCursorTime: seconds * MICROS_PER_SECOND + advance,
     });
@@ -145,6 +166,28 @@
   function addServerStep(key, server) {
     const verb = serverVerbs[key](server);
     addStep(verb === "start" ? `start ${server} ${unusedCommand()}` : `${verb} ${server}`);
+  }
+
+  // Returns the entries of a server's menu in the cluster view, as { label, perform }.
+  function serverActions(server) {
+    const labels = {
+      crash: "Crash",
+      restart: "Restart",
+      cut: "Isolate",
+      join: "Reconnect",
+      start: `Start command ${unusedCommand()}`,
+      elect: "Make it the leader",
+    };
+    const toAction = (key) => ({
+      label: labels[serverVerbs[key](server)],
+      perform: () => addServerStep(key, server),
+    });
+    if (isDownAtCursor(server)) return [toAction("c")];
+    const pause = () => addStep(`pause ${server} ${PAUSE_SECONDS}`);
+    return [
+      ...Object.keys(serverVerbs).map(toAction),
+      { label: `Pause for ${PAUSE_SECONDS} s`, perform: pause },
+    ];
   }
 
   // Asks for a partition. The suggestion puts the leader in a minority.
@@ -194,6 +237,11 @@
   const loseSelectedMessage = () => addMessageStep("lose");
   const holdSelectedMessage = () => addMessageStep("hold", panel.holdSecondsInput.value);
 
+  const messageActions = () => [
+    { label: "Drop", perform: loseSelectedMessage },
+    { label: `Delay by ${panel.holdSecondsInput.value} s`, perform: holdSelectedMessage },
+  ];
+
   // The step bar above the timeline, which shows each step as a draggable chip.
 
   function createStepBar() {
@@ -238,8 +286,7 @@
       if (event.target === removeButton) {
         openRun(otherSteps);
       } else {
-        cursorTime = time;
-        updateControls();
+        moveCursorTo(time);
       }
     });
     return { chip, time };
@@ -280,9 +327,10 @@
 
     if (run.commands === "operate") appendClientControls(element);
     appendRunControls(element);
+    const stepRows = appendStepList(element);
     appendStepFeedback(element);
     appendStepEditor(element);
-    return { hint, messageControls, holdSecondsInput };
+    return { hint, messageControls, holdSecondsInput, stepRows };
   }
 
   function appendClientControls(parent) {
@@ -312,6 +360,10 @@
   }
 
   function appendRunControls(parent) {
+    const networkRow = appendElement(parent, "p");
+    appendButton(networkRow, "Partition…", promptForSplit);
+    networkRow.append(" ");
+    appendButton(networkRow, "Heal the network", () => addStep("heal"));
     const row = appendElement(parent, "p");
     appendButton(row, "Run 2 s longer", () => {
       // A run continues for 2 s after its last step.
@@ -322,6 +374,20 @@
     appendButton(row, "Another seed", () =>
       openRun(run.steps, { seed: 1 + Math.floor(Math.random() * 1e6) }),
     );
+  }
+
+  // Lists the steps with buttons to jump to or remove them. Returns a { row, time } for each step.
+  function appendStepList(parent) {
+    const list = appendElement(parent, "ul");
+    list.id = "step-list";
+    return run.steps.map((step, index) => {
+      const time = step.split(" ")[0] * MICROS_PER_SECOND;
+      const row = appendElement(list, "li");
+      appendButton(row, step.replace(" ", " s: "), () => moveCursorTo(time));
+      const remove = () => openRun(run.steps.filter((_, other) => other !== index));
+      appendButton(row, "✕", remove).setAttribute("aria-label", `Remove the step ${step}`);
+      return { row, time };
+    });
   }
 
   // Lists the log lines that report how steps turned out, such as a rejected command.
@@ -351,6 +417,12 @@
   // The time for which the report's log table was last updated.
   let logTableTime = null;
 
+  function moveCursorTo(time) {
+    cursorTime = time;
+    if (cluster.isOpen()) cluster.seek(time);
+    else updateControls();
+  }
+
   // Aligns the controls with the timeline and the cursor. Runs after every redraw.
   function updateControls() {
     const selected = report.selectedItem();
@@ -359,6 +431,8 @@
       cursorTime = selected.t;
       if (selected.lane.kind === "server") cursorServer = selected.lane.server;
     }
+    if (cluster.isOpen()) cursorTime = cluster.time();
+    for (const { row, time } of panel.stepRows) row.classList.toggle("future", time > cursorTime);
     if (logTableTime !== cursorTime) {
       logTableTime = cursorTime;
       report.pinLogTime(cursorTime);
@@ -370,9 +444,10 @@
     const seconds = formatStepTime(cursorTime);
     stepBar.cursorLabel.textContent = `▸ ${seconds} s`;
     panel.messageControls.hidden = selected?.kind !== "message";
+    const target = cluster.isOpen() ? "a server" : "a button next to a server's name";
     panel.hint.textContent =
-      `To add a step at ${seconds} s, click a button next to a server's name. Click the timeline ` +
-      "to choose another time, or a message to lose it. To undo, use the browser's back button.";
+      `To add a step at ${seconds} s, click ${target} or a message. ` +
+      "To undo, use the browser's back button.";
   }
 
   // Puts the buttons below each lane's name, and hides those that would cover something else.
@@ -428,6 +503,7 @@
     });
     window.addEventListener("keydown", handleKeyDown);
     timeline.addEventListener("drawn", updateControls);
+    document.getElementById("cluster").addEventListener("moved", updateControls);
   }
 
   // Only a lab test can pass. Any other run can show only that nothing went wrong this time.
@@ -456,4 +532,7 @@
   // The controls changed the layout, so have the report fit its log table again.
   window.dispatchEvent(new Event("resize"));
   updateControls();
+
+  // The interface for cluster_menu.js and exercises.js.
+  window.play = { run, appendElement, appendButton, openRun, serverActions, messageActions };
 })();

@@ -184,7 +184,7 @@ impl Session {
     }
 
     /// Returns the HTML that adds the fault-injection controls to a report. It consists of a style
-    /// sheet, the run's settings as JSON, and a script.
+    /// sheet, the run's settings and the exercises as JSON, and a script.
     fn controls_html(&self, run: &RunParameters) -> String {
         let steps: Vec<String> = run
             .steps
@@ -202,15 +202,20 @@ impl Session {
         let settings = json!({
             "seed": run.seed,
             "steps": steps,
+            "test": self.test,
             "isLabTest": matches!(self.mode, SessionMode::LabTest),
             "commands": commands,
         });
         format!(
             "<style>{}</style>\n\
              <script type=\"application/json\" id=\"play\">{settings}</script>\n\
-             <script>{}</script>",
+             <script type=\"application/json\" id=\"exercises\">{}</script>\n\
+             <script>{}{}{}</script>",
             include_str!("page.css"),
+            include_str!("exercises.json"),
             include_str!("page.js"),
+            include_str!("cluster_menu.js"),
+            include_str!("exercises.js"),
         )
     }
 }

@@ -1,6 +1,6 @@
 //! Builds the failure report, which is a single self-contained HTML file.
 //!
-//! The report is the template `page/page.html` with a script and two blocks of JSON inserted.
+//! The report is an HTML template from `page/` with a script and two blocks of JSON inserted.
 //! [`script`] lists the script's files. [`report_json`] defines the main block of JSON, and
 //! [`rpc_table`] defines the other. All times in them are microseconds since the test began.
 

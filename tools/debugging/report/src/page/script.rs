@@ -12,7 +12,11 @@
 
 /// The report's HTML. Replace `@TITLE@`, `@SCRIPT@`, `@MESSAGES@` and `@DATA@` in this order,
 /// because the data may contain text that looks like a placeholder.
-pub(super) const HTML_TEMPLATE: &str = include_str!("page.html");
+pub(super) const HTML_TEMPLATE: &str = concat!(
+    include_str!("page.html"),
+    include_str!("cluster.html"),
+    include_str!("scripts.html"),
+);
 
 /// The replacement for `@SCRIPT@` in the template.
 pub(super) const PAGE_SCRIPT: &str = concat!(
@@ -33,6 +37,11 @@ pub(super) const PAGE_SCRIPT: &str = concat!(
     include_str!("js/log_table.js"),
     include_str!("js/search.js"),
     include_str!("js/hit_testing.js"),
+    include_str!("js/cluster_state.js"),
+    include_str!("js/cluster_playback.js"),
+    include_str!("js/cluster_drawing.js"),
+    include_str!("js/cluster_logs.js"),
+    include_str!("js/cluster_view.js"),
     include_str!("js/input.js"),
     include_str!("js/main.js"),
     "})();\n",

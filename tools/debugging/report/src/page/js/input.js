@@ -48,7 +48,7 @@ const TOOLBAR_BUTTONS = {
 };
 
 function handleKeyDown(event) {
-  if (event.ctrlKey || event.metaKey || event.altKey) return;
+  if (event.ctrlKey || event.metaKey || event.altKey || isClusterOpen) return;
   const isGlobalKey = GLOBAL_KEYS.includes(event.key) && !event.target.matches("input, select");
   if (event.target !== timeline && !isGlobalKey) return;
   const runCommand = COMMAND_KEYS[event.key];

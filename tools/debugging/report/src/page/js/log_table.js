@@ -141,7 +141,7 @@ function chooseLogColumns(logs, centerIndex) {
 function showLogTable() {
   const section = byId("logs");
   section.hidden = serverLanes.length === 0 || data.logs.length === 0;
-  if (section.hidden) return;
+  if (section.hidden || isClusterOpen) return;
   const time = displayedLogTime();
   const logs = logsAtTime(time);
   const focusIndex = selected ? relevantLogIndex(selected) : 0;

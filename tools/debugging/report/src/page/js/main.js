@@ -104,6 +104,7 @@ fillRemarks();
 fillToolbar();
 showEventHistory();
 installEventListeners();
+installClusterView();
 resizeCanvas();
 showInitialView();
 showLogTable();
@@ -133,4 +134,14 @@ window.report = {
   drawnArrows: () => frame.arrows,
   uncoveredRange: () => frame.uncoveredRange,
   selectedItem: () => selected,
+  cluster: {
+    open: openClusterView,
+    isOpen: () => isClusterOpen,
+    time: () => clusterTime,
+    seek: seekCluster,
+    timeFor: clusterTimeFor,
+    advancePlayback,
+    flightsBetween,
+    messageLabel,
+  },
 };

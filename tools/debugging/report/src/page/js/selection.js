@@ -19,6 +19,7 @@ function selectItem(item) {
   showDetails(item);
   highlightCurrentEvent();
   showLogTable();
+  followSelectionInCluster(item);
   // Make the page's URL a link to this item.
   const fragment = new URLSearchParams({ t: toSecondsText(item.t, 6), in: item.lane.name });
   history.replaceState(null, "", `#${fragment}`);

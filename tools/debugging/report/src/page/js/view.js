@@ -143,6 +143,8 @@ function requestRedraw() {
 }
 
 function resizeCanvas() {
+  // The timeline has no size while the cluster view replaces it.
+  if (timeline.clientWidth === 0) return;
   const pixelRatio = window.devicePixelRatio || 1;
   canvasWidth = timeline.clientWidth;
   canvasHeight = timeline.clientHeight;

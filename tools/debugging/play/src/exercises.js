@@ -1,0 +1,91 @@
+// The menu of exercises, and the guide through the current one. exercises.json defines them.
+//
+// An exercise is a list of steps and a list of stops. A stop shows the cluster `at` a time in
+// seconds or, if it has a `message`, during the first such message from that time on.
+"use strict";
+(() => {
+  const { appendElement, appendButton, run, openRun } = window.play;
+  const { rpcs, cluster } = report;
+  const exercises = JSON.parse(document.getElementById("exercises").textContent);
+  if (!exercises.some((exercise) => exercise.test === run.test)) return;
+
+  // The user may add steps to an exercise without leaving it.
+  const current = exercises.find(
+    ({ test, steps }) => test === run.test && steps.every((step) => run.steps.includes(step)),
+  );
+
+  const panel = document.createElement("div");
+  panel.id = "exercise";
+  document.getElementById("details").prepend(panel);
+
+  function appendMenu() {
+    const menu = appendElement(panel, "select");
+    menu.setAttribute("aria-label", "Exercise");
+    menu.append(new Option(current ? "No exercise" : "Choose an exercise…", ""));
+    exercises.forEach((exercise, index) => {
+      const isAvailable = exercise.test === run.test;
+      const hint = isAvailable ? "" : ` (make play LAB=${exercise.lab})`;
+      const option = new Option(`${index + 1}. ${exercise.title}${hint}`, index);
+      option.disabled = !isAvailable;
+      option.selected = exercise === current;
+      menu.append(option);
+    });
+    menu.addEventListener("change", () => {
+      const { steps = [], seed = run.seed } = exercises[menu.value] ?? {};
+      openRun(steps, { seed, nextCursorTime: null });
+    });
+  }
+
+  // Returns the first message that matches a stop, or undefined if there is none.
+  function findMessage(time, { from, to, label, isLost = false }) {
+    const isMatch = (flight) => {
+      const { lane, receiverLane } = report.messageItem(flight.key);
+      return (
+        flight.start >= time &&
+        flight.isLost === isLost &&
+        (from ?? lane.server) === lane.server &&
+        (to ?? receiverLane.server) === receiverLane.server &&
+        cluster.messageLabel(flight.key).startsWith(label ?? "")
+      );
+    };
+    const flight = cluster.flightsBetween(time, report.data.end).find(isMatch);
+    return report.messageItem(flight?.key);
+  }
+
+  // Moves to a stop. Returns false if the servers did not send the message that it describes.
+  function seekStop(stop) {
+    const time = stop.at * 1e6;
+    const message = stop.message && findMessage(time, stop.message);
+    cluster.seek(message ? cluster.timeFor(message) : time);
+    if (message) report.revealItem(message, { zoomIn: true });
+    return Boolean(message) || !stop.message;
+  }
+
+  function appendGuide({ question, stops }) {
+    appendElement(panel, "p", question, "question");
+    const controls = appendElement(panel, "p");
+    const text = appendElement(panel, "p");
+    text.setAttribute("role", "status");
+    let position = 0;
+
+    const showStop = (newPosition) => {
+      position = newPosition;
+      const stop = stops[position];
+      const note = seekStop(stop) ? "" : " (Your servers sent no such message in this run.)";
+      text.textContent = `${position + 1} of ${stops.length}: ${stop.text}${note}`;
+      backButton.disabled = position === 0;
+      nextButton.disabled = position === stops.length - 1;
+    };
+    const backButton = appendButton(controls, "‹ Back", () => showStop(position - 1));
+    controls.append(" ");
+    const nextButton = appendButton(controls, "Next step ›", () => showStop(position + 1));
+
+    // After the user has added a step, stay where its effect shows.
+    const timeBefore = cluster.time();
+    showStop(0);
+    if (run.steps.length > current.steps.length) cluster.seek(timeBefore);
+  }
+
+  appendMenu();
+  if (current && rpcs.count > 0) appendGuide(current);
+})();

@@ -1,0 +1,201 @@
+// Draws the servers, the links and the messages of the cluster view. Servers and messages are
+// buttons, so that the keyboard can reach them. All sizes are in CSS pixels.
+"use strict";
+
+const stage = byId("cluster-stage");
+
+// The size of a server's card. cluster.html has the same values.
+const CARD_WIDTH = 200;
+const CARD_HEIGHT = 74;
+
+// A request and its reply travel this far to the right of the line between two servers.
+const TRAFFIC_OFFSET = 13;
+
+// A message without room for its label is a dot of this diameter.
+const MESSAGE_DOT_SIZE = 16;
+
+const ROLE_SYMBOLS = { leader: "★", candidate: "◆", follower: "○", down: "✗" };
+
+// The buttons of the servers, by number, and of the messages in flight, by key.
+const serverCards = [];
+const messageButtons = new Map();
+
+function createServerCards(handleClick) {
+  for (const lane of serverLanes) {
+    const card = stage.appendChild(createElement("button", undefined, "server-card"));
+    card.addEventListener("click", () => handleClick(lane, card));
+    serverCards.push(card);
+  }
+}
+
+// Returns the center of a lane's card. The servers form a ring, and all clients share a corner.
+function cardCenter(lane) {
+  if (lane.kind !== "server") return { x: CARD_WIDTH / 2 + 8, y: 30 };
+  const count = serverLanes.length;
+  const angleOf = (server) => (2 * Math.PI * server) / count;
+  const sines = serverLanes.map(({ server }) => Math.sin(angleOf(server)));
+  const depths = serverLanes.map(({ server }) => 1 - Math.cos(angleOf(server)));
+  // Stretch the ring until it fills the stage.
+  const x = sines[lane.server] / Math.max(0.1, ...sines);
+  const y = depths[lane.server] / Math.max(0.1, ...depths);
+  return {
+    x: stage.clientWidth / 2 + (x * (stage.clientWidth - CARD_WIDTH - 24)) / 2,
+    y: CARD_HEIGHT / 2 + 8 + y * (stage.clientHeight - CARD_HEIGHT - 16),
+  };
+}
+
+function moveCenterTo(element, { x, y }) {
+  element.style.left = `${x}px`;
+  element.style.top = `${y}px`;
+}
+
+function describeVote({ role, term, votes, band }) {
+  if (term === undefined) return role === "down" ? "" : "term unknown";
+  const vote = votes.length > 0 ? `voted for ${votes.join(" and ")}` : "no vote seen";
+  return `term ${term}${band.hearsay ? "?" : ""} · ${vote}`;
+}
+
+// Returns a card's last line. A server's election timer is not recorded, so a follower shows how
+// long it has gone without a leader instead.
+function describeProgress({ role, answers, lastLeaderContact }, time) {
+  if (answers) {
+    const marks = answers.map((answer) => (answer ? "●" : answer === false ? "✗" : "○"));
+    return `${marks.join("")} ${answers.filter(Boolean).length} of ${answers.length} votes`;
+  }
+  if (role === "leader" || role === "down") return "";
+  if (lastLeaderContact === undefined) return "no leader heard yet";
+  return `leader heard ${Math.floor((time - lastLeaderContact) / 1000)} ms ago`;
+}
+
+function describeFaults({ role, isPaused, group }) {
+  if (role === "down") return "";
+  const partition = group === "alone" ? "isolated" : group && `group ${group}`;
+  return [isPaused && "‖ paused", partition].filter(Boolean).join(" · ");
+}
+
+// Sets the texts of an element's children. They are reused, so that a click survives a redraw.
+function setChildTexts(element, texts) {
+  texts.forEach((text, index) => {
+    const child = element.children[index] ?? element.appendChild(createElement("span"));
+    if (child.textContent !== text) child.textContent = text;
+  });
+}
+
+function drawServerCard(lane, state, time) {
+  const card = serverCards[lane.server];
+  card.dataset.role = state.role;
+  card.style.setProperty("--hue", termHue(state.term ?? 0));
+  setChildTexts(card, [
+    `${lane.server}`,
+    `${ROLE_SYMBOLS[state.role] ?? ""} ${state.role}`,
+    describeVote(state),
+    describeProgress(state, time),
+    describeFaults(state),
+  ]);
+  moveCenterTo(card, cardCenter(lane));
+}
+
+function drawClientsCard(time) {
+  const isPending = (item) => item.kind === "operation" && item.t <= time && time < item.end;
+  const clientLanes = lanes.filter((lane) => lane.kind === "client" && lane.endpoint >= 0);
+  const pending = clientLanes.flatMap((lane) => lane.items.filter(isPending));
+  const card = byId("cluster-clients");
+  card.hidden = clientLanes.length === 0;
+  const summary = pending.length === 1 ? pending[0].what : `${pending.length} operations pending`;
+  setChildTexts(card, [pluralize(clientLanes.length, "client"), summary]);
+}
+
+// Returns the point at this fraction of the way from the edge of one card to the edge of another.
+function pointBetween(fromLane, toLane, fraction, offset = 0) {
+  const from = cardCenter(fromLane);
+  const to = cardCenter(toLane);
+  const dx = to.x - from.x;
+  const dy = to.y - from.y;
+  const length = Math.hypot(dx, dy) || 1;
+  const insideCard = Math.min(CARD_WIDTH / 2 / Math.abs(dx), CARD_HEIGHT / 2 / Math.abs(dy), 0.5);
+  const along = insideCard + fraction * (1 - 2 * insideCard);
+  return {
+    x: from.x + dx * along - (dy / length) * offset,
+    y: from.y + dy * along + (dx / length) * offset,
+  };
+}
+
+// Draws each link in two halves. If a server cannot send requests over a link, its half is a stub
+// that ends in a crossbar.
+function drawLinks(states, time) {
+  const segment = (from, to) => `M${from.x},${from.y}L${to.x},${to.y}`;
+  const runningLanes = serverLanes.filter((lane) => states[lane.server].role !== "down");
+  let openPath = "";
+  let cutPath = "";
+  for (const from of runningLanes) {
+    for (const to of runningLanes.filter((lane) => lane !== from)) {
+      if (canSendAt(from.server, to.server, time)) {
+        openPath += segment(cardCenter(from), pointBetween(from, to, 0.5));
+      } else {
+        cutPath += segment(cardCenter(from), pointBetween(from, to, 0.15));
+        cutPath += segment(pointBetween(from, to, 0.15, -8), pointBetween(from, to, 0.15, 8));
+      }
+    }
+  }
+  byId("open-links").setAttribute("d", openPath);
+  byId("cut-links").setAttribute("d", cutPath);
+}
+
+const boxAround = ({ x, y }, width, height) => ({ x, y, width, height });
+
+const boxesOverlap = (a, b) =>
+  Math.abs(a.x - b.x) < (a.width + b.width) / 2 && Math.abs(a.y - b.y) < (a.height + b.height) / 2;
+
+function createMessageButton(flight, handlePress) {
+  const button = stage.appendChild(createElement("button", undefined, "message"));
+  button.title = describeFlight(flight);
+  button.classList.toggle("reply", isReply(flight.key));
+  button.classList.toggle("lost", flight.isLost);
+  const { lane, receiverLane } = messageItem(flight.key);
+  const from = cardCenter(lane);
+  const to = cardCenter(receiverLane);
+  setChildTexts(button, [flight.isLost ? "✗" : "➜", messageLabel(flight.key)]);
+  if (flight.isLost) button.lastChild.append(" lost");
+  else button.firstChild.style.transform = `rotate(${Math.atan2(to.y - from.y, to.x - from.x)}rad)`;
+  // A moving message would slip away between the press and the release of a click.
+  for (const type of ["pointerdown", "click"])
+    button.addEventListener(type, () => handlePress(messageItem(flight.key), button));
+  messageButtons.set(flight.key, button);
+  return button;
+}
+
+// Draws the messages in flight. A lost one stops halfway. A label that would cover a card or
+// another label is left out, and routine messages are the first to lose theirs.
+function drawMessages(time, handlePress) {
+  const flights = flightsBetween(time, time);
+  for (const [key, button] of messageButtons) {
+    if (flights.some((flight) => flight.key === key)) continue;
+    button.remove();
+    messageButtons.delete(key);
+  }
+  const priority = (flight) => (flight.key === selected?.key ? -1 : Number(flight.isRoutine));
+  flights.sort((a, b) => priority(a) - priority(b));
+  const occupied = serverLanes.map((lane) => boxAround(cardCenter(lane), CARD_WIDTH, CARD_HEIGHT));
+  for (const flight of flights) {
+    const item = messageItem(flight.key);
+    const button = messageButtons.get(flight.key) ?? createMessageButton(flight, handlePress);
+    const progress = (time - flight.start) / (flight.end - flight.start);
+    const fraction = flight.isLost ? Math.min(progress, 0.5) : progress;
+    const center = pointBetween(item.lane, item.receiverLane, fraction, TRAFFIC_OFFSET);
+    button.classList.toggle("selected", item === selected);
+    button.classList.remove("dot");
+    const label = boxAround(center, button.offsetWidth, button.offsetHeight);
+    const hasRoom = !occupied.some((box) => boxesOverlap(box, label));
+    button.classList.toggle("dot", !hasRoom);
+    occupied.push(hasRoom ? label : boxAround(center, MESSAGE_DOT_SIZE, MESSAGE_DOT_SIZE));
+    moveCenterTo(button, center);
+  }
+}
+
+function drawStage(time, handleMessagePress) {
+  const states = serverLanes.map((lane) => serverStateAt(lane, time));
+  for (const lane of serverLanes) drawServerCard(lane, states[lane.server], time);
+  drawClientsCard(time);
+  drawLinks(states, time);
+  drawMessages(time, handleMessagePress);
+}

@@ -1,0 +1,59 @@
+// Draws the servers' logs in the cluster view. log_table.js reconstructs them.
+"use strict";
+
+// The width of an entry's column, and the total width of the columns around the entries.
+const CLUSTER_ENTRY_WIDTH = 104;
+const CLUSTER_LOG_MARGINS = 300;
+
+// The key/value tests do not record which entries a server has applied.
+const areAppliesRecorded = serverLanes.some((lane) =>
+  lane.items.some((item) => item.kind === "start" || item.kind === "apply"),
+);
+
+function createEntryCell(log, index) {
+  if (index > log.entries.length) {
+    const isFirstUnknown = log.mayHaveMore && index === log.entries.length + 1;
+    return createElement("span", isFirstUnknown ? "unknown" : "");
+  }
+  if (index <= log.snapshotIndex) return createElement("span", "snapshot", "entry snapshot");
+  const [term, command] = data.entries[log.entries[index - 1]];
+  const cell = createElement("span", undefined, "entry");
+  cell.append(createElement("span", `T${term ?? "?"} `), createElement("b", command));
+  cell.title = `index ${index}, term ${term ?? "unknown"}: ${command}`;
+  cell.classList.toggle("committed", index <= log.commitIndex);
+  cell.classList.toggle("maybe-snapshot", mayBeInSnapshot(log, index));
+  if (term !== null) cell.style.setProperty("--hue", termHue(term));
+  return cell;
+}
+
+// Shows as many entries as fit: those around the selected item's index, or else the last ones.
+function drawClusterLogs(time) {
+  const grid = byId("cluster-logs");
+  const logs = logsAtTime(time);
+  const room = grid.clientWidth - CLUSTER_LOG_MARGINS;
+  const columns = Math.max(1, Math.floor(room / CLUSTER_ENTRY_WIDTH));
+  const longestLog = Math.max(...logs.map((log) => log.entries.length + Number(log.mayHaveMore)));
+  const focusIndex = (selected && relevantLogIndex(selected)) || Infinity;
+  const firstIndex = Math.max(1, Math.min(longestLog - columns + 1, focusIndex - (columns >> 1)));
+  const indexes = Array.from({ length: columns }, (_, column) => firstIndex + column);
+
+  const headings = ["log index", ...indexes, "last", "commit", "applied"];
+  const cells = headings.map((text) => createElement("span", text, "heading"));
+  for (const lane of serverLanes) {
+    const log = logs[lane.server];
+    cells.push(
+      createElement("span", lane.name),
+      ...indexes.map((index) => createEntryCell(log, index)),
+      createElement("span", log.mayHaveMore ? "?" : log.entries.length),
+      createElement("span", log.commitIndex),
+      createElement("span", areAppliesRecorded ? log.lastApplied : "?"),
+    );
+  }
+  grid.style.setProperty("--columns", columns);
+  grid.replaceChildren(...cells);
+
+  const legend = ["Inferred from RPCs. T2: term 2", "solid frame: committed"];
+  if (data.hasSnapshots) legend.push("hatched: may already be in a snapshot");
+  const warnings = logs.some((log) => log.mayHaveMore) ? data.unclear : [];
+  byId("cluster-legend").textContent = [legend.join("; "), ...warnings, ""].join(". ");
+}

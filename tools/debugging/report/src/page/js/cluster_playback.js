@@ -1,0 +1,82 @@
+// Decides how the cluster view moves through time: how fast it plays, and where the buttons for the
+// next and the previous event stop.
+"use strict";
+
+// At normal speed, a typical message takes this long to cross the screen.
+const FLIGHT_SCREEN_MILLIS = 1000;
+const ROUTINE_FLIGHT_SCREEN_MILLIS = 250;
+
+// The recorded time that passes per millisecond on the screen while no message is in flight.
+const QUIET_MICROS_PER_SCREEN_MILLI = 1000;
+
+// Events that begin within this many typical flight times of each other share one stop.
+const STOP_WINDOW_FLIGHTS = 0.5;
+
+// The kinds of items that the event buttons stop at, in addition to messages.
+const STOP_ITEM_KINDS = new Set(["up", "down", "state", "pause", "groups", "start", "apply"]);
+
+// Returns the recorded time after playing from `time` for `screenMillis` at normal speed.
+function advancePlayback(time, screenMillis) {
+  let rate = QUIET_MICROS_PER_SCREEN_MILLI;
+  let nextDeparture = testEnd;
+  for (const flight of flightsBetween(time, time + rate * screenMillis)) {
+    if (flight.start > time) {
+      nextDeparture = Math.min(nextDeparture, flight.start);
+      continue;
+    }
+    // A delayed message does not hold up the playback for longer than a typical one.
+    const duration = Math.max(flight.end - flight.start, typicalFlightMicros);
+    const onScreen = flight.isRoutine ? ROUTINE_FLIGHT_SCREEN_MILLIS : FLIGHT_SCREEN_MILLIS;
+    rate = Math.min(rate, duration / onScreen);
+  }
+  // Stop for a departure, unless so little time passes that no message can be skipped.
+  const step = rate * screenMillis;
+  const limit = step < typicalFlightMicros / 4 ? testEnd : nextDeparture;
+  return Math.min(time + step, limit);
+}
+
+function describeFlight({ key, isLost }) {
+  const { lane, receiverLane } = messageItem(key);
+  return `${lane.name} → ${receiverLane.name}: ${messageLabel(key)}${isLost ? " (lost)" : ""}`;
+}
+
+// Returns the time at which a flight is best seen. A message is then less than halfway along, so
+// that it does not meet one in the opposite direction. A lost message has come to its stop.
+function flightViewTime({ start, end, isLost }) {
+  const flightTime = isLost ? 3 * typicalFlightMicros : Math.min(end - start, testEnd - start);
+  return start + flightTime * 0.4;
+}
+
+function describeStopItem({ kind, lane, what }) {
+  if (kind === "state") return `${lane.name} is ${what}`;
+  return ["up", "down", "pause"].includes(kind) ? `${lane.name} ${what}` : `${lane.name}: ${what}`;
+}
+
+// Returns the sorted list of stops, as { t, texts }.
+function findPlaybackStops() {
+  const events = [];
+  for (const item of lanes.flatMap((lane) => lane.items)) {
+    const isOperation = item.kind === "operation";
+    if (!STOP_ITEM_KINDS.has(item.kind) && !isOperation) continue;
+    events.push({ t: item.kind === "start" ? item.end : item.t, text: describeStopItem(item) });
+    if (isOperation && !item.pending)
+      events.push({ t: item.end, text: `${item.lane.name}: ${item.what} returned ${item.result}` });
+  }
+  for (const flight of flightsBetween(0, testEnd)) {
+    if (!flight.isRoutine) events.push({ t: flightViewTime(flight), text: describeFlight(flight) });
+  }
+  events.sort((a, b) => a.t - b.t);
+
+  const stops = [];
+  let windowEnd = -1;
+  for (const { t, text } of events) {
+    if (t > windowEnd) {
+      windowEnd = t + STOP_WINDOW_FLIGHTS * typicalFlightMicros;
+      stops.push({ t, texts: [] });
+    }
+    const stop = stops[stops.length - 1];
+    stop.t = Math.min(t, testEnd);
+    stop.texts.push(text);
+  }
+  return stops;
+}

@@ -1,0 +1,156 @@
+// Answers what the cluster looked like at a given time: the servers' roles and votes, the links
+// between them, and the messages in flight. It reports only what the recording shows.
+"use strict";
+
+// A lost message is drawn for this many typical flight times.
+const LOST_MESSAGE_FLIGHTS = 2;
+
+// The typical flight time if the recording has no delivered message.
+const DEFAULT_FLIGHT_MICROS = 1000;
+
+// The indexes below are built when the cluster view first opens, because a report can be large.
+let typicalFlightMicros = DEFAULT_FLIGHT_MICROS;
+
+// The RequestVote RPCs of each term.
+const voteRpcsByTerm = new Map();
+
+// For each server, the sorted times at which a leader's request reached it.
+const leaderContactTimes = serverLanes.map(() => []);
+
+// Returns the number of the server at an endpoint, or undefined for a client.
+const serverAtEndpoint = (endpoint) => endpointLanes[endpoint]?.server;
+
+function indexClusterState() {
+  const flightTimes = [];
+  for (let rpc = 0; rpc < rpcs.count; rpc++) {
+    const { kind } = rpcs.outcome(rpc);
+    if (kind === "RequestVote") {
+      const term = rpcs.voteTerms.get(rpc);
+      if (!voteRpcsByTerm.has(term)) voteRpcsByTerm.set(term, []);
+      voteRpcsByTerm.get(term).push(rpc);
+    }
+    if (rpcs.arrived[rpc] === NEVER) continue;
+    flightTimes.push(rpcs.arrived[rpc] - rpcs.sent[rpc]);
+    if (kind === "AppendEntries" || kind === "InstallSnapshot")
+      leaderContactTimes[serverAtEndpoint(rpcs.to[rpc])]?.push(rpcs.arrived[rpc]);
+  }
+  for (const times of [flightTimes, ...leaderContactTimes]) times.sort((a, b) => a - b);
+  if (flightTimes.length > 0)
+    typicalFlightMicros = Math.max(1, flightTimes[flightTimes.length >> 1]);
+}
+
+// Returns the last of the sorted items that starts at or before `time`, or undefined.
+const lastItemBy = (items, time) => items[firstStartingFrom(items, Math.floor(time) + 1) - 1];
+
+const hasHappenedBy = (eventTime, time) => eventTime !== NEVER && eventTime <= time;
+
+const voteRequestsBy = (term, time) =>
+  (voteRpcsByTerm.get(term) ?? []).filter((rpc) => rpcs.sent[rpc] <= time);
+
+// Returns the servers that a server has voted for in a term. Only a bug yields more than one.
+function votesCastBy(server, term, time) {
+  const candidates = new Set();
+  for (const rpc of voteRequestsBy(term, time)) {
+    const candidate = serverAtEndpoint(rpcs.from[rpc]);
+    const isGranted =
+      serverAtEndpoint(rpcs.to[rpc]) === server &&
+      rpcs.outcome(rpc).granted &&
+      hasHappenedBy(rpcs.answered[rpc], time);
+    if (candidate === server || isGranted) candidates.add(candidate);
+  }
+  return [...candidates];
+}
+
+// Returns each server's answer to a candidate: true, false, or null if none is known to have
+// arrived.
+function votesReceivedBy(candidate, term, time) {
+  const answers = serverLanes.map((lane) => (lane.server === candidate ? true : null));
+  for (const rpc of voteRequestsBy(term, time)) {
+    if (serverAtEndpoint(rpcs.from[rpc]) !== candidate) continue;
+    if (hasHappenedBy(rpcs.deliveryTime(replyKey(rpc)), time))
+      answers[serverAtEndpoint(rpcs.to[rpc])] ||= rpcs.outcome(rpc).granted;
+  }
+  return answers;
+}
+
+// Returns "leader", "candidate", "follower", "not leader", "down", "starting" or "unknown".
+function roleInBand(band, votes) {
+  if (!band || band.kind === "up") return "starting";
+  if (band.kind === "down") return "down";
+  if (band.kind !== "state") return "unknown";
+  if (band.role) return band.role;
+  // `get_state()` does not tell a follower from a candidate, but a candidate has a term above 0 and
+  // votes only for itself.
+  const hasVotedForOther = votes.some((candidate) => candidate !== band.lane.server);
+  return band.term === 0 || hasVotedForOther ? "follower" : "not leader";
+}
+
+function serverStateAt(lane, time) {
+  const { server } = lane;
+  const band = lastItemBy(lane.bands, time);
+  const term = band?.term;
+  const votes = term === undefined ? [] : votesCastBy(server, term, time);
+  const role = roleInBand(band, votes);
+  const contacts = leaderContactTimes[server];
+  const coversTime = (item) => item.kind === "pause" && item.t <= time && time < item.end;
+  return {
+    band,
+    role,
+    term,
+    votes,
+    answers: role === "candidate" ? votesReceivedBy(server, term, time) : null,
+    lastLeaderContact: contacts[lowerBound(contacts, Math.floor(time) + 1) - 1],
+    isPaused: lane.items.some(coversTime),
+    group: lastItemBy(partitionItems, time)?.letters?.[server],
+  };
+}
+
+// Returns whether requests from one running server can reach another.
+function canSendAt(from, to, time) {
+  const { letters, blocked = [] } = lastItemBy(partitionItems, time) ?? {};
+  if (letters && (letters[from] !== letters[to] || letters[from] === "alone")) return false;
+  return !blocked.some((link) => link[0] === from && link[1] === to);
+}
+
+// Returns the period in which a message is drawn, as { key, start, end, isLost, isRoutine }, or
+// undefined if the message was never sent.
+function flightOf(key) {
+  const start = rpcs.sendTime(key);
+  if (start === NEVER || !messageItem(key)) return undefined;
+  const rpc = rpcNumber(key);
+  const { failed, granted } = rpcs.outcome(rpc);
+  const delivery = rpcs.deliveryTime(key);
+  const isLost = delivery === NEVER && failed;
+  let end = delivery;
+  if (isLost) end = start + LOST_MESSAGE_FLIGHTS * typicalFlightMicros;
+  else if (delivery === NEVER) end = testEnd + typicalFlightMicros;
+  const isRoutine = Boolean(isRoutineRpc[rpc]) && granted !== false;
+  return { key, start, end: Math.max(end, start + 1), isLost, isRoutine };
+}
+
+// Returns the flights that overlap a period.
+function flightsBetween(from, to) {
+  const flights = [];
+  // A flight can outlast the last event of its RPC.
+  const first = rpcs.firstRpcActiveAt(from - LOST_MESSAGE_FLIGHTS * typicalFlightMicros);
+  for (let rpc = first; rpc < rpcs.count && rpcs.sent[rpc] <= to; rpc++) {
+    for (const flight of [flightOf(requestKey(rpc)), flightOf(replyKey(rpc))]) {
+      if (flight && flight.start <= to && flight.end > from) flights.push(flight);
+    }
+  }
+  return flights;
+}
+
+// Returns the label of a message, such as "RequestVote" or "vote granted".
+function messageLabel(key) {
+  const rpc = rpcNumber(key);
+  const { kind, granted, entries, heartbeat } = rpcs.outcome(rpc);
+  if (isReply(key)) {
+    if (typeof granted !== "boolean") return "reply";
+    if (kind === "RequestVote") return granted ? "vote granted" : "vote denied";
+    return granted ? "accepted" : "rejected";
+  }
+  if (heartbeat) return "heartbeat";
+  const name = kind ?? withoutServiceName(rpcs.methodName(rpc));
+  return kind === "AppendEntries" && entries ? `${name} (${entries})` : name;
+}
