@@ -8,7 +8,7 @@ mod servers;
 use cluster::{Action, Verb};
 use crossbeam_channel::{Sender, unbounded};
 use history::History;
-use hunt::{Cluster, Run};
+use hunt::{CheckedCluster, TrialRun};
 use kvraft::make_clerk;
 use linearizability::{KvInput, KvOp};
 use parking_lot::Mutex;
@@ -30,7 +30,7 @@ fn main() -> ExitCode {
 const SNAPSHOT_THRESHOLD_BYTES: usize = 100;
 
 fn play(maxraftstate: Option<usize>) {
-    let run = Run::played(KvServers { maxraftstate }, "Play: key/value service");
+    let run = TrialRun::start_playback(KvServers { maxraftstate }, "Play: key/value service");
     // A playback has no scenario from which the recording could learn this.
     harness::record::with_cluster_events(|events| events.has_snapshots = maxraftstate.is_some());
     let history = Arc::new(History::new());
@@ -66,13 +66,17 @@ fn play(maxraftstate: Option<usize>) {
             true
         }
     });
-    while run.is_played() {}
-    run.end();
+    while run.tick_playback() {}
+    run.finish();
 }
 
 /// Starts a client thread, and returns the channel from which it takes operations. The client runs
 /// them one at a time, and checks the history for linearizability after each.
-fn start_client(number: usize, cluster: &Cluster, history: &Arc<History>) -> Sender<KvInput> {
+fn start_client(
+    number: usize,
+    cluster: &CheckedCluster,
+    history: &Arc<History>,
+) -> Sender<KvInput> {
     let (sender, inputs) = unbounded::<KvInput>();
     let (cluster_number, ends) = cluster.make_client();
     cluster.set_client_links(cluster_number, 0..cluster.n, true);

@@ -6,7 +6,7 @@ mod servers;
 
 use cluster::Action;
 use harness::record::on_server;
-use hunt::Run;
+use hunt::TrialRun;
 use ledger::{Ledger, Started};
 use parking_lot::Mutex;
 use servers::Rafts;
@@ -19,7 +19,7 @@ fn main() -> ExitCode {
 
 fn play() {
     let ledger = Arc::new(Ledger::default());
-    let run = Run::played(
+    let run = TrialRun::start_playback(
         Rafts::new({
             let ledger = ledger.clone();
             move |server, incarnation| ledger.start_service(server, incarnation)
@@ -47,17 +47,17 @@ fn play() {
             true
         }
     });
-    while run.is_played() {
+    while run.tick_playback() {
         let mut started = std::mem::take(&mut *pending.lock());
         started.retain(|started| poll_pending_command(&run, &ledger, started));
         pending.lock().extend(started);
     }
-    run.end();
+    run.finish();
 }
 
 /// Polls the outcome of a command that a leader accepted, and logs a line if another entry replaced
 /// it. Returns `true` if the command has to be polled again.
-fn poll_pending_command(run: &Run, ledger: &Ledger, started: &Started) -> bool {
+fn poll_pending_command(run: &TrialRun, ledger: &Ledger, started: &Started) -> bool {
     ledger.poll_outcome(&run.cluster, started);
     let Started {
         server,

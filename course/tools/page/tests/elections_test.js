@@ -31,6 +31,15 @@ function testLinksBetweenCauseAndFailure() {
   );
 }
 
+function testClusterViewOpensAtTheCause() {
+  byId("open-cluster").click();
+  const message = document.querySelector(".message.selected");
+  check("the second vote is in flight", message.title === "server 2 → server 1: vote granted");
+  const voter = document.querySelectorAll(".server-card")[2];
+  check("both votes are shown", voter.textContent.includes("term 5 · voted for 0 and 1"));
+  byId("close-cluster").click();
+}
+
 function testEventHistory() {
   const lines = eventButtons().map((button) => button.textContent);
   check(
@@ -198,6 +207,7 @@ function testRpcTableWithoutColumns() {
 
 runTests(
   testLinksBetweenCauseAndFailure,
+  testClusterViewOpensAtTheCause,
   testEventHistory,
   testRolesInferredFromRpcs,
   testCausesOfRequests,

@@ -4,7 +4,7 @@
 //! the run, which is then simulated again from the start. See `docs/play.md`.
 //!
 //! - [`test_binary`] builds the student's code, and rebuilds it after an edit.
-//! - [`session`] simulates a run, and adds the controls (`page.js` and `page.css`) to its report.
+//! - [`session`] simulates a run, and adds the controls and the exercises to its report.
 //! - [`request`] authorizes and parses a request from the browser.
 //! - [`http`] is the web server.
 #![forbid(unsafe_code)]

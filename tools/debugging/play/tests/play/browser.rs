@@ -19,6 +19,7 @@ const SCRIPT_TIMEOUT: Duration = Duration::from_secs(120);
 fn controls_add_each_kind_of_step_in_a_browser() {
     for (lab, interactions) in [
         ("2", include_str!("lab2_interactions.js")),
+        ("2", include_str!("cluster_interactions.js")),
         ("3A", include_str!("lab3_interactions.js")),
     ] {
         let play = PlayProcess::start(&["--lab", lab]);

@@ -24,6 +24,10 @@ function clickButton(label, index = 0) {
   buttons.filter((button) => button.textContent === label)[index].click();
 }
 
+function showTimeline() {
+  if (report.cluster.isOpen()) document.getElementById("close-cluster").click();
+}
+
 function pressKey(key) {
   document.body.dispatchEvent(new KeyboardEvent("keydown", { key, bubbles: true }));
 }

@@ -14,6 +14,7 @@ function countLostAppendArrows(server) {
   return report.drawnArrows().filter(isLostAppend).length;
 }
 
+showTimeline();
 runInteractions([
   {
     name: "start a command",

@@ -2,6 +2,7 @@
 
 const isClient = (endpoint) => rpcs.endpoints[endpoint].startsWith("client");
 
+showTimeline();
 runInteractions([
   {
     name: "put a value",

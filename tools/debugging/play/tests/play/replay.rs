@@ -154,7 +154,7 @@ fn replay_exits_with_1_for_a_failed_run_and_2_for_an_invalid_step() {
 }
 
 /// A failed `elect` step and a `start` step on a follower are each logged with the expected words.
-/// `exercises_in_the_manual_elect_the_intended_leaders` asserts that those words are absent, so it
+/// `exercises_elect_the_intended_leaders` asserts that those words are absent, so it
 /// would miss failures if the wording changed.
 #[test]
 fn failed_election_and_rejected_command_are_logged() {
@@ -177,20 +177,20 @@ fn failed_election_and_rejected_command_are_logged() {
 }
 
 #[test]
-fn exercises_in_the_manual_elect_the_intended_leaders() {
+fn exercises_elect_the_intended_leaders() {
     let binary = build_test_binary("hunt-raft", "play");
-    let exercises: Vec<&str> = include_str!("../../../../../docs/play.md")
-        .lines()
-        .filter_map(|line| {
-            line.trim()
-                .strip_prefix("make play LAB_SEED=7 STEPS='")?
-                .strip_suffix('\'')
-        })
+    let exercises: Vec<Value> =
+        serde_json::from_str(include_str!("../../src/exercises.json")).unwrap();
+    let raft_exercises: Vec<&Value> = exercises
+        .iter()
+        .filter(|exercise| exercise["test"] == "play_2")
         .collect();
-    assert!(!exercises.is_empty(), "found no exercises in docs/play.md");
-    for steps in exercises {
+    assert!(!raft_exercises.is_empty(), "found no exercises for Lab 2");
+    for exercise in raft_exercises {
+        let steps: Vec<String> = serde_json::from_value(exercise["steps"].clone()).unwrap();
+        let steps = steps.join("; ");
         for seed in 1..=10 {
-            let output = simulation_command(&binary, seed, steps)
+            let output = simulation_command(&binary, seed, &steps)
                 .env("RUST_LOG", "info")
                 .output()
                 .unwrap();
