@@ -5,7 +5,7 @@
 "use strict";
 (() => {
   const { appendElement, appendButton, run, openRun } = window.play;
-  const { rpcs, cluster } = report;
+  const { cluster } = report;
   const exercises = JSON.parse(document.getElementById("exercises").textContent);
   if (!exercises.some((exercise) => exercise.test === run.test)) return;
 
@@ -37,7 +37,7 @@
   }
 
   // Returns the first message that matches a stop, or undefined if there is none.
-  function findMessage(time, { from, to, label, isLost = false }) {
+  function findMessage(time, { from, to, label = "", isLost = false }) {
     const isMatch = (flight) => {
       const { lane, receiverLane } = report.messageItem(flight.key);
       return (
@@ -45,19 +45,20 @@
         flight.isLost === isLost &&
         (from ?? lane.server) === lane.server &&
         (to ?? receiverLane.server) === receiverLane.server &&
-        cluster.messageLabel(flight.key).startsWith(label ?? "")
+        cluster.messageLabel(flight.key).startsWith(label)
       );
     };
     const flight = cluster.flightsBetween(time, report.data.end).find(isMatch);
     return report.messageItem(flight?.key);
   }
 
-  // Moves to a stop. Returns false if the servers did not send the message that it describes.
+  // Moves to a stop. Returns false if the message that it describes was not found.
   function seekStop(stop) {
     const time = stop.at * 1e6;
     const message = stop.message && findMessage(time, stop.message);
+    if (!cluster.isOpen()) cluster.open();
     cluster.seek(message ? cluster.timeFor(message) : time);
-    if (message) report.revealItem(message, { zoomIn: true });
+    if (message) report.revealItem(message);
     return Boolean(message) || !stop.message;
   }
 
@@ -68,10 +69,11 @@
     text.setAttribute("role", "status");
     let position = 0;
 
-    const showStop = (newPosition) => {
+    const showStop = (newPosition, { shouldSeek = true } = {}) => {
       position = newPosition;
       const stop = stops[position];
-      const note = seekStop(stop) ? "" : " (Your servers sent no such message in this run.)";
+      const isMissing = shouldSeek && !seekStop(stop);
+      const note = isMissing ? " (No such message was recognized. Use the event buttons.)" : "";
       text.textContent = `${position + 1} of ${stops.length}: ${stop.text}${note}`;
       backButton.disabled = position === 0;
       nextButton.disabled = position === stops.length - 1;
@@ -80,12 +82,10 @@
     controls.append(" ");
     const nextButton = appendButton(controls, "Next step ›", () => showStop(position + 1));
 
-    // After the user has added a step, stay where its effect shows.
-    const timeBefore = cluster.time();
-    showStop(0);
-    if (run.steps.length > current.steps.length) cluster.seek(timeBefore);
+    // Stay at a failure, or at the effect of a step that the user has added.
+    showStop(0, { shouldSeek: !report.data.failed && run.steps.length === current.steps.length });
   }
 
   appendMenu();
-  if (current && rpcs.count > 0) appendGuide(current);
+  if (current) appendGuide(current);
 })();

@@ -14,6 +14,9 @@
   const MAX_CURSOR_ADVANCE_MICROS = 300000;
   const CLUSTER_CURSOR_ADVANCE_MICROS = 200;
 
+  // A run opens this long after its first election, when the followers know about the leader.
+  const OPENING_DELAY_MICROS = 20000;
+
   // In the cluster view, a step's time has this many decimals.
   const CLUSTER_STEP_DECIMALS = 4;
 
@@ -89,10 +92,11 @@
     sessionStorage.setItem(query, JSON.stringify(state));
   }
 
-  // Returns the time at which the first leader was elected, or 0 if there was none.
-  function firstElectionTime() {
+  // Returns a time shortly after the first leader was elected, or 0 if there was none.
+  function openingTime() {
     const leaderBands = serverLanes.flatMap((lane) => lane.bands.filter((band) => band.leads));
-    return leaderBands.length > 0 ? Math.min(...leaderBands.map((band) => band.t)) : 0;
+    if (leaderBands.length === 0) return 0;
+    return Math.min(...leaderBands.map((band) => band.t)) + OPENING_DELAY_MICROS;
   }
 
   function restoreViewState() {
@@ -104,7 +108,7 @@
       if (state.range) report.showTimeRange(...state.range);
       else report.showWholeTest();
     }
-    cursorTime = state?.time ?? handledSelection?.t ?? firstElectionTime();
+    cursorTime = state?.time ?? handledSelection?.t ?? openingTime();
     if (state?.isClusterOpen === false || serverLanes.length === 0) return;
     // A failed run opens at the selected item, which is the cause of the failure.
     cluster.open(data.failed ? undefined : cursorTime);

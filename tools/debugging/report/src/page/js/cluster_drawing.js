@@ -51,7 +51,8 @@ function moveCenterTo(element, { x, y }) {
 
 function describeVote({ role, term, votes, band }) {
   if (term === undefined) return role === "down" ? "" : "term unknown";
-  const vote = votes.length > 0 ? `voted for ${votes.join(" and ")}` : "no vote seen";
+  const noVote = areAllRpcsRecognized ? "no vote seen" : "vote unknown";
+  const vote = votes.length > 0 ? `voted for ${votes.join(" and ")}` : noVote;
   return `term ${term}${band.hearsay ? "?" : ""} · ${vote}`;
 }
 
@@ -62,7 +63,7 @@ function describeProgress({ role, answers, lastLeaderContact }, time) {
     const marks = answers.map((answer) => (answer ? "●" : answer === false ? "✗" : "○"));
     return `${marks.join("")} ${answers.filter(Boolean).length} of ${answers.length} votes`;
   }
-  if (role === "leader" || role === "down") return "";
+  if (role === "leader" || role === "down" || !areAllRpcsRecognized) return "";
   if (lastLeaderContact === undefined) return "no leader heard yet";
   return `leader heard ${Math.floor((time - lastLeaderContact) / 1000)} ms ago`;
 }
@@ -154,9 +155,13 @@ function createMessageButton(flight, handlePress) {
   const { lane, receiverLane } = messageItem(flight.key);
   const from = cardCenter(lane);
   const to = cardCenter(receiverLane);
-  setChildTexts(button, [flight.isLost ? "✗" : "➜", messageLabel(flight.key)]);
-  if (flight.isLost) button.lastChild.append(" lost");
-  else button.firstChild.style.transform = `rotate(${Math.atan2(to.y - from.y, to.x - from.x)}rad)`;
+  const label = messageLabel(flight.key);
+  if (flight.isLost) {
+    setChildTexts(button, ["✗", `${isReply(flight.key) ? "reply" : label} lost`]);
+  } else {
+    setChildTexts(button, ["➜", label]);
+    button.firstChild.style.transform = `rotate(${Math.atan2(to.y - from.y, to.x - from.x)}rad)`;
+  }
   // A moving message would slip away between the press and the release of a click.
   for (const type of ["pointerdown", "click"])
     button.addEventListener(type, () => handlePress(messageItem(flight.key), button));

@@ -45,7 +45,7 @@ function drawClusterLogs(time) {
       createElement("span", lane.name),
       ...indexes.map((index) => createEntryCell(log, index)),
       createElement("span", log.mayHaveMore ? "?" : log.entries.length),
-      createElement("span", log.commitIndex),
+      createElement("span", log.mayHaveMore ? `≥ ${log.commitIndex}` : log.commitIndex),
       createElement("span", areAppliesRecorded ? log.lastApplied : "?"),
     );
   }
@@ -54,6 +54,7 @@ function drawClusterLogs(time) {
 
   const legend = ["Inferred from RPCs. T2: term 2", "solid frame: committed"];
   if (data.hasSnapshots) legend.push("hatched: may already be in a snapshot");
-  const warnings = logs.some((log) => log.mayHaveMore) ? data.unclear : [];
+  const hasUnknowns = !areAllRpcsRecognized || logs.some((log) => log.mayHaveMore);
+  const warnings = hasUnknowns ? data.unclear : [];
   byId("cluster-legend").textContent = [legend.join("; "), ...warnings, ""].join(". ");
 }

@@ -52,7 +52,7 @@ function describeStopItem({ kind, lane, what }) {
   return ["up", "down", "pause"].includes(kind) ? `${lane.name} ${what}` : `${lane.name}: ${what}`;
 }
 
-// Returns the sorted list of stops, as { t, texts }.
+// Returns the sorted list of stops, as { t, events }. Each event is { t, text }.
 function findPlaybackStops() {
   const events = [];
   for (const item of lanes.flatMap((lane) => lane.items)) {
@@ -72,11 +72,20 @@ function findPlaybackStops() {
   for (const { t, text } of events) {
     if (t > windowEnd) {
       windowEnd = t + STOP_WINDOW_FLIGHTS * typicalFlightMicros;
-      stops.push({ t, texts: [] });
+      stops.push({ t, events: [] });
     }
     const stop = stops[stops.length - 1];
     stop.t = Math.min(t, testEnd);
-    stop.texts.push(text);
+    stop.events.push({ t, text });
   }
   return stops;
+}
+
+// Describes the most recent events up to `time`.
+function describeLatestEvents(stops, time) {
+  const stop = stops[lowerBound(stops, time + 1e-3, ({ events }) => events[0].t) - 1];
+  if (!stop) return "";
+  const events = stop.events.filter(({ t }) => t < time + 1e-3);
+  const seconds = toSecondsText(events[events.length - 1].t, 4);
+  return `${seconds} s: ${events.map(({ text }) => text).join("; ")}`;
 }

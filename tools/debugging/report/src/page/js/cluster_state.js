@@ -17,6 +17,9 @@ const voteRpcsByTerm = new Map();
 // For each server, the sorted times at which a leader's request reached it.
 const leaderContactTimes = serverLanes.map(() => []);
 
+// Whether every RPC between servers was recognized. If not, an unseen vote may have been cast.
+let areAllRpcsRecognized = true;
+
 // Returns the number of the server at an endpoint, or undefined for a client.
 const serverAtEndpoint = (endpoint) => endpointLanes[endpoint]?.server;
 
@@ -24,6 +27,8 @@ function indexClusterState() {
   const flightTimes = [];
   for (let rpc = 0; rpc < rpcs.count; rpc++) {
     const { kind } = rpcs.outcome(rpc);
+    const endpoints = [rpcs.from[rpc], rpcs.to[rpc]].map(serverAtEndpoint);
+    if (!kind && !endpoints.includes(undefined)) areAllRpcsRecognized = false;
     if (kind === "RequestVote") {
       const term = rpcs.voteTerms.get(rpc);
       if (!voteRpcsByTerm.has(term)) voteRpcsByTerm.set(term, []);

@@ -62,8 +62,7 @@ function showClusterAt(time) {
   drawStage(clusterTime, pickMessage);
   byId("scrubber-input").value = clusterTime;
   byId("cluster-time").textContent = `${toSecondsText(clusterTime, 4)} s`;
-  const stop = playbackStops[lowerBound(playbackStops, clusterTime + 1e-3, ({ t }) => t) - 1];
-  const caption = stop ? `${toSecondsText(stop.t, 4)} s: ${stop.texts.join("; ")}` : "";
+  const caption = describeLatestEvents(playbackStops, clusterTime);
   byId("cluster-caption").textContent = caption;
   byId("cluster-caption").title = caption;
   clusterSection.dispatchEvent(new Event("moved"));
