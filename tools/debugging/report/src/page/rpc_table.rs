@@ -105,7 +105,9 @@ impl RpcTable {
                 failed: to.is_some() && rpc.failure.is_some(),
                 replied: rpc.has_reply,
                 heartbeat: decoded.is_some_and(|decoded| analysis.naming.is_heartbeat(decoded)),
-                kind: decoded.and_then(|decoded| paper_name(decoded.kind)),
+                kind: decoded
+                    .filter(|decoded| decoded.kind != RpcKind::Unknown)
+                    .map(|decoded| decoded.kind.name()),
                 granted: decoded.and_then(|decoded| decoded.is_granted),
                 entries: decoded.and_then(|decoded| decoded.entry_count),
             };
@@ -159,16 +161,6 @@ impl RpcTable {
             payloads,
             votes,
         }
-    }
-}
-
-fn paper_name(kind: RpcKind) -> Option<&'static str> {
-    match kind {
-        RpcKind::Vote => Some("RequestVote"),
-        RpcKind::PreVote => Some("PreVote"),
-        RpcKind::Append => Some("AppendEntries"),
-        RpcKind::Snapshot => Some("InstallSnapshot"),
-        RpcKind::Unknown => None,
     }
 }
 
