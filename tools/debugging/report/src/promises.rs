@@ -72,8 +72,8 @@ pub struct EntryPromise {
     pub at: Duration,
 }
 
-/// A set of [`Circumstance`]s. Saves with equal sets probably ran the same code, so they tend to be
-/// right or wrong together.
+/// A set of `Circumstance` values. Saves with equal sets probably ran the same code, so they tend
+/// to be right or wrong together.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Circumstances(u16);
 
