@@ -3,33 +3,22 @@
 use crate::grades::Grade;
 use crate::table_writer::escape_formula;
 use anyhow::Result;
-use grade::escape_html;
-use std::io::{Cursor, Write};
-use zip::write::{SimpleFileOptions, ZipWriter};
+use grade::replace_control_chars;
+use rust_xlsxwriter::{Format, FormatAlign, Workbook, Worksheet};
 
-/// The parts of a workbook (ECMA-376) other than its sheet.
-const WORKBOOK_PARTS: [(&str, &str); 5] = [
-    (
-        "[Content_Types].xml",
-        include_str!("workbook/content_types.xml"),
-    ),
-    ("_rels/.rels", include_str!("workbook/rels.xml")),
-    ("xl/workbook.xml", include_str!("workbook/workbook.xml")),
-    (
-        "xl/_rels/workbook.xml.rels",
-        include_str!("workbook/workbook_rels.xml"),
-    ),
-    ("xl/styles.xml", include_str!("workbook/styles.xml")),
-];
+/// The most characters that Excel allows in a cell.
+const MAX_CELL_CHARS: usize = 32767;
 
-// The indexes of the cell styles in styles.xml.
-const TEXT_STYLE: usize = 1;
-const HEADER_STYLE: usize = 2;
-const VERTICAL_HEADER_STYLE: usize = 3;
-const POINTS_STYLE: usize = 4;
+// The widths of the columns, in digits.
+const STUDENT_WIDTH: f64 = 26.0;
+const POINTS_WIDTH: f64 = 6.5;
+const REASON_WIDTH: f64 = 90.0;
 
-/// The width of the reason column in sheet.xml.
+/// The number of characters of ordinary text that fit on a line of the reason column.
 const REASON_WIDTH_CHARS: usize = 110;
+
+/// Excel's number for A4 paper.
+const A4_PAPER: u8 = 9;
 
 /// The height of a line of text, in typographic points.
 const LINE_HEIGHT: usize = 15;
@@ -90,52 +79,74 @@ pub fn to_csv(grades: &[Grade]) -> String {
 
 /// Returns the table as a workbook, which opens correctly in a spreadsheet with any locale.
 pub fn to_workbook(grades: &[Grade], title: &str) -> Result<Vec<u8>> {
-    let sheet = sheet_xml(grades, title);
-    let mut zip = ZipWriter::new(Cursor::new(Vec::new()));
-    for (name, xml) in WORKBOOK_PARTS
-        .into_iter()
-        .chain([("xl/sheet.xml", &*sheet)])
-    {
-        zip.start_file(name, SimpleFileOptions::default())?;
-        zip.write_all(xml.as_bytes())?;
+    let table = ScoreTable::new(grades);
+    let mut workbook = Workbook::new();
+    let sheet = workbook.add_worksheet().set_name("Scores")?;
+    write_header(sheet, &table.header)?;
+    let text_format = Format::new().set_align(FormatAlign::Top).set_text_wrap();
+    let points_format = Format::new()
+        .set_align(FormatAlign::Top)
+        .set_align(FormatAlign::Center);
+    for (row, (cells, grade)) in (1..).zip(table.rows.iter().zip(grades)) {
+        for (column, cell) in (0..).zip(cells) {
+            match cell {
+                Cell::Text(text) => {
+                    sheet.write_string_with_format(row, column, cell_text(text), &text_format)?;
+                }
+                Cell::Points(points) => {
+                    sheet.write_number_with_format(row, column, *points, &points_format)?;
+                }
+                Cell::Empty => {}
+            }
+        }
+        let line_count = 1 + grade.reason.chars().count() / REASON_WIDTH_CHARS;
+        sheet.set_row_height(row, (LINE_HEIGHT * line_count) as f64)?;
     }
-    Ok(zip.finish()?.into_inner())
+    set_up_printing(sheet, title)?;
+    Ok(workbook.save_to_buffer()?)
 }
 
-fn sheet_xml(grades: &[Grade], title: &str) -> String {
-    let table = ScoreTable::new(grades);
-    let column_count = table.header.len();
-    let text_cell = |style: usize, text: &str| {
-        let text = escape_html(text);
-        format!("<c s=\"{style}\" t=\"inlineStr\"><is><t>{text}</t></is></c>")
-    };
-    let row_xml = |height: usize, cells: String| {
-        format!("<row ht=\"{height}\" customHeight=\"1\">{cells}</row>")
-    };
-    let header_cells = table.header.iter().enumerate().map(|(column, name)| {
-        if (2..column_count - 1).contains(&column) {
-            text_cell(VERTICAL_HEADER_STYLE, name)
-        } else {
-            text_cell(HEADER_STYLE, name)
-        }
-    });
-    let longest_name = table.header.iter().map(|name| name.len()).max();
-    let header_height = VERTICAL_CHAR_HEIGHT * longest_name.unwrap_or_default();
-    let mut rows = row_xml(header_height, header_cells.collect());
-    for (row, grade) in table.rows.iter().zip(grades) {
-        let cells = row.iter().map(|cell| match cell {
-            Cell::Text(text) => text_cell(TEXT_STYLE, text),
-            Cell::Points(points) => format!("<c s=\"{POINTS_STYLE}\"><v>{points}</v></c>"),
-            Cell::Empty => "<c/>".to_string(),
-        });
-        let line_count = 1 + grade.reason.chars().count() / REASON_WIDTH_CHARS;
-        rows += &row_xml(LINE_HEIGHT * line_count, cells.collect());
+/// Returns as much of `text` as a cell can hold.
+fn cell_text(text: &str) -> String {
+    let text = replace_control_chars(text);
+    text.chars().take(MAX_CELL_CHARS).collect()
+}
+
+/// Writes the first row and sets the columns' widths. The tests' names are vertical.
+fn write_header(sheet: &mut Worksheet, header: &[&str]) -> Result<()> {
+    let horizontal = Format::new().set_bold();
+    let vertical = Format::new()
+        .set_bold()
+        .set_align(FormatAlign::Center)
+        .set_rotation(90);
+    let reason_column = u16::try_from(header.len() - 1)?;
+    for (column, name) in (0..).zip(header) {
+        let is_test = (2..reason_column).contains(&column);
+        let format = if is_test { &vertical } else { &horizontal };
+        sheet.write_string_with_format(0, column, *name, format)?;
     }
-    include_str!("workbook/sheet.xml")
-        .replace("@LAST@", &(column_count - 1).to_string())
-        .replace("@REASON@", &column_count.to_string())
-        .replace("@TITLE@", title)
-        .replace("@ROWS@", &rows)
+    let longest_name = header.iter().map(|name| name.len()).max();
+    let height = VERTICAL_CHAR_HEIGHT * longest_name.unwrap_or_default();
+    sheet
+        .set_row_height(0, height as f64)?
+        .set_column_width(0, STUDENT_WIDTH)?
+        .set_column_range_width(1, reason_column - 1, POINTS_WIDTH)?
+        .set_column_width(reason_column, REASON_WIDTH)?
+        .set_freeze_panes(1, 1)?;
+    Ok(())
+}
+
+/// Fits the sheet to the width of a page, with the title, page number and first row on each page.
+fn set_up_printing(sheet: &mut Worksheet, title: &str) -> Result<()> {
+    sheet
+        .set_paper_size(A4_PAPER)
+        .set_landscape()
+        .set_margins(0.4, 0.4, 0.7, 0.4, 0.3, 0.3)
+        .set_print_fit_to_pages(1, 0)
+        .set_print_gridlines(true)
+        .set_header(format!("&L{title}&R&P / &N"))
+        .set_repeat_rows(0, 0)?;
+    Ok(())
 }
 
 /// Returns the points for each test by email address, as Autolab imports them. Returns `None` if no

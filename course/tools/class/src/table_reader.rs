@@ -1,10 +1,10 @@
 //! Reads tables as people and course systems save them: CSV with any common separator, in UTF-8 or
 //! UTF-16, and Excel workbooks.
 
-use anyhow::{Context, Result, bail};
-use serde::Deserialize;
-use std::io::{Cursor, Read};
-use zip::ZipArchive;
+use anyhow::{Context, Result, bail, ensure};
+use calamine::{Data, Reader, SheetType, Xlsx, XlsxError};
+use std::collections::BTreeMap;
+use std::io::Cursor;
 
 /// The largest number of columns in an Excel sheet.
 const MAX_COLUMNS: usize = 16384;
@@ -119,103 +119,37 @@ fn parse_csv(text: &str, separator: u8) -> Table {
     table
 }
 
-/// Any XML element in a workbook (ECMA-376), with the attributes and children that matter here.
-#[derive(Default, Deserialize)]
-#[serde(default)]
-struct Element {
-    #[serde(alias = "@Id", alias = "@r:id", alias = "@id")]
-    id: String,
-    #[serde(rename = "@Target")]
-    target: String,
-    /// The position of a cell, such as B7.
-    #[serde(rename = "@r")]
-    position: String,
-    #[serde(rename = "@t")]
-    cell_type: String,
-    #[serde(rename = "v")]
-    value: String,
-    #[serde(rename = "t")]
-    text: String,
-    #[serde(alias = "sheets", alias = "sheet", alias = "Relationship")]
-    #[serde(alias = "sheetData", alias = "row", alias = "c")]
-    #[serde(alias = "is", alias = "si", alias = "r")]
-    children: Vec<Element>,
-}
-
-impl Element {
-    /// Joins the element's runs of text, each of which can have its own style.
-    fn full_text(&self) -> String {
-        let runs: String = self.children.iter().map(Element::full_text).collect();
-        self.text.clone() + &runs
-    }
-
-    fn cell_text(&self, shared_strings: &[Element]) -> String {
-        match self.cell_type.as_str() {
-            "s" => {
-                let index = self.value.parse::<usize>().ok();
-                let string = index.and_then(|index| shared_strings.get(index));
-                string.map_or_else(String::new, Element::full_text)
-            }
-            "inlineStr" => self.full_text(),
-            // A long ID may be stored as 1.2345678E7.
-            "" | "n" => match self.value.parse::<f64>() {
-                Ok(number) => number.to_string(),
-                Err(_) => self.value.clone(),
-            },
-            _ => self.value.clone(),
-        }
-    }
-
-    /// Returns the number of cells to the left of this one.
-    fn column_index(&self) -> usize {
-        let letters = self.position.bytes().take_while(u8::is_ascii_uppercase);
-        let number = letters.fold(0, |number, letter| {
-            (26 * number + usize::from(letter - b'A') + 1).min(MAX_COLUMNS)
-        });
-        number.saturating_sub(1)
-    }
-}
-
 /// Returns a table for each sheet.
 fn parse_workbook(bytes: &[u8]) -> Result<Vec<Table>> {
-    const DAMAGED_WORKBOOK: &str = "it is a damaged workbook";
-    let mut archive = ZipArchive::new(Cursor::new(bytes)).context(DAMAGED_WORKBOOK)?;
-    let mut read_part = |name: &str| -> Result<Vec<Element>> {
-        let mut xml = String::new();
-        let mut part = archive
-            .by_name(name)
-            .context("it is not an Excel workbook. Save it as \"CSV UTF-8\"")?;
-        part.read_to_string(&mut xml)?;
-        let root: Element = quick_xml::de::from_str(&xml).context(DAMAGED_WORKBOOK)?;
-        Ok(root.children)
-    };
-    let workbook = read_part("xl/workbook.xml")?;
-    let links = read_part("xl/_rels/workbook.xml.rels")?;
-    let shared_strings = read_part("xl/sharedStrings.xml").unwrap_or_default();
+    const UNREADABLE: &str = "it is damaged or is not an Excel workbook. Save it as \"CSV UTF-8\"";
+    let mut workbook = Xlsx::new(Cursor::new(bytes)).context(UNREADABLE)?;
     let mut tables = Vec::new();
-    for sheet in workbook.iter().flat_map(|sheets| &sheets.children) {
-        let link = links.iter().find(|link| link.id == sheet.id);
-        let target = &link.context(DAMAGED_WORKBOOK)?.target;
-        let part_name = match target.strip_prefix('/') {
-            Some(absolute) => absolute.to_string(),
-            None => format!("xl/{target}"),
-        };
-        let mut table = Table {
-            separator: b',',
-            ..Table::default()
-        };
-        let sheet_data = read_part(&part_name)?;
-        for row in sheet_data.iter().flat_map(|data| &data.children) {
-            let mut cells = Row::new();
-            for cell in &row.children {
-                // A workbook omits empty cells.
-                cells.resize(cells.len().max(cell.column_index()), String::new());
-                cells.push(cell.cell_text(&shared_strings));
-            }
-            table.rows.push(cells);
-            table.line_numbers.push(table.rows.len());
+    for sheet in workbook.sheets_metadata().to_vec() {
+        if sheet.typ == SheetType::WorkSheet {
+            tables.push(parse_sheet(&mut workbook, &sheet.name).context(UNREADABLE)?);
         }
-        tables.push(table);
     }
+    ensure!(!tables.is_empty(), UNREADABLE);
     Ok(tables)
+}
+
+/// Reads a sheet cell by cell. `worksheet_range` would allocate the whole rectangle around the
+/// cells, so one stray cell in a far corner could exhaust the memory.
+fn parse_sheet(workbook: &mut Xlsx<Cursor<&[u8]>>, name: &str) -> Result<Table, XlsxError> {
+    let mut rows: BTreeMap<usize, Row> = BTreeMap::new();
+    let mut reader = workbook.worksheet_cells_reader(name)?;
+    while let Some(cell) = reader.next_cell()? {
+        let (row_index, column) = cell.get_position();
+        let row = rows.entry(row_index as usize + 1).or_default();
+        // A workbook omits empty cells.
+        let column = (column as usize).min(MAX_COLUMNS - 1);
+        row.resize(row.len().max(column), String::new());
+        row.push(Data::from(cell.get_value().clone()).to_string());
+    }
+    Ok(Table {
+        line_numbers: rows.keys().copied().collect(),
+        rows: rows.into_values().collect(),
+        separator: b',',
+        has_byte_order_mark: false,
+    })
 }

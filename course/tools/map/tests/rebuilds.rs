@@ -55,9 +55,12 @@ fn resolve_features(package_selection: &[&str]) -> FeaturesByDependency {
 /// Building one package enables the same features in each dependency as building the whole
 /// workspace does. Otherwise, cargo would build the dependency and everything that uses it once for
 /// `make lab3a` and again for `make test` or `make grade`.
+///
+/// The comparison leaves out `class`, whose spreadsheet libraries enable more features of zip and
+/// flate2. The handout does not contain `class`, so those features never cost a student a rebuild.
 #[test]
 fn every_package_enables_the_same_features_as_the_workspace() {
-    let workspace_features = resolve_features(&["--workspace"]);
+    let workspace_features = resolve_features(&["--workspace", "--exclude=class"]);
     let mut problems = Vec::new();
     for package in STUDENT_PACKAGES {
         for (dependency, features) in resolve_features(&["--package", package]) {
