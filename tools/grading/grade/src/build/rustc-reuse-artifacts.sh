@@ -14,12 +14,16 @@ for arg; do
 done
 
 # Use the same subdirectory in both builds: deps, or the directory of a build script.
-source_dir=$GRADE_REUSABLE_BUILD/${out_dir#*/debug/}
+subdir=${out_dir#*/debug/}
+source_dir=$GRADE_REUSABLE_BUILD/$subdir
 build_dir=${out_dir%%/debug/*}/debug
 # The dep-info (.d) file lists paths in the other build, so rewrite them to point into this one.
+# That build may have been moved since. The file starts with its own path, which says where it was.
+dep_info=$source_dir/$artifact.d
 if [ -n "$artifact" ] &&
   cp "$source_dir"/*"$artifact"* "$out_dir" 2>/dev/null &&
-  sed "s|$GRADE_REUSABLE_BUILD/|$build_dir/|g" "$source_dir/$artifact.d" >"$out_dir/$artifact.d"
+  old_dir=$(sed -n "1s|/$subdir/$artifact\.d: .*||p" "$dep_info") &&
+  sed "s|${old_dir:-$GRADE_REUSABLE_BUILD}/|$build_dir/|g" "$dep_info" >"$out_dir/$artifact.d"
 then
   exit 0
 fi

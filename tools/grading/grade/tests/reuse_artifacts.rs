@@ -1,0 +1,30 @@
+//! Tests the script that copies artifacts from the workspace's build into the grader's.
+
+use std::fs;
+use std::process::Command;
+
+const SCRIPT: &str = include_str!("../src/build/rustc-reuse-artifacts.sh");
+
+/// If a copied dep-info file still named the old location, cargo would rebuild the crate and its
+/// dependents for every submission.
+#[test]
+fn artifacts_of_a_moved_workspace_refer_only_to_the_new_build() {
+    let temp = tempfile::tempdir().unwrap();
+    let moved_build = temp.path().join("moved/debug");
+    let new_build = temp.path().join("new/debug");
+    let dep_info = |build: &str| format!("{build}/deps/a-1.d: a.rs {build}/build/a-2/out/b.rs\n");
+    handin::write_atomically(&moved_build.join("deps/a-1.d"), dep_info("/old/debug")).unwrap();
+    fs::create_dir_all(new_build.join("deps")).unwrap();
+
+    let status = Command::new("sh")
+        .args(["-c", SCRIPT, "wrapper", "false", "--crate-name", "a"])
+        .args(["-C", "extra-filename=-1", "--out-dir"])
+        .arg(new_build.join("deps"))
+        .env("GRADE_REUSABLE_BUILD", &moved_build)
+        .status()
+        .unwrap();
+
+    assert!(status.success());
+    let copy = fs::read_to_string(new_build.join("deps/a-1.d")).unwrap();
+    assert_eq!(copy, dep_info(new_build.to_str().unwrap()));
+}
