@@ -14,7 +14,7 @@ use std::fs;
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
-use std::time::{Duration, Instant};
+use std::time::{Duration, Instant, SystemTime};
 use tempfile::TempDir;
 
 /// The directories of the packages that the grader asks cargo to build.
@@ -297,4 +297,33 @@ fn reuses_the_workspaces_artifacts_only_if_their_settings_match() {
         }
         fs::remove_dir_all(&workspace_target).expect("cannot remove the build");
     }
+}
+
+/// A cached crate that includes a file from another package, as `judge` does, is not compiled again
+/// when the next job uses a different work directory.
+#[test]
+fn cache_covers_a_crate_that_includes_a_file_from_another_package() {
+    let lab = StubLabWorkspace::new();
+    lab.write_file(
+        "lab/tools/hunt/src/lib.rs",
+        "#[path = \"../../cost/src/lib.rs\"]\nmod shared;\n",
+    );
+    let prepare_in = |work_dir: &str| {
+        let mut command = lab.grade_command("prepare");
+        command.arg("--work").arg(lab.path(work_dir));
+        assert_succeeds(command.arg("--cache").arg(lab.path("cache")));
+        let mut libraries = find_artifacts(&lab.path(work_dir).join("target"), "rlib");
+        libraries.sort();
+        let build_times: Vec<SystemTime> = libraries
+            .iter()
+            .map(|library| fs::metadata(library).and_then(|metadata| metadata.modified()))
+            .collect::<Result<_, _>>()
+            .expect("cannot read an artifact's modification time");
+        fs::remove_dir_all(lab.path(work_dir)).expect("cannot remove the work directory");
+        build_times
+    };
+
+    let first_build_times = prepare_in("first-work");
+    assert_eq!(first_build_times.len(), LAB_CRATE_COUNT);
+    assert_eq!(prepare_in("second-work"), first_build_times);
 }

@@ -45,7 +45,8 @@ const LAB_PACKAGES: [&str; 7] = [
 ];
 
 /// A `RUSTC_WRAPPER` script that avoids compiling a crate if the original workspace's `target`
-/// directory already has it. The script copies the compiled files instead.
+/// directory already has it. The script copies the compiled files instead. It also keeps paths
+/// inside the work directory out of cargo's fingerprints, so that the cached build stays valid.
 const REUSE_ARTIFACTS_RUSTC_WRAPPER: &str = include_str!("rustc-reuse-artifacts.sh");
 
 /// The `RUSTC_WRAPPER` script for the submission. It forbids unsafe code and saves macro
@@ -172,12 +173,11 @@ impl<'a> Builder<'a> {
     ) -> Result<BuildStatus> {
         let mut command = self.cargo.command(reusable_build)?;
         add_lab_build_args(&mut command);
+        let wrapper =
+            self.write_script("rustc-reuse-artifacts.sh", REUSE_ARTIFACTS_RUSTC_WRAPPER)?;
+        command.env("RUSTC_WRAPPER", wrapper);
         if let Some(build_dir) = reusable_build {
-            let wrapper =
-                self.write_script("rustc-reuse-artifacts.sh", REUSE_ARTIFACTS_RUSTC_WRAPPER)?;
-            command
-                .env("RUSTC_WRAPPER", wrapper)
-                .env("GRADE_REUSABLE_BUILD", build_dir);
+            command.env("GRADE_REUSABLE_BUILD", build_dir);
         }
         run_build(command, timeout, None)
     }

@@ -2,7 +2,8 @@
 # The RUSTC_WRAPPER for building the lab's own crates. Its arguments are rustc's command line.
 #
 # If $GRADE_REUSABLE_BUILD has artifacts with the same hash in their names, they were built with the
-# same settings, and this script copies them instead of running rustc.
+# same settings, and this script copies them instead of running rustc. The variable
+# may be unset.
 crate='' artifact='' out_dir='' previous_arg=''
 for arg; do
   case "$previous_arg $arg" in
@@ -13,6 +14,8 @@ for arg; do
   previous_arg=$arg
 done
 
+[ -n "$artifact" ] || exec "$@"
+
 # Use the same subdirectory in both builds: deps, or the directory of a build script.
 subdir=${out_dir#*/debug/}
 source_dir=$GRADE_REUSABLE_BUILD/$subdir
@@ -20,11 +23,19 @@ build_dir=${out_dir%%/debug/*}/debug
 # The dep-info (.d) file lists paths in the other build, so rewrite them to point into this one.
 # That build may have been moved since. The file starts with its own path, which says where it was.
 dep_info=$source_dir/$artifact.d
-if [ -n "$artifact" ] &&
-  cp "$source_dir"/*"$artifact"* "$out_dir" 2>/dev/null &&
-  old_dir=$(sed -n "1s|/$subdir/$artifact\.d: .*||p" "$dep_info") &&
-  sed "s|${old_dir:-$GRADE_REUSABLE_BUILD}/|$build_dir/|g" "$dep_info" >"$out_dir/$artifact.d"
-then
-  exit 0
+copy_artifacts() {
+  [ -n "$GRADE_REUSABLE_BUILD" ] &&
+    cp "$source_dir"/*"$artifact"* "$out_dir" 2>/dev/null &&
+    old_dir=$(sed -n "1s|/$subdir/$artifact\.d: .*||p" "$dep_info") &&
+    sed "s|${old_dir:-$GRADE_REUSABLE_BUILD}/|$build_dir/|g" "$dep_info" >"$out_dir/$artifact.d"
+}
+copy_artifacts || "$@" || exit
+
+# `judge` includes source files from another package. Cargo would record their absolute paths, which
+# differ for each submission, and would then rebuild the crate every time. Remove those files from
+# the dep-info. This is safe because the cache's key covers every file in the workspace.
+outside_package=' [^ ]*/src/\.\./\.\./[^ ]*'
+if grep -qs "$outside_package" "$out_dir/$artifact.d"; then
+  filtered=$(sed "s|$outside_package||g" "$out_dir/$artifact.d") &&
+    printf '%s\n' "$filtered" >"$out_dir/$artifact.d"
 fi
-exec "$@"
