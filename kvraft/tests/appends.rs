@@ -32,24 +32,29 @@ pub fn fault(value: &str, counts: &[usize]) -> Option<String> {
         let offset = value.len() - rest.len();
         let Some((client, seq, tail)) = parse_append(rest) else {
             return Some(format!(
-                "no client appended the text at byte {offset}: {}",
+                "unexpected text in Append result\n  \
+                 no client appended the text at byte {offset}: {}",
                 harness::excerpt(rest)
             ));
         };
         let append = nth(client, seq);
         if client >= counts.len() || seq >= counts[client] {
-            return Some(format!("no client appended {append:?} (byte {offset})"));
+            return Some(format!(
+                "unexpected element {append:?} in Append result\n  \
+                 it is at byte {offset} of the value, but no client appended it"
+            ));
         }
         if seq < next[client] {
             harness::record::focus_on_repeated_text(&append);
             return Some(format!(
-                "duplicate element {append:?} in Append result (byte {offset})"
+                "duplicate element {append:?} in Append result\n  \
+                 client {client} appended it once, but the value has it again at byte {offset}"
             ));
         }
         if seq > next[client] {
             let missing = report_missing_append(client, next[client]);
             return Some(format!(
-                "{missing}, or wrong order: {append:?} comes before it (byte {offset})"
+                "{missing}\n  its later append {append:?} is there instead, at byte {offset}"
             ));
         }
         next[client] += 1;
@@ -64,7 +69,10 @@ pub fn fault(value: &str, counts: &[usize]) -> Option<String> {
 fn report_missing_append(client: usize, seq: usize) -> String {
     let append = nth(client, seq);
     harness::record::focus_on_text(&append);
-    format!("missing element {append:?} in Append result")
+    format!(
+        "missing element {append:?} in Append result\n  \
+         client {client} had completed this append before the get was called"
+    )
 }
 
 /// Parses one append, "x CLIENT SEQ y", from the start of `value`. Returns the client, the sequence

@@ -88,9 +88,10 @@ pub fn test_speed_extra() {
     for (operation, time) in [("append", append_latency), ("get", get_latency)] {
         assert!(
             time <= MAX_MEAN_LATENCY,
-            "operations are too slow: the average {operation} took {time:.1?}, but the limit is \
-             {MAX_MEAN_LATENCY:.1?}, a third of the heartbeat interval. Send new entries and \
-             client replies immediately, without waiting for a heartbeat or a polling loop"
+            "operations are too slow: the average {operation} took {time:.1?}\n  \
+             the limit is {MAX_MEAN_LATENCY:.1?}, a third of the heartbeat interval\n  \
+             help: send new entries and client replies immediately, without waiting for a \
+             heartbeat or a polling loop"
         );
     }
 
@@ -133,7 +134,7 @@ pub fn test_crash_after_any_save_extra() {
         let done = done.clone();
         move |id, client| append_and_get_until_done(id, client, &done)
     });
-    let mut ck = cfg.make_client(&cfg.all());
+    let mut ck = cfg.make_numbered_client(CLIENT_COUNT);
     for round in 0..20 {
         // This put completes only once there is a leader, which lets the other clients continue
         // too.

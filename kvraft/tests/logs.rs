@@ -63,8 +63,9 @@ pub fn check_logs_are_trimmed(cfg: &Config) {
             let polls_waited = if is_unchanged { unchanged } else { polls };
             let seconds = polls_waited / 1000;
             panic!(
-                "logs were not trimmed ({size} > 2*{max}): server {server}'s log is {condition} \
-                 after {seconds} s without requests{}",
+                "logs were not trimmed ({size} > 2*{max})\n  \
+                 server {server}'s log is {condition} after {seconds} s without requests\n  \
+                 help: take a snapshot when Raft's state reaches maxraftstate ({max} bytes){}",
                 describe_state_and_snapshot_sizes(cfg)
             );
         }
@@ -115,8 +116,9 @@ pub fn sleep_watching_logs(cfg: &Config, duration: Duration) {
         };
         assert!(
             polls < MAX_POLLS_WITHOUT_PROGRESS,
-            "logs were not trimmed: while clients were working, every log stayed above 2*{max} \
-             bytes and none shrank for {} s{}",
+            "logs were not trimmed while clients were working\n  \
+             for {} s, every log stayed above 2*{max} bytes, and none shrank\n  \
+             help: take a snapshot when Raft's state reaches maxraftstate ({max} bytes){}",
             MAX_POLLS_WITHOUT_PROGRESS / 1000,
             describe_state_and_snapshot_sizes(cfg)
         );

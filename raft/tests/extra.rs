@@ -258,7 +258,7 @@ pub fn test_late_votes_extra() {
         });
         assert!(
             candidate.is_some(),
-            "servers {others:?} lost their leader but did not start an election"
+            "servers {others:?} lost their leader, but started no election"
         );
         sleep(Duration::from_millis(5));
         for i in others {
@@ -278,8 +278,9 @@ pub fn test_late_votes_extra() {
         if let Some((i, isolated_term, term)) = illegal_leader {
             record::focus_on_server(i);
             panic!(
-                "server {i} was isolated in term {isolated_term}, but became the leader in term \
-                 {term}, in which no other server can have voted for it"
+                "server {i} became the leader in term {term} without any votes\n  \
+                 it had been isolated since term {isolated_term}\n  \
+                 help: count a vote only if it was granted in the candidate's current term"
             );
         }
         cfg.set_long_reordering(false);
@@ -583,8 +584,8 @@ pub fn test_slow_elections_extra() {
     let mean = mean_duration(&times);
     assert!(
         mean <= MAX_MEAN_ELECTION_TIME,
-        "slow elections: electing a new leader took {mean:.2?} on average. Three elections must \
-         fit into 5 s, so one may take {MAX_MEAN_ELECTION_TIME:.2?}"
+        "slow elections: electing a new leader took {mean:.2?} on average\n  \
+         three elections must fit into 5 s, so one may take {MAX_MEAN_ELECTION_TIME:.2?}"
     );
 
     cfg.end();
@@ -619,7 +620,7 @@ fn measure_election_timeouts(cfg: &Config, servers: &[usize]) -> Vec<Duration> {
 fn assert_election_not_overdue(i: usize, since: Instant) {
     if since.elapsed() > 10 * RAFT_ELECTION_TIMEOUT {
         record::focus_on_server(i);
-        panic!("server {i} has been isolated for 10 s, but has not requested any votes");
+        panic!("server {i} was isolated for 10 s, but requested no votes");
     }
 }
 
@@ -675,9 +676,10 @@ pub fn test_timer_after_granted_vote_extra() {
     // the difference between two timeouts, which is about a quarter of one.
     assert!(
         timeouts_after_vote.is_empty() || mean_after_vote >= mean_timeout / 2,
-        "followers started an election {mean_after_vote:.2?} after granting a vote, on average, \
-         but their average election timeout is {mean_timeout:.2?}. Reset the election timer when \
-         you grant a vote"
+        "followers started an election too soon after they granted a vote\n  \
+         they waited {mean_after_vote:.2?} on average\n  \
+         their average election timeout is {mean_timeout:.2?}\n  \
+         help: reset the election timer when you grant a vote"
     );
 
     cfg.end();
@@ -690,8 +692,9 @@ fn assert_term_was_persisted(cfg: &Config, i: usize, term: u64) {
     if restored_term < term {
         record::focus_on_server(i);
         panic!(
-            "server {i} was in term {term} before it restarted, but get_state() now returns term \
-             {restored_term}. Restore current_term before `make` returns"
+            "server {i} lost its term in a restart\n  \
+             it was in term {term}, but get_state() now returns term {restored_term}\n  \
+             help: persist currentTerm whenever it changes, and restore it before `make` returns"
         );
     }
 }
@@ -816,9 +819,10 @@ pub fn test_timer_after_denied_vote_extra() {
     // to time out, which takes four rounds on average.
     assert!(
         mean_election <= mean_timeout * 9 / 5,
-        "the only server that could win took {mean_election:.2?} on average to be elected, but \
-         its average election timeout is {mean_timeout:.2?}. Do not reset the election timer when \
-         you deny a vote"
+        "the only server that could win an election took too long to do so\n  \
+         it was elected after {mean_election:.2?} on average\n  \
+         its average election timeout is {mean_timeout:.2?}\n  \
+         help: do not reset the election timer when you deny a vote"
     );
 
     cfg.end();
@@ -874,9 +878,11 @@ pub fn test_timer_after_stale_append_extra() {
     // Allow for an election or two before the first stale AppendEntries of a round arrives.
     assert!(
         2 * (elections_with_stale_leader + 1) >= elections_in_silence,
-        "an isolated follower started {elections_in_silence} elections while it heard nothing, \
-         but only {elections_with_stale_leader} in the same time while it heard from a leader of \
-         an older term. Do not reset the election timer for such a leader"
+        "a leader of an older term kept a follower from starting elections\n  \
+         the follower started {elections_in_silence} elections while it heard nothing\n  \
+         it started {elections_with_stale_leader} in the same time while it heard from that \
+         leader\n  \
+         help: do not reset the election timer for AppendEntries from an older term"
     );
 
     cfg.end();

@@ -79,8 +79,9 @@ impl LedgerState {
         match (first.command, command) {
             (Some(expected), Some(command)) if expected != command => {
                 let message = format!(
-                    "State Machine Safety: server {server} applied {command} at index {index}, \
-                     but server {} applied {expected} there",
+                    "State Machine Safety: different commands were applied at index {index}\n  \
+                     server {server} applied command {command}\n  \
+                     server {} had applied command {expected}",
                     first.server
                 );
                 fail_at_index(server, index, &message);
@@ -95,7 +96,8 @@ impl LedgerState {
 /// Fails the test because `server` skipped an index at which `other` applied `command`.
 fn fail_for_skipped_index(server: usize, index: usize, other: usize, command: Command) -> ! {
     let message = format!(
-        "Order: server {server} skipped index {index}, where server {other} applied {command}"
+        "Order: server {server} skipped index {index}\n  \
+         server {other} applied command {command} at that index"
     );
     fail_at_index(server, index, &message)
 }
@@ -127,7 +129,7 @@ impl Ledger {
         let index = msg.command_index;
         let command: Command = labgob::decode(&msg.command).unwrap_or_else(|e| {
             let message = format!(
-                "Validity: server {server} applied an undecodable command at index {index}: {e}"
+                "Validity: server {server} applied an undecodable command at index {index}\n  {e}"
             );
             fail_at_index(server, index, &message)
         });
@@ -136,8 +138,8 @@ impl Ledger {
         // command, it either sends no message or sets `command_valid` to false.
         if state.decided(index) != Some(Some(command)) && !state.started.contains(&command) {
             let message = format!(
-                "Validity: server {server} applied {command} at index {index}, but no client \
-                 started that command"
+                "Validity: server {server} applied an unknown command at index {index}\n  \
+                 no client started command {command}"
             );
             fail_at_index(server, index, &message);
         }
@@ -196,8 +198,9 @@ impl Ledger {
             && index <= committed.index
         {
             let message = format!(
-                "Leader Completeness: the entry at index {} was committed by term {}, but server \
-                 {server}, the leader of term {term}, added a new entry at index {index}",
+                "Leader Completeness: leader {server} of term {term} lacks a committed entry\n  \
+                 entry {} was committed in term {} or earlier\n  \
+                 `start` on server {server} added a new entry at index {index}",
                 committed.index, committed.term
             );
             fail_at_index(server, committed.index, &message);

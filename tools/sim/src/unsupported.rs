@@ -96,6 +96,14 @@ pub fn stack_overflow_backtrace() -> Option<Vec<Frame>> {
     None
 }
 
+pub fn current_backtrace(_max_frames: usize) -> Vec<usize> {
+    Vec::new()
+}
+
+pub fn with_wakeup_backtraces<T>(f: impl FnOnce() -> T) -> (T, Vec<Vec<usize>>) {
+    (f(), Vec::new())
+}
+
 pub fn thread_backtraces(ids: &[usize]) -> Vec<Vec<Frame>> {
     ids.iter().map(|_| Vec::new()).collect()
 }

@@ -1,5 +1,6 @@
 //! Selects the events that led to a failure, and combines them with the diagnosis.
 
+mod call_sites;
 mod faults;
 mod focus;
 mod leadership;
@@ -10,7 +11,7 @@ use crate::analysis::checkers::{CheckerResult, diagnose_failure};
 use crate::analysis::client_requests::return_time;
 use crate::analysis::event::{Anchor, Event, format_seconds, format_time};
 use crate::analysis::inference::Analysis;
-
+use call_sites::CallSiteFormatter;
 use serde::{Deserialize, Serialize};
 use std::collections::HashSet;
 use std::time::Duration;
@@ -60,6 +61,15 @@ impl EventHistory {
                 .handled_rpc
                 .and_then(|number| record::with_rpcs(|rpcs, _| rpcs.handler_path(number)));
             event.source_location = handler.and_then(locate);
+        }
+    }
+
+    /// Adds the places at which the servers sent the requests, applied the entries and persisted
+    /// the state that the diagnosis mentions, as far as they were recorded. Call this after
+    /// [`add_source_locations`](Self::add_source_locations).
+    pub fn add_call_sites(&mut self, describe: CallSiteFormatter) {
+        if let Some(diagnosis) = &mut self.diagnosis {
+            call_sites::add_call_sites(diagnosis, describe);
         }
     }
 }

@@ -76,9 +76,12 @@ fn test_event_lines(analysis: &Analysis<'_>) -> Vec<LogLine> {
         let client_line =
             |at, text| new_log_line(at, LogSource::Client(who.clone()), "operation", text);
         lines.push(client_line(*at, format!("{who} calls {what}")));
-        if let Some((result, returned_at)) = &operation.ret {
-            let result = if result.is_empty() { "returns" } else { result };
-            lines.push(client_line(*returned_at, format!("{who}: {what} {result}")));
+        if let Some((_, returned_at)) = &operation.ret {
+            let text = match operation.returned_value() {
+                Some(value) => format!("{who}: {what} returns {value}"),
+                None => format!("{who}: {what} returns"),
+            };
+            lines.push(client_line(*returned_at, text));
         }
     }
     lines.sort_by_key(|line| line.at);

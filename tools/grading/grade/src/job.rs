@@ -17,7 +17,7 @@ use crate::report::{gradescope, reproduce, table};
 use crate::results::{GradingResult, HuntResult, Reason};
 use crate::runner::{TestRunner, part_uses_snapshots};
 use crate::sandbox;
-use crate::sanitize::{quote_output, replace_control_chars};
+use crate::sanitize::{quote_failure, quote_output, replace_control_chars};
 use crate::scoring::{Scoreboard, TestProgress};
 use crate::starter;
 use crate::submission::read_submission;
@@ -279,14 +279,14 @@ impl GradingJob {
         let mut bug = None;
         if let Some(failure) = &search_result.failure {
             print_line(&format!("FAILED: {summary}"));
-            print_text(&quote_output(&failure.message));
+            print_text(&quote_failure(&failure.message));
             print_text(&reproduce::hunt_failure_instructions(part, failure));
             bug = Some(Reason::from_test_message(&failure.message));
         } else {
             print_line(&summary);
             if let Some(finding) = hunt_stage::run_audit(&run_trial, &search) {
                 print_line("warning: the audit found a possible bug. This costs no points.");
-                print_text(&quote_output(&finding.message));
+                print_text(&quote_failure(&finding.message));
                 print_text(&reproduce::hunt_failure_instructions(part, &finding));
             }
         }
@@ -354,6 +354,9 @@ impl GradingJob {
         print_line(&format!("\n{}", table::format_score_table(&result)));
         // The JSON is for Autolab and for scripts, which never read from a terminal.
         if !stdout().is_terminal() {
+            print_line(
+                "The two lines below repeat these results as JSON, for Autolab and scripts.",
+            );
             print_line(&result.to_autolab_json());
         }
         std::process::exit(0);

@@ -7,7 +7,7 @@
 mod autolab_parser;
 mod autolab_writer;
 
-use crate::sanitize::headline;
+use crate::sanitize::{headline, truncate_failure};
 use harness::{PassedLine, TestFailure};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -155,10 +155,10 @@ impl Reason {
     /// including [`REVIEW_MARKER`]. This function turns the marker into the `look` flag, which is
     /// what the rest of the grader checks.
     pub(crate) fn from_test_message(message: &str) -> Reason {
-        if message.contains(REVIEW_MARKER) {
-            Reason::needing_review(message)
-        } else {
-            Reason::from(message)
+        Reason {
+            look: message.contains(REVIEW_MARKER),
+            output: truncate_failure("", message),
+            ..Reason::from(message)
         }
     }
 }

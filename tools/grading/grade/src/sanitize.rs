@@ -1,7 +1,7 @@
 //! Makes untrusted text safe to display, such as the output of student code or of the compiler.
 //!
 //! The text is truncated, its control characters are replaced, and each line is quoted with a `|`.
-//! It therefore cannot imitate the grader's own output. Long lines are not wrapped.
+//! It therefore cannot imitate the grader's own output.
 
 /// The size to which a failed test's output is truncated.
 const MAX_OUTPUT_BYTES: usize = 4000;
@@ -10,14 +10,40 @@ const MAX_OUTPUT_BYTES: usize = 4000;
 /// larger than [`MAX_OUTPUT_BYTES`], so that the buffer's contents rarely have to be moved.
 const MAX_BUFFERED_BYTES: usize = 64 * MAX_OUTPUT_BYTES;
 
+/// The line that stands for the part of a text that was cut out.
+const OMISSION_MARKER: &str = "\n[output omitted]\n";
+
 /// The length to which each line of a [`headline`] is truncated.
 const MAX_HEADLINE_CHARS: usize = 400;
 
 /// Masks the control characters in `text`, truncates it, and puts an indented `|` in front of each
 /// line.
 pub fn quote_output(text: &str) -> String {
+    quote_lines(&truncate_output(text))
+}
+
+/// Like [`quote_output`], for the output of a failed test. Its lines are wrapped as in a student's
+/// own terminal.
+pub fn quote_failure(text: &str) -> String {
+    quote_lines(&harness::wrap_message(&truncate_failure("", text)))
+}
+
+/// Joins a test's output and its failure message, and truncates both to fit in
+/// [`MAX_OUTPUT_BYTES`]. The message keeps its start, which has the diagnosis.
+pub fn truncate_failure(earlier_output: &str, message: &str) -> String {
+    let mut text = truncate_middle(earlier_output, MAX_OUTPUT_BYTES / 4);
+    text += &mask_control_chars(message);
+    if text.len() > MAX_OUTPUT_BYTES {
+        let end = floor_char_boundary(&text, MAX_OUTPUT_BYTES - OMISSION_MARKER.len());
+        text.truncate(end);
+        text += OMISSION_MARKER;
+    }
+    text
+}
+
+fn quote_lines(text: &str) -> String {
     let mut quoted = String::new();
-    for line in truncate_output(text).lines() {
+    for line in text.lines() {
         quoted += &format!("    | {line}\n");
     }
     quoted
@@ -39,11 +65,7 @@ pub fn truncate_middle(text: &str, max_bytes: usize) -> String {
     }
     let head_end = floor_char_boundary(&text, max_bytes / 4);
     let tail_start = floor_char_boundary(&text, text.len() - max_bytes * 3 / 4);
-    format!(
-        "{}\n[output omitted]\n{}",
-        &text[..head_end],
-        &text[tail_start..]
-    )
+    [&text[..head_end], OMISSION_MARKER, &text[tail_start..]].concat()
 }
 
 /// Returns a short summary of a failure message. The summary is the first line of `text`, plus the

@@ -58,7 +58,8 @@ pub(crate) fn replay_trial(runner: &TrialRunner, trial: &Trial) -> ExitCode {
         return ExitCode::SUCCESS;
     };
     let report_location = report_location.unwrap_or_default();
-    print_wrapped(&format!("\n{}\n{report_location}", message.trim_end()));
+    let message = harness::wrap_message(message.trim_end());
+    print_wrapped(&format!("\n{message}\n{report_location}"));
     ExitCode::FAILURE
 }
 
@@ -91,7 +92,10 @@ fn print_failure(runner: &TrialRunner, failure: &Failure) {
     } = failure;
     let (rerun, report_location) = runner.run_with_report(smallest);
     let message = rerun.failure.as_ref().unwrap_or(&failure.message);
-    print_wrapped(&format!("\n{}\n", message.trim_end()));
+    print_wrapped(&format!(
+        "\n{}\n",
+        harness::wrap_message(message.trim_end())
+    ));
     print_wrapped(&format!("First failing scenario: {}", first.scenario));
     if smallest.scenario != first.scenario {
         print_wrapped(&format!("Shrunk to: {}", smallest.scenario));

@@ -26,6 +26,17 @@ pub(crate) fn request_from_thread(
         .take()
 }
 
+/// Returns the code addresses of up to `max_frames` of the calling thread's frames, with the
+/// innermost one first. In a simulation, call this inside [`unsimulated`](crate::unsimulated).
+pub fn current_backtrace(max_frames: usize) -> Vec<usize> {
+    let mut addresses = Vec::new();
+    backtrace::trace(|frame| {
+        addresses.push(frame.ip() as usize);
+        addresses.len() < max_frames
+    });
+    addresses
+}
+
 /// Captures the description and backtrace of the calling thread, and stores them in `me`.
 pub(crate) fn capture_own_backtrace(me: &Thread, describe: fn() -> Option<String>) {
     let captured = CapturedBacktrace {

@@ -17,6 +17,8 @@ pub(crate) struct Thread {
     pub(crate) context: Context,
     /// The thread stores its backtrace here when another thread requests it.
     pub(crate) captured_backtrace: Mutex<Option<CapturedBacktrace>>,
+    /// The backtraces that the `wakeups` module has collected for this thread, if it wants them.
+    pub(crate) wakeup_backtraces: Mutex<Option<Vec<Vec<usize>>>>,
     kernel_id: AtomicI32,
 }
 
@@ -75,6 +77,7 @@ impl Thread {
             wakeup_slot: WakeupSlot::new(),
             context: Context::new(),
             captured_backtrace: Mutex::new(None),
+            wakeup_backtraces: Mutex::new(None),
             kernel_id: AtomicI32::new(0),
         }))
     }

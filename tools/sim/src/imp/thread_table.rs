@@ -312,6 +312,12 @@ impl ThreadTable {
         woken
     }
 
+    /// Returns the thread that [`wake_futex`](Self::wake_futex) would wake first.
+    pub(crate) fn first_futex_waiter(&mut self, address: usize) -> Option<&'static Thread> {
+        let id = self.futex_queues.first_waiter(address)?;
+        Some(self.get(id).thread)
+    }
+
     /// Marks a thread as exited, and wakes the threads that are joining it.
     pub(crate) fn mark_exited(&mut self, id: usize) {
         self.entries[id].state = ThreadState::Exited;

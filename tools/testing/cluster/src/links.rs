@@ -181,6 +181,14 @@ impl AnyCluster {
         (client, endpoints)
     }
 
+    /// Changes the name under which the RPCs of `client` are recorded. By default, the name has the
+    /// number that [`AnyCluster::make_client`] returned.
+    pub fn rename_client(&self, client: usize, name: &str) {
+        for server in 0..self.n {
+            record::register_client_endpoint(&client_endpoint_name(client, server), name);
+        }
+    }
+
     /// Enables or disables a client's links to `servers`, and leaves its other links unchanged.
     pub fn set_client_links(
         &self,

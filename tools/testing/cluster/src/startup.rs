@@ -66,14 +66,20 @@ impl AnyCluster {
     }
 
     /// Returns a callback for the disk to run before or after each save. The callback crashes this
-    /// incarnation of server `i` if a crash is scheduled at `point`.
+    /// incarnation of server `i` if a crash is scheduled at `point`. It also records completed
+    /// saves.
     fn crash_point_hook(&self, i: usize, incarnation: &Incarnation, point: CrashPoint) -> SaveHook {
         let weak_cluster = self.weak_self.clone();
         let incarnation = incarnation.clone();
         let armed_crashes = self.armed_crashes.clone();
         Box::new(move || {
-            let is_armed = incarnation.is_alive()
-                && armed_crashes.lock()[i].is_some_and(|armed| armed.point == point);
+            if !incarnation.is_alive() {
+                return;
+            }
+            if point == CrashPoint::AfterSave {
+                record::state_persisted(i);
+            }
+            let is_armed = armed_crashes.lock()[i].is_some_and(|armed| armed.point == point);
             // Upgrade only when necessary. The hook runs on a server's thread, and the thread that
             // drops the last reference to the cluster has to wait for the servers' threads.
             if is_armed && let Some(cluster) = weak_cluster.upgrade() {

@@ -82,7 +82,7 @@ pub use sim::{
     with_sim_clock_only,
 };
 pub use status_line::StatusLine;
-pub use terminal::format_for_terminal;
+pub use terminal::{FAILED_LINE_PREFIX, format_for_terminal, wrap_message};
 pub use test::Test;
 pub use thread_limit::user_thread_count;
 

@@ -88,10 +88,12 @@ pub(crate) fn run(
         max_simulations,
     )?;
 
+    // `make sim` reads the outcomes, and chooses which failures to print.
+    let defers_failures = arguments.outcomes_file.is_some();
     let mut cases = Vec::new();
     for &(name, _) in tests {
         if is_simulated {
-            cases.push(seed_runner.test_case(name));
+            cases.push(seed_runner.test_case(name, defers_failures));
         } else {
             let request = RunRequest::new(name, options.clone());
             let limit = lab::time_limit(name).unwrap_or(default_limit);
@@ -103,7 +105,7 @@ pub(crate) fn run(
     cases.extend(
         simulated
             .iter()
-            .map(|(name, _)| seed_runner.test_case(name)),
+            .map(|(name, _)| seed_runner.test_case(name, defers_failures)),
     );
 
     let run_cases = || libtest::run(&arguments.libtest, cases, &selected, workers);

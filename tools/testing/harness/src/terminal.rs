@@ -9,8 +9,41 @@ use textwrap::{Options, WordSplitter};
 /// The width that is assumed if the terminal does not report one.
 const DEFAULT_WIDTH_COLUMNS: usize = 80;
 
+/// The start of the line with which a test reports its failure.
+pub const FAILED_LINE_PREFIX: &str = "  ... FAILED";
+
+/// The width to which failure messages and warnings are wrapped, even outside a terminal.
+const MESSAGE_WIDTH_COLUMNS: usize = 100;
+
+/// The length at which a line of a failure message is cut off, so that a long value cannot push the
+/// diagnosis off the screen. The test's log file has the whole line.
+const MAX_MESSAGE_LINE_CHARS: usize = 400;
+
 /// Lines with these prefixes are commands or paths. They are not wrapped, so they can be copied.
 const COPYABLE_LINE_PREFIXES: [&str; 4] = ["make ", "LAB_SIM=", "log: ", "picture: "];
+
+/// Shortens and wraps the lines of a failure message or a warning, so that only commands and paths
+/// are longer than 100 columns.
+pub fn wrap_message(text: &str) -> String {
+    let wrap = |line: &str| {
+        if is_copyable(line) {
+            return line.to_string();
+        }
+        let options = Options::new(MESSAGE_WIDTH_COLUMNS).break_words(true);
+        wrap_line_with(&shorten_line(line), options)
+    };
+    text.split('\n').map(wrap).collect::<Vec<_>>().join("\n")
+}
+
+fn shorten_line(line: &str) -> String {
+    match line.char_indices().nth(MAX_MESSAGE_LINE_CHARS) {
+        Some((end, _)) => {
+            let omitted = line[end..].chars().count();
+            format!("{}... ({omitted} more characters)", &line[..end])
+        }
+        None => line.to_string(),
+    }
+}
 
 /// Wraps `text` to the width of the terminal `output`, and colors the word "FAILED".
 ///
@@ -49,19 +82,29 @@ pub(crate) fn terminal_width(terminal: impl AsFd) -> usize {
     }
 }
 
-/// Wraps a line at word boundaries, with a hanging indent.
-fn wrap_line(line: &str, width: usize) -> String {
+fn is_copyable(line: &str) -> bool {
     let content = line.trim_start();
-    let is_copyable = COPYABLE_LINE_PREFIXES
+    COPYABLE_LINE_PREFIXES
         .iter()
-        .any(|prefix| content.starts_with(prefix));
-    if line.chars().count() <= width || is_copyable {
+        .any(|prefix| content.starts_with(prefix))
+}
+
+/// Wraps a line at word boundaries, unless it is a command or a path.
+fn wrap_line(line: &str, width: usize) -> String {
+    if is_copyable(line) {
         return line.to_string();
     }
-    let indent = " ".repeat(hanging_indent(line));
-    let options = Options::new(width)
+    wrap_line_with(line, Options::new(width).break_words(false))
+}
+
+/// Wraps a line with a hanging indent.
+fn wrap_line_with(line: &str, options: Options<'_>) -> String {
+    if line.trim_end_matches('\n').chars().count() <= options.width {
+        return line.to_string();
+    }
+    let indent = " ".repeat(hanging_indent(line).min(options.width / 2));
+    let options = options
         .subsequent_indent(&indent)
-        .break_words(false)
         .word_splitter(WordSplitter::NoHyphenation);
     textwrap::fill(line, options)
 }
@@ -69,6 +112,7 @@ fn wrap_line(line: &str, width: usize) -> String {
 /// Returns the number of spaces by which to indent the continuation of a wrapped line.
 fn hanging_indent(line: &str) -> usize {
     const TIME_SUFFIX: &str = " s  ";
+    const LABELS: [&str; 3] = ["note: ", "rule: ", "help: "];
     let content = line.trim_start();
     let first_indent = line.len() - content.len();
     // An entry of the event history looks like "3.  0.3577 s  text". Align with its text.
@@ -78,6 +122,8 @@ fn hanging_indent(line: &str) -> usize {
     if is_event {
         line.find(TIME_SUFFIX)
             .map_or(first_indent, |at| at + TIME_SUFFIX.len())
+    } else if let Some(label) = LABELS.iter().find(|label| content.starts_with(*label)) {
+        first_indent + label.len()
     } else {
         first_indent + 2
     }
@@ -96,6 +142,20 @@ mod tests {
             "                   asks for it\n",
         );
         assert_eq!(wrap_line(event, 38), expected);
+    }
+
+    #[test]
+    fn message_lines_are_shortened_and_wrapped_except_for_commands() {
+        let command = format!("  make debug SCENARIO='{}'", "crash 1; ".repeat(60));
+        let fits = "\u{2192}".repeat(MESSAGE_WIDTH_COLUMNS);
+        let long_value = "\u{e9}".repeat(1000);
+        let wrapped = wrap_message(&format!("state: {long_value}\n{fits}\n{command}\n"));
+        let (value, rest) = wrapped.split_once(&fits).unwrap();
+        assert_eq!(rest, format!("\n{command}\n"));
+        assert!(value.ends_with("... (607 more characters)\n"), "{value}");
+        for line in value.lines() {
+            assert!(line.chars().count() <= MESSAGE_WIDTH_COLUMNS, "{line}");
+        }
     }
 
     #[test]

@@ -27,8 +27,7 @@ fn failure_shows_source_lines_in_the_output_and_the_html_report() {
         .position(|line| line.trim() == panic_statement)
         .unwrap()
         + 1;
-    // The indent distinguishes a backtrace frame from the panic's "at" line, which is not filtered.
-    let frame = format!("    tools/testing/harness/tests/sample/main.rs:{line_number}");
+    let frame = format!("  at tools/testing/harness/tests/sample/main.rs:{line_number} in panics");
 
     let lab_sim_values: &[&str] = if harness::CAN_SIMULATE {
         &["0", "1"]

@@ -175,8 +175,8 @@ fn raft_rules_are_checked_only_on_request() {
     assert_transcript_contains(
         run(true),
         &[
-            "\nErr: Rules of Raft: a server violated the protocol.",
-            "could in another.\nWhy: double vote. Server 2 voted for two candidates in term 5.",
+            "\nErr: Rules of Raft: a server violated the protocol\n",
+            "protocol\nWhy: double vote. Server 2 voted for two candidates in term 5.",
         ],
     );
 }

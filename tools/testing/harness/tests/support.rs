@@ -146,7 +146,8 @@ impl<'a> OutputCase<'a> {
                     );
                 }
                 None => assert!(
-                    text.contains(&expectation),
+                    text.contains(&expectation)
+                        || join_lines(text).contains(expectation.trim_start_matches(' ')),
                     "no {expectation:?} in {context}"
                 ),
             }
@@ -164,6 +165,11 @@ impl<'a> OutputCase<'a> {
             );
         }
     }
+}
+
+/// Replaces each line break and the indentation after it with a space, which undoes wrapping.
+fn join_lines(text: &str) -> String {
+    text.lines().map(str::trim).collect::<Vec<_>>().join(" ")
 }
 
 /// Returns a command that runs the sample binary with these arguments.
@@ -246,7 +252,15 @@ impl RunOutput {
         let log = self.read_log_file();
         assert!(log.contains("failed: "), "{log}");
         assert_eq!(log.contains(REPLAY_COMMAND_PREFIX), is_simulated, "{log}");
-        failure.split("\n  log: ").next().unwrap().to_string()
+        let message = failure.split("\n  log: ").next().unwrap();
+        for line in format!("  ... FAILED after {message}").lines() {
+            let is_command = line.starts_with("  make ");
+            assert!(
+                is_command || line.chars().count() <= 100,
+                "too long: {line}"
+            );
+        }
+        message.to_string()
     }
 
     /// Reads the HTML report whose path the test printed.

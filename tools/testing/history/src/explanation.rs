@@ -73,7 +73,7 @@ fn describe_violation(
     let result = harness::excerpt(&get.output.value);
     let same_key: Vec<&KvOperation> = part.operations.iter().map(|i| &operations[*i]).collect();
     let mut lines = vec![format!(
-        "key {key:?}: a get from {called} to {returned} returned {result}"
+        "a get({key:?}) that ran from {called} to {returned} returned {result}"
     )];
     match find_read_anomaly(&same_key, get) {
         Some(ReadAnomaly::Unseen(write)) => {

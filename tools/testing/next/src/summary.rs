@@ -99,30 +99,60 @@ pub fn hidden_warnings(outcomes: &[TestOutcome]) -> String {
     format!("\nnote: {tests} passed with warnings.\nTo read them, run: make sim LAB={part}\n")
 }
 
-/// Returns the summary of `make sim`, which lists every failure. `outcomes` must be in the
-/// assignment's order.
+/// Returns the output of a failed test, followed by the commands that replay it.
+pub fn full_failure(outcome: &TestOutcome) -> String {
+    let Some(failure) = &outcome.failure else {
+        return String::new();
+    };
+    let mut text = String::from_utf8_lossy(&outcome.output)
+        .trim_start()
+        .to_string();
+    if !failure.repeats_output {
+        text += &format!("{} failed:\n{}\n", outcome.test, failure.message);
+    }
+    text + &failure.replay_instructions
+}
+
+/// Returns the summary of `make sim`. `outcomes` must be in the assignment's order.
+///
+/// Only the first failure is shown in full. It comes after the others, so that it stays on the
+/// screen.
 pub fn after_all_tests(parts: &[Part], outcomes: &[TestOutcome]) -> String {
+    let rows = part_rows(parts, outcomes) + &extra_row(outcomes);
+    let Some(position) = outcomes
+        .iter()
+        .position(|outcome| outcome.failure.is_some())
+    else {
+        return rows;
+    };
+    let first = &outcomes[position];
+    format!(
+        "{}---- {} ----\n{}\n{rows}{}",
+        later_failures(&outcomes[position + 1..]),
+        first.test,
+        full_failure(first),
+        next_test_line(&first.test)
+    )
+}
+
+/// Lists the command that replays each failure among `outcomes`, or returns "" if there is none.
+fn later_failures(outcomes: &[TestOutcome]) -> String {
     let mut text = String::new();
-    let mut first_failed_test = None;
-    for outcome in outcomes {
-        let Some(failure) = &outcome.failure else {
-            continue;
-        };
-        if first_failed_test.is_none() {
-            first_failed_test = Some(&outcome.test);
-            text += "failures:\n\n";
+    for failure in outcomes.iter().flat_map(|outcome| &outcome.failure) {
+        text += &format!("  {}\n", failure.replay_command);
+        // A replay may not show this, for example that two runs differed or that more seeds failed.
+        if !failure.repeats_output {
+            for line in failure.message.lines() {
+                text += &format!("    {line}\n");
+            }
         }
-        text += &format!(
-            "---- {} ----\n{}\n{}\n",
-            outcome.test, failure.message, failure.replay_instructions
-        );
     }
-    text += &part_rows(parts, outcomes);
-    text += &extra_row(outcomes);
-    if let Some(test) = first_failed_test {
-        text += &next_test_line(test);
+    if text.is_empty() {
+        return text;
     }
-    text
+    format!(
+        "The first failure is shown below. To see one of the others, run its command:\n{text}\n"
+    )
 }
 
 fn next_test_line(test: &str) -> String {
@@ -214,8 +244,10 @@ mod tests {
             message: "no leader".to_string(),
             repeats_output: true,
             replay_instructions: "replay it\n".to_string(),
+            replay_command: format!("replay {test}"),
         };
         TestOutcome {
+            output: b"\nTest: title ...\n  ... FAILED -- no leader\n".to_vec(),
             failure: Some(failure),
             ..pass(test)
         }
@@ -304,15 +336,42 @@ next: make next LAB=2B (docs/lab2.md, \"Part 2B: log replication\")
     fn failed_extra_test_is_listed_and_counted() {
         let mut outcomes = pass_all(&[Part::Lab2A]);
         outcomes.extend([pass("test_late_votes_extra"), fail("test_speed_extra")]);
-        let expected = "failures:
-
----- test_speed_extra ----
-no leader
+        let expected = "---- test_speed_extra ----
+Test: title ...
+  ... FAILED -- no leader
 replay it
 
 2A  passed  2/2
 extra tests  failed  1/2
 next: test_speed_extra (docs/tests.md, \"Extra tests\")
+";
+        assert_eq!(after_all_tests(&[Part::Lab2A], &outcomes), expected);
+    }
+
+    #[test]
+    fn only_the_first_of_several_failures_is_shown_in_full() {
+        let mut outcomes = [
+            fail("test_initial_election_2a"),
+            fail("test_re_election_2a"),
+            fail("test_late_votes_extra"),
+        ];
+        let unexplained = outcomes[2].failure.as_mut().unwrap();
+        unexplained.repeats_output = false;
+        unexplained.message = "two runs differed".to_string();
+        let expected = "\
+The first failure is shown below. To see one of the others, run its command:
+  replay test_re_election_2a
+  replay test_late_votes_extra
+    two runs differed
+
+---- test_initial_election_2a ----
+Test: title ...
+  ... FAILED -- no leader
+replay it
+
+2A  failed  0/2
+extra tests  failed  0/1
+next: test_initial_election_2a (docs/lab2.md, \"Part 2A: leader election\")
 ";
         assert_eq!(after_all_tests(&[Part::Lab2A], &outcomes), expected);
     }

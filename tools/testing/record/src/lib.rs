@@ -14,7 +14,7 @@
 //! [`command_applied`]. Before they fail, they can point the report at the cause with functions
 //! such as [`focus_on_server`]. The following functions are meant for the harness and the reports:
 //!
-//! - Setup: [`start_clock`], [`enable`], [`record_rpcs`] and [`set_title`].
+//! - Setup: [`start_clock`], [`enable`], [`record_rpcs`], [`record_call_sites`] and [`set_title`].
 //! - Server states: [`probe_servers`], [`latest_state`] and [`unresponsive_server`].
 //! - The debug log: [`push_log_line`], [`push_log_line_within_budget`] and [`current_server`].
 //! - Failures: [`add_hang_suspect`], [`set_failure_focus`] and [`failure_focus()`].
@@ -35,6 +35,7 @@
 #![forbid(unsafe_code)]
 
 pub mod actions;
+mod call_sites;
 mod clock;
 mod cluster_events;
 mod compat;
@@ -50,6 +51,10 @@ mod rpcs;
 mod server_calls;
 mod state_probe;
 
+pub use call_sites::{
+    CallSite, Persist, apply_call_site, last_persist_before_restart, receive_applied,
+    record_call_sites, request_call_site, state_persisted,
+};
 pub use clock::{elapsed, start_clock};
 pub use cluster_events::{
     ClusterEvents, CommandEvent, CommandStage, Counterexample, LifecycleEvent, LinkSet,
@@ -74,7 +79,7 @@ pub use hooks::event_history::{
 };
 pub use hooks::operation::{Operation, begin_operation, set_counterexamples};
 pub use log_buffer::LogBuffer;
-pub use operations::{HistoryEntry, Invocation, OpKind, Operations};
+pub use operations::{HistoryEntry, Invocation, OpKind, Operations, TEST_CLIENT_NAME};
 pub use recording::{
     TestInfo, enable, is_enabled, set_title, test_info, with_cluster_events, with_operations,
     with_rpcs,

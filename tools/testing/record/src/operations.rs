@@ -5,11 +5,18 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::time::Duration;
 
+/// The start of an operation's result in [`HistoryEntry::ret`].
+pub(crate) const RESULT_PREFIX: &str = "\u{2192} ";
+
 /// The number of ended operations that are listed when a test hangs.
 const RECENT_OPERATIONS: usize = 8;
 
 /// The number of ended operations kept for a failure report. Most tests have fewer.
 const HISTORY_CAPACITY: usize = 60_000;
+
+/// The client name under which a test records its own waits. Their description is the event that
+/// the test is waiting for.
+pub const TEST_CLIENT_NAME: &str = "test";
 
 /// The pending client operations, and the latest ones that ended.
 pub struct Operations {
@@ -98,6 +105,12 @@ pub struct HistoryEntry {
 }
 
 impl HistoryEntry {
+    /// Returns the quoted value that the operation returned, if it ended with one.
+    pub fn returned_value(&self) -> Option<&str> {
+        let (result, _) = self.ret.as_ref()?;
+        result.strip_prefix(RESULT_PREFIX)
+    }
+
     /// Returns whether the operation ended at or before `time`.
     pub fn ends_before(&self, time: Duration) -> bool {
         self.ret.as_ref().is_some_and(|(_, end)| *end <= time)

@@ -1,5 +1,6 @@
 //! The labrpc observer that adds every RPC to the recording.
 
+use crate::call_sites;
 use crate::recording::with_rpcs;
 use labrpc::{Contents, Fields, Observer, Request, Step, TaskName};
 use std::time::Duration;
@@ -33,7 +34,9 @@ impl Observer for RpcObserver {
         } = request;
         let server = server.and_then(|name| name.parse().ok());
         let client = sim::unsimulated(current_client_name);
-        with_rpcs(|rpcs, at| rpcs.record_request(at, end, server, svc_meth, args, client))
+        let id = with_rpcs(|rpcs, at| rpcs.record_request(at, end, server, svc_meth, args, client));
+        call_sites::request_sent(id);
+        id
     }
 
     fn happens(&self, rpc: u64, progress: Step<'_>) {
@@ -48,12 +51,12 @@ fn current_client_name() -> Option<String> {
         .map(String::from)
 }
 
-/// Returns a clause to append to a "no leader" failure message. It says how many RequestVote RPCs
-/// the servers have sent since `at`, and is empty if RPCs are not being recorded.
+/// Returns a line to append to a "no leader" failure message. It says how many RequestVote RPCs the
+/// servers have sent since `at`, and is empty if RPCs are not being recorded.
 pub fn describe_vote_requests_since(at: Duration) -> String {
     match with_rpcs(|rpcs, _| rpcs.count_requests_since("Raft.RequestVote", at)) {
         None => String::new(),
-        Some(0) => ", and no server has asked another for its vote (Raft.RequestVote)".to_string(),
-        Some(count) => format!(", although servers have sent Raft.RequestVote {count} times"),
+        Some(0) => "\n  no server sent Raft.RequestVote in that time".to_string(),
+        Some(count) => format!("\n  the servers sent Raft.RequestVote {count} times in that time"),
     }
 }

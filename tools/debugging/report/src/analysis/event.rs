@@ -22,7 +22,7 @@ pub(crate) struct Event {
     pub(crate) is_cause: bool,
     /// The number of the RPC whose handler returned in this event, if any.
     pub(crate) handled_rpc: Option<usize>,
-    /// Where that handler is defined, as in "raft/src/raft.rs:412 in request_vote".
+    /// The place in the student's code, as in "raft/src/raft.rs:412 in request_vote".
     pub(crate) source_location: Option<String>,
 }
 

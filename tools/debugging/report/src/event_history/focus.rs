@@ -1,9 +1,9 @@
 //! Events for the operation, command or hang that a failure concerns.
 
-use super::operation::completed_operation_events;
+use super::operation::{completed_operation_events, describe_call};
 use crate::analysis::event::{Anchor, Event};
 use crate::analysis::inference::Analysis;
-use record::{ClusterEvents, CommandEvent, CommandStage, Focus, HistoryEntry};
+use record::{ClusterEvents, CommandEvent, CommandStage, Focus, HistoryEntry, TEST_CLIENT_NAME};
 use std::time::Duration;
 
 /// The maximum number of starts and applies that are shown for a failure that concerns a command.
@@ -28,11 +28,14 @@ pub(super) fn focus_events(analysis: &Analysis<'_>) -> Vec<Event> {
         return hang_events(analysis);
     };
     let HistoryEntry { id, call, ret } = &analysis.operations[position];
-    if let Some((result, returned_at)) = ret {
-        return completed_operation_events(analysis, position, result, *returned_at);
+    if let Some((_, returned_at)) = ret {
+        return completed_operation_events(analysis, position, *returned_at);
     }
     let mut events = hang_events(analysis);
-    let description = format!("{} called {}, which never returned", call.who, call.what);
+    let mut description = describe_call(call);
+    if call.who != TEST_CLIENT_NAME {
+        description += ", which never returned";
+    }
     events.push(Event::new(
         call.at,
         Anchor::Focus(Focus::Operation(*id)),
@@ -109,7 +112,9 @@ fn command_events(servers: &ClusterEvents, id: u64) -> Vec<Event> {
             CommandStage::Started(term) => {
                 format!("start({text}) on server {server} returned index {index}, term {term}")
             }
-            CommandStage::Applied => format!("server {server} applied entry {index}: {text}"),
+            CommandStage::Applied => {
+                format!("server {server} applied entry {index} (command {text})")
+            }
         };
         Event::for_command(command, description).with_index(command.index)
     };

@@ -4,38 +4,52 @@ use crate::analysis::client_requests::{ClientRequest, final_request, return_time
 use crate::analysis::event::{Anchor, Event, format_time};
 use crate::analysis::handling::HandlerRun;
 use crate::analysis::inference::Analysis;
-use record::{Focus, HistoryEntry, Invocation};
+use record::{Focus, HistoryEntry, Invocation, TEST_CLIENT_NAME};
 use std::time::Duration;
 
 /// How many acknowledged writes are shown before a wrong get.
 const MAX_SHOWN_WRITES: usize = 2;
 
-/// Returns the events for the operation at `position`, which returned `result` at `returned_at`.
+/// Returns the events for the operation at `position`, which returned at `returned_at`.
 /// They cover the preceding writes, the call, the server's reply and the return.
 pub(super) fn completed_operation_events(
     analysis: &Analysis<'_>,
     position: usize,
-    result: &str,
     returned_at: Duration,
 ) -> Vec<Event> {
     let operation = &analysis.operations[position];
-    let Invocation { who, what, at } = &operation.call;
+    let call = &operation.call;
     let anchor = Anchor::Focus(Focus::Operation(operation.id));
     let mut events: Vec<Event> = select_preceding_writes(analysis, operation)
         .iter()
         .map(|write| write.to_event(analysis))
         .collect();
-    events.push(Event::new(*at, anchor, format!("{who} called {what}")));
+    events.push(Event::new(call.at, anchor, describe_call(call)));
     if let Some(handler) = final_handler(&requests_for(analysis, position), returned_at) {
-        events.push(handler.reply_event(analysis.role_changes(), "answered it"));
+        let action = format!("replied to {}", call.who);
+        events.push(handler.reply_event(analysis.role_changes(), &action));
     }
-    let separator = if result.is_empty() { "" } else { " " };
-    events.push(Event::new(
-        returned_at,
-        anchor,
-        format!("{who} completed {what}{separator}{result}"),
-    ));
+    events.push(Event::new(returned_at, anchor, describe_return(operation)));
     events
+}
+
+/// Describes the start of an operation.
+pub(super) fn describe_call(Invocation { who, what, .. }: &Invocation) -> String {
+    if who == TEST_CLIENT_NAME {
+        format!("the test began to wait for {what}")
+    } else {
+        format!("{who} called {what}")
+    }
+}
+
+/// Describes the end of an operation.
+fn describe_return(operation: &HistoryEntry) -> String {
+    let Invocation { who, what, .. } = &operation.call;
+    match operation.returned_value() {
+        Some(value) => format!("{who}'s {what} returned {value}"),
+        None if who == TEST_CLIENT_NAME => format!("the test saw {what}"),
+        None => format!("{who} completed {what}"),
+    }
 }
 
 /// Returns the requests that were sent for the operation at `position`.

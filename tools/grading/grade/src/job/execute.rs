@@ -8,10 +8,10 @@ use crate::plan::{Inconclusive, NextAction, PlannedRun, RunPurpose, RunResult, n
 use crate::report::reproduce;
 use crate::results::{PassedRun, Reason};
 use crate::runner::{TestOutput, TestRunner, describe_machine_cause_of_failure};
-use crate::sanitize::quote_output;
+use crate::sanitize::{quote_failure, quote_output, truncate_failure};
 use crate::time_budget;
 use anyhow::{Context, Result};
-use harness::{CAN_SIMULATE, TestFailure};
+use harness::{CAN_SIMULATE, FAILED_LINE_PREFIX, TestFailure};
 use lab::GradedTest;
 use std::collections::VecDeque;
 use std::time::{Duration, Instant};
@@ -261,7 +261,7 @@ impl GradingJob {
     ) -> RunResult {
         print_line(&format!("FAILED with seed {seed}"));
         let mut reason = failure_reason_with_test_output(failure, output);
-        print_text(&quote_output(&reason.output));
+        print_text(&quote_failure(&reason.output));
         if let Some(cause) = describe_machine_cause_of_failure(failure) {
             return RunResult::Inconclusive(Inconclusive::Disturbed {
                 failure: reason,
@@ -308,7 +308,7 @@ fn run_in_real_time(
         describe_machine_cause_of_failure(&failure).or_else(|| monitor.describe_contention());
     let reason = failure_reason_with_test_output(&failure, &output);
     print_line("FAILED");
-    print_text(&quote_output(&reason.output));
+    print_text(&quote_failure(&reason.output));
     Ok(match machine_problem {
         Some(cause) => RunResult::Inconclusive(Inconclusive::Disturbed {
             failure: reason,
@@ -318,15 +318,16 @@ fn run_in_real_time(
     })
 }
 
-/// Converts `failure` to a [`Reason`], whose `output` is the test's output followed by the full
-/// failure message.
+/// Converts `failure` to a [`Reason`], whose `output` is the test's output followed by the failure
+/// message.
 fn failure_reason_with_test_output(failure: &TestFailure, test_output: &str) -> Reason {
-    let message = failure.to_string();
-    let mut output = format!("{test_output}\n");
-    // The harness may have printed the message already.
-    if !test_output.contains(message.trim()) {
-        output += &message;
-    }
+    // The harness has printed a failure that the test reported, but that output may be incomplete.
+    let earlier_output = match (failure, test_output.rsplit_once(FAILED_LINE_PREFIX)) {
+        (TestFailure::Failed { .. }, Some((before, _))) => before,
+        _ => test_output,
+    };
+    let earlier_output = format!("{}\n", earlier_output.trim_end());
+    let output = truncate_failure(&earlier_output, &failure.to_string());
     Reason {
         output,
         ..Reason::from(failure)
@@ -336,5 +337,47 @@ fn failure_reason_with_test_output(failure: &TestFailure, test_output: &str) -> 
 fn print_notes_of_passed_run(pass: &PassedRun) {
     for note in &pass.notes {
         print_text(&quote_output(&format!("note: {}", note.output)));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::sanitize::truncate_output;
+    use harness::record::actions::Steps;
+
+    const DIAGNOSIS: &str = "\
+Why: double vote. Server 1 voted for two candidates in term 4.
+  0.0110 s  server 1 voted for server 0 in term 4
+            raft/src/raft.rs:412 in request_vote
+  0.0210 s  server 1 voted for server 2 in term 4
+  rule: a server votes for at most one candidate in a term (section 5.2)
+";
+
+    #[test]
+    fn feedback_has_the_whole_diagnosis_once_however_long_the_rest_is() {
+        for line_count in [0, 1000] {
+            let thread_dump = "  1 thread: ticker\n".repeat(line_count);
+            let message = format!("term 4 has 2 (>1) leaders\n{DIAGNOSIS}{thread_dump}");
+            let debug_output = "tick\n".repeat(line_count);
+            let test_output = format!(
+                "Test (2A): title ...\n{debug_output}{FAILED_LINE_PREFIX} after 1.0 s -- {message}"
+            );
+            let failure = TestFailure::Failed {
+                message,
+                mistake: None,
+                drawing: None,
+                acts: Steps::NONE,
+                lacks_threads: false,
+            };
+            let reason = failure_reason_with_test_output(&failure, &test_output);
+
+            let printed = quote_failure(&reason.output).replace("    | ", "");
+            let on_gradescope = truncate_output(&reason.output);
+            for feedback in [printed, on_gradescope] {
+                assert!(feedback.starts_with("Test (2A): title"), "{feedback}");
+                assert_eq!(feedback.matches(DIAGNOSIS).count(), 1, "{feedback}");
+            }
+        }
     }
 }

@@ -21,3 +21,4 @@ pub(super) mod syscalls;
 #[cfg(test)]
 mod tests;
 pub(super) mod tracing;
+pub(super) mod wakeups;

@@ -1,9 +1,9 @@
 //! The simulated versions of blocking, waking, yielding, reading the clock and getting random
 //! bytes.
 
-use super::lock_waits;
 use super::simulation::{SchedulingDecision, Simulation, with_simulation, with_simulation_fast};
 use super::switching::apply_decision;
+use super::{lock_waits, wakeups};
 use crate::imp::clock::{CLOCK_READ_COST_NS, STEP_COST_NS, YIELD_COST_NS};
 use crate::imp::profiler_hook;
 use crate::imp::thread::{Thread, current_if_intercepted};
@@ -56,6 +56,7 @@ pub(crate) fn block(me: &'static Thread, state: ThreadState, deadline: Option<u6
 /// Wakes up to `max_count` threads that are waiting on the futex at `address`, and returns the
 /// number of threads woken.
 pub(crate) fn wake_futex(me: &'static Thread, address: usize, max_count: usize) -> usize {
+    wakeups::before_wake(me, address);
     let (woken, decision) =
         with_simulation(|sim| match sim.threads.wake_futex(address, max_count) {
             0 => (0, SchedulingDecision::KeepRunning),

@@ -3,6 +3,7 @@
 use super::source_files;
 use backtrace::{Backtrace, BacktraceSymbol};
 use std::fmt;
+use std::panic::Location;
 use std::path::Path;
 
 /// The text that is shown in place of a backtrace that has no frames in the lab's code.
@@ -37,6 +38,23 @@ impl SourceLine {
     /// Formats the location without the function, as in `raft/src/raft.rs:412`.
     pub(super) fn file_and_line(&self) -> String {
         format!("{}:{}", self.file, self.line)
+    }
+
+    /// Returns the name of the function without its module. For a closure, this is the function
+    /// that contains it.
+    pub(super) fn enclosing_function(&self) -> Option<String> {
+        match self.function.rsplit("::").next() {
+            Some("") | None => source_files::read_enclosing_function(&self.file, self.line),
+            Some(name) => Some(name.to_string()),
+        }
+    }
+
+    /// Formats the location as in `raft/src/raft.rs:412 in request_vote`.
+    pub(super) fn describe(&self) -> String {
+        match self.enclosing_function() {
+            Some(function) => format!("{} in {function}", self.file_and_line()),
+            None => self.file_and_line(),
+        }
     }
 }
 
@@ -90,21 +108,49 @@ pub(super) fn format_lab_frames(frames: &[sim::Frame]) -> String {
     }
 }
 
-/// Formats the backtrace of a panic. If no frame is in the lab's code, the result is a note that
-/// says so. That note is left out if `has_location` is true, which means that the caller already
-/// shows the panic's file and line.
-pub(super) fn format_panic_backtrace(backtrace: &Backtrace, has_location: bool) -> String {
-    format_panic_frames(&symbolized_frames(backtrace), has_location)
+/// Formats the location of a panic and its callers in the lab's code, one per line. If neither is
+/// known, the result is a note that says so.
+pub(super) fn format_panic_backtrace(
+    backtrace: &Backtrace,
+    location: Option<&Location<'_>>,
+) -> String {
+    let location = location.map(|at| SourceLine {
+        file: source_files::display_path(Path::new(at.file())),
+        line: at.line(),
+        function: String::new(),
+    });
+    format_panic_frames(&symbolized_frames(backtrace), location)
 }
 
-fn format_panic_frames(frames: &[sim::Frame], has_location: bool) -> String {
+fn format_panic_frames(frames: &[sim::Frame], location: Option<SourceLine>) -> String {
     let mut lines = lab_source_lines(frames);
-    if lines.is_empty() && !has_location {
+    if let Some(location) = location {
+        // A function with `#[track_caller]` reports its caller's line, so skip that function.
+        let is_location = |line: &SourceLine| line.file_and_line() == location.file_and_line();
+        match lines.iter().position(is_location) {
+            Some(position) => drop(lines.drain(..position)),
+            None => lines.insert(0, location),
+        }
+    }
+    if lines.is_empty() {
         return NO_LAB_FRAMES_NOTE.to_string();
     }
     // A shared test helper explains the problem in its message, and the bug is never in the helper.
     lines.retain(|line| !source_files::is_test_support_file(&line.file));
-    format_source_lines(&lines)
+
+    let mut text = String::new();
+    let mut shown_functions = Vec::new();
+    for line in lines {
+        // A function and its closures have several frames, of which the innermost one is enough.
+        let function = (line.file.clone(), line.enclosing_function());
+        if function.1.is_some() && shown_functions.contains(&function) {
+            continue;
+        }
+        let label = if text.is_empty() { "at" } else { "called from" };
+        text += &format!("  {label} {}\n", line.describe());
+        shown_functions.push(function);
+    }
+    text
 }
 
 fn lab_source_lines(frames: &[sim::Frame]) -> Vec<SourceLine> {
@@ -138,9 +184,9 @@ mod tests {
             function: "f".to_string(),
         });
         assert_eq!(
-            format_panic_frames(&frames, false),
-            "    raft/src/raft.rs:7 f\n    raft/tests/test_test.rs:7 f\n"
+            format_panic_frames(&frames, None),
+            "  at raft/src/raft.rs:7 in f\n  called from raft/tests/test_test.rs:7 in f\n"
         );
-        assert_eq!(format_panic_frames(&frames[..1], false), "");
+        assert_eq!(format_panic_frames(&frames[..1], None), "");
     }
 }

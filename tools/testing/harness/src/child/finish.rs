@@ -2,8 +2,9 @@
 
 use super::ipc::{self, send_to_parent};
 use super::output::{write_stderr, write_stdout};
-use super::{source_files, test_api, thread_peak};
+use super::{call_sites, source_files, test_api, thread_peak};
 use crate::protocol::{ChildMessage, ReportPolicy};
+use crate::terminal::{FAILED_LINE_PREFIX, wrap_message};
 use record::Focus;
 use report::{Analysis, Artifacts, EventHistory, Recording, ReportInput};
 use std::sync::{Mutex, PoisonError};
@@ -115,14 +116,15 @@ impl FailureClaim {
         let analysis = Analysis::new(&recording);
         let mut history = report::event_history(&analysis, self.is_on_server_thread);
         history.add_source_locations(source_files::locate_function);
+        history.add_call_sites(call_sites::describe_call_site);
         let message = report::with_diagnosis(&message, &history);
         let details = format_failure_details(&analysis, &history, self.is_on_server_thread);
         let full_message = format!("{message}{details}");
 
         let seconds = self.time.as_secs_f64();
-        write_stderr(&format!(
-            "  ... FAILED after {seconds:.1} s -- {full_message}\n"
-        ));
+        write_stderr(&wrap_message(&format!(
+            "{FAILED_LINE_PREFIX} after {seconds:.1} s -- {full_message}\n"
+        )));
         print_thread_peak();
         send_to_parent(ChildMessage::Actions(record::recorded_steps()));
         send_to_parent(ChildMessage::Failed {

@@ -85,6 +85,10 @@ pub(super) fn run(
     });
     if is_recorded {
         record::record_rpcs();
+        // Backtraces are slow, so the hunt takes them only when it replays a failed trial.
+        if settings.is_shown || !settings.judged {
+            record::record_call_sites();
+        }
     }
     let switcher = if settings.on_kernel_threads {
         sim::Switcher::Kernel

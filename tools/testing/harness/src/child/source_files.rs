@@ -93,6 +93,11 @@ pub(super) fn is_test_support_file(file: &str) -> bool {
         .is_some_and(|(_, name)| TEST_SUPPORT_FILES.contains(&name))
 }
 
+/// Returns whether `file` is in `raft/tests` or `kvraft/tests`.
+pub(super) fn is_lab_test_file(file: &str) -> bool {
+    file.contains("raft/tests/")
+}
+
 /// Returns whether a workspace-relative path is part of the code that students write.
 pub(super) fn is_solution_file(file: &str) -> bool {
     file.contains("/src/")
@@ -101,6 +106,12 @@ pub(super) fn is_solution_file(file: &str) -> bool {
         && !HANDOUT_PROVIDED_FILES
             .iter()
             .any(|provided| file.contains(provided))
+}
+
+/// Returns whether a workspace-relative path has servers that a test runs. Those are in a solution,
+/// or in the test's own file if the test is not one of the lab's.
+pub(super) fn is_code_under_test(file: &str) -> bool {
+    is_solution_file(file) || (file.contains("/tests/") && !is_lab_test_file(file))
 }
 
 /// Finds the definition of a function such as `raft::raft::Raft::request_vote`, and formats it as
@@ -138,6 +149,39 @@ fn find_definition(source: &str, function: &str) -> Option<usize> {
     definitions.next().is_none().then_some(line)
 }
 
+/// Returns the name of the function whose body contains this line, if the source shows it. A
+/// backtrace does not have that name if the line is in a closure.
+pub(super) fn read_enclosing_function(file: &str, line_number: u32) -> Option<String> {
+    let source = std::fs::read_to_string(workspace_dir()?.join(file)).ok()?;
+    find_enclosing_function(&source, line_number as usize).map(str::to_string)
+}
+
+/// Searches upward from a line for a `fn` that is indented less than all lines in between. This
+/// finds nothing in code that is not indented.
+fn find_enclosing_function(source: &str, line_number: usize) -> Option<&str> {
+    let indent_of = |line: &str| line.len() - line.trim_start().len();
+    let lines: Vec<&str> = source.lines().take(line_number).collect();
+    let (target, earlier) = lines.split_last()?;
+    let mut min_indent = indent_of(target);
+    for line in earlier.iter().rev() {
+        let code = line.trim_start();
+        // The end of a long signature is indented like its `fn`.
+        let ends_signature = code.starts_with([')', '{']) || code == "where";
+        if code.is_empty() || code.starts_with("//") || ends_signature {
+            continue;
+        }
+        if indent_of(line) >= min_indent {
+            continue;
+        }
+        min_indent = indent_of(line);
+        let mut words = code.split([' ', '(', '<']);
+        if words.any(|word| word == "fn") {
+            return words.next();
+        }
+    }
+    None
+}
+
 /// Reads a source line that takes a lock, and returns the lock's expression, such as `self.state`.
 ///
 /// Returns `None` if the line cannot be read or the expression is not a simple name.
@@ -168,6 +212,26 @@ mod tests {
         assert_eq!(find_definition(&source.repeat(2), "get"), None);
         assert_eq!(find_definition(source, "put"), None);
         assert_eq!(locate_function("raft::raft::Raft::new::{{closure}}"), None);
+    }
+
+    #[test]
+    fn enclosing_function_is_found_by_its_indentation() {
+        let source = "impl Raft {
+    fn earlier() {}
+
+    pub fn ask<T>(
+        &self,
+    ) -> bool {
+        fn nested() {}
+        go(move || {
+            call();
+        });
+    }
+    const LATER: u8 =
+        7;
+}";
+        assert_eq!(find_enclosing_function(source, 9), Some("ask"));
+        assert_eq!(find_enclosing_function(source, 13), None);
     }
 
     #[test]

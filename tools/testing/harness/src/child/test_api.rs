@@ -3,6 +3,7 @@
 use super::ipc;
 use super::output::write_stdout;
 use crate::protocol::ChildMessage;
+use crate::terminal::wrap_message;
 use lines::PassedLine;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -32,7 +33,7 @@ pub(super) fn passed_line() -> MutexGuard<'static, Option<PassedLine>> {
 /// Prints a warning and adds it to [`TestPass::remarks`](crate::TestPass::remarks). The test does
 /// not fail.
 pub fn warn(text: &str) {
-    write_stdout(&format!("warning: {text}\n"));
+    write_stdout(&wrap_message(&format!("warning: {text}\n")));
     ipc::send_to_parent(ChildMessage::Warning {
         text: text.to_string(),
     });

@@ -76,7 +76,7 @@ pub(super) struct ThreadGroup {
     /// clients, the number is left out, as in "ticker".
     pub(super) name: String,
     pub(super) servers: BTreeSet<usize>,
-    /// The client numbers, for threads with names such as "client thread 3".
+    /// The client numbers, for threads with names such as "client 3".
     pub(super) clients: BTreeSet<usize>,
     /// Where the threads are, or `None` if their backtrace is unavailable or has no lab code.
     pub(super) status: Option<ThreadStatus>,

@@ -101,9 +101,7 @@ fn describe_leak(threads: Vec<ThreadEntry>, grace_period: Duration) -> String {
         count => format!("{count} threads are"),
     };
     let seconds = grace_period.as_secs();
-    let mut text = format!(
-        "{subject} left {seconds} s after all servers were killed and the network was cleaned up:"
-    );
+    let mut text = format!("{subject} left {seconds} s after all servers were killed");
     let groups = thread_groups::group_threads(threads, |_| false);
     for group in groups.iter().take(MAX_LISTED_GROUPS) {
         text += &format!("\n  {group}");

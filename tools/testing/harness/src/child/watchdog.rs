@@ -6,6 +6,7 @@ use super::{
     backtraces, current_thread, deadlock, hang, ipc, output, source_files, test_api, thread_owners,
 };
 use crate::protocol::{ChildMessage, LeakPolicy};
+use crate::terminal::wrap_message;
 use backtrace::Backtrace;
 use labrpc::TaskName;
 use record::Focus;
@@ -58,8 +59,8 @@ pub fn check_raft_rules(has_violation: impl FnOnce() -> bool) {
     let uses_checkers = ipc::simulation_settings().is_some_and(|run| run.judged);
     if uses_checkers && sim::unsimulated(has_violation) {
         fail(
-            "Rules of Raft: a server violated the protocol. It did no harm in this run, but could \
-             in another.",
+            "Rules of Raft: a server violated the protocol\n  \
+             it did no harm in this run, but could in another",
         );
     }
 }
@@ -67,7 +68,7 @@ pub fn check_raft_rules(has_violation: impl FnOnce() -> bool) {
 /// Fails the test because the harness could not start a thread.
 pub(super) fn fail_with_spawn_error(error: &std::io::Error) -> ! {
     fail(&format!(
-        "cannot start a thread: {error}. {}",
+        "cannot start a thread: {error}\n{}",
         labrpc::thread_census()
     ))
 }
@@ -84,7 +85,9 @@ pub(super) fn fail_with_stack_overflow(mut frames: Vec<sim::Frame>) -> ! {
     let backtrace = backtraces::format_lab_frames(&frames);
     fail_for_server(
         task.as_ref().and_then(TaskName::server),
-        &format!("{thread} has overflowed its stack; look for infinite recursion\n{backtrace}"),
+        &format!(
+            "{thread} has overflowed its stack\n  help: look for infinite recursion\n{backtrace}"
+        ),
     )
 }
 
@@ -116,15 +119,23 @@ pub(super) fn handle_panic(info: &PanicHookInfo<'_>) {
     } else {
         String::new()
     };
-    let headline = format!("thread \"{thread}\": {message}{location_line}\n");
+    // If one of the lab's checks failed, it does not matter which thread made the check.
+    let is_failed_check = info
+        .location()
+        .is_some_and(|at| source_files::is_lab_test_file(at.file()));
+    let headline = if is_failed_check {
+        message.to_string()
+    } else {
+        format!("thread \"{thread}\": {message}")
+    };
     sim::flush_trace();
     sim::unsimulated(|| {
         // Symbolizing a backtrace is slow on a busy machine. Claim the failure and inform the
         // parent first, so that neither a second failure nor a timeout can hide this one.
         let claim = FailureClaim::acquire(current_thread::server());
-        claim.send_provisional_failure(&format!("{headline}{thread_counts}"));
-        let backtrace = backtraces::format_panic_backtrace(&Backtrace::new(), location.is_some());
-        claim.report_and_exit(&format!("{headline}{backtrace}{thread_counts}"))
+        claim.send_provisional_failure(&format!("{headline}{location_line}\n{thread_counts}"));
+        let backtrace = backtraces::format_panic_backtrace(&Backtrace::new(), location);
+        claim.report_and_exit(&format!("{headline}\n{backtrace}{thread_counts}"))
     })
 }
 
@@ -141,7 +152,7 @@ fn panic_message<'a>(info: &'a PanicHookInfo<'_>) -> &'a str {
 /// Reports a panic that happened after the test passed, and blocks the panicking thread forever.
 /// The thread must not unwind, because labrpc exits the process if a pool thread panics.
 fn warn_about_late_panic(warning: &str) -> ! {
-    output::write_stderr(&format!("warning: {warning}\n"));
+    output::write_stderr(&wrap_message(&format!("warning: {warning}\n")));
     sim::unsimulated(|| {
         ipc::send_to_parent(ChildMessage::LatePanic {
             text: warning.to_string(),

@@ -27,6 +27,8 @@ pub struct FailureSummary {
     pub repeats_output: bool,
     /// Complete lines that explain how to replay the failure. Empty for a test in real time.
     pub replay_instructions: String,
+    /// The command that replays the failure. Empty for a test in real time.
+    pub replay_command: String,
 }
 
 pub(super) fn write_outcomes(path: &Path, outcomes: &[TestOutcome]) -> Result<()> {

@@ -10,6 +10,7 @@ use super::child_results::{ChildResults, ReportedResult};
 use super::launcher::{Launcher, TrustLevel};
 use super::test_result::{TestFailure, TestPass};
 use crate::protocol::{LeakPolicy, ReportPolicy, RunRequest, TestOptions};
+use crate::terminal::{FAILED_LINE_PREFIX, wrap_message};
 use report::SimulatedRun;
 use std::path::Path;
 use std::time::{Duration, Instant};
@@ -206,7 +207,8 @@ pub(super) fn run_once(
                 print_and_store_warning(&mut results, warning, on_output);
             }
             ReportedResult::Failed { message, .. } => {
-                on_output(format!("  ... FAILED -- {message}\n").as_bytes());
+                let text = format!("{FAILED_LINE_PREFIX} -- {message}\n");
+                on_output(wrap_message(&text).as_bytes());
             }
         }
         result

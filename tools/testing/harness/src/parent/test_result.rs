@@ -1,5 +1,6 @@
 //! The results that [`run_test`](crate::run_test) returns.
 
+use crate::terminal::wrap_message;
 use lines::PassedLine;
 use record::actions::Steps;
 use report::{Artifacts, Mistake};
@@ -67,9 +68,9 @@ impl TestFailure {
             message, drawing, ..
         } = self
         else {
-            return self.to_string();
+            return wrap_message(&self.to_string());
         };
-        let mut summary = report::failure_summary(message);
+        let mut summary = wrap_message(&report::failure_summary(message));
         if let Some(artifacts) = drawing {
             summary += &format!("\n{artifacts}");
         }
@@ -94,9 +95,9 @@ impl fmt::Display for TestFailure {
                     Some(status) => write!(f, "its process ended ({status})")?,
                     None => f.write_str("its process ended (status unknown)")?,
                 }
-                f.write_str(" before the test did.")?;
+                f.write_str(" before the test did")?;
                 if let Some(hint) = early_exit_hint(*status) {
-                    write!(f, " Unless the output above explains this, {hint}.")?;
+                    write!(f, "\n  help: unless the output above explains this, {hint}")?;
                 }
                 Ok(())
             }

@@ -3,11 +3,12 @@
 //!
 //! Each sample runs in its own process, so its threads can share state through statics.
 
-use crossbeam_channel::bounded;
+use crossbeam_channel::{Sender, bounded};
 use harness::record::{self, Counterexample, OpKind};
 use harness::{Launcher, LeakPolicy, PassedLine, SimulatedRun, TestRun, TrustLevel};
 use labrpc::{ClientEnd, Network, Server, Service};
 use parking_lot::Mutex;
+use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use std::cell::{Cell, RefCell};
 use std::fmt;
@@ -41,7 +42,7 @@ macro_rules! sample_tests {
     ($($test:ident)*) => { [$((stringify!($test), || run_sample($test))),*] };
 }
 
-const SAMPLE_TESTS: [harness::Test; 51] = sample_tests! {
+const SAMPLE_TESTS: [harness::Test; 55] = sample_tests! {
     passes panics panics_on_a_thread panics_in_a_go_statement dies_by_exit dies_by_abort hangs
     deadlocks leaves_a_go_statement leaves_a_thread_without_a_name leaves_threads_of_some_kinds
     leaves_a_thread_that_spins leaves_a_thread_that_panics leaves_a_thread_extra
@@ -53,7 +54,8 @@ const SAMPLE_TESTS: [harness::Test; 51] = sample_tests! {
     ends_threads_with_values fills_memory pauses_a_server asks_threads_that_have_not_begun
     exchanges_messages elects_two_leaders leaves_stdout_locked leaves_threads_at_work
     leaves_a_thread_that_aborts holds_a_lock_across_an_rpc sends_with_the_lock_held
-    panics_on_a_thread_without_a_name overflows_in_a_handler
+    panics_on_a_thread_without_a_name overflows_in_a_handler forgets_its_vote
+    leads_without_votes applies_out_of_order panics_with_a_long_value
 };
 
 fn main() -> ExitCode {
@@ -383,15 +385,7 @@ impl AlwaysGrantingVoter {
 /// leaders afterward, which is visible only in their RPCs.
 fn elects_two_leaders() {
     const PHASE_GAP: Duration = Duration::from_millis(30);
-    record::set_server_count(3);
-    (0..3).for_each(record::server_started);
-    let net = Network::new();
-    let voter = Arc::new(AlwaysGrantingVoter);
-    let service = Service::new("Sample")
-        .method("RequestVote", &voter, AlwaysGrantingVoter::request_vote)
-        .method("AppendEntries", &voter, AlwaysGrantingVoter::append_entries)
-        .method("Put", &voter, AlwaysGrantingVoter::put);
-    add_server(&net, 2, service);
+    let net = start_cluster_with_voter();
     record::leader_observed(2, 1);
     sleep(PHASE_GAP);
     record::register_client_endpoint("of the client", "client 4");
@@ -424,6 +418,90 @@ fn elects_two_leaders() {
     panic!("election safety: servers 0 and 1 lead in term 5");
 }
 
+/// Starts three servers, of which server 2 grants every vote request.
+fn start_cluster_with_voter() -> Network {
+    record::set_server_count(3);
+    (0..3).for_each(record::server_started);
+    let net = Network::new();
+    let voter = Arc::new(AlwaysGrantingVoter);
+    let service = Service::new("Sample")
+        .method("RequestVote", &voter, AlwaysGrantingVoter::request_vote)
+        .method("AppendEntries", &voter, AlwaysGrantingVoter::append_entries)
+        .method("Put", &voter, AlwaysGrantingVoter::put);
+    add_server(&net, 2, service);
+    net
+}
+
+/// Sends an RPC of term 5 from server `from` to server 2.
+fn call_voter<R: Default + DeserializeOwned>(net: &Network, from: usize, method: &str) {
+    let name = format!("{method} of {from}");
+    record::register_server_endpoint(&name, from);
+    let end = connect_endpoint(net, &name, 2);
+    end.call(method, &TermArgs { term: 5 }, &mut R::default());
+}
+
+fn persist(server: usize) {
+    record::state_persisted(server);
+}
+
+/// Server 2 persists, votes, restarts, and then votes again in the same term.
+fn forgets_its_vote() {
+    let net = start_cluster_with_voter();
+    record::state_persisted(2);
+    persist(2);
+    persist(1);
+    call_voter::<VoteReply>(&net, 0, "Sample.RequestVote");
+    record::server_crashed(2);
+    record::server_started(2);
+    record::state_persisted(2);
+    call_voter::<VoteReply>(&net, 1, "Sample.RequestVote");
+    panic!("term 5 has 2 (>1) leaders");
+}
+
+/// Server 0 acts as the leader although only server 1 asked for votes.
+fn leads_without_votes() {
+    let net = start_cluster_with_voter();
+    call_voter::<VoteReply>(&net, 1, "Sample.RequestVote");
+    call_voter::<u64>(&net, 0, "Sample.AppendEntries");
+    panic!("expected no leader, but 0 claims to be leader");
+}
+
+/// Server 0 sends entry 1 to a waiting reader, and then waits for the reader to take entry 3.
+fn applies_out_of_order() {
+    const GAP: Duration = Duration::from_millis(10);
+    fn send_first(apply_ch: &Sender<usize>) {
+        let _ = apply_ch.send(1);
+    }
+    fn send_third(apply_ch: &Sender<usize>) {
+        let _ = apply_ch.send(3);
+    }
+    record::declare_no_snapshots();
+    record::set_server_count(1);
+    record::server_started(0);
+    for index in 1..=3 {
+        record::command_started(0, index, 1, 100 + index);
+    }
+    let (apply_ch, applied) = bounded(0);
+    labrpc::go("server 0: applier", move || {
+        sleep(GAP);
+        send_first(&apply_ch);
+        send_third(&apply_ch);
+        sleep(LONG_WAIT);
+    });
+    for _ in 0..2 {
+        let index = record::receive_applied(|| applied.recv()).unwrap_or_default();
+        record::command_applied(0, index, 100 + index);
+        sleep(GAP);
+    }
+    panic!("apply error: server 0 apply out of order 3");
+}
+
+/// Panics with a line that is too long to print in full.
+fn panics_with_a_long_value() {
+    let log: Vec<usize> = (1..=200).collect();
+    panic!("the log has no entry 201: {log:?}");
+}
+
 /// Panics with a huge message, each byte of which takes six bytes in JSON.
 fn panics_at_length() {
     panic!("{}", "\u{1f}".repeat(100_000));
@@ -431,7 +509,9 @@ fn panics_at_length() {
 
 /// Panics in such a way that symbolizing the panic's backtrace blocks forever.
 ///
-/// This sample deletes its own binary, after which the kernel reports the binary's path with " (deleted)" appended. It then creates a FIFO at that path. The symbolizer blocks when it opens the FIFO, because there is no writer.
+/// This sample deletes its own binary, after which the kernel reports the binary's path with the
+/// suffix " (deleted)". It then creates a FIFO at that path. The symbolizer blocks when it opens
+/// the FIFO, because there is no writer.
 fn panics_without_its_file() {
     let program = std::env::current_exe().expect("the program has a file");
     std::fs::remove_file(&program).expect("the file can be removed");
@@ -690,7 +770,7 @@ fn fills_memory() {
 
 /// Checks that each thread starts with fresh thread-local values, and drops them when it exits.
 fn ends_threads_with_values() {
-    struct SendOnDrop(crossbeam_channel::Sender<u32>, u32);
+    struct SendOnDrop(Sender<u32>, u32);
     impl Drop for SendOnDrop {
         fn drop(&mut self) {
             sleep(Duration::from_millis(1));

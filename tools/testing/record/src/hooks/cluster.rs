@@ -3,6 +3,7 @@
 //! These functions do not change the cluster. A test's `Config` calls them to report a change that
 //! it made or observed.
 
+use crate::call_sites;
 use crate::clock::{elapsed, unique_timestamp};
 use crate::cluster_events::{CommandStage, LinkSet, MAX_SERVERS};
 use crate::failure_focus::{Focus, is_in_pending_operation, set_last_activity};
@@ -59,6 +60,7 @@ pub fn server_crashed(server: usize) {
     if is_enabled() {
         with_cluster_events(|events| events.record_lifecycle(unique_timestamp(), server, false));
         with_rpcs(|rpcs, _| rpcs.mark_crashed(server));
+        call_sites::server_crashed(server);
     }
 }
 
@@ -164,6 +166,9 @@ fn record_command_event(
         }
         id
     });
+    if stage == CommandStage::Applied {
+        call_sites::entry_applied(id);
+    }
     // A pending operation is a better focus for a failure than one of the commands that it started.
     if !is_in_pending_operation() {
         set_last_activity(Focus::Mark(id));

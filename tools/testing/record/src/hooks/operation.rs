@@ -4,7 +4,7 @@ use crate::clock::unique_timestamp;
 use crate::cluster_events::Counterexample;
 use crate::excerpt::prefixed_excerpt;
 use crate::failure_focus::{Focus, set_last_activity};
-use crate::operations::{Invocation, OpKind};
+use crate::operations::{Invocation, OpKind, RESULT_PREFIX};
 use crate::recording::{with_cluster_events, with_operations};
 
 /// A guard for a client operation. The operation is pending until the guard is dropped.
@@ -36,7 +36,7 @@ pub fn begin_operation(client: impl Into<String>, kind: impl Into<OpKind>) -> Op
 impl Operation {
     /// Ends the operation with this result. Only the start and the end of a long result are kept.
     pub fn returned(mut self, result: &str) {
-        self.result = sim::unsimulated(|| prefixed_excerpt("\u{2192} ", result));
+        self.result = sim::unsimulated(|| prefixed_excerpt(RESULT_PREFIX, result));
     }
 
     /// Returns the ID by which a [`Counterexample`] or a [`Focus`] refers to this operation.

@@ -109,7 +109,9 @@ impl Diagnosis {
             let prefix = format!("  {:>width$}  ", format_time(event.at));
             lines.push(wrap_line(&prefix, &event.description));
             if let Some(location) = &event.source_location {
-                let line = " ".repeat(prefix.len()) + location;
+                let indent = " ".repeat(prefix.len());
+                let wrapped = location.lines().map(|line| wrap_line(&indent, line));
+                let line = wrapped.collect::<Vec<_>>().join("\n");
                 if !lines.contains(&line) {
                     lines.push(line);
                 }

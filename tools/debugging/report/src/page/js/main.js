@@ -22,7 +22,7 @@ function takeDiagnosis(lines) {
 function sortMessageLines(lines) {
   const rank = (line) => {
     if (line.startsWith("This breaks ")) return 0;
-    const isSourceLocation = /^\s+(\(no line|(at )?\S+\.rs:\d+)/.test(line);
+    const isSourceLocation = /^\s+(\(no line|(at |called from )?\S+\.rs:\d+)/.test(line);
     return isSourceLocation ? 2 : 1;
   };
   return lines.sort((a, b) => rank(a) - rank(b));

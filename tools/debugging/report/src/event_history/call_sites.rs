@@ -1,0 +1,53 @@
+//! Adds to a diagnosis the places in the student's code at which its events happened.
+
+use crate::analysis::checkers::diagnosis::Diagnosis;
+use crate::analysis::event::{Anchor, Event};
+use record::{CallSite, Focus};
+
+/// The number of callers that are shown for an RPC or a send on the apply channel.
+const MAX_SEND_CALLERS: usize = 1;
+
+/// The number of callers that are shown for a persist. It usually goes through a helper or two,
+/// which say nothing about the reason for it.
+const MAX_PERSIST_CALLERS: usize = 3;
+
+/// Formats a call site with at most the given number of callers, if its place is known.
+pub type CallSiteFormatter = fn(&CallSite, usize) -> Option<String>;
+
+/// Adds the call that sent each request or applied each entry that `diagnosis` mentions. For each
+/// restart, adds an event for the last persist before the crash.
+pub(super) fn add_call_sites(diagnosis: &mut Diagnosis, describe: CallSiteFormatter) {
+    let mut persists = Vec::new();
+    for event in diagnosis.events.iter_mut().chain(&mut diagnosis.context) {
+        if let Some(site) = send_call_site(event) {
+            event.source_location = describe(site, MAX_SEND_CALLERS);
+        } else if let Anchor::Start(server) = event.anchor
+            && let Some(persist) = record::last_persist_before_restart(server, event.at)
+            && let Some(location) = describe(persist.site, MAX_PERSIST_CALLERS)
+        {
+            let description =
+                format!("server {server} persisted for the last time before its crash");
+            persists.push(Event {
+                source_location: Some(location),
+                ..Event::new(persist.at, Anchor::Message(server), description)
+            });
+        }
+    }
+    diagnosis.context.append(&mut persists);
+}
+
+/// Returns the call site of an event in which a server sent a request or applied an entry.
+fn send_call_site(event: &Event) -> Option<&'static CallSite> {
+    match event.anchor {
+        Anchor::Rpc {
+            number,
+            is_reply: false,
+            ..
+        } => {
+            let first_id = record::with_rpcs(|rpcs, _| rpcs.dropped());
+            record::request_call_site(first_id + number as u64)
+        }
+        Anchor::Focus(Focus::Mark(id)) => record::apply_call_site(id),
+        _ => None,
+    }
+}

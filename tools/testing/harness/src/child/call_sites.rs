@@ -1,0 +1,51 @@
+//! Describes where the student's code sent an RPC, persisted its state or applied an entry.
+
+use super::backtraces::SourceLine;
+use super::source_files;
+use super::thread_status::ThreadStatus;
+use record::CallSite;
+
+/// The length up to which a place and its callers share a line of the diagnosis.
+const MAX_SINGLE_LINE_CHARS: usize = 80;
+
+/// Formats a call site with up to `max_callers` of its callers, as in "raft/src/raft.rs:365 in
+/// persist, called from request_vote (raft.rs:508)".
+///
+/// Returns `None` if no backtrace has a frame in the code under test, or if the backtraces differ.
+pub(super) fn describe_call_site(site: &CallSite, max_callers: usize) -> Option<String> {
+    let mut descriptions = site
+        .backtraces
+        .iter()
+        .filter_map(|addresses| describe_backtrace(addresses, max_callers));
+    let first = descriptions.next()?;
+    descriptions.all(|other| other == first).then_some(first)
+}
+
+fn describe_backtrace(addresses: &[usize], max_callers: usize) -> Option<String> {
+    let frames = sim::symbolize(addresses.iter().copied());
+    let status = ThreadStatus::from_frames(&frames, None)?;
+    let mut lines = status
+        .lines()
+        .filter(|line| source_files::is_code_under_test(&line.file));
+    let place = lines.next()?.describe();
+    // The compiler merges identical closures, so the line of a calling closure may be wrong.
+    let callers: Vec<String> = lines
+        .filter(|line| !line.function.is_empty())
+        .take(max_callers)
+        .map(describe_caller)
+        .collect();
+    if callers.is_empty() {
+        return Some(place);
+    }
+    let callers = format!("called from {}", callers.join(", from "));
+    let fits = place.len() + callers.len() <= MAX_SINGLE_LINE_CHARS;
+    let separator = if fits { " " } else { "\n" };
+    Some(format!("{place},{separator}{callers}"))
+}
+
+/// Formats a frame briefly, as in "request_vote (raft.rs:508)".
+fn describe_caller(caller: &SourceLine) -> String {
+    let function = caller.enclosing_function().unwrap_or_default();
+    let file_name = caller.file.rsplit('/').next().unwrap_or_default();
+    format!("{function} ({file_name}:{})", caller.line)
+}

@@ -1,0 +1,178 @@
+//! Checks the failure messages that students read, using simulations of the sample tests.
+#![cfg(all(
+    target_os = "linux",
+    any(target_arch = "x86_64", target_arch = "aarch64"),
+    target_env = "gnu"
+))]
+#![allow(
+    clippy::unwrap_used,
+    reason = "clippy.toml allows this in tests, but not in their helpers"
+)]
+
+mod support;
+
+use harness::{LeakPolicy, SimulatedRun, TestRun, TrustLevel};
+use std::path::Path;
+use std::time::Duration;
+use support::{RunOutput, SampleBinaryCopy, capture_output, run_sample, sample_command};
+
+const SEED: u64 = 7;
+
+const SAMPLE_FILE: &str = "tools/testing/harness/tests/sample/main.rs";
+
+/// The samples whose messages are in `cases/messages.txt`. The diagnoses of the checkers have a
+/// snapshot of their own in the `report` crate.
+const SNAPSHOT_SAMPLES: [&str; 6] = [
+    "panics",
+    "panics_in_a_go_statement",
+    "panics_with_a_long_value",
+    "exchanges_messages",
+    "deadlocks",
+    "leaves_a_thread_extra",
+];
+
+/// Simulates a sample that fails. The binary is a copy, because its reports must not be overwritten
+/// by another test's.
+fn simulate(binary: &SampleBinaryCopy, test: &str) -> RunOutput {
+    let mut command = binary.command();
+    command.args(["--exact", test]);
+    command.env("LAB_SIM", "1");
+    command.env("LAB_SEED", SEED.to_string());
+    let output = capture_output(&mut command);
+    output.assert_failed_with(&[]);
+    output
+}
+
+/// Returns the first `Why:` line of `text`, with the indented lines after it.
+fn diagnosis_in(text: &str) -> String {
+    let mut lines = text.lines().skip_while(|line| !line.starts_with("Why: "));
+    let summary = lines
+        .next()
+        .unwrap_or_else(|| panic!("no diagnosis: {text}"));
+    let details = lines.take_while(|line| line.starts_with("  "));
+    [vec![summary], details.collect()].concat().join("\n")
+}
+
+/// Returns the number of the last line of the samples' source that is `statement`.
+fn line_of(statement: &str) -> usize {
+    let lines = (1..).zip(include_str!("sample/main.rs").lines());
+    let matches = lines.filter(|(_, line)| line.trim() == statement);
+    matches.last().unwrap().0
+}
+
+/// Asserts that the diagnosis has an event with the text `event`, directly followed by `location`.
+#[track_caller]
+fn assert_located(diagnosis: &str, event: &str, location: &str) {
+    let (_, after_event) = diagnosis.rsplit_once(event).unwrap();
+    let following_lines: Vec<&str> = after_event.lines().skip(1).map(str::trim).collect();
+    let following_text = following_lines.join(" ");
+    assert!(following_text.starts_with(location), "{diagnosis}");
+}
+
+/// Replaces each number that directly follows `marker` with `#`.
+fn mask_digits_after(marker: &str, text: &str) -> String {
+    let mut parts = text.split(marker);
+    let mut masked = parts.next().unwrap_or_default().to_string();
+    for part in parts {
+        let rest = part.trim_start_matches(|c: char| c.is_ascii_digit());
+        masked += marker;
+        if rest.len() < part.len() {
+            masked += "#";
+        }
+        masked += rest;
+    }
+    masked
+}
+
+#[test]
+fn messages_match_the_snapshot() {
+    let binary = SampleBinaryCopy::create();
+    let mut actual = String::new();
+    for test in SNAPSHOT_SAMPLES {
+        let output = simulate(&binary, test).text;
+        let start = output.find("  ... FAILED after").unwrap();
+        let end = output.find("  log: ").unwrap();
+        // The commands for a debugger depend on how cargo was started.
+        let message = output[start..end].split("To stop at").next().unwrap();
+        actual += &format!("== {test}\n{message}\n");
+    }
+    // Line numbers and fractions of a second change with unrelated edits.
+    let actual = mask_digits_after(".", &mask_digits_after(".rs:", &actual));
+    if actual != include_str!("cases/messages.txt") {
+        let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/cases/messages.txt.new");
+        std::fs::write(&path, actual).unwrap();
+        panic!(
+            "the messages have changed. Review {}, and rename it to messages.txt",
+            path.display()
+        );
+    }
+}
+
+#[test]
+fn diagnosis_shows_the_call_that_sent_the_rpc() {
+    let binary = SampleBinaryCopy::create();
+    let diagnosis = diagnosis_in(&simulate(&binary, "leads_without_votes").text);
+    let call = line_of("end.call(method, &TermArgs { term: 5 }, &mut R::default());");
+    let caller = line_of("call_voter::<u64>(&net, 0, \"Sample.AppendEntries\");");
+    let location = format!(
+        "{SAMPLE_FILE}:{call} in call_voter, called from leads_without_votes (main.rs:{caller})"
+    );
+    assert_located(&diagnosis, " s  server 0 sent AppendEntries", &location);
+}
+
+#[test]
+fn diagnosis_shows_the_last_persist_before_the_crash() {
+    let binary = SampleBinaryCopy::create();
+    let diagnosis = diagnosis_in(&simulate(&binary, "forgets_its_vote").text);
+    let call = line_of("record::state_persisted(server);");
+    let caller = line_of("persist(2);");
+    let location =
+        format!("{SAMPLE_FILE}:{call} in persist, called from forgets_its_vote (main.rs:{caller})");
+    assert_located(&diagnosis, "server 2 persisted for the last", &location);
+}
+
+#[test]
+fn diagnosis_shows_the_send_on_the_apply_channel_whichever_side_waited() {
+    let binary = SampleBinaryCopy::create();
+    let diagnosis = diagnosis_in(&simulate(&binary, "applies_out_of_order").text);
+    for (index, function) in [(1, "send_first"), (3, "send_third")] {
+        let line = line_of(&format!("let _ = apply_ch.send({index});"));
+        let event = format!(" s  server 0 applied entry {index}");
+        let location = format!("{SAMPLE_FILE}:{line} in {function}");
+        assert_located(&diagnosis, &event, &location);
+    }
+}
+
+#[test]
+fn diagnosis_in_real_time_shows_no_call_sites() {
+    let diagnosis = diagnosis_in(&run_sample("forgets_its_vote", &[]).text);
+    assert!(!diagnosis.contains("persisted for the last"), "{diagnosis}");
+}
+
+#[test]
+fn report_and_grader_get_the_same_diagnosis_as_the_terminal() {
+    let test = "forgets_its_vote";
+    let binary = SampleBinaryCopy::create();
+    let output = simulate(&binary, test);
+    let in_terminal = diagnosis_in(&output.text);
+
+    let report = output.read_html_report();
+    let (_, message_json) = report.split_once("\"message\":").unwrap();
+    let mut values = serde_json::Deserializer::from_str(message_json).into_iter::<String>();
+    assert_eq!(diagnosis_in(&values.next().unwrap().unwrap()), in_terminal);
+
+    let graded_run = TestRun {
+        launch: sample_command(&[]).into(),
+        test,
+        limit: Duration::from_secs(600),
+        trust: TrustLevel::Foreign,
+        workspace: None,
+        simulation: Some(SimulatedRun {
+            seed: SEED,
+            ..SimulatedRun::default()
+        }),
+        left_threads: LeakPolicy::Ignore,
+    };
+    let failure = harness::run_test(graded_run, &mut |_| {}).unwrap_err();
+    assert_eq!(diagnosis_in(&failure.to_string()), in_terminal);
+}
