@@ -12,6 +12,10 @@ pub const DETAILS_HEADING: &str = "Details of the failure:";
 /// The start of the failure message of a test that exceeded its time limit.
 pub const TIMEOUT_MESSAGE_PREFIX: &str = "test took longer than";
 
+/// Takes the place of a diagnosis if a Get returned a wrong result, and no checker found the cause.
+const SUSPECTED_SERVICE_HINT: &str = "  note: the RPCs between the servers show no bug in Raft
+  help: look in kvraft first, and then at the messages that Raft sends on the apply channel";
+
 /// The number of pending operations that are listed individually.
 const MAX_LISTED_PENDING_OPERATIONS: usize = 12;
 
@@ -46,19 +50,21 @@ pub fn format_operations() -> String {
     })
 }
 
-/// Inserts the diagnosis from `history` after the first line of a failure message. The message is
-/// unchanged if there is no diagnosis, or if its second line already is one.
+/// Inserts the diagnosis from `history` after the first line of a failure message, unless its
+/// second line already is one. If there is no diagnosis, says which layer to look in if that is
+/// known.
 pub fn with_diagnosis(message: &str, history: &EventHistory) -> String {
     let (first_line, rest) = message.split_at(message.find('\n').unwrap_or(message.len()));
-    match &history.diagnosis {
-        Some(diagnosis) if !rest.starts_with(&format!("\n{DIAGNOSIS_PREFIX}")) => {
-            if rest.starts_with("\n ") {
-                format!("{first_line}\n{diagnosis}\n{DETAILS_HEADING}{rest}")
-            } else {
-                format!("{first_line}\n{diagnosis}{rest}")
-            }
-        }
-        _ => message.to_string(),
+    let explanation = match &history.diagnosis {
+        _ if rest.starts_with(&format!("\n{DIAGNOSIS_PREFIX}")) => return message.to_string(),
+        Some(diagnosis) => diagnosis.to_string(),
+        None if history.suspects_service => SUSPECTED_SERVICE_HINT.to_string(),
+        None => return message.to_string(),
+    };
+    if rest.starts_with("\n ") {
+        format!("{first_line}\n{explanation}\n{DETAILS_HEADING}{rest}")
+    } else {
+        format!("{first_line}\n{explanation}{rest}")
     }
 }
 
@@ -100,10 +106,6 @@ pub fn format_event_history(
         text += "\n";
         text += &wrap_line(&format!("  {number:2}. {time:>9} s  "), &event.description);
     }
-    if history.suspects_service {
-        text += "\nThe RPCs between the servers show no bug in Raft. Look in kvraft first, and \
-                 then at what Raft\nsends on the apply channel.";
-    }
     if history.needs_naming_hints {
         text += "\nSome RPC methods or fields are not named as in Figure 2 of the paper, so fewer \
                  bugs can be\ndiagnosed. See docs/reading-failures.md.";
@@ -126,6 +128,18 @@ pub fn format_event_history(
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn layer_to_look_in_comes_before_the_details() {
+        let history = EventHistory {
+            suspects_service: true,
+            ..EventHistory::default()
+        };
+        assert_eq!(
+            with_diagnosis("wrong value\n  a fact", &history),
+            format!("wrong value\n{SUSPECTED_SERVICE_HINT}\n{DETAILS_HEADING}\n  a fact")
+        );
+    }
 
     #[test]
     fn failure_summary_keeps_the_diagnosis_and_drops_a_timeout_line() {

@@ -29,16 +29,17 @@ pub fn quote_failure(text: &str) -> String {
 }
 
 /// Joins a test's output and its failure message, and truncates both to fit in
-/// [`MAX_OUTPUT_BYTES`]. The message keeps its start, which has the diagnosis.
+/// [`MAX_OUTPUT_BYTES`]. Most of the room goes to the message's start, which has the diagnosis.
 pub fn truncate_failure(earlier_output: &str, message: &str) -> String {
     let mut text = truncate_middle(earlier_output, MAX_OUTPUT_BYTES / 4);
     text += &mask_control_chars(message);
-    if text.len() > MAX_OUTPUT_BYTES {
-        let end = floor_char_boundary(&text, MAX_OUTPUT_BYTES - OMISSION_MARKER.len());
-        text.truncate(end);
-        text += OMISSION_MARKER;
+    if text.len() <= MAX_OUTPUT_BYTES {
+        return text;
     }
-    text
+    let tail_bytes = MAX_OUTPUT_BYTES / 5;
+    // Moving the tail's start to a character boundary can add up to three bytes.
+    let head_bytes = MAX_OUTPUT_BYTES - tail_bytes - OMISSION_MARKER.len() - 3;
+    keep_ends(&text, head_bytes, tail_bytes)
 }
 
 fn quote_lines(text: &str) -> String {
@@ -63,8 +64,13 @@ pub fn truncate_middle(text: &str, max_bytes: usize) -> String {
     if text.len() <= max_bytes {
         return text;
     }
-    let head_end = floor_char_boundary(&text, max_bytes / 4);
-    let tail_start = floor_char_boundary(&text, text.len() - max_bytes * 3 / 4);
+    keep_ends(&text, max_bytes / 4, max_bytes * 3 / 4)
+}
+
+/// Replaces the middle of `text` with [`OMISSION_MARKER`].
+fn keep_ends(text: &str, head_bytes: usize, tail_bytes: usize) -> String {
+    let head_end = floor_char_boundary(text, head_bytes);
+    let tail_start = floor_char_boundary(text, text.len() - tail_bytes);
     [&text[..head_end], OMISSION_MARKER, &text[tail_start..]].concat()
 }
 

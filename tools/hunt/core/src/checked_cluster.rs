@@ -203,8 +203,7 @@ impl CheckedCluster {
         if let Some(first) = self.inner.record_leader(i, term) {
             record::focus_on_server(i);
             harness::fail(&format!(
-                "Election Safety: server {first} was the leader in term {term}, and now server {i} \
-                 is the leader in the same term"
+                "Election Safety: servers {first} and {i} were both the leader in term {term}"
             ));
         }
     }
@@ -252,8 +251,8 @@ impl CheckedCluster {
         {
             record::focus_on_server(i);
             harness::fail(&format!(
-                "Figure 2, persistent state: server {i} was the leader in term {leader_term}, but \
-                 its term after a restart is {term}"
+                "Figure 2, persistent state: server {i} lost its term in a restart\n  \
+                 it was the leader in term {leader_term}, but it restarted in term {term}"
             ));
         }
     }
@@ -292,9 +291,9 @@ impl CheckedCluster {
         let up_to_date = terms.iter().filter(|term| **term >= leader_term).count();
         if terms.len() == self.n && up_to_date <= self.n / 2 {
             harness::fail(&format!(
-                "Figure 2, persistent state: server {leader} was the leader in term {leader_term}, \
-                 so a majority voted in that term, but after all servers restarted their terms are \
-                 {terms:?}"
+                "Figure 2, persistent state: the servers lost their terms in a restart\n  \
+                 server {leader} was the leader in term {leader_term}, so a majority voted in it\n  \
+                 after all servers restarted, their terms were {terms:?}"
             ));
         }
     }

@@ -161,7 +161,10 @@ impl TrialRun {
                 .map(|i| describe_server(cluster, i))
                 .collect();
             let vote_requests = record::describe_vote_requests_since(faults_ended);
-            format!("there is no leader{vote_requests}: {}", states.join(", "))
+            format!(
+                "there is no leader{vote_requests}\n  {}",
+                states.join("\n  ")
+            )
         };
         self.assert_eventually(|| has_current_leader(cluster), describe_failure);
 
@@ -185,7 +188,10 @@ impl TrialRun {
         while !condition() {
             if started.elapsed() > self.liveness_timeout {
                 let conditions = self.describe_conditions();
-                harness::fail(&format!("Liveness: {conditions}, {}", describe_failure()));
+                let failure = describe_failure();
+                let (headline, facts) =
+                    failure.split_at(failure.find('\n').unwrap_or(failure.len()));
+                harness::fail(&format!("Liveness: {headline}\n  {conditions}{facts}"));
             }
             poll_backoff(started);
         }
@@ -195,9 +201,9 @@ impl TrialRun {
     fn describe_conditions(&self) -> String {
         let seconds = self.liveness_timeout.as_secs_f64();
         match &*self.isolated_servers.lock() {
-            None => format!("after {seconds:.1} s with all servers up and connected"),
+            None => format!("the test waited {seconds:.1} s with all servers up and connected"),
             Some(servers) => format!(
-                "after {seconds:.1} s with all servers up and only {servers} deliberately isolated"
+                "the test waited {seconds:.1} s with all servers up and only {servers} isolated"
             ),
         }
     }
@@ -284,11 +290,10 @@ impl TrialRun {
         }
         let advice = match lock_monitor.finish() {
             Some(diagnosis) => format!("\n{DIAGNOSIS_PREFIX}{diagnosis}"),
-            None => ". An operation should not wait for the next heartbeat".to_string(),
+            None => "\n  help: an operation should not wait for the next heartbeat".to_string(),
         };
         harness::fail(&format!(
-            "Speed: the median latency with no faults is {} ms over {SPEED_CHECK_OPERATIONS} \
-             sequential operations; the limit is {} ms{advice}",
+            "Speed: the median latency with no faults is {} ms, and the limit is {} ms{advice}",
             median.as_millis(),
             MAX_MEDIAN_LATENCY.as_millis(),
         ));

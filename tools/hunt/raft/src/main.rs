@@ -237,7 +237,7 @@ impl Client {
         };
         run.assert_eventually(poll_agreement, || {
             let progress = self.describe_apply_progress();
-            format!("not all servers have applied a new command: {progress}")
+            format!("not all servers have applied a new command\n  {progress}")
         });
         latency.unwrap_or_else(|| first_attempt_time.elapsed())
     }
@@ -259,7 +259,7 @@ impl Client {
         run.assert_eventually(is_settled, || {
             let progress = self.describe_apply_progress();
             format!(
-                "not all servers have applied index {}: {progress}",
+                "not all servers have applied index {}\n  {progress}",
                 started.index
             )
         });
@@ -275,6 +275,6 @@ impl Client {
         let servers: Vec<String> = (0..self.cluster.n)
             .map(|i| format!("server {i} is at index {}", self.ledger.last_applied(i)))
             .collect();
-        servers.join(", ")
+        servers.join("\n  ")
     }
 }

@@ -146,6 +146,14 @@ fn format_panic_frames(frames: &[sim::Frame], location: Option<SourceLine>) -> S
         if function.1.is_some() && shown_functions.contains(&function) {
             continue;
         }
+        // Of the callers in the lab's tests, only the test itself is of interest.
+        let is_test = function
+            .1
+            .as_ref()
+            .is_some_and(|name| name.starts_with("test_"));
+        if !text.is_empty() && source_files::is_lab_test_file(&line.file) && !is_test {
+            continue;
+        }
         let label = if text.is_empty() { "at" } else { "called from" };
         text += &format!("  {label} {}\n", line.describe());
         shown_functions.push(function);
@@ -181,11 +189,11 @@ mod tests {
         let frames = files.map(|file| sim::Frame {
             file: source_files::workspace_dir().unwrap().join(file),
             line: 7,
-            function: "f".to_string(),
+            function: "test_f".to_string(),
         });
         assert_eq!(
             format_panic_frames(&frames, None),
-            "  at raft/src/raft.rs:7 in f\n  called from raft/tests/test_test.rs:7 in f\n"
+            "  at raft/src/raft.rs:7 in test_f\n  called from raft/tests/test_test.rs:7 in test_f\n"
         );
         assert_eq!(format_panic_frames(&frames[..1], None), "");
     }

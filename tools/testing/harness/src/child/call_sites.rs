@@ -5,8 +5,8 @@ use super::source_files;
 use super::thread_status::ThreadStatus;
 use record::CallSite;
 
-/// The length up to which a place and its callers share a line of the diagnosis.
-const MAX_SINGLE_LINE_CHARS: usize = 80;
+/// The room for a place or its callers on a line of the diagnosis, which is indented.
+const MAX_LINE_CHARS: usize = 84;
 
 /// Formats a call site with up to `max_callers` of its callers, as in "raft/src/raft.rs:365 in
 /// persist, called from request_vote (raft.rs:508)".
@@ -29,7 +29,7 @@ fn describe_backtrace(addresses: &[usize], max_callers: usize) -> Option<String>
         .filter(|line| source_files::is_code_under_test(&line.file));
     let place = lines.next()?.describe();
     // The compiler merges identical closures, so the line of a calling closure may be wrong.
-    let callers: Vec<String> = lines
+    let mut callers: Vec<String> = lines
         .filter(|line| !line.function.is_empty())
         .take(max_callers)
         .map(describe_caller)
@@ -37,8 +37,12 @@ fn describe_backtrace(addresses: &[usize], max_callers: usize) -> Option<String>
     if callers.is_empty() {
         return Some(place);
     }
-    let callers = format!("called from {}", callers.join(", from "));
-    let fits = place.len() + callers.len() <= MAX_SINGLE_LINE_CHARS;
+    let format_callers = |callers: &[String]| format!("called from {}", callers.join(", from "));
+    while callers.len() > 1 && format_callers(&callers).len() > MAX_LINE_CHARS {
+        callers.pop();
+    }
+    let callers = format_callers(&callers);
+    let fits = place.len() + callers.len() <= MAX_LINE_CHARS;
     let separator = if fits { " " } else { "\n" };
     Some(format!("{place},{separator}{callers}"))
 }

@@ -32,6 +32,8 @@ pub(super) struct HangReport {
 enum ThreadDumpPriority {
     LockHolder,
     BlockedOnLockOrSend,
+    /// An RPC handler that has not returned.
+    Handler,
     ClientAwaitingReply,
     Other,
     /// A server's threads that wait for an RPC reply. They come last, because their RPCs are
@@ -98,6 +100,7 @@ fn dump_priority(group: &ThreadGroup, held_locks: &[HeldLock]) -> ThreadDumpPrio
     }
     match wait_reason(group) {
         Some(WaitReason::Lock | WaitReason::ChannelSend) => ThreadDumpPriority::BlockedOnLockOrSend,
+        _ if group.is_handler => ThreadDumpPriority::Handler,
         Some(WaitReason::RpcReply) if group.servers.is_empty() => {
             ThreadDumpPriority::ClientAwaitingReply
         }

@@ -75,6 +75,8 @@ pub(super) struct ThreadGroup {
     /// The threads' name, such as "server 1: ticker". If the threads belong to several servers or
     /// clients, the number is left out, as in "ticker".
     pub(super) name: String,
+    /// Whether the threads are running an RPC handler.
+    pub(super) is_handler: bool,
     pub(super) servers: BTreeSet<usize>,
     /// The client numbers, for threads with names such as "client 3".
     pub(super) clients: BTreeSet<usize>,
@@ -120,6 +122,7 @@ pub(super) fn group_threads(
         let server = thread.task.server();
         let new_group = ThreadGroup {
             name: thread.full_name(),
+            is_handler: matches!(thread.task, TaskName::Handler { .. }),
             servers: BTreeSet::from_iter(server),
             clients: BTreeSet::new(),
             status: ThreadStatus::from_frames(&frames, thread.spawn_site),

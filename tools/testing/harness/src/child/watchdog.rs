@@ -197,7 +197,7 @@ fn fail_with_timeout(limit: Duration) -> ! {
     let throughput = describe_operation_and_rpc_counts();
     // The diagnosis comes first, because some readers see only the first lines of a failure.
     fail(&format!(
-        "{} {} seconds\n{diagnosis}{throughput}{operations}{thread_dump}",
+        "{} {} seconds\n{diagnosis}{throughput}{thread_dump}{operations}",
         report::TIMEOUT_MESSAGE_PREFIX,
         limit.as_secs()
     ))

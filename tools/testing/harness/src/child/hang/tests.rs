@@ -34,6 +34,7 @@ fn thread_group(
     };
     ThreadGroup {
         name: name.to_string(),
+        is_handler: matches!(TaskName::from(name), TaskName::Handler { .. }),
         servers: BTreeSet::from_iter(TaskName::from(name).server()),
         clients: BTreeSet::new(),
         status: Some(status),
