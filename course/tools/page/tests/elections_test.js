@@ -205,6 +205,7 @@ function testRpcTableWithoutColumns() {
   check("a table without columns is empty", new RpcTable(header, []).count === 0);
 }
 
+showTimeline();
 runTests(
   testLinksBetweenCauseAndFailure,
   testClusterViewOpensAtTheCause,

@@ -7,7 +7,7 @@ function testLongFailureMessage() {
   check("the diagnosis is the first line", lines[0].includes("lock held across an RPC"));
   const collapsedHeight = message.clientHeight;
   check("the header shows the whole diagnosis", collapsedHeight >= 5 * 17);
-  check("the header is small", document.querySelector("header").offsetHeight <= 130);
+  check("the header is small", document.querySelector("header").offsetHeight <= 150);
   const button = byId("expand-message");
   check(
     "a button shows the line count",
@@ -37,4 +37,5 @@ function testCauseOfHang() {
   check("a link leads to where the test noticed the hang", selectedItem().kind === "failure");
 }
 
+showTimeline();
 runTests(testLongFailureMessage, testUnknownServerStates, testCauseOfHang);

@@ -66,6 +66,7 @@ function testSearchByOutcome() {
   check("the hit is counted as a message", byId("search-status").title.startsWith("1 in messages"));
 }
 
+showTimeline();
 runTests(
   testZoomedOutView,
   testFailingOperationsRpcs,

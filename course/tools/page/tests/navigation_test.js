@@ -118,6 +118,7 @@ function testZoomLimits() {
   );
 }
 
+showTimeline();
 runTests(
   testHeader,
   testInitialSelection,

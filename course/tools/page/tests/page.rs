@@ -184,13 +184,22 @@ fn reports_of_samples_respond_to_keyboard_and_mouse() {
     }
 }
 
+fn synthetic_report() -> String {
+    let report = run_sample_and_read_report("breaks_a_history", &[]);
+    let report = replace_json_block(&report, "data", include_str!("synthetic_data.json"));
+    replace_json_block(&report, "messages", include_str!("synthetic_rpcs.json"))
+}
+
 #[test]
 #[ignore = "needs chromium; make page-check runs it"]
 fn report_displays_synthetic_data_correctly() {
-    let report = run_sample_and_read_report("breaks_a_history", &[]);
-    let report = replace_json_block(&report, "data", include_str!("synthetic_data.json"));
-    let report = replace_json_block(&report, "messages", include_str!("synthetic_rpcs.json"));
-    assert_script_passes(&report, include_str!("synthetic_test.js"));
+    assert_script_passes(&synthetic_report(), include_str!("synthetic_test.js"));
+}
+
+#[test]
+#[ignore = "needs chromium; make page-check runs it"]
+fn report_opens_on_the_cluster_view_and_is_legible() {
+    assert_script_passes(&synthetic_report(), include_str!("legibility_test.js"));
 }
 
 #[test]

@@ -390,6 +390,7 @@ async function testFailureView() {
   check("the preceding event is in view", view.from < 690000);
 }
 
+showTimeline();
 runTests(
   testHeartbeatFilter,
   testFailureMessageOrder,

@@ -15,7 +15,7 @@ const firstItemOfKind = (laneName, kind) =>
 const requestItem = (rpc) => report.messageItem(requestKey(rpc));
 const replyItem = (rpc) => report.messageItem(replyKey(rpc));
 const viewDuration = () => view.to - view.from;
-const eventButtons = () => [...document.querySelectorAll("#event-history button")];
+const eventButtons = () => [...document.querySelectorAll("#event-history li button")];
 
 // Whether the upper or the lower part of the details pane contains a text.
 const summaryHas = (text) => textIn("details-summary").includes(text);
@@ -65,6 +65,11 @@ function filterMessages(method) {
 // Lets pending events run, and then draws. A headless browser produces no animation frames.
 async function nextFrame() {
   await new Promise((resolve) => setTimeout(resolve, 20));
+  report.drawTimeline();
+}
+
+function showTimeline() {
+  if (report.cluster.isOpen()) byId("close-cluster").click();
   report.drawTimeline();
 }
 

@@ -25,10 +25,10 @@
 
   // The step bar has several rows, so that steps that are close together remain readable.
   const STEP_BAR_ROWS = 3;
-  const STEP_ROW_HEIGHT = 17;
+  const STEP_ROW_HEIGHT = 20;
 
-  // The height that a lane's name and buttons need.
-  const LANE_BUTTONS_BOTTOM = 37;
+  // The height of the button next to a server's name.
+  const LANE_BUTTON_HEIGHT = 18;
 
   const { report } = window;
   const { NAME_COLUMN_WIDTH, cluster, data, lanes, view, timeToX, xToTime } = report;
@@ -109,9 +109,13 @@
       else report.showWholeTest();
     }
     cursorTime = state?.time ?? handledSelection?.t ?? openingTime();
-    if (state?.isClusterOpen === false || serverLanes.length === 0) return;
-    // A failed run opens at the selected item, which is the cause of the failure.
-    cluster.open(data.failed ? undefined : cursorTime);
+    if (serverLanes.length === 0) return;
+    // The report of a failed run has already opened the cluster view at the failure's cause.
+    if (state?.isClusterOpen === false) {
+      if (cluster.isOpen()) cluster.close();
+    } else if (!data.failed) {
+      cluster.open(cursorTime);
+    }
   }
 
   // Opens the run with these steps. The browser's back button returns to the current run and
@@ -157,8 +161,8 @@
     return 1 + Math.max(100, ...commands);
   }
 
-  // The buttons next to each server, by keyboard shortcut. Each function returns the button's
-  // current label, which is also the verb of the step that it adds.
+  // The actions on a server, by keyboard shortcut. Each function returns the verb of the step that
+  // the action adds at the cursor.
   const serverVerbs = {
     c: (server) => (isDownAtCursor(server) ? "restart" : "crash"),
     x: (server) => (isIsolatedAtCursor(server) ? "join" : "cut"),
@@ -172,7 +176,7 @@
     addStep(verb === "start" ? `start ${server} ${unusedCommand()}` : `${verb} ${server}`);
   }
 
-  // Returns the entries of a server's menu in the cluster view, as { label, perform }.
+  // Returns the entries of a server's menu, as { label, perform }.
   function serverActions(server) {
     const labels = {
       crash: "Crash",
@@ -209,21 +213,14 @@
     if (groups) addStep(`split ${groups}`);
   }
 
-  function createServerButtons(lane) {
-    const row = appendElement(timeline, "div", "", "lane-buttons");
-    for (const key of Object.keys(serverVerbs)) {
-      const button = appendButton(row, "", () => addServerStep(key, lane.server));
-      button.dataset.key = key;
-      button.title = `Applies to ${lane.name} at the selected time (key ${key})`;
-    }
-    return row;
-  }
-
-  function createNetworkButtons() {
-    const row = appendElement(timeline, "div", "", "lane-buttons");
-    appendButton(row, "split…", promptForSplit);
-    appendButton(row, "heal", () => addStep("heal"));
-    return row;
+  // Creates the button next to a server's name in the timeline, which opens the server's menu.
+  function createLaneButton({ name, server }) {
+    const button = appendButton(timeline, "…", () =>
+      timeline.dispatchEvent(new CustomEvent("picked", { detail: { server, button } })),
+    );
+    button.className = "lane-button";
+    button.setAttribute("aria-label", `Add a step for ${name}`);
+    return button;
   }
 
   // Actions on messages.
@@ -321,10 +318,10 @@
     const hint = appendElement(element, "p");
 
     const messageControls = appendElement(element, "p");
-    appendButton(messageControls, "Lose this message", loseSelectedMessage);
+    appendButton(messageControls, "Drop this message", loseSelectedMessage);
     messageControls.append(" ");
-    appendButton(messageControls, "Hold it back", holdSelectedMessage);
-    messageControls.append(" for ");
+    appendButton(messageControls, "Delay it", holdSelectedMessage);
+    messageControls.append(" by ");
     const holdSecondsInput = appendElement(messageControls, "input");
     holdSecondsInput.value = "0.3";
     messageControls.append(" s");
@@ -448,25 +445,20 @@
     const seconds = formatStepTime(cursorTime);
     stepBar.cursorLabel.textContent = `▸ ${seconds} s`;
     panel.messageControls.hidden = selected?.kind !== "message";
-    const target = cluster.isOpen() ? "a server" : "a button next to a server's name";
+    const target = cluster.isOpen() ? "a server" : "the button next to a server's name";
     panel.hint.textContent =
       `To add a step at ${seconds} s, click ${target} or a message. ` +
       "To undo, use the browser's back button.";
   }
 
-  // Puts the buttons below each lane's name, and hides those that would cover something else.
+  // Puts a button next to each server's name, and hides those that would cover something else.
   function positionLaneButtons() {
     const { top, bottom } = report.uncoveredRange();
-    const hasRoom = (lane) => lane.top >= top - 1 && lane.top + LANE_BUTTONS_BOTTOM <= bottom;
     for (const lane of serverLanes) {
-      const row = serverButtonRows[lane.server];
-      row.style.top = `${lane.top + 20}px`;
-      row.hidden = !hasRoom(lane);
-      for (const button of row.children)
-        button.textContent = serverVerbs[button.dataset.key](lane.server);
+      const button = laneButtons[lane.server];
+      button.style.top = `${lane.top + 1}px`;
+      button.hidden = lane.top < top - 1 || lane.top + LANE_BUTTON_HEIGHT > bottom;
     }
-    networkButtonRow.hidden = !networkLane || !hasRoom(networkLane);
-    if (networkLane) networkButtonRow.style.top = `${networkLane.top + 19}px`;
   }
 
   // Moves the cursor to the clicked time, even if the click also selected an item.
@@ -523,8 +515,7 @@
     document.getElementById("expand-message").hidden = true;
   }
 
-  const serverButtonRows = serverLanes.map(createServerButtons);
-  const networkButtonRow = createNetworkButtons();
+  const laneButtons = serverLanes.map(createLaneButton);
   const stepBar = createStepBar();
   const panel = createControlPanel();
   const cursorLine = appendElement(timeline, "div");
@@ -537,6 +528,6 @@
   window.dispatchEvent(new Event("resize"));
   updateControls();
 
-  // The interface for cluster_menu.js and exercises.js.
+  // The interface for action_menu.js and exercises.js.
   window.play = { run, appendElement, appendButton, openRun, serverActions, messageActions };
 })();

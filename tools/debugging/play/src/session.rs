@@ -214,7 +214,7 @@ impl Session {
             include_str!("page.css"),
             include_str!("exercises.json"),
             include_str!("page.js"),
-            include_str!("cluster_menu.js"),
+            include_str!("action_menu.js"),
             include_str!("exercises.js"),
         )
     }

@@ -18,10 +18,22 @@ function leaderBands(server) {
   return chosenLanes.flatMap((lane) => lane.bands.filter((band) => band.leads));
 }
 
-// Clicks a button with this label. For the buttons next to the lanes, `index` picks the server.
-function clickButton(label, index = 0) {
-  const buttons = [...document.querySelectorAll(".lane-buttons button, .control-panel button")];
-  buttons.filter((button) => button.textContent === label)[index].click();
+const selectAll = (selector) => [...document.querySelectorAll(selector)];
+const textOf = (selector) => document.querySelector(selector).textContent;
+
+// Clicks the first element that matches the selector and whose text contains the label.
+function clickLabeled(selector, label) {
+  selectAll(selector)
+    .find((element) => element.textContent.includes(label))
+    .click();
+}
+
+const clickButton = (label) => clickLabeled(".control-panel button", label);
+
+// Chooses an action from a server's menu, in whichever view is open.
+function actOnServer(server, label) {
+  selectAll(report.cluster.isOpen() ? ".server-card" : ".lane-button")[server].click();
+  clickLabeled("#action-menu button", label);
 }
 
 function showTimeline() {

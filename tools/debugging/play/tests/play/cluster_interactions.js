@@ -1,14 +1,8 @@
 // Uses the cluster view and the exercises on a Raft cluster. See browser_driver.js.
 
 const { cluster } = report;
-const selectAll = (selector) => [...document.querySelectorAll(selector)];
-const textOf = (selector) => document.querySelector(selector).textContent;
 const cards = () => selectAll(".server-card");
 const roles = () => cards().map((card) => card.dataset.role);
-const clickLabeled = (selector, label) =>
-  selectAll(selector)
-    .find((button) => button.textContent.includes(label))
-    .click();
 const showNextStop = () => clickLabeled("#exercise button", "Next step");
 
 // Returns the number of log entries on the screen that hold this command.
@@ -50,7 +44,7 @@ runInteractions([
     perform() {
       cluster.seek(1e6);
       cards()[roles().indexOf("leader")].click();
-      clickLabeled("#cluster-menu button", "Crash");
+      clickLabeled("#action-menu button", "Crash");
     },
     verify: () =>
       cluster.isOpen() &&
@@ -65,7 +59,7 @@ runInteractions([
       for (let i = 0; i < 10 && !textOf("#cluster-stage").includes("RequestVote"); i++)
         pressKey("ArrowRight");
       clickLabeled(".message", "RequestVote");
-      clickLabeled("#cluster-menu button", "Drop");
+      clickLabeled("#action-menu button", "Drop");
     },
     verify: () => hasStepMatching(/ lose \d \d$/) && selectAll(".message.lost").length > 0,
   },

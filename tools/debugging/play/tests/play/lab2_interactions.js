@@ -21,7 +21,7 @@ runInteractions([
     delaySeconds: 2,
     perform() {
       clickAtTime(1);
-      clickButton("start", firstLeader);
+      actOnServer(firstLeader, "Start");
     },
     verify: () =>
       hasStep(`start ${firstLeader} 101`) &&
@@ -32,7 +32,7 @@ runInteractions([
     delaySeconds: 6,
     perform() {
       clickAtTime(1.5);
-      clickButton("cut", firstLeader);
+      actOnServer(firstLeader, "Isolate");
     },
     verify: () => hasStep(`cut ${firstLeader}`) && leaderTerms.size === 2,
   },
@@ -50,7 +50,7 @@ runInteractions([
     name: "heal the network",
     perform() {
       clickAtTime(2.6);
-      clickButton("heal");
+      clickButton("Heal");
     },
     verify: () => hasStep("heal"),
   },
@@ -66,7 +66,7 @@ runInteractions([
     name: "restart the server",
     perform() {
       clickAtTime(1.4, 3);
-      clickButton("restart");
+      actOnServer(3, "Restart");
     },
     verify: () => hasStep("restart 3"),
   },
@@ -74,7 +74,7 @@ runInteractions([
     name: "lose a message",
     perform() {
       report.revealItem(report.messageItem(requestKey(10)));
-      clickButton("Lose this message");
+      clickButton("Drop this message");
     },
     verify: () =>
       hasStepMatching(/ lose \d \d$/) && rpcs.outcomes.some((outcome) => outcome.failed),
@@ -92,7 +92,7 @@ runInteractions([
     perform() {
       window.prompt = (_, suggestion) => suggestion;
       clickAtTime(2.8);
-      clickButton("split…");
+      clickButton("Partition");
     },
     verify: () => hasStepMatching(/ split \d \d \| \d \d \d$/),
   },
@@ -140,7 +140,7 @@ runInteractions([
     perform() {
       const follower = [0, 1, 2].find((server) => leaderBands(server).length === 0);
       clickAtTime(2.8);
-      clickButton("elect", follower);
+      actOnServer(follower, "Make it the leader");
     },
     verify() {
       const elected = Number(steps[6].match(/ elect (\d)$/)[1]);

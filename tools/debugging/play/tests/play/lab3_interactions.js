@@ -36,7 +36,7 @@ runInteractions([
     perform() {
       const firstClientRpc = rpcs.from.findIndex(isClient);
       report.revealItem(report.messageItem(replyKey(firstClientRpc)));
-      clickButton("Lose this message");
+      clickButton("Drop this message");
     },
     verify: () => hasStepMatching(/ lose \d client$/) && rpcs.from.filter(isClient).length > 3,
   },

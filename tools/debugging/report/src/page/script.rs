@@ -15,7 +15,7 @@
 pub(super) const HTML_TEMPLATE: &str = concat!(
     include_str!("page.html"),
     include_str!("cluster.html"),
-    include_str!("scripts.html"),
+    include_str!("end.html"),
 );
 
 /// The replacement for `@SCRIPT@` in the template.
@@ -39,6 +39,7 @@ pub(super) const PAGE_SCRIPT: &str = concat!(
     include_str!("js/hit_testing.js"),
     include_str!("js/cluster_state.js"),
     include_str!("js/cluster_playback.js"),
+    include_str!("js/cluster_layout.js"),
     include_str!("js/cluster_drawing.js"),
     include_str!("js/cluster_logs.js"),
     include_str!("js/cluster_view.js"),

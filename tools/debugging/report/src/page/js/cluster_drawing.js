@@ -2,17 +2,15 @@
 // buttons, so that the keyboard can reach them. All sizes are in CSS pixels.
 "use strict";
 
-const stage = byId("cluster-stage");
-
-// The size of a server's card. cluster.html has the same values.
-const CARD_WIDTH = 200;
-const CARD_HEIGHT = 74;
-
 // A request and its reply travel this far to the right of the line between two servers.
 const TRAFFIC_OFFSET = 13;
 
 // A message without room for its label is a dot of this diameter.
 const MESSAGE_DOT_SIZE = 16;
+
+// A message may move this far from its true position to make room for its label.
+const MAX_LABEL_SHIFT = 24;
+const MAX_SELECTED_LABEL_SHIFT = 120;
 
 const ROLE_SYMBOLS = { leader: "★", candidate: "◆", follower: "○", down: "✗" };
 
@@ -26,22 +24,6 @@ function createServerCards(handleClick) {
     card.addEventListener("click", () => handleClick(lane, card));
     serverCards.push(card);
   }
-}
-
-// Returns the center of a lane's card. The servers form a ring, and all clients share a corner.
-function cardCenter(lane) {
-  if (lane.kind !== "server") return { x: CARD_WIDTH / 2 + 8, y: 30 };
-  const count = serverLanes.length;
-  const angleOf = (server) => (2 * Math.PI * server) / count;
-  const sines = serverLanes.map(({ server }) => Math.sin(angleOf(server)));
-  const depths = serverLanes.map(({ server }) => 1 - Math.cos(angleOf(server)));
-  // Stretch the ring until it fills the stage.
-  const x = sines[lane.server] / Math.max(0.1, ...sines);
-  const y = depths[lane.server] / Math.max(0.1, ...depths);
-  return {
-    x: stage.clientWidth / 2 + (x * (stage.clientWidth - CARD_WIDTH - 24)) / 2,
-    y: CARD_HEIGHT / 2 + 8 + y * (stage.clientHeight - CARD_HEIGHT - 16),
-  };
 }
 
 function moveCenterTo(element, { x, y }) {
@@ -65,7 +47,9 @@ function describeProgress({ role, answers, lastLeaderContact }, time) {
   }
   if (role === "leader" || role === "down" || !areAllRpcsRecognized) return "";
   if (lastLeaderContact === undefined) return "no leader heard yet";
-  return `leader heard ${Math.floor((time - lastLeaderContact) / 1000)} ms ago`;
+  const age = time - lastLeaderContact;
+  if (age >= MICROS_PER_SECOND) return `leader heard ${toSecondsText(age, 1)} s ago`;
+  return `leader heard ${Math.floor(age / 1000)} ms ago`;
 }
 
 function describeFaults({ role, isPaused, group }) {
@@ -85,6 +69,7 @@ function setChildTexts(element, texts) {
 function drawServerCard(lane, state, time) {
   const card = serverCards[lane.server];
   card.dataset.role = state.role;
+  card.classList.toggle("selected", selected?.lane === lane && selected.kind !== "message");
   card.style.setProperty("--hue", termHue(state.term ?? 0));
   setChildTexts(card, [
     `${lane.server}`,
@@ -97,13 +82,17 @@ function drawServerCard(lane, state, time) {
 }
 
 function drawClientsCard(time) {
-  const isPending = (item) => item.kind === "operation" && item.t <= time && time < item.end;
-  const clientLanes = lanes.filter((lane) => lane.kind === "client" && lane.endpoint >= 0);
+  const isPending = (item) => item.kind === "operation" && item.t <= time && time <= item.end;
   const pending = clientLanes.flatMap((lane) => lane.items.filter(isPending));
   const card = byId("cluster-clients");
   card.hidden = clientLanes.length === 0;
-  const summary = pending.length === 1 ? pending[0].what : `${pending.length} operations pending`;
-  setChildTexts(card, [pluralize(clientLanes.length, "client"), summary]);
+  if (card.hidden) return;
+  // Prefer the operation that the selected item belongs to.
+  const isSelected = (item) => item === selected || item.rpcs.includes(selected?.rpc);
+  const operation = pending.length === 1 ? pending[0] : pending.find(isSelected);
+  const heading = operation?.lane.name ?? pluralize(clientLanes.length, "client");
+  setChildTexts(card, [heading, operation?.what ?? `${pending.length} operations pending`]);
+  moveCenterTo(card, cardCenter(clientLanes[0]));
 }
 
 // Returns the point at this fraction of the way from the edge of one card to the edge of another.
@@ -142,11 +131,6 @@ function drawLinks(states, time) {
   byId("cut-links").setAttribute("d", cutPath);
 }
 
-const boxAround = ({ x, y }, width, height) => ({ x, y, width, height });
-
-const boxesOverlap = (a, b) =>
-  Math.abs(a.x - b.x) < (a.width + b.width) / 2 && Math.abs(a.y - b.y) < (a.height + b.height) / 2;
-
 function createMessageButton(flight, handlePress) {
   const button = stage.appendChild(createElement("button", undefined, "message"));
   button.title = describeFlight(flight);
@@ -180,7 +164,7 @@ function drawMessages(time, handlePress) {
   }
   const priority = (flight) => (flight.key === selected?.key ? -1 : Number(flight.isRoutine));
   flights.sort((a, b) => priority(a) - priority(b));
-  const occupied = serverLanes.map((lane) => boxAround(cardCenter(lane), CARD_WIDTH, CARD_HEIGHT));
+  const occupied = cardBoxes();
   for (const flight of flights) {
     const item = messageItem(flight.key);
     const button = messageButtons.get(flight.key) ?? createMessageButton(flight, handlePress);
@@ -190,14 +174,16 @@ function drawMessages(time, handlePress) {
     button.classList.toggle("selected", item === selected);
     button.classList.remove("dot");
     const label = boxAround(center, button.offsetWidth, button.offsetHeight);
-    const hasRoom = !occupied.some((box) => boxesOverlap(box, label));
-    button.classList.toggle("dot", !hasRoom);
-    occupied.push(hasRoom ? label : boxAround(center, MESSAGE_DOT_SIZE, MESSAGE_DOT_SIZE));
-    moveCenterTo(button, center);
+    const reach = item === selected ? MAX_SELECTED_LABEL_SHIFT : MAX_LABEL_SHIFT;
+    const place = findFreePlace(label, occupied, reach);
+    button.classList.toggle("dot", !place);
+    occupied.push(place ?? boxAround(center, MESSAGE_DOT_SIZE, MESSAGE_DOT_SIZE));
+    moveCenterTo(button, place ?? center);
   }
 }
 
 function drawStage(time, handleMessagePress) {
+  layOutStage();
   const states = serverLanes.map((lane) => serverStateAt(lane, time));
   for (const lane of serverLanes) drawServerCard(lane, states[lane.server], time);
   drawClientsCard(time);

@@ -10,10 +10,10 @@ const areAppliesRecorded = serverLanes.some((lane) =>
   lane.items.some((item) => item.kind === "start" || item.kind === "apply"),
 );
 
-function createEntryCell(log, index) {
+function createEntryCell(log, index, firstIndex) {
   if (index > log.entries.length) {
-    const isFirstUnknown = log.mayHaveMore && index === log.entries.length + 1;
-    return createElement("span", isFirstUnknown ? "unknown" : "");
+    const isFirstMissing = index === Math.max(log.entries.length + 1, firstIndex);
+    return createElement("span", log.mayHaveMore && isFirstMissing ? "unknown" : "");
   }
   if (index <= log.snapshotIndex) return createElement("span", "snapshot", "entry snapshot");
   const [term, command] = data.entries[log.entries[index - 1]];
@@ -39,11 +39,12 @@ function drawClusterLogs(time) {
 
   const headings = ["log index", ...indexes, "last", "commit", "applied"];
   const cells = headings.map((text) => createElement("span", text, "heading"));
+  if (indexes.includes(focusIndex)) cells[1 + focusIndex - firstIndex].classList.add("focused");
   for (const lane of serverLanes) {
     const log = logs[lane.server];
     cells.push(
       createElement("span", lane.name),
-      ...indexes.map((index) => createEntryCell(log, index)),
+      ...indexes.map((index) => createEntryCell(log, index, firstIndex)),
       createElement("span", log.mayHaveMore ? "?" : log.entries.length),
       createElement("span", log.mayHaveMore ? `≥ ${log.commitIndex}` : log.commitIndex),
       createElement("span", areAppliesRecorded ? log.lastApplied : "?"),

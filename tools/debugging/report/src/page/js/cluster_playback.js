@@ -52,31 +52,37 @@ function describeStopItem({ kind, lane, what }) {
   return ["up", "down", "pause"].includes(kind) ? `${lane.name} ${what}` : `${lane.name}: ${what}`;
 }
 
-// Returns the sorted list of stops, as { t, events }. Each event is { t, text }.
+function describePlaybackEvent({ item, flight, isReturn }) {
+  if (flight) return describeFlight(flight);
+  return `${describeStopItem(item)}${isReturn ? ` returned ${item.result}` : ""}`;
+}
+
+// Returns the sorted list of stops, as { t, events }. Each event has a time `t`, and either a
+// `flight` or an `item`. Their texts are not built here, because there can be a million events.
 function findPlaybackStops() {
   const events = [];
   for (const item of lanes.flatMap((lane) => lane.items)) {
     const isOperation = item.kind === "operation";
     if (!STOP_ITEM_KINDS.has(item.kind) && !isOperation) continue;
-    events.push({ t: item.kind === "start" ? item.end : item.t, text: describeStopItem(item) });
-    if (isOperation && !item.pending)
-      events.push({ t: item.end, text: `${item.lane.name}: ${item.what} returned ${item.result}` });
+    events.push({ t: item.kind === "start" ? item.end : item.t, item });
+    if (isOperation && !item.pending) events.push({ t: item.end, item, isReturn: true });
   }
   for (const flight of flightsBetween(0, testEnd)) {
-    if (!flight.isRoutine) events.push({ t: flightViewTime(flight), text: describeFlight(flight) });
+    if (!flight.isRoutine) events.push({ t: flightViewTime(flight), flight });
   }
   events.sort((a, b) => a.t - b.t);
 
   const stops = [];
   let windowEnd = -1;
-  for (const { t, text } of events) {
+  for (const event of events) {
+    const { t } = event;
     if (t > windowEnd) {
       windowEnd = t + STOP_WINDOW_FLIGHTS * typicalFlightMicros;
       stops.push({ t, events: [] });
     }
     const stop = stops[stops.length - 1];
     stop.t = Math.min(t, testEnd);
-    stop.events.push({ t, text });
+    stop.events.push(event);
   }
   return stops;
 }
@@ -87,5 +93,5 @@ function describeLatestEvents(stops, time) {
   if (!stop) return "";
   const events = stop.events.filter(({ t }) => t < time + 1e-3);
   const seconds = toSecondsText(events[events.length - 1].t, 4);
-  return `${seconds} s: ${events.map(({ text }) => text).join("; ")}`;
+  return `${seconds} s: ${events.map(describePlaybackEvent).join("; ")}`;
 }

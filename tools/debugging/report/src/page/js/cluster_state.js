@@ -121,8 +121,9 @@ function canSendAt(from, to, time) {
 // undefined if the message was never sent.
 function flightOf(key) {
   const start = rpcs.sendTime(key);
-  if (start === NEVER || !messageItem(key)) return undefined;
   const rpc = rpcNumber(key);
+  const hasLanes = endpointLanes[rpcs.from[rpc]] && endpointLanes[rpcs.to[rpc]];
+  if (start === NEVER || !hasLanes) return undefined;
   const { failed, granted } = rpcs.outcome(rpc);
   const delivery = rpcs.deliveryTime(key);
   const isLost = delivery === NEVER && failed;
@@ -150,12 +151,12 @@ function flightsBetween(from, to) {
 function messageLabel(key) {
   const rpc = rpcNumber(key);
   const { kind, granted, entries, heartbeat } = rpcs.outcome(rpc);
+  const name = kind ?? withoutServiceName(rpcs.methodName(rpc));
   if (isReply(key)) {
-    if (typeof granted !== "boolean") return "reply";
+    if (typeof granted !== "boolean") return `${name} reply`;
     if (kind === "RequestVote") return granted ? "vote granted" : "vote denied";
     return granted ? "accepted" : "rejected";
   }
   if (heartbeat) return "heartbeat";
-  const name = kind ?? withoutServiceName(rpcs.methodName(rpc));
   return kind === "AppendEntries" && entries ? `${name} (${entries})` : name;
 }

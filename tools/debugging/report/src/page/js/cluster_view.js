@@ -10,6 +10,14 @@ const clusterSection = byId("cluster");
 // A longer gap between two frames means that the tab was in the background.
 const MAX_FRAME_MILLIS = 100;
 
+// A selected message is shown at most this long after it was sent, before the cluster moves on.
+const MAX_VIEW_DELAY_MICROS = 2000;
+
+// The view needs the RPCs, which are recorded only on a simulated network. `make storm` has none.
+const hasClusterView =
+  serverLanes.length > 0 &&
+  (rpcs.count > 0 || networkLane.items.some((item) => item.kind === "mode"));
+
 let isClusterOpen = false;
 let clusterTime = 0;
 let isPlaying = false;
@@ -25,9 +33,12 @@ function prepareClusterView() {
   byId("scrubber-input").max = testEnd;
 }
 
-// Returns the time at which an item is best seen. For a message, that is during its flight.
+// Returns the time at which an item is best seen. For a message, that is during its flight. For a
+// call, it is the return, when the call has taken effect.
 function clusterTimeFor(item) {
-  return item.kind === "message" ? flightViewTime(flightOf(item.key)) : item.t;
+  const flight = item.kind === "message" && flightOf(item.key);
+  if (flight) return Math.min(flightViewTime(flight), flight.start + MAX_VIEW_DELAY_MICROS);
+  return isCall(item) && !item.pending ? item.end : item.t;
 }
 
 // Switches to the cluster view, at `time` or else at the selected item.
@@ -48,12 +59,6 @@ function closeClusterView() {
   showLogTable();
 }
 
-// Moves the cluster view to a newly selected item, unless the item was clicked in that view.
-function followSelectionInCluster(item) {
-  const isOnStage = messageButtons.has(item.key) || item === bandShownFor(item.lane);
-  if (isClusterOpen) showClusterAt(isOnStage ? clusterTime : clusterTimeFor(item));
-}
-
 const bandShownFor = (lane) => lastItemBy(lane.bands, clusterTime);
 
 function showClusterAt(time) {
@@ -62,10 +67,22 @@ function showClusterAt(time) {
   drawStage(clusterTime, pickMessage);
   byId("scrubber-input").value = clusterTime;
   byId("cluster-time").textContent = `${toSecondsText(clusterTime, 4)} s`;
-  const caption = describeLatestEvents(playbackStops, clusterTime);
+  const failure = describeShownFailure();
+  const caption = failure ?? describeLatestEvents(playbackStops, clusterTime);
+  byId("cluster-caption").className = failure ? "error" : "";
   byId("cluster-caption").textContent = caption;
   byId("cluster-caption").title = caption;
   clusterSection.dispatchEvent(new Event("moved"));
+}
+
+// Describes the failure's cause, or else the failure itself, if the view is at its time.
+function describeShownFailure() {
+  const cause = failureCauseItem();
+  const item = cause ?? failureItem;
+  if (!item || Math.min(clusterTimeFor(item), testEnd) !== clusterTime) return undefined;
+  if (!cause) return `✗ ${item.kind === "failure" ? item.what : itemHeading(item)}`;
+  const { t, what } = data.story[data.cause];
+  return `✗ ${toSecondsText(t, 4)} s: ${what}`;
 }
 
 // Pauses the playback, and jumps to a time.
@@ -77,6 +94,7 @@ function seekCluster(time) {
 function pickServer(lane, button) {
   setPlaying(false);
   selectItem(bandShownFor(lane));
+  showClusterAt(clusterTime);
   const detail = { server: lane.server, button };
   clusterSection.dispatchEvent(new CustomEvent("picked", { detail }));
 }
@@ -84,6 +102,7 @@ function pickServer(lane, button) {
 function pickMessage(message, button) {
   setPlaying(false);
   selectItem(message);
+  showClusterAt(clusterTime);
   clusterSection.dispatchEvent(new CustomEvent("picked", { detail: { message, button } }));
 }
 
@@ -131,11 +150,8 @@ function drawScrubber() {
 
 const CLUSTER_KEYS = {
   " ": () => setPlaying(!isPlaying),
-  ".": () => stepCluster(1),
-  ",": () => stepCluster(-1),
   ArrowRight: () => stepCluster(1),
   ArrowLeft: () => stepCluster(-1),
-  f: () => revealFailure(),
   v: closeClusterView,
 };
 
@@ -151,8 +167,8 @@ function handleClusterKeyDown(event) {
 }
 
 function installClusterView() {
-  byId("open-cluster").hidden = serverLanes.length === 0;
-  if (serverLanes.length === 0) return;
+  byId("open-cluster").hidden = !hasClusterView;
+  if (!hasClusterView) return;
   const buttons = {
     "open-cluster": () => openClusterView(),
     "close-cluster": closeClusterView,
@@ -164,5 +180,12 @@ function installClusterView() {
     byId(id).addEventListener("click", handleClick);
   byId("scrubber-input").addEventListener("input", (event) => seekCluster(+event.target.value));
   window.addEventListener("keydown", handleClusterKeyDown);
+  // A printout shows the timeline, because it covers more than one instant.
+  window.addEventListener("beforeprint", () => {
+    if (!isClusterOpen) return;
+    closeClusterView();
+    setPrintMode(true);
+    window.addEventListener("afterprint", () => openClusterView(clusterTime), { once: true });
+  });
   new ResizeObserver(() => isClusterOpen && showClusterAt(clusterTime)).observe(stage);
 }

@@ -3,7 +3,7 @@
 "use strict";
 
 // The height of the banners that name the lanes that are scrolled out of view.
-const SCROLL_HINT_HEIGHT = 17;
+const SCROLL_HINT_HEIGHT = 20;
 
 // The geometry of the most recently drawn frame. It is used to place labels and to resolve clicks.
 let frame;
@@ -14,7 +14,7 @@ function createFrame() {
     arrows: [],
     // The bars that show how long handlers ran, as { key, left, right, y }.
     handlerBars: [],
-    // The labels and crosses that a method name must not cover, as { left, y, width }.
+    // The labels and crosses that a later label must not cover, as { left, y, width }.
     occupied: [],
     // The arrows that get their method's name if there is room, as { arrow, isBold }.
     arrowsToLabel: [],
@@ -92,8 +92,8 @@ function strokeRect(color, lineWidth, left, top, width, height) {
   context.strokeRect(left, top, width, height);
 }
 
-function setFont(size, isBold = false) {
-  context.font = `${isBold ? "600 " : ""}${size}px system-ui, sans-serif`;
+function setFont(isBold = false) {
+  context.font = `${isBold ? "600 " : ""}${FONT_SIZE}px system-ui, sans-serif`;
 }
 
 const textWidth = (text) => context.measureText(text).width;
@@ -112,16 +112,25 @@ function fitText(alternatives, maxWidth) {
   return undefined;
 }
 
+// Returns whether a label with this left end, width and vertical center would cover another.
+const wouldCoverLabel = (left, width, y) =>
+  frame.occupied.some(
+    (other) =>
+      Math.abs(y - other.y) < LABEL_HEIGHT &&
+      left < other.left + other.width &&
+      other.left < left + width,
+  );
+
 // Draws a label between `left` and `right`, vertically centered on `y`. `texts` is a string, or a
 // list of alternatives from longest to shortest. A deferred label gets a halo, to stand out against
-// the arrows.
+// the arrows. A label is left out if it would cover an earlier one.
 function drawLabel(texts, left, right, y, style = {}) {
-  const { color = colors.text, isBold = false, size = 11, haloColor = colors.background } = style;
+  const { color = colors.text, isBold = false, haloColor = colors.background } = style;
   const maxWidth = right - left - 6;
   if (maxWidth < 7) return;
-  setFont(size, isBold);
+  setFont(isBold);
   const text = fitText([].concat(texts), maxWidth);
-  if (text === undefined) return;
+  if (text === undefined || wouldCoverLabel(left + 3, textWidth(text), y)) return;
   frame.occupied.push({ left, y, width: textWidth(text) + 6 });
   const { font, globalAlpha } = context;
   const paint = () => {
@@ -143,10 +152,10 @@ function drawLabel(texts, left, right, y, style = {}) {
 
 // Draws the first alternative that fits on a solid background, so it is legible over hatching.
 function drawBoxedLabel(alternatives, left, right, y) {
-  setFont(11);
+  setFont();
   const text = alternatives.find((candidate) => textWidth(candidate) + 6 <= right - left);
-  if (!text) return;
-  fillRect(colors.background, left + 1, y - 6, textWidth(text) + 5, 12);
+  if (!text || wouldCoverLabel(left + 3, textWidth(text), y)) return;
+  fillRect(colors.background, left + 1, y - FONT_SIZE / 2, textWidth(text) + 5, FONT_SIZE);
   drawLabel(text, left, right, y);
 }
 
@@ -174,8 +183,9 @@ function drawItemOutlines(item, left, top, width, height) {
 // Draws the ✗ that marks the failure, centered on this point.
 function drawFailureMark(x, y) {
   context.fillStyle = colors.error;
-  setFont(13, true);
-  context.fillText("✗", x - 5, y);
+  setFont(true);
+  context.fillText("✗", x - 6, y);
+  frame.occupied.push({ left: x - 6, y, width: 12 });
 }
 
 function clipToRect(left, top, width, height) {
@@ -203,7 +213,7 @@ function drawTimeline() {
   drawMessageArrows();
   for (const paint of frame.deferredLabels) paint();
   frame.deferredLabels = undefined;
-  for (const lane of lanes) drawLaneName(lane);
+  drawLaneNames();
   drawScrollIndicators();
   context.restore();
 
@@ -213,15 +223,17 @@ function drawTimeline() {
   timeline.dispatchEvent(new Event("drawn"));
 }
 
-function drawLaneName(lane) {
-  fillRect(colors.background, 0, lane.top, NAME_COLUMN_WIDTH - 1, lane.height + layout.laneGap);
-  const isSelected = selected?.lane === lane || selected?.receiverLane === lane;
-  const size = !layout.labelsOperations && lane.kind === "client" ? 9 : 11;
-  const y = lane.top + Math.min(lane.height, 20) / 2 + 1;
-  drawLabel(isSelected ? `▸ ${lane.name}` : lane.name, 4, NAME_COLUMN_WIDTH, y, {
-    isBold: isSelected,
-    size,
-  });
+// Draws the lanes' names. If the lanes are too thin for all names, the selected ones come first.
+function drawLaneNames() {
+  fillRect(colors.background, 0, AXIS_HEIGHT, NAME_COLUMN_WIDTH - 1, plotHeight());
+  const isSelected = (lane) => selected?.lane === lane || selected?.receiverLane === lane;
+  const priority = (lane) => 2 * isSelected(lane) + (lane.kind !== "client");
+  frame.occupied = [];
+  for (const lane of [...lanes].sort((a, b) => priority(b) - priority(a))) {
+    const y = lane.top + Math.min(lane.height, 20) / 2;
+    const isBold = isSelected(lane);
+    drawLabel(isBold ? `▸ ${lane.name}` : lane.name, 4, NAME_COLUMN_WIDTH, y, { isBold });
+  }
 }
 
 // Draws the scroll bar, and the banners that name the lanes above and below the visible ones.
@@ -255,7 +267,9 @@ function drawScrollHint(hiddenLanes, edgeY, direction) {
   fillRect(colors.accent, 0, edgeY, canvasWidth, 2);
   fillRect(colors.surface, 0, top + 2, canvasWidth, SCROLL_HINT_HEIGHT - 2);
   const text = `${isAbove ? "▲ above" : "▼ below"}: ${nameList} (click here)`;
-  drawLabel(text, 4, canvasWidth, isAbove ? edgeY + 10 : edgeY - 6, { isBold: true });
+  // The banner hides the labels behind it.
+  frame.occupied = [];
+  drawLabel(text, 4, canvasWidth, top + 1 + SCROLL_HINT_HEIGHT / 2, { isBold: true });
   frame.scrollHints.push({ top, bottom: edgeY + SCROLL_HINT_HEIGHT, direction });
 }
 
@@ -273,8 +287,8 @@ function drawFailureLine() {
   context.setLineDash([]);
 }
 
-const MIN_TICK_SPACING = 90;
-const FAILED_LABEL_WIDTH = 52;
+const MIN_TICK_SPACING = 105;
+const FAILED_LABEL_WIDTH = 66;
 
 function drawTimeAxis() {
   fillRect(colors.surface, 0, 0, canvasWidth, AXIS_HEIGHT);
@@ -288,7 +302,7 @@ function drawTimeAxis() {
   const showsFailure = data.failed && endX >= NAME_COLUMN_WIDTH && endX <= canvasWidth + 1;
   const failedLeft = showsFailure ? Math.min(endX + 4, canvasWidth - FAILED_LABEL_WIDTH) : Infinity;
 
-  setFont(11);
+  setFont();
   const firstTick = Math.max(0, Math.ceil(view.from / interval) * interval);
   for (let time = firstTick; time <= view.to; time += interval) {
     fillRect(colors.muted, timeToX(time), AXIS_HEIGHT - 5, 1, 5);
@@ -300,7 +314,7 @@ function drawTimeAxis() {
   }
   if (showsFailure) {
     context.fillStyle = colors.error;
-    setFont(11, true);
+    setFont(true);
     context.fillText("✗ failed", failedLeft, AXIS_HEIGHT / 2);
   }
   fillRect(colors.surface, 0, 0, NAME_COLUMN_WIDTH - 4, AXIS_HEIGHT);
@@ -316,13 +330,8 @@ const overviewXToTime = (x) =>
 function drawOverview() {
   const top = plotBottom();
   fillRect(colors.surface, 0, top, canvasWidth, OVERVIEW_HEIGHT);
-  const captionStyle = { color: colors.muted, size: 10 };
-  if (serverLanes.length > 0) {
-    drawLabel("whole test: leaders", 4, NAME_COLUMN_WIDTH, top + 9, captionStyle);
-    drawLabel("partitions", 4, NAME_COLUMN_WIDTH, top + OVERVIEW_HEIGHT - 5, captionStyle);
-  } else {
-    drawLabel("whole test", 4, NAME_COLUMN_WIDTH, top + 9, captionStyle);
-  }
+  frame.occupied = [];
+  drawLabel("whole test", 4, NAME_COLUMN_WIDTH, top + OVERVIEW_HEIGHT / 2, { color: colors.muted });
 
   const fillPeriod = (color, start, end, y, height) => {
     const left = timeToOverviewX(start);

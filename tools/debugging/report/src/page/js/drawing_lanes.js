@@ -6,7 +6,7 @@
 const MAX_CONNECTED_OPERATIONS = 40;
 
 // A marker gets a label only if the next marker is more than this many pixels away.
-const MIN_MARKER_LABEL_WIDTH = 34;
+const MIN_MARKER_LABEL_WIDTH = 44;
 
 // A log line on a server's lane does not need to repeat the server's name.
 const SERVER_NAME_PREFIX = /^server \d+[:,] */;
@@ -73,13 +73,13 @@ function drawBand(band) {
     drawLabel("down", left, right, top + 10, { isBold: true });
   } else if (band.kind === "silent") {
     context.globalAlpha = 0.5;
-    fillRect(colors.hatch, left, top + 5, width, 10);
+    fillRect(colors.hatch, left, top + 3, width, 13);
     context.globalAlpha = 1;
     drawBoxedLabel([band.unknown, "unknown", "?"], left, right, top + 10);
   } else if (band.kind === "state") {
     const color = termColor(band.term, band.leads);
     if (band.leads) fillRect(color, left, top + 1, width, 17);
-    else fillRect(color, left, top + 5, width, 10);
+    else fillRect(color, left, top + 3, width, 13);
     const span = widestUnpausedSpan(band, left, right);
     drawLabel(roleLabels(band), span.left, span.right, top + 10, {
       color: band.leads ? "#fff" : colors.text,
@@ -143,7 +143,7 @@ function drawPartitionStrip(lane, partition) {
       [group === "alone" ? group : `group ${group}`, group],
       left,
       right,
-      lane.top + 24,
+      lane.top + TOP_ROW_HEIGHT + layout.partitionStripHeight / 2,
     );
   }
 }
@@ -168,7 +168,7 @@ function drawMarkers(lane, top, height) {
     if (lane.kind === "server" && isLabeledMarker(item)) {
       const right = nextVisibleItemX(items, i);
       if (right - x > MIN_MARKER_LABEL_WIDTH) {
-        drawLabel(item.what.replace(SERVER_NAME_PREFIX, ""), x + 3, right, top + height / 2);
+        drawLabel(item.what.replace(SERVER_NAME_PREFIX, ""), x + 3, right - 4, top + height / 2);
       }
     }
     drawItemOutlines(item, x - 4, top, 8, height - 1);
@@ -263,7 +263,7 @@ function drawOperation(item, left, right, top) {
     if (isBlamed) prefix = "✗ ";
     else if (isInCounterexample && item.orderPosition) prefix = `${item.orderPosition}. `;
     const text = `${prefix}${item.what} ${item.result}${item.pending ? " (pending)" : ""}`;
-    drawLabel(text, Math.max(left, NAME_COLUMN_WIDTH), right, top + 9, { isBold: isBlamed });
+    drawLabel(text, Math.max(left, NAME_COLUMN_WIDTH), right, top + 10, { isBold: isBlamed });
   }
   context.globalAlpha = 1;
   drawItemOutlines(item, left, top + 1, width, height);

@@ -64,10 +64,10 @@ function drawHistogramCaption(top) {
   const left = Math.max(NAME_COLUMN_WIDTH, timeToX(0));
   const count = countRpcsInView();
   if (messageFilter === SHOW_NONE) {
-    drawBoxedLabel(["Messages: none"], left, canvasWidth, top + 8);
+    drawBoxedLabel(["Messages: none"], left, canvasWidth, top + 9);
   } else if (count > MAX_RPCS_WITH_ARROWS) {
     const text = isFilteringByMethod() ? `${count} ${messageFilter}` : pluralize(count, "RPC");
-    drawBoxedLabel([`${text}: zoom in to see them as arrows`, text], left, canvasWidth, top + 8);
+    drawBoxedLabel([`${text}: zoom in to see them as arrows`, text], left, canvasWidth, top + 9);
   }
 }
 
@@ -198,18 +198,16 @@ function drawCross(x, y) {
 // Draws the method's name next to an arrow, at the first position where it covers no other label.
 function drawMethodLabel({ key, fromX, fromY, toX, toY }, isBold) {
   const text = withoutServiceName(rpcs.methodName(rpcNumber(key)));
-  setFont(11, isBold);
+  setFont(isBold);
   const width = textWidth(text) + 8;
   for (const fraction of [0.4, 0.6, 0.25, 0.75]) {
     const left = fromX + (toX - fromX) * fraction + 2;
     const y = fromY + (toY - fromY) * fraction;
-    const collidesWith = (other) =>
-      left < other.left + other.width && other.left < left + width && Math.abs(y - other.y) < 12;
-    if (left < NAME_COLUMN_WIDTH || left + width > canvasWidth || frame.occupied.some(collidesWith))
-      continue;
+    const isInPlot = left >= NAME_COLUMN_WIDTH && left + width <= canvasWidth;
+    if (!isInPlot || wouldCoverLabel(left, width, y)) continue;
     // Dim the arrows behind the text.
     context.globalAlpha = 0.8;
-    fillRect(colors.background, left + 1, y - 6, width - 4, 12);
+    fillRect(colors.background, left + 1, y - FONT_SIZE / 2, width - 4, FONT_SIZE);
     context.globalAlpha = 1;
     drawLabel(text, left, canvasWidth, y, { isBold });
     return;

@@ -8,20 +8,14 @@ const SAME_EVENT_WINDOW_MICROS = 1000;
 // The view of a failure's cause also includes the events within this time of it.
 const CAUSE_CONTEXT_MICROS = 60000;
 
-// A history with more events than this is laid out in two columns.
-const MAX_SINGLE_COLUMN_EVENTS = 7;
-
-const eventButtons = () => [...document.querySelectorAll("#event-history button")];
+const eventButtons = () => [...document.querySelectorAll("#event-history li button")];
 
 function showEventHistory() {
   const events = data.story;
   byId("event-history").hidden = events.length === 0;
-  byId("omitted-events").hidden = data.storyLeftOut === 0;
-  byId("omitted-events").textContent =
-    `Event history (${pluralize(data.storyLeftOut, "earlier event")} left out):`;
+  const omitted = ` (${pluralize(data.storyLeftOut, "earlier event")} left out)`;
+  byId("event-history-title").textContent = `Event history${data.storyLeftOut > 0 ? omitted : ""}`;
   const list = byId("event-history").querySelector("ol");
-  const columns = events.length > MAX_SINGLE_COLUMN_EVENTS ? 2 : 1;
-  list.style.setProperty("--rows", Math.ceil(events.length / columns));
   events.forEach((event, index) => {
     const button = createElement("button", `${formatEventTime(event.t)} s  ${event.what}`);
     if (index === data.cause) button.className = "error";
@@ -76,8 +70,16 @@ function highlightCurrentEvent(clickedIndex) {
     data.story.findIndex((_, index) => selected && itemForEvent(index) === selected);
   eventButtons().forEach((button, index) => {
     button.ariaCurrent = index === currentIndex ? "true" : null;
-    if (index === clickedIndex) button.scrollIntoView({ block: "nearest" });
+    if (index === currentIndex) scrollListTo(button);
   });
+}
+
+// Scrolls the history until a line is visible. `scrollIntoView` would scroll the page too.
+function scrollListTo(button) {
+  const list = button.closest("ol");
+  const listBounds = list.getBoundingClientRect();
+  const { top, bottom } = button.getBoundingClientRect();
+  list.scrollTop += Math.min(0, top - listBounds.top) + Math.max(0, bottom - listBounds.bottom);
 }
 
 // Selects an event's item, and zooms to it unless it is already easy to see.

@@ -48,7 +48,7 @@ const TOOLBAR_BUTTONS = {
 };
 
 function handleKeyDown(event) {
-  if (event.ctrlKey || event.metaKey || event.altKey || isClusterOpen) return;
+  if (event.ctrlKey || event.metaKey || event.altKey) return;
   const isGlobalKey = GLOBAL_KEYS.includes(event.key) && !event.target.matches("input, select");
   if (event.target !== timeline && !isGlobalKey) return;
   const runCommand = COMMAND_KEYS[event.key];
@@ -157,9 +157,8 @@ function installEventListeners() {
 
   for (const [id, handleClick] of Object.entries(TOOLBAR_BUTTONS))
     byId(id).addEventListener("click", handleClick);
-  for (const id of ["message", "expand-message"]) {
-    byId(id).addEventListener("click", () => byId("message").classList.toggle("expanded"));
-  }
+  const toggleMessage = () => document.querySelector("header").classList.toggle("expanded");
+  for (const id of ["message", "expand-message"]) byId(id).addEventListener("click", toggleMessage);
   byId("search-input").addEventListener("input", (event) => runSearch(event.target.value));
   byId("search-input").addEventListener("keydown", (event) => {
     if (event.key === "Enter") revealAdjacentMatch(event.shiftKey ? -1 : 1);

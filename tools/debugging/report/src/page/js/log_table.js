@@ -6,6 +6,9 @@
 const MIN_ENTRY_CHARS = 7;
 const MAX_ENTRY_CHARS = 14;
 
+// The width of a character in the table, in pixels.
+const LOG_CHAR_WIDTH = 8.5;
+
 // Decodes an element of `data.logs`. See `LogChange` in log_replay.rs.
 function decodeLogChange(change) {
   const [
@@ -39,14 +42,13 @@ function logsAtTime(time) {
   const isPastTime =
     appliedChangeCount > 0 && decodeLogChange(data.logs[appliedChangeCount - 1]).time > time;
   if (!replayedLogs || isPastTime) {
-    const emptyLog = {
+    replayedLogs = serverLanes.map(() => ({
       entries: [],
       snapshotIndex: 0,
       commitIndex: 0,
       lastApplied: 0,
       mayHaveMore: false,
-    };
-    replayedLogs = serverLanes.map(() => emptyLog);
+    }));
     appliedChangeCount = 0;
   }
   for (; appliedChangeCount < data.logs.length; appliedChangeCount++) {
@@ -61,7 +63,9 @@ function logsAtTime(time) {
       lastApplied,
       mayHaveMore,
     } = change;
-    const entries = replayedLogs[server].entries.slice(0, keptEntries).concat(newEntries);
+    const { entries } = replayedLogs[server];
+    entries.splice(keptEntries);
+    for (const entry of newEntries) entries.push(entry);
     replayedLogs[server] = { entries, snapshotIndex, commitIndex, lastApplied, mayHaveMore };
   }
   return replayedLogs;
@@ -126,8 +130,8 @@ function chooseLogColumns(logs, centerIndex) {
   );
   const longestEntry = Math.max(...nearbyEntries.map((entry) => formatEntry(entry).length));
   const columnChars = Math.min(MAX_ENTRY_CHARS, Math.max(MIN_ENTRY_CHARS, longestEntry));
-  const columnPixels = columnChars * 6.7 + 9;
-  const maxColumns = Math.max(1, Math.floor((byId("logs").clientWidth - 150) / columnPixels));
+  const columnPixels = columnChars * LOG_CHAR_WIDTH + 9;
+  const maxColumns = Math.max(1, Math.floor((byId("logs").clientWidth - 170) / columnPixels));
 
   const longestLog = Math.max(...logs.map((log) => log.entries.length));
   const firstIndex = Math.max(
@@ -150,6 +154,7 @@ function showLogTable() {
 
   byId("logs-time").textContent = `Logs at ${formatTime(time)}`;
   byId("logs-summary").textContent = focusIndex ? summarizeLogIndex(focusIndex, logs) : "";
+  byId("logs-summary").title = byId("logs-summary").textContent;
   byId("logs-snapshot-legend").hidden = !data.hasSnapshots;
   const hasWarnings = logs.some((log) => log.mayHaveMore) && data.unclear.length > 0;
   byId("logs-warnings").textContent = hasWarnings

@@ -31,6 +31,7 @@ function sortMessageLines(lines) {
 function fillHeader() {
   document.body.classList.add(data.failed ? "failed" : "passed");
   document.querySelector("h1").textContent = data.description || data.name;
+  document.querySelector("h1").title = data.description || data.name;
   byId("result").textContent = data.failed
     ? `✗ FAILED after ${toSecondsText(testEnd, 1)} s`
     : "✓ passed";
@@ -41,7 +42,8 @@ function fillHeader() {
     COLLAPSED_MESSAGE_LINES,
     Math.min(diagnosis.length, MAX_DIAGNOSIS_LINES),
   );
-  byId("message").style.setProperty("--lines", visibleLines);
+  const header = document.querySelector("header");
+  header.style.setProperty("--lines", Math.min(visibleLines, lines.length));
   byId("message").textContent = lines.join("\n");
   byId("expand-message").hidden = lines.length <= visibleLines;
   byId("expand-message").textContent = `all ${lines.length} lines`;
@@ -88,13 +90,10 @@ function fillToolbar() {
 
 function showInitialView() {
   showWholeTest();
-  if (revealLinkedItem()) return;
-  if (data.failed) {
-    revealFailure();
-  } else {
-    const hint = "Nothing is selected. Click an item, or use the arrow keys in the timeline.";
-    byId("details-summary").replaceChildren(createElement("p", hint));
-  }
+  const hint = "Nothing is selected. Click an item to see its details.";
+  byId("details-summary").replaceChildren(createElement("p", hint));
+  if (!revealLinkedItem() && data.failed) revealFailure();
+  if (data.failed && hasClusterView) openClusterView();
 }
 
 prepareLanes();
@@ -136,6 +135,7 @@ window.report = {
   selectedItem: () => selected,
   cluster: {
     open: openClusterView,
+    close: closeClusterView,
     isOpen: () => isClusterOpen,
     time: () => clusterTime,
     seek: seekCluster,

@@ -19,7 +19,6 @@ function selectItem(item) {
   showDetails(item);
   highlightCurrentEvent();
   showLogTable();
-  followSelectionInCluster(item);
   // Make the page's URL a link to this item.
   const fragment = new URLSearchParams({ t: toSecondsText(item.t, 6), in: item.lane.name });
   history.replaceState(null, "", `#${fragment}`);
@@ -31,6 +30,7 @@ function selectItem(item) {
 function revealItem(item, { zoomIn = false } = {}) {
   if (!item) return;
   selectItem(item);
+  if (isClusterOpen) seekCluster(clusterTimeFor(item));
   // Scroll to the item's own lane last, so that it wins if the related lane does not fit too.
   if (item.answer !== undefined) scrollToLane(endpointLanes[rpcs.to[item.answer]]);
   if (item.receiverLane) scrollToLane(item.receiverLane);

@@ -12,41 +12,40 @@ const AXIS_HEIGHT = 22;
 const OVERVIEW_HEIGHT = 26;
 const NETWORK_LANE_HEIGHT = 38;
 
+// All text on the canvas has this size, and needs this much room vertically.
+const FONT_SIZE = 14;
+const LABEL_HEIGHT = 16;
+
 // The height of the top row of a server's lane, which has its bands, or of the network's lane.
 const TOP_ROW_HEIGHT = 19;
 
-// The layouts, from spacious to compact. The first one in which all lanes fit is used.
+// The first of `LAYOUTS` in which all lanes fit is used.
+const SPACIOUS_LAYOUT = {
+  operationHeight: 20,
+  histogramHeight: 26,
+  serverHeight: 53,
+  partitionStripHeight: 16,
+  markerRowTop: 36,
+  laneGap: 3,
+  labelsOperations: true,
+  labelsPartitions: true,
+};
+const MEDIUM_LAYOUT = {
+  operationHeight: 19,
+  histogramHeight: 20,
+  serverHeight: 40,
+  partitionStripHeight: 4,
+  markerRowTop: 24,
+  laneGap: 2,
+  labelsOperations: true,
+  labelsPartitions: false,
+};
+const COMPACT_LAYOUT = { ...MEDIUM_LAYOUT, serverHeight: 34, markerRowTop: 23 };
 const LAYOUTS = [
-  {
-    operationHeight: 16,
-    histogramHeight: 26,
-    serverHeight: 44,
-    partitionStripHeight: 9,
-    markerRowTop: 30,
-    laneGap: 3,
-    labelsOperations: true,
-    labelsPartitions: true,
-  },
-  {
-    operationHeight: 16,
-    histogramHeight: 20,
-    serverHeight: 36,
-    partitionStripHeight: 4,
-    markerRowTop: 24,
-    laneGap: 2,
-    labelsOperations: true,
-    labelsPartitions: false,
-  },
-  {
-    operationHeight: 9,
-    histogramHeight: 20,
-    serverHeight: 34,
-    partitionStripHeight: 4,
-    markerRowTop: 23,
-    laneGap: 2,
-    labelsOperations: false,
-    labelsPartitions: false,
-  },
+  SPACIOUS_LAYOUT,
+  MEDIUM_LAYOUT,
+  COMPACT_LAYOUT,
+  { ...COMPACT_LAYOUT, operationHeight: 9, labelsOperations: false },
 ];
 let layout = LAYOUTS[0];
 
@@ -161,7 +160,7 @@ function resizeCanvas() {
 function setPrintMode(isPrinting) {
   document.documentElement.classList.toggle("printing", isPrinting);
   // Start with a generous height, so that the spacious layout is picked.
-  timeline.style.height = isPrinting ? `${lanes.length * 60 + 100}px` : "";
+  timeline.style.height = isPrinting ? `${lanes.length * 80 + 100}px` : "";
   loadColors();
   resizeCanvas();
   if (isPrinting) {

@@ -1,12 +1,11 @@
-// The menu that opens when the user clicks a server or a message in the cluster view. Each of its
-// buttons adds a step.
+// The menu that opens when the user clicks a server or a message in the cluster view, or the
+// button next to a server's name in the timeline. Each of the menu's buttons adds a step.
 "use strict";
 (() => {
   const { appendElement, appendButton, serverActions, messageActions } = window.play;
   const cluster = document.getElementById("cluster");
-  const stage = document.getElementById("cluster-stage");
-  const menu = appendElement(stage, "div");
-  menu.id = "cluster-menu";
+  const menu = appendElement(document.body, "div");
+  menu.id = "action-menu";
   menu.hidden = true;
 
   // The button that opened the menu, and the cluster view's time at that moment.
@@ -22,22 +21,23 @@
     opener = button;
     openedAt = report.cluster.time();
 
-    // A button's offset is its center. Open the menu on the side that has more room.
-    const gap = button.offsetWidth / 2 + 6;
-    const opensRight = button.offsetLeft < stage.clientWidth / 2;
-    const left = button.offsetLeft + (opensRight ? gap : -gap - menu.offsetWidth);
-    const top = Math.min(button.offsetTop - 30, stage.clientHeight - menu.offsetHeight);
+    // Open the menu on the side that has more room.
+    const bounds = button.getBoundingClientRect();
+    const opensRight = bounds.left < document.querySelector("main").clientWidth / 2;
+    const left = opensRight ? bounds.right + 6 : bounds.left - 6 - menu.offsetWidth;
+    const top = Math.min(bounds.top, window.innerHeight - menu.offsetHeight);
     menu.style.left = `${Math.max(0, left)}px`;
     menu.style.top = `${Math.max(0, top)}px`;
     menu.querySelector("button").focus();
   }
 
   cluster.addEventListener("picked", openMenu);
+  document.getElementById("timeline").addEventListener("picked", openMenu);
   cluster.addEventListener("moved", () => {
     if (report.cluster.time() !== openedAt) menu.hidden = true;
   });
   window.addEventListener("pointerdown", (event) => {
-    if (!event.target.closest("#cluster-menu, .message")) menu.hidden = true;
+    if (!event.target.closest("#action-menu, .message")) menu.hidden = true;
   });
   window.addEventListener("keydown", (event) => {
     if (event.key !== "Escape" || menu.hidden) return;
