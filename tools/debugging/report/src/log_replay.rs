@@ -6,6 +6,7 @@
 //! - A leader has the entries that `start` accepted, and the entries that it sends.
 //! - A follower that accepts AppendEntries has changed its log as Figure 2 prescribes.
 //! - A follower that rejects AppendEntries of its own term lacks the entry at `prevLogIndex`.
+//! - A snapshot covers the committed entries that are missing from the state persisted with it.
 //!
 //! Everything else is shown as unknown. After a request that cannot be decoded, or that is never
 //! answered, only the entries that the server has applied are certain.
@@ -13,16 +14,20 @@
 mod entry_table;
 #[cfg(test)]
 mod model_tests;
+mod saved_snapshots;
 mod server_log;
 
 use crate::analysis::inference::Analysis;
 use crate::analysis::raft_rpc::RaftRpc;
 use crate::analysis::server_events::ServerEventKind;
 use entry_table::{EntryId, EntryTable};
-use record::CommandStage;
+use record::{CommandStage, SnapshotSave};
+pub(crate) use saved_snapshots::EncodedCommands;
+use saved_snapshots::{is_from_leader, possible_snapshot_rpcs};
 use serde_json::{Value, json};
 use server_log::{LogSummary, MAX_LOG_INDEX, SentEntries, ServerLog};
 use std::collections::HashMap;
+use std::time::Duration;
 
 /// The reconstructed history of all servers' logs.
 pub(crate) struct ReplayedLogs<'a> {
@@ -33,6 +38,8 @@ pub(crate) struct ReplayedLogs<'a> {
     pub(crate) changes: Vec<LogChange>,
     /// The reasons why parts of the logs are unknown, as hints for the student.
     pub(crate) warnings: Vec<String>,
+    /// Whether a server persisted a snapshot whose last index is unknown.
+    pub(crate) has_unclear_snapshots: bool,
 }
 
 /// A change to one server's log: the log is truncated to `kept_entries`, and `new_entries` are
@@ -63,7 +70,10 @@ impl LogChange {
 }
 
 /// Reconstructs the logs from the events of all servers.
-pub(crate) fn replay_logs<'a>(analysis: &'a Analysis<'_>) -> ReplayedLogs<'a> {
+pub(crate) fn replay_logs<'a>(
+    analysis: &'a Analysis<'_>,
+    commands: &EncodedCommands,
+) -> ReplayedLogs<'a> {
     let cluster = &analysis.servers;
     let mut replay = LogReplay {
         analysis,
@@ -72,25 +82,24 @@ pub(crate) fn replay_logs<'a>(analysis: &'a Analysis<'_>) -> ReplayedLogs<'a> {
         in_flight: HashMap::new(),
         indexes_are_usable: analysis.indexes_match_tests(),
         starts_are_recorded: cluster.marks.iter().any(|event| !event.is_applied()),
+        changes: Vec::new(),
+        has_unclear_snapshots: cluster.snapshot_saves.dropped() > 0,
     };
-    let mut changes = Vec::new();
+    let snapshot_rpcs = possible_snapshot_rpcs(analysis);
+    let saves = cluster.snapshot_saves.iter();
+    let mut saves = saves
+        .filter(|save| !is_from_leader(save, &snapshot_rpcs))
+        .peekable();
     for event in analysis.server_events() {
-        // Take the log out, so that it can be changed while the other logs are read.
-        let mut log = std::mem::take(&mut replay.logs[event.server]);
-        let old_summary = log.summary();
-        log.start_tracking_changes();
-        replay.apply_event(&mut log, event.kind);
-        let summary = log.summary();
-        if summary != old_summary || !log.changed_entries().is_empty() {
-            changes.push(LogChange {
-                at_micros: event.at.as_micros() as u64,
-                server: event.server,
-                kept_entries: log.unchanged_len(),
-                new_entries: log.changed_entries().to_vec(),
-                summary,
-            });
+        while let Some(save) = saves.next_if(|save| save.at < event.at) {
+            replay.apply_snapshot_save(save, commands);
         }
-        replay.logs[event.server] = log;
+        replay.change_log(event.at, event.server, |replay, log| {
+            replay.apply_event(log, event.kind);
+        });
+    }
+    for save in saves {
+        replay.apply_snapshot_save(save, commands);
     }
 
     let mut warnings = analysis.naming.hints.clone();
@@ -100,8 +109,9 @@ pub(crate) fn replay_logs<'a>(analysis: &'a Analysis<'_>) -> ReplayedLogs<'a> {
     }
     ReplayedLogs {
         entries: replay.entry_table.into_entries(),
-        changes,
+        changes: replay.changes,
         warnings,
+        has_unclear_snapshots: replay.has_unclear_snapshots,
     }
 }
 
@@ -118,9 +128,46 @@ struct LogReplay<'a, 'recording> {
     indexes_are_usable: bool,
     /// Whether the test records its calls of `start`. The key/value tests do not.
     starts_are_recorded: bool,
+    changes: Vec<LogChange>,
+    has_unclear_snapshots: bool,
 }
 
 impl<'a> LogReplay<'a, '_> {
+    /// Calls `change` with a server's log, and records what it changed.
+    fn change_log(
+        &mut self,
+        at: Duration,
+        server: usize,
+        change: impl FnOnce(&mut Self, &mut ServerLog),
+    ) {
+        // Take the log out, so that it can be changed while the other logs are read.
+        let mut log = std::mem::take(&mut self.logs[server]);
+        let old_summary = log.summary();
+        log.start_tracking_changes();
+        change(self, &mut log);
+        let summary = log.summary();
+        if summary != old_summary || !log.changed_entries().is_empty() {
+            self.changes.push(LogChange {
+                at_micros: at.as_micros() as u64,
+                server,
+                kept_entries: log.unchanged_len(),
+                new_entries: log.changed_entries().to_vec(),
+                summary,
+            });
+        }
+        self.logs[server] = log;
+    }
+
+    /// Updates a server's log for a snapshot that the server took by itself.
+    fn apply_snapshot_save(&mut self, save: &SnapshotSave, commands: &EncodedCommands) {
+        self.change_log(save.at, save.server, |replay, log| {
+            let is_exact = log.on_snapshot_saved(&replay.logs, |index, entry| {
+                commands.is_missing_from(save, index, replay.entry_table.entry_term(entry)?)
+            });
+            replay.has_unclear_snapshots |= !is_exact;
+        });
+    }
+
     /// Updates a server's log for one of that server's events.
     fn apply_event(&mut self, log: &mut ServerLog, event: ServerEventKind<'a>) {
         match event {
@@ -188,7 +235,7 @@ mod tests {
             "10 0>1 append 3 1/1 [3,3] yes; 20 0>1 append 3 3/3 yes ~20; \
              30 2>1 append 6 1/1 [2] yes",
         );
-        let changes = replay_logs(&Analysis::new(&recording)).changes;
+        let changes = replay_logs(&Analysis::new(&recording), &EncodedCommands::default()).changes;
         let last = changes.iter().rfind(|change| change.server == 1).unwrap();
         assert_eq!(last.at_micros, 31_000);
         assert_eq!(last.kept_entries, 1);
@@ -196,10 +243,38 @@ mod tests {
     }
 
     #[test]
+    fn snapshot_that_is_never_sent_covers_the_committed_entries_that_were_discarded() {
+        let commands = [(1, "one"), (2, "two"), (3, "three")];
+        let commands = commands.map(|(index, command)| ((index, 1), command.into()));
+        let commands = EncodedCommands(commands.into());
+        let replay_with_save = |raft_state: Option<&str>| {
+            let mut recording = recording_from_script("10 0>1 append 1 0/0 [1,1,1] c2 yes ~9");
+            let at = Duration::from_millis(15);
+            recording
+                .servers
+                .record_snapshot(at, 0, raft_state.map(Vec::from));
+            let analysis = Analysis::new(&recording);
+            let logs = replay_logs(&analysis, &commands);
+            let last = logs
+                .changes
+                .iter()
+                .rfind(|change| change.server == 0)
+                .unwrap();
+            (last.summary.snapshot_index, logs.has_unclear_snapshots)
+        };
+        assert_eq!(replay_with_save(Some("two, three")), (1, false));
+        assert_eq!(replay_with_save(Some("three")), (2, false));
+        // Entry 3 is not committed, so no snapshot can be the reason why it is missing.
+        assert_eq!(replay_with_save(Some("")), (2, false));
+        assert_eq!(replay_with_save(Some("one, two, three")), (0, true));
+        assert_eq!(replay_with_save(None), (0, true));
+    }
+
+    #[test]
     fn log_length_is_unknown_if_the_rpc_has_no_recognized_index() {
         let mut recording = recording_from_script("10 0>1 append 1 0/0 [1] yes");
         recording.rpcs[0].index = None;
-        let changes = replay_logs(&Analysis::new(&recording)).changes;
+        let changes = replay_logs(&Analysis::new(&recording), &EncodedCommands::default()).changes;
         let servers_with_unknown_length: Vec<usize> = changes
             .iter()
             .filter(|change| change.summary.may_have_more)
@@ -218,7 +293,7 @@ mod tests {
              45 down 2; 50 up 2; 60 1>2 append 0 3/2 c2 no; 70 1>2 snapshot 0 6/2 yes; \
              80 1>2 append 0 6/2 [2] c7 yes",
         );
-        let changes = replay_logs(&Analysis::new(&recording)).changes;
+        let changes = replay_logs(&Analysis::new(&recording), &EncodedCommands::default()).changes;
         let follower_changes: Vec<Value> = changes
             .iter()
             .filter(|change| change.server == 2)

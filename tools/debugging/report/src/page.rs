@@ -12,8 +12,9 @@ mod script;
 use crate::analysis::client_requests;
 use crate::analysis::event::{Anchor, Event};
 use crate::analysis::inference::Analysis;
-use crate::log_replay::{LogChange, replay_logs};
+use crate::log_replay::{EncodedCommands, LogChange, replay_logs};
 use crate::report_input::ReportInput;
+use crate::rpc_inference::infer_rpcs;
 use lanes::{Lane, build_lanes, to_micros};
 use record::{Counterexample, Focus, LogBuffer};
 use rpc_table::RpcTable;
@@ -25,15 +26,36 @@ use std::time::Duration;
 /// The maximum number of debug log lines in a report. Those closest to the failure are chosen.
 const MAX_LOG_LINES: usize = 30_000;
 
+const INFERENCE_REMARK: &str = "Some of your RPCs do not use the names from Figure 2. This page \
+    infers their meaning from their values where it can, but diagnoses need the names.";
+
 /// Returns the HTML of the failure report.
 pub(crate) fn render_html(
     analysis: &Analysis<'_>,
     input: &ReportInput<'_>,
     log: &LogBuffer,
 ) -> String {
+    match record::with_rpcs(|rpcs, _| infer_rpcs(analysis, rpcs)) {
+        Some(inferred) => fill_template(
+            &Analysis::new(&inferred),
+            input,
+            log,
+            Some(INFERENCE_REMARK),
+        ),
+        None => fill_template(analysis, input, log, None),
+    }
+}
+
+fn fill_template(
+    analysis: &Analysis<'_>,
+    input: &ReportInput<'_>,
+    log: &LogBuffer,
+    remark: Option<&str>,
+) -> String {
     let focus_time = focus_time(analysis).unwrap_or(analysis.end);
     let line_range = log_lines_around(log, focus_time);
-    let remarks = collect_remarks(analysis, input, log, line_range.len());
+    let mut remarks = collect_remarks(analysis, input, log, line_range.len());
+    remarks.extend(remark.map(str::to_string));
     let lines = log.lines.range(line_range).map(|(line, _)| line);
     // Take the lock only once, so that every RPC in the table has a lane for its sender.
     let (lanes, rpc_table) = record::with_rpcs(|rpcs, _| {
@@ -110,7 +132,8 @@ fn report_json(
         .collect();
     let events = &input.story.events;
     let counterexamples = &analysis.servers.findings;
-    let logs = replay_logs(analysis);
+    let commands = record::with_rpcs(|rpcs, _| EncodedCommands::new(analysis, rpcs));
+    let logs = replay_logs(analysis, &commands);
     json!({
         "name": input.test,
         "description": analysis.test.title,
@@ -132,8 +155,8 @@ fn report_json(
         "entries": logs.entries,
         "logs": logs.changes.iter().map(LogChange::to_json).collect::<Vec<Value>>(),
         "unclear": logs.warnings,
-        // Whether a server may replace committed entries with a snapshot that no RPC reveals.
-        "hasSnapshots": analysis.servers.has_snapshots,
+        // Whether a snapshot may cover committed entries that "logs" still shows.
+        "hasUnclearSnapshots": logs.has_unclear_snapshots,
         // The initial text of the search box.
         "sought": analysis.test.sought,
         // Pairs of the ID that a client uses in its requests and the name of its lane.

@@ -21,6 +21,12 @@ pub trait NodeDriver: Send + Sync + 'static {
         PersistedSize::default()
     }
 
+    /// Returns Raft's state on `disk`, or `None` if the servers take no snapshots. The failure
+    /// report uses it to find out which entries a snapshot replaced.
+    fn raft_state(_disk: &Self::Disk) -> Option<Vec<u8>> {
+        None
+    }
+
     /// Installs hooks that run before and after every write to `disk`, on the writing thread.
     fn on_save(
         disk: &Self::Disk,
@@ -90,6 +96,7 @@ pub(crate) trait AnyNodeDriver: Send + Sync {
     fn new_disk(&self) -> ErasedHandle;
     fn copy_disk(&self, disk: &ErasedHandle) -> ErasedHandle;
     fn persisted_size(&self, disk: &ErasedHandle) -> PersistedSize;
+    fn raft_state(&self, disk: &ErasedHandle) -> Option<Vec<u8>>;
     fn on_save(&self, disk: &ErasedHandle, before: SaveHook, after: SaveHook);
     fn start(
         &self,
@@ -114,6 +121,10 @@ impl<D: NodeDriver> AnyNodeDriver for D {
 
     fn persisted_size(&self, disk: &ErasedHandle) -> PersistedSize {
         D::persisted_size(downcast_ref(disk))
+    }
+
+    fn raft_state(&self, disk: &ErasedHandle) -> Option<Vec<u8>> {
+        D::raft_state(downcast_ref(disk))
     }
 
     fn on_save(&self, disk: &ErasedHandle, before: SaveHook, after: SaveHook) {

@@ -43,6 +43,9 @@ impl AnyCluster {
             self.net.slow(&names[*to], *max_delay);
         }
         let after_save = self.crash_point_hook(i, &incarnation, CrashPoint::AfterSave);
+        // Creating this hook must not affect the run, because it only observes.
+        let after_save =
+            harness::with_sim_clock_only(|| self.snapshot_hook(i, &disk, &incarnation, after_save));
         self.driver.on_save(
             &disk,
             self.crash_point_hook(i, &incarnation, CrashPoint::BeforeSave),

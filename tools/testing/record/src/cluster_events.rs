@@ -8,6 +8,10 @@ use std::time::Duration;
 /// The number of events of each kind that are kept.
 const EVENT_CAPACITY: usize = 60_000;
 
+/// The number of snapshots that are kept, and the size limit for the Raft state of each.
+const SNAPSHOT_CAPACITY: usize = 10_000;
+const MAX_RAFT_STATE_BYTES: usize = 2000;
+
 /// The largest cluster that can be recorded. Every test uses fewer servers.
 pub(crate) const MAX_SERVERS: usize = 16;
 
@@ -18,6 +22,8 @@ pub struct ClusterEvents {
     pub count: usize,
     /// Whether the servers may take snapshots and discard the log entries that those cover.
     pub has_snapshots: bool,
+    /// The snapshots that servers persisted.
+    pub snapshot_saves: Ring<SnapshotSave>,
     /// The observed changes of the servers' terms and roles.
     pub states: Ring<ObservedState>,
     /// Each server's last observed state since it was started.
@@ -64,6 +70,17 @@ pub struct ObservedState {
     pub term: u64,
     /// Whether the server claimed to be the leader.
     pub is_leader: bool,
+}
+
+/// A save that stored a new snapshot.
+#[derive(Clone)]
+pub struct SnapshotSave {
+    /// When the save completed.
+    pub at: Duration,
+    /// The server's number.
+    pub server: usize,
+    /// Raft's state after the save, or `None` if it is unavailable or too large to keep.
+    pub raft_state: Option<Vec<u8>>,
 }
 
 /// A start or a crash of a server.
@@ -199,6 +216,7 @@ impl ClusterEvents {
         ClusterEvents {
             count: 0,
             has_snapshots: true,
+            snapshot_saves: Ring::new(SNAPSHOT_CAPACITY),
             states: Ring::new(EVENT_CAPACITY),
             latest_states: [None; MAX_SERVERS],
             pending_probe: None,
@@ -255,6 +273,15 @@ impl ClusterEvents {
         if self.is_up(server) != is_up {
             self.lives.push(LifecycleEvent { at, server, is_up });
         }
+    }
+
+    /// Records that `server` persisted a snapshot together with this Raft state.
+    pub fn record_snapshot(&mut self, at: Duration, server: usize, raft_state: Option<Vec<u8>>) {
+        self.snapshot_saves.push(SnapshotSave {
+            at,
+            server,
+            raft_state: raft_state.filter(|state| state.len() <= MAX_RAFT_STATE_BYTES),
+        });
     }
 
     fn is_up(&self, server: usize) -> bool {

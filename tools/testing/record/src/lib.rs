@@ -58,7 +58,7 @@ pub use call_sites::{
 pub use clock::{elapsed, start_clock};
 pub use cluster_events::{
     ClusterEvents, CommandEvent, CommandStage, Counterexample, LifecycleEvent, LinkSet,
-    NetworkFaults, ObservedState, PartitionChange, Pause,
+    NetworkFaults, ObservedState, PartitionChange, Pause, SnapshotSave,
 };
 pub use compat::*;
 pub use excerpt::excerpt;
@@ -70,7 +70,7 @@ pub use hooks::cluster::{
     command_applied, command_started, declare_no_snapshots, leader_observed, link_changed,
     register_client_endpoint, register_server_endpoint, server_crashed, server_paused,
     server_resumed, server_started, set_blocked_links, set_long_reordering, set_server_count,
-    set_unreliable,
+    set_unreliable, snapshot_saved,
 };
 pub use hooks::debug_log::{push_log_line, push_log_line_within_budget, recorded_log};
 pub use hooks::event_history::{

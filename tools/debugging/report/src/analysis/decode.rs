@@ -4,7 +4,7 @@
 //! keywords. A wrong guess could lead to a wrong diagnosis, so anything ambiguous stays unknown.
 
 mod cache;
-mod entries;
+pub(crate) mod entries;
 mod fields;
 mod methods;
 mod reply;

@@ -11,7 +11,7 @@ use std::collections::{BTreeMap, HashSet};
 const MAX_SAMPLED_RPCS: usize = 100;
 
 /// The RPCs that could not be interpreted, and advice on how to rename their methods and fields.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(crate) struct NamingHints {
     /// The numbers of the unrecognized RPCs that may carry log entries, because they contain more
     /// than integers.

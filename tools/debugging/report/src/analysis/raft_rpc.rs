@@ -69,7 +69,7 @@ pub(crate) struct SentEntry {
 }
 
 /// Which Raft RPC a request is.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub(crate) enum RpcKind {
     /// RequestVote.
     Vote,

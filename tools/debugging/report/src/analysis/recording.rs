@@ -10,7 +10,7 @@ use std::ops::Range;
 use std::time::Duration;
 
 /// Everything that was recorded during a test, with the RPCs decoded.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub struct Recording {
     pub(crate) servers: ClusterEvents,
     pub(crate) incarnations: Incarnations,
@@ -144,7 +144,7 @@ impl Recording {
 
 /// The periods during which each server was running. An incarnation lasts from a start to the next
 /// crash, and each server's incarnations are numbered from 0.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(crate) struct Incarnations(Vec<Vec<Range<Duration>>>);
 
 impl Incarnations {

@@ -4,13 +4,15 @@
 //! its steps, the reconstructed logs are compared with the model's actual logs. They may be
 //! incomplete, but they must never show a wrong entry or claim that a log ends too early.
 
-use super::{ReplayedLogs, replay_logs};
+use super::{EncodedCommands, ReplayedLogs, replay_logs};
 use crate::analysis::decode::decode_rpcs;
 use crate::analysis::inference::Analysis;
 use crate::analysis::naming_hints::NamingHints;
 use crate::analysis::recording::Recording;
+use crate::rpc_inference::infer_rpcs;
 use labgob::{Field, Scalar};
-use labrpc::{Failure, Fields, Step};
+use labrpc::{Contents, Failure, Fields, Step};
+use lines::ServerState;
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
 use record::{ClusterEvents, CommandStage, RecordedRpcs, Sender};
@@ -195,6 +197,14 @@ struct LogCheckpoint {
     logs: [Vec<LogEntry>; SERVER_COUNT],
 }
 
+/// The result of a model cluster's run.
+struct ModelRun {
+    /// The recording, with the values that the report infers.
+    recording: Recording,
+    has_recognized_names: bool,
+    checkpoints: Vec<LogCheckpoint>,
+}
+
 /// A cluster of model servers that takes random steps, and records them as a test would.
 struct ModelCluster {
     rng: StdRng,
@@ -216,6 +226,10 @@ impl ModelCluster {
         rpcs.method_mut(names.method).fields = Some(Fields {
             args: decode_args_fields,
             reply: decode_reply_fields,
+        });
+        rpcs.method_mut(names.method).contents = Some(Contents {
+            args: labgob::describe::<AppendEntriesArgs>,
+            reply: labgob::describe::<AppendEntriesReply>,
         });
         let mut events = ClusterEvents::default();
         events.count = SERVER_COUNT;
@@ -386,6 +400,23 @@ impl ModelCluster {
         }
     }
 
+    /// Records the term and the role of each running server, as polling `get_state()` does.
+    fn poll_states(&mut self) {
+        for server in 0..SERVER_COUNT {
+            let ModelServer {
+                term,
+                is_leader,
+                is_up,
+                ..
+            } = self.servers[server];
+            if is_up {
+                self.advance_clock();
+                let state = ServerState { term, is_leader };
+                self.events.record_state(self.now, self.now, server, state);
+            }
+        }
+    }
+
     fn save_checkpoint(&mut self) {
         self.checkpoints.push(LogCheckpoint {
             at: self.now,
@@ -394,7 +425,7 @@ impl ModelCluster {
     }
 
     /// Takes random steps, and returns their recording together with the actual logs.
-    fn run_random_steps(mut self) -> (Recording, Vec<LogCheckpoint>) {
+    fn run_random_steps(mut self) -> ModelRun {
         for _ in 0..STEPS_PER_RUN {
             let server = self.rng.random_range(0..SERVER_COUNT);
             let peer = self.rng.random_range(0..SERVER_COUNT);
@@ -407,14 +438,25 @@ impl ModelCluster {
                 _ => self.send_append_entries(server, peer),
             }
             self.save_checkpoint();
+            if self.rng.random_ratio(1, 2) {
+                self.poll_states();
+            }
         }
+        self.poll_states();
         let (decoded_rpcs, is_complete) = decode_rpcs(&self.rpcs, true);
         let naming = NamingHints::new(&self.rpcs, &decoded_rpcs);
         let recording = Recording {
             naming,
+            end: self.now + Duration::from_secs(1),
             ..Recording::new(self.events, decoded_rpcs, is_complete)
         };
-        (recording, self.checkpoints)
+        let has_recognized_names = recording.naming.hints.is_empty();
+        let recording = infer_rpcs(&recording, &self.rpcs).unwrap_or(recording);
+        ModelRun {
+            recording,
+            has_recognized_names,
+            checkpoints: self.checkpoints,
+        }
     }
 }
 
@@ -477,15 +519,15 @@ fn reconstructed_logs_never_contradict_the_model() {
     let mut with_recognized_names = EntryCoverage::default();
     let mut with_unrecognized_names = EntryCoverage::default();
     for seed in 0..SEED_COUNT {
-        let (recording, checkpoints) = ModelCluster::new(seed).run_random_steps();
-        let analysis = Analysis::new(&recording);
-        let replayed = replay_logs(&analysis);
-        let coverage = if recording.naming.hints.is_empty() {
+        let run = ModelCluster::new(seed).run_random_steps();
+        let analysis = Analysis::new(&run.recording);
+        let replayed = replay_logs(&analysis, &EncodedCommands::default());
+        let coverage = if run.has_recognized_names {
             &mut with_recognized_names
         } else {
             &mut with_unrecognized_names
         };
-        for LogCheckpoint { at, logs } in checkpoints {
+        for LogCheckpoint { at, logs } in run.checkpoints {
             for (server, displayed) in displayed_logs_at(&replayed, at).iter().enumerate() {
                 let actual = &logs[server];
                 assert!(
@@ -501,7 +543,8 @@ fn reconstructed_logs_never_contradict_the_model() {
         }
     }
     // Showing every log as unknown would pass the check above, so require a minimum coverage.
-    for (coverage, min_percent) in [(with_recognized_names, 95), (with_unrecognized_names, 50)] {
+    for (coverage, min_percent) in [(with_recognized_names, 95), (with_unrecognized_names, 85)] {
+        println!("{coverage:?}");
         assert!(
             100 * coverage.displayed > min_percent * coverage.total,
             "{coverage:?}"

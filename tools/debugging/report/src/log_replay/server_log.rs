@@ -152,6 +152,35 @@ impl ServerLog {
         self.last_applied = self.snapshot_index;
     }
 
+    /// Records that the server persisted a snapshot of its own. `is_discarded` returns whether the
+    /// persisted state lacks an entry, if that is known. Returns whether the snapshot's last index
+    /// is now known exactly.
+    pub(super) fn on_snapshot_saved(
+        &mut self,
+        other_logs: &[ServerLog],
+        is_discarded: impl Fn(u64, EntryId) -> Option<bool>,
+    ) -> bool {
+        let mut is_exact = self.unknown_through <= self.last_index();
+        for index in (self.snapshot_index + 1..=self.last_index()).rev() {
+            let entry = self.entry_at(index);
+            // The server can know of a commit before its reply shows that.
+            let has_committed =
+                |log: &ServerLog| index <= log.commit_index && log.entry_at(index) == entry;
+            if !has_committed(self) && !other_logs.iter().any(has_committed) {
+                continue;
+            }
+            match is_discarded(index, entry) {
+                Some(true) => {
+                    self.advance_snapshot(index);
+                    break;
+                }
+                Some(false) => {}
+                None => is_exact = false,
+            }
+        }
+        is_exact && self.snapshot_index > 0
+    }
+
     /// Records that the server applied a command. The command must be in its log, even if the RPCs
     /// imply that another entry should be there.
     pub(super) fn on_apply<'a>(&mut self, event: &'a CommandEvent, table: &mut EntryTable<'a>) {

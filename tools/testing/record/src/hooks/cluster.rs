@@ -33,6 +33,15 @@ pub fn declare_no_snapshots() {
     with_cluster_events(|events| events.has_snapshots = false);
 }
 
+/// Records that `server` persisted a snapshot together with this Raft state.
+pub fn snapshot_saved(server: usize, raft_state: Option<Vec<u8>>) {
+    if is_enabled() {
+        with_cluster_events(|events| {
+            events.record_snapshot(unique_timestamp(), server, raft_state)
+        });
+    }
+}
+
 /// Records that `server` sends RPCs through the endpoint with this name.
 pub fn register_server_endpoint(endpoint: &str, server: usize) {
     if is_enabled() {

@@ -7,21 +7,33 @@ use crate::analysis::raft_rpc::SentEntry;
 use labgob::{Field, Scalar};
 use std::mem::discriminant;
 
-/// Decodes the first top-level list of a request as log entries. Their commands are left empty
-/// unless `with_commands` is set.
-pub(super) fn decode_entries(fields: &[Field], with_commands: bool) -> Vec<SentEntry> {
+/// Returns the name of a request's first top-level list, and the fields of its elements.
+fn first_list(fields: &[Field]) -> (&'static str, &[Field]) {
     let is_list = |field: &Field| field.depth == 1 && matches!(field.value, Scalar::Length(_));
-    let Some(list_position) = fields.iter().position(is_list) else {
-        return Vec::new();
+    let Some(position) = fields.iter().position(is_list) else {
+        return ("", &[]);
     };
-    let list_name = fields[list_position].name;
-    let rest = &fields[list_position + 1..];
-    let list_fields = &rest[..rest.iter().take_while(|field| field.depth > 1).count()];
+    if fields[position].value == Scalar::Length(0) {
+        return ("", &[]);
+    }
+    let rest = &fields[position + 1..];
+    let field_count = rest.iter().take_while(|field| field.depth > 1).count();
+    (fields[position].name, &rest[..field_count])
+}
 
+/// Iterates over the fields of each element of a request's first top-level list.
+pub(crate) fn split_entries(fields: &[Field]) -> impl Iterator<Item = &[Field]> {
+    let (_, list_fields) = first_list(fields);
     // The fields are flattened. A new entry starts wherever the list's first field appears again.
     let signature = |field: &Field| (field.name, field.depth, discriminant(&field.value));
-    list_fields
-        .chunk_by(|_, next| signature(next) != signature(&list_fields[0]))
+    list_fields.chunk_by(move |_, next| signature(next) != signature(&list_fields[0]))
+}
+
+/// Decodes the first top-level list of a request as log entries. Their commands are left empty
+/// unless `with_commands` is set.
+pub(crate) fn decode_entries(fields: &[Field], with_commands: bool) -> Vec<SentEntry> {
+    let (list_name, _) = first_list(fields);
+    split_entries(fields)
         .map(|entry| SentEntry {
             term: find_entry_term(entry, list_name),
             command: if with_commands {
@@ -84,7 +96,7 @@ fn summarize_command(entry: &[Field]) -> String {
 }
 
 /// Returns the byte string or the list of bytes with which `fields` begins, if there is one.
-fn leading_bytes(fields: &[Field]) -> Option<Vec<u8>> {
+pub(crate) fn leading_bytes(fields: &[Field]) -> Option<Vec<u8>> {
     let to_byte = |field: &Field| match field.value {
         Scalar::Number(number) => u8::try_from(number).ok(),
         _ => None,

@@ -12,6 +12,7 @@ const MESSAGE_DOT_SIZE = 16;
 const MAX_LABEL_SHIFT = 24;
 const MAX_SELECTED_LABEL_SHIFT = 120;
 
+const ANSWER_SYMBOLS = { granted: "●", denied: "✗", unclear: "?", none: "○" };
 const ROLE_SYMBOLS = { leader: "★", candidate: "◆", follower: "○", down: "✗" };
 
 // The buttons of the servers, by number, and of the messages in flight, by key.
@@ -31,9 +32,9 @@ function moveCenterTo(element, { x, y }) {
   element.style.top = `${y}px`;
 }
 
-function describeVote({ role, term, votes, band }) {
+function describeVote({ role, term, votes, isVoteUnknown, band }) {
   if (term === undefined) return role === "down" ? "" : "term unknown";
-  const noVote = areAllRpcsRecognized ? "no vote seen" : "vote unknown";
+  const noVote = isVoteUnknown ? "vote unknown" : "no vote seen";
   const vote = votes.length > 0 ? `voted for ${votes.join(" and ")}` : noVote;
   return `term ${term}${band.hearsay ? "?" : ""} · ${vote}`;
 }
@@ -42,8 +43,9 @@ function describeVote({ role, term, votes, band }) {
 // long it has gone without a leader instead.
 function describeProgress({ role, answers, lastLeaderContact }, time) {
   if (answers) {
-    const marks = answers.map((answer) => (answer ? "●" : answer === false ? "✗" : "○"));
-    return `${marks.join("")} ${answers.filter(Boolean).length} of ${answers.length} votes`;
+    const marks = answers.map((answer) => ANSWER_SYMBOLS[answer]).join("");
+    const granted = answers.filter((answer) => answer === "granted").length;
+    return `${marks} ${granted}${answers.includes("unclear") ? "+" : ""} of ${answers.length} votes`;
   }
   if (role === "leader" || role === "down" || !areAllRpcsRecognized) return "";
   if (lastLeaderContact === undefined) return "no leader heard yet";

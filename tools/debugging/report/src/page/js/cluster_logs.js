@@ -2,7 +2,7 @@
 "use strict";
 
 // The width of an entry's column, and the total width of the columns around the entries.
-const CLUSTER_ENTRY_WIDTH = 104;
+const CLUSTER_ENTRY_WIDTH = 96;
 const CLUSTER_LOG_MARGINS = 300;
 
 // The key/value tests do not record which entries a server has applied.
@@ -15,7 +15,6 @@ function createEntryCell(log, index, firstIndex) {
     const isFirstMissing = index === Math.max(log.entries.length + 1, firstIndex);
     return createElement("span", log.mayHaveMore && isFirstMissing ? "unknown" : "");
   }
-  if (index <= log.snapshotIndex) return createElement("span", "snapshot", "entry snapshot");
   const [term, command] = data.entries[log.entries[index - 1]];
   const cell = createElement("span", undefined, "entry");
   cell.append(createElement("span", `T${term ?? "?"} `), createElement("b", command));
@@ -24,6 +23,18 @@ function createEntryCell(log, index, firstIndex) {
   cell.classList.toggle("maybe-snapshot", mayBeInSnapshot(log, index));
   if (term !== null) cell.style.setProperty("--hue", termHue(term));
   return cell;
+}
+
+// Returns the cells of one log. The entries that its snapshot covers share one cell.
+function createLogCells(log, indexes) {
+  const remaining = indexes.filter((index) => index > log.snapshotIndex);
+  const cells = remaining.map((index) => createEntryCell(log, index, indexes[0]));
+  const covered = indexes.length - remaining.length;
+  if (covered === 0) return cells;
+  const text = covered > 1 ? `snapshot through index ${log.snapshotIndex}` : "snapshot";
+  const snapshot = createElement("span", text, "entry snapshot");
+  snapshot.style.gridColumn = `span ${covered}`;
+  return [snapshot, ...cells];
 }
 
 // Shows as many entries as fit: those around the selected item's index, or else the last ones.
@@ -44,7 +55,7 @@ function drawClusterLogs(time) {
     const log = logs[lane.server];
     cells.push(
       createElement("span", lane.name),
-      ...indexes.map((index) => createEntryCell(log, index, firstIndex)),
+      ...createLogCells(log, indexes),
       createElement("span", log.mayHaveMore ? "?" : log.entries.length),
       createElement("span", log.mayHaveMore ? `≥ ${log.commitIndex}` : log.commitIndex),
       createElement("span", areAppliesRecorded ? log.lastApplied : "?"),
@@ -54,8 +65,9 @@ function drawClusterLogs(time) {
   grid.replaceChildren(...cells);
 
   const legend = ["Inferred from RPCs. T2: term 2", "solid frame: committed"];
-  if (data.hasSnapshots) legend.push("hatched: may already be in a snapshot");
-  const hasUnknowns = !areAllRpcsRecognized || logs.some((log) => log.mayHaveMore);
+  if (data.hasUnclearSnapshots) legend.push("hatched: may already be in a snapshot");
+  const hasUnknownVote = (lane) => serverStateAt(lane, time).isVoteUnknown;
+  const hasUnknowns = serverLanes.some(hasUnknownVote) || logs.some((log) => log.mayHaveMore);
   const warnings = hasUnknowns ? data.unclear : [];
   byId("cluster-legend").textContent = [legend.join("; "), ...warnings, ""].join(". ");
 }

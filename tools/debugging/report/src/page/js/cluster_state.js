@@ -28,7 +28,8 @@ function indexClusterState() {
   for (let rpc = 0; rpc < rpcs.count; rpc++) {
     const { kind } = rpcs.outcome(rpc);
     const endpoints = [rpcs.from[rpc], rpcs.to[rpc]].map(serverAtEndpoint);
-    if (!kind && !endpoints.includes(undefined)) areAllRpcsRecognized = false;
+    const hasUnknownTerm = kind === "RequestVote" && rpcs.voteTerms.get(rpc) === null;
+    if ((!kind && !endpoints.includes(undefined)) || hasUnknownTerm) areAllRpcsRecognized = false;
     if (kind === "RequestVote") {
       const term = rpcs.voteTerms.get(rpc);
       if (!voteRpcsByTerm.has(term)) voteRpcsByTerm.set(term, []);
@@ -66,14 +67,27 @@ function votesCastBy(server, term, time) {
   return [...candidates];
 }
 
-// Returns each server's answer to a candidate: true, false, or null if none is known to have
-// arrived.
+// Returns whether a server may have voted in a term although `votesCastBy` finds no vote.
+function mayHaveUnseenVote(server, term, time) {
+  const hasUnclearAnswer = (rpc) =>
+    serverAtEndpoint(rpcs.to[rpc]) === server && isUnclearReplyBy(rpc, rpcs.answered[rpc], time);
+  return term > 0 && (!areAllRpcsRecognized || voteRequestsBy(term, time).some(hasUnclearAnswer));
+}
+
+const isUnclearReplyBy = (rpc, eventTime, time) =>
+  hasHappenedBy(eventTime, time) && typeof rpcs.outcome(rpc).granted !== "boolean";
+
+// Returns each server's answer to a candidate: "granted", "denied", "unclear", or "none" if none
+// has arrived.
 function votesReceivedBy(candidate, term, time) {
-  const answers = serverLanes.map((lane) => (lane.server === candidate ? true : null));
+  const answers = serverLanes.map((lane) => (lane.server === candidate ? "granted" : "none"));
   for (const rpc of voteRequestsBy(term, time)) {
     if (serverAtEndpoint(rpcs.from[rpc]) !== candidate) continue;
-    if (hasHappenedBy(rpcs.deliveryTime(replyKey(rpc)), time))
-      answers[serverAtEndpoint(rpcs.to[rpc])] ||= rpcs.outcome(rpc).granted;
+    const voter = serverAtEndpoint(rpcs.to[rpc]);
+    const delivery = rpcs.deliveryTime(replyKey(rpc));
+    if (!hasHappenedBy(delivery, time) || answers[voter] === "granted") continue;
+    if (isUnclearReplyBy(rpc, delivery, time)) answers[voter] = "unclear";
+    else answers[voter] = rpcs.outcome(rpc).granted ? "granted" : "denied";
   }
   return answers;
 }
@@ -103,6 +117,7 @@ function serverStateAt(lane, time) {
     role,
     term,
     votes,
+    isVoteUnknown: votes.length === 0 && mayHaveUnseenVote(server, term, time),
     answers: role === "candidate" ? votesReceivedBy(server, term, time) : null,
     lastLeaderContact: contacts[lowerBound(contacts, Math.floor(time) + 1) - 1],
     isPaused: lane.items.some(coversTime),

@@ -95,9 +95,9 @@ function relevantLogIndex(item) {
   return (item.kind === "message" ? rpcs.payloads(item.rpc).index : item.index) || 0;
 }
 
-// Returns whether a server may have replaced an entry with a snapshot. The recording shows only the
-// snapshots that are sent to another server.
-const mayBeInSnapshot = (log, index) => Boolean(data.hasSnapshots) && index <= log.commitIndex;
+// Returns whether a server may have replaced an entry with a snapshot of unknown extent.
+const mayBeInSnapshot = (log, index) =>
+  Boolean(data.hasUnclearSnapshots) && index <= log.commitIndex;
 
 // Formats an entry as "term·command".
 function formatEntry(entryId) {
@@ -155,7 +155,7 @@ function showLogTable() {
   byId("logs-time").textContent = `Logs at ${formatTime(time)}`;
   byId("logs-summary").textContent = focusIndex ? summarizeLogIndex(focusIndex, logs) : "";
   byId("logs-summary").title = byId("logs-summary").textContent;
-  byId("logs-snapshot-legend").hidden = !data.hasSnapshots;
+  byId("logs-snapshot-legend").hidden = !data.hasUnclearSnapshots;
   const hasWarnings = logs.some((log) => log.mayHaveMore) && data.unclear.length > 0;
   byId("logs-warnings").textContent = hasWarnings
     ? `Parts of the logs are unknown. ${data.unclear.join(".\n")}.`

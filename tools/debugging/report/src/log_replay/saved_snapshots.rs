@@ -1,0 +1,87 @@
+//! Infers how much of the log a snapshot covers, even if the snapshot is never sent.
+//!
+//! Only the student's code can decode the persisted state. But the state contains the bytes of each
+//! command that is still in the log, so a committed command that is missing from it was discarded.
+
+use crate::analysis::decode::entries::{leading_bytes, split_entries};
+use crate::analysis::raft_rpc::{RaftRpc, RpcKind};
+use crate::analysis::recording::Recording;
+use labgob::Field;
+use record::{RecordedRpcs, SnapshotSave};
+use std::collections::HashMap;
+
+/// The encoded command of each entry that was sent, keyed by its index and its term.
+#[derive(Default)]
+pub(crate) struct EncodedCommands(pub(super) HashMap<(u64, u64), Vec<u8>>);
+
+impl EncodedCommands {
+    /// Collects the commands from the requests in `recorded`, if any server persisted a snapshot.
+    pub(crate) fn new(recording: &Recording, recorded: &RecordedRpcs) -> EncodedCommands {
+        let mut commands = HashMap::new();
+        if recording.servers.snapshot_saves.iter().len() == 0 {
+            return EncodedCommands(commands);
+        }
+        let raw_rpcs: Vec<_> = recorded.iter().collect();
+        for rpc in &recording.rpcs {
+            let keys = entry_keys(rpc);
+            if keys.iter().all(|key| commands.contains_key(key)) {
+                continue;
+            }
+            let fields = recorded.args_fields(raw_rpcs[rpc.number]);
+            for (key, entry) in keys.into_iter().zip(split_entries(&fields)) {
+                commands.insert(key, command_bytes(entry).unwrap_or_default());
+            }
+        }
+        EncodedCommands(commands)
+    }
+
+    /// Returns whether a save lacks the entry with this index and term, or `None` if the entry's
+    /// command is unknown.
+    pub(super) fn is_missing_from(
+        &self,
+        save: &SnapshotSave,
+        index: u64,
+        term: u64,
+    ) -> Option<bool> {
+        let command = self
+            .0
+            .get(&(index, term))
+            .filter(|bytes| !bytes.is_empty())?;
+        let mut windows = save.raft_state.as_ref()?.windows(command.len());
+        Some(!windows.any(|window| window == command))
+    }
+}
+
+/// Returns an entry's encoded command without its length prefix.
+fn command_bytes(entry: &[Field]) -> Option<Vec<u8>> {
+    let mut bytes = (0..entry.len()).find_map(|start| leading_bytes(&entry[start..]))?;
+    // The prefix ends with the first byte whose highest bit is clear.
+    let prefix_end = bytes.iter().position(|byte| *byte < 0x80)?;
+    Some(bytes.split_off(prefix_end + 1))
+}
+
+/// Returns the index and the term of each entry in a request, up to the first unknown one.
+fn entry_keys(rpc: &RaftRpc) -> Vec<(u64, u64)> {
+    let Some(prev_index) = rpc.index else {
+        return Vec::new();
+    };
+    let terms = rpc.entries.iter().map_while(|entry| entry.term);
+    (prev_index + 1..).zip(terms).collect()
+}
+
+/// Whether a server saved a snapshot while it handled InstallSnapshot. The RPC then shows what the
+/// snapshot covers, and the server may have discarded later entries too.
+pub(super) fn is_from_leader(save: &SnapshotSave, snapshot_rpcs: &[&RaftRpc]) -> bool {
+    snapshot_rpcs.iter().any(|rpc| {
+        rpc.to == save.server
+            && rpc.has_arrived_by(save.at)
+            && rpc.answered.or(rpc.ended).is_none_or(|end| save.at <= end)
+    })
+}
+
+/// Returns the RPCs that carry a snapshot, or that may do so.
+pub(super) fn possible_snapshot_rpcs(recording: &Recording) -> Vec<&RaftRpc> {
+    let may_carry_snapshot =
+        |rpc: &&RaftRpc| rpc.kind != RpcKind::Append && recording.naming.may_carry_entries(rpc);
+    recording.rpcs.iter().filter(may_carry_snapshot).collect()
+}
