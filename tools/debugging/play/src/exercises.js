@@ -1,7 +1,8 @@
 // The menu of exercises, and the guide through the current one. exercises.json defines them.
 //
 // An exercise is a list of steps and a list of stops. A stop shows the cluster `at` a time in
-// seconds or, if it has a `message`, during the first such message from that time on.
+// seconds or, if it has a `message`, during the first such message from that time on. `skip`
+// passes over that many of them.
 "use strict";
 (() => {
   const { appendElement, appendButton, run, openRun } = window.play;
@@ -37,7 +38,7 @@
   }
 
   // Returns the first message that matches a stop, or undefined if there is none.
-  function findMessage(time, { from, to, label = "", isLost = false }) {
+  function findMessage(time, { from, to, label = "", isLost = false, skip = 0 }) {
     const isMatch = (flight) => {
       const { lane, receiverLane } = report.messageItem(flight.key);
       return (
@@ -48,7 +49,7 @@
         cluster.messageLabel(flight.key).startsWith(label)
       );
     };
-    const flight = cluster.flightsBetween(time, report.data.end).find(isMatch);
+    const flight = cluster.flightsBetween(time, report.data.end).filter(isMatch)[skip];
     return report.messageItem(flight?.key);
   }
 
@@ -57,8 +58,12 @@
     const time = stop.at * 1e6;
     const message = stop.message && findMessage(time, stop.message);
     if (!cluster.isOpen()) cluster.open();
-    cluster.seek(message ? cluster.timeFor(message) : time);
-    if (message) report.revealItem(message);
+    if (message) {
+      report.revealItem(message);
+    } else {
+      report.clearSelection();
+      cluster.seek(time);
+    }
     return Boolean(message) || !stop.message;
   }
 

@@ -67,8 +67,11 @@
     const decimals = cluster.isOpen()
       ? CLUSTER_STEP_DECIMALS
       : Math.min(6, Math.max(2, Math.ceil(-Math.log10(secondsPerPixel))));
+    // The cluster view rounds up, so that a step comes after the event that is on the screen.
+    const unit = MICROS_PER_SECOND / 10 ** decimals;
+    const rounded = cluster.isOpen() ? Math.ceil(Math.round(time) / unit) * unit : time;
     // Converting to a number and back removes trailing zeros.
-    return String(Number((Math.max(0, time) / MICROS_PER_SECOND).toFixed(decimals)));
+    return String(Number((Math.max(0, rounded) / MICROS_PER_SECOND).toFixed(decimals)));
   }
 
   // Encodes a run in the same way as `to_url_query` in session.rs, so that each run has one URL.
@@ -329,9 +332,9 @@
     if (run.commands === "operate") appendClientControls(element);
     appendRunControls(element);
     const stepRows = appendStepList(element);
-    appendStepFeedback(element);
+    const feedbackRows = appendStepFeedback(element);
     appendStepEditor(element);
-    return { hint, messageControls, holdSecondsInput, stepRows };
+    return { hint, messageControls, holdSecondsInput, stepRows, feedbackRows };
   }
 
   function appendClientControls(parent) {
@@ -391,13 +394,14 @@
     });
   }
 
-  // Lists the log lines that report how steps turned out, such as a rejected command.
+  // Lists the log lines that report how steps turned out, such as a rejected command. Returns a
+  // { row, time } for each line.
   function appendStepFeedback(parent) {
-    for (const item of lanes.flatMap((lane) => lane.items)) {
-      if (item.topic !== "play") continue;
-      const seconds = (item.t / MICROS_PER_SECOND).toFixed(4);
-      appendElement(parent, "p", `${seconds} s, ${item.lane.name}: ${item.what}`);
-    }
+    const items = lanes.flatMap((lane) => lane.items).filter((item) => item.topic === "play");
+    return items.map(({ t, lane, what }) => {
+      const seconds = (t / MICROS_PER_SECOND).toFixed(4);
+      return { row: appendElement(parent, "p", `${seconds} s, ${lane.name}: ${what}`), time: t };
+    });
   }
 
   function appendStepEditor(parent) {
@@ -434,6 +438,7 @@
     }
     if (cluster.isOpen()) cursorTime = cluster.time();
     for (const { row, time } of panel.stepRows) row.classList.toggle("future", time > cursorTime);
+    for (const { row, time } of panel.feedbackRows) row.hidden = time > cursorTime;
     if (logTableTime !== cursorTime) {
       logTableTime = cursorTime;
       report.pinLogTime(cursorTime);

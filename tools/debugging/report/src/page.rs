@@ -57,6 +57,7 @@ fn fill_template(
     let mut remarks = collect_remarks(analysis, input, log, line_range.len());
     remarks.extend(remark.map(str::to_string));
     let lines = log.lines.range(line_range).map(|(line, _)| line);
+    let lines = lines.filter(|line| input.has_failed || line.at <= analysis.end);
     // Take the lock only once, so that every RPC in the table has a lane for its sender.
     let (lanes, rpc_table) = record::with_rpcs(|rpcs, _| {
         let lanes = build_lanes(analysis, input, lines, rpcs);

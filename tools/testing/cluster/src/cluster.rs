@@ -202,6 +202,7 @@ impl AnyCluster {
 
     /// Kills every server and shuts down the network.
     pub fn cleanup(&self) {
+        record::cluster_stopped();
         self.clear_faults();
         self.kill_crashed();
         for i in 0..self.n {

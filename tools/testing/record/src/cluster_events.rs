@@ -22,6 +22,8 @@ pub struct ClusterEvents {
     pub count: usize,
     /// Whether the servers may take snapshots and discard the log entries that those cover.
     pub has_snapshots: bool,
+    /// When the cluster was shut down, or `None` if it is still running.
+    pub stopped_at: Option<Duration>,
     /// The snapshots that servers persisted.
     pub snapshot_saves: Ring<SnapshotSave>,
     /// The observed changes of the servers' terms and roles.
@@ -125,6 +127,13 @@ impl LinkSet {
         self.0[from] |= 1 << to;
     }
 
+    fn remove_server(&mut self, server: usize) {
+        self.0[server] = 0;
+        for receivers in &mut self.0 {
+            *receivers &= !(1 << server);
+        }
+    }
+
     /// Returns whether the set has the link from server `from` to server `to`.
     pub fn contains(&self, from: usize, to: usize) -> bool {
         self.0[from] & (1 << to) != 0
@@ -216,6 +225,7 @@ impl ClusterEvents {
         ClusterEvents {
             count: 0,
             has_snapshots: true,
+            stopped_at: None,
             snapshot_saves: Ring::new(SNAPSHOT_CAPACITY),
             states: Ring::new(EVENT_CAPACITY),
             latest_states: [None; MAX_SERVERS],
@@ -287,6 +297,14 @@ impl ClusterEvents {
     fn is_up(&self, server: usize) -> bool {
         let last_event = self.lives.iter().rfind(|event| event.server == server);
         last_event.is_some_and(|event| event.is_up)
+    }
+
+    /// Returns `links` without those from or to a server that is down.
+    pub(crate) fn between_running_servers(&self, mut links: LinkSet) -> LinkSet {
+        for server in (0..self.count).filter(|server| !self.is_up(*server)) {
+            links.remove_server(server);
+        }
+        links
     }
 
     /// Records that `server` is paused for at least `duration`. Does nothing if the server is down,

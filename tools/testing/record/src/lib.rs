@@ -67,10 +67,10 @@ pub use failure_focus::{
     focus_on_text, set_failure_focus, set_violated_property,
 };
 pub use hooks::cluster::{
-    command_applied, command_started, declare_no_snapshots, leader_observed, link_changed,
-    register_client_endpoint, register_server_endpoint, server_crashed, server_paused,
-    server_resumed, server_started, set_blocked_links, set_long_reordering, set_server_count,
-    set_unreliable, snapshot_saved,
+    cluster_stopped, command_applied, command_started, declare_no_snapshots, leader_observed,
+    link_changed, register_client_endpoint, register_server_endpoint, server_crashed,
+    server_paused, server_resumed, server_started, set_blocked_links, set_long_reordering,
+    set_server_count, set_unreliable, snapshot_saved,
 };
 pub use hooks::debug_log::{push_log_line, push_log_line_within_budget, recorded_log};
 pub use hooks::event_history::{

@@ -17,37 +17,55 @@ const SCRIPT_TIMEOUT: Duration = Duration::from_secs(120);
 #[test]
 #[ignore = "needs chromium; make page-check runs it"]
 fn controls_add_each_kind_of_step_in_a_browser() {
-    for (lab, interactions) in [
-        ("2", include_str!("lab2_interactions.js")),
-        ("2", include_str!("cluster_interactions.js")),
-        ("3A", include_str!("lab3_interactions.js")),
-    ] {
-        let play = PlayProcess::start(&["--lab", lab]);
-        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-        let url = format!("http://{}{}", listener.local_addr().unwrap(), play.path);
-        let (results_sender, results_receiver) = mpsc::channel();
-        let proxy = ScriptInjectingProxy {
-            play_port: play.port,
-            script: format!("{}{interactions}", include_str!("browser_driver.js")),
-            results_sender,
-        };
-        std::thread::spawn(move || proxy.serve(&listener));
+    assert_script_passes("2", include_str!("lab2_interactions.js"));
+    assert_script_passes("2", include_str!("cluster_interactions.js"));
+    assert_script_passes("3A", include_str!("lab3_interactions.js"));
+}
 
-        let profile = tempfile::tempdir().unwrap();
-        let mut browser = start_chromium(&url, profile.path());
-        let results = results_receiver.recv_timeout(SCRIPT_TIMEOUT);
-        browser.kill().unwrap();
-        browser.wait().unwrap();
-        // This can fail, because the browser's child processes may still be writing to the folder.
-        let _ = profile.close();
+#[test]
+#[ignore = "needs chromium; make page-check runs it"]
+fn exercises_show_what_their_text_says() {
+    assert_script_passes("2", include_str!("lab2_exercises.js"));
+    assert_script_passes("3B", include_str!("lab3_exercises.js"));
+}
 
-        let results = results.expect("the test script should report its results");
-        println!("{results}");
-        assert!(
-            results.ends_with("\nend") && !results.contains("FAILED"),
-            "{results}"
-        );
-    }
+#[test]
+#[ignore = "needs chromium; make page-check runs it"]
+fn walk_from_the_manual_shows_the_lost_command() {
+    assert_script_passes("2", include_str!("walk_interactions.js"));
+}
+
+/// Runs a list of interactions on the pages for a part of the lab, and asserts that all succeed.
+fn assert_script_passes(lab: &str, interactions: &str) {
+    let play = PlayProcess::start(&["--lab", lab]);
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let url = format!("http://{}{}", listener.local_addr().unwrap(), play.path);
+    let (results_sender, results_receiver) = mpsc::channel();
+    let proxy = ScriptInjectingProxy {
+        play_port: play.port,
+        script: format!(
+            "{}{}{interactions}",
+            include_str!("browser_driver.js"),
+            include_str!("cluster_support.js")
+        ),
+        results_sender,
+    };
+    std::thread::spawn(move || proxy.serve(&listener));
+
+    let profile = tempfile::tempdir().unwrap();
+    let mut browser = start_chromium(&url, profile.path());
+    let results = results_receiver.recv_timeout(SCRIPT_TIMEOUT);
+    browser.kill().unwrap();
+    browser.wait().unwrap();
+    // This can fail, because the browser's child processes may still be writing to the folder.
+    let _ = profile.close();
+
+    let results = results.expect("the test script should report its results");
+    println!("{results}");
+    assert!(
+        results.ends_with("\nend") && !results.contains("FAILED"),
+        "{results}"
+    );
 }
 
 fn start_chromium(url: &str, profile_folder: &Path) -> Child {

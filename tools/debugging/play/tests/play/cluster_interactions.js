@@ -1,32 +1,8 @@
-// Uses the cluster view and the exercises on a Raft cluster. See browser_driver.js.
-
-const { cluster } = report;
-const cards = () => selectAll(".server-card");
-const roles = () => cards().map((card) => card.dataset.role);
-const showNextStop = () => clickLabeled("#exercise button", "Next step");
-
-// Returns the number of log entries on the screen that hold this command.
-const countReplicas = (command, selector = "") =>
-  selectAll(`#cluster-logs .entry${selector} b`).filter((b) => b.textContent === command).length;
-
-function chooseExercise(number) {
-  const menu = document.querySelector("#exercise select");
-  menu.value = number - 1;
-  menu.dispatchEvent(new Event("change"));
-}
+// Uses the cluster view on a Raft cluster. See browser_driver.js.
 
 function runSteps(text) {
   document.querySelector(".control-panel textarea").value = text;
   clickButton("Run these");
-}
-
-function hasOverlappingLabels() {
-  const boxes = selectAll(".server-card, .message:not(.dot)").map((element) =>
-    element.getBoundingClientRect(),
-  );
-  const overlaps = (a, b) =>
-    Math.min(a.right - b.left, b.right - a.left, a.bottom - b.top, b.bottom - a.top) > 1;
-  return boxes.some((box, index) => boxes.slice(0, index).some((other) => overlaps(box, other)));
 }
 
 // Returns whether the playback has frames in which every message of the run is in flight.
@@ -50,6 +26,7 @@ runInteractions([
       cluster.isOpen() &&
       hasStepMatching(/^1 crash \d$/) &&
       roles().includes("down") &&
+      !laneNamed("network").items.some((item) => item.what.includes("blocked")) &&
       textOf("#result") === "no violation" &&
       playbackShowsEveryMessage(),
   },
@@ -62,31 +39,6 @@ runInteractions([
       clickLabeled("#action-menu button", "Drop");
     },
     verify: () => hasStepMatching(/ lose \d \d$/) && selectAll(".message.lost").length > 0,
-  },
-  {
-    name: "see a split vote",
-    perform: () => chooseExercise(1),
-    verify() {
-      showNextStop();
-      const isLegible = selectAll(".message").length > 5 && !hasOverlappingLabels();
-      showNextStop();
-      const isLoneCandidate = (card) =>
-        card.dataset.role === "candidate" && card.textContent.includes("1 of 5 votes");
-      return isLegible && cards().every(isLoneCandidate);
-    },
-  },
-  {
-    name: "see Figure 8",
-    perform: () => chooseExercise(3),
-    verify() {
-      const replicaCounts = [countReplicas("102")];
-      for (let i = 0; i < 3; i++) {
-        if (countReplicas("102", ".committed") > 0) return false;
-        showNextStop();
-        replicaCounts.push(countReplicas("102"));
-      }
-      return replicaCounts.join() === "2,2,4,0" && countReplicas("103") === 5;
-    },
   },
   {
     name: "see blocked links, steps at their times, and a zoom that keeps the cursor",

@@ -1,5 +1,4 @@
-//! Tests `make play` the way students use it: over HTTP, in a browser, and through the replay
-//! command that its page shows.
+//! Tests `make play` the way students use it: over HTTP and in a browser.
 
 #![allow(
     clippy::unwrap_used,
@@ -9,5 +8,4 @@
 mod browser;
 mod http;
 mod play_process;
-mod replay;
 mod workspace;

@@ -1,5 +1,5 @@
-//! Tests the inference on short runs of three servers. `log_replay/model_tests.rs` checks it against
-//! random runs.
+//! Tests the inference on short runs of three servers. `log_replay/model_tests.rs` checks it
+//! against random runs.
 
 use super::infer_rpcs;
 use crate::analysis::decode::decode_rpcs;

@@ -43,7 +43,9 @@ pub(super) fn report_pass(warning: Option<&str>) {
         return;
     };
     if request.wants_report() && request.options.report_policy == ReportPolicy::Always {
-        let recording = Recording::capture(record::elapsed(), None);
+        // Later checks, such as the persistence audit, are not part of the cluster's history.
+        let stopped_at = record::with_cluster_events(|events| events.stopped_at);
+        let recording = Recording::capture(stopped_at.unwrap_or_else(record::elapsed), None);
         let input = ReportInput {
             test: &request.test,
             run: request.simulation.as_ref(),

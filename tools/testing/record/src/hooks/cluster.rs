@@ -24,7 +24,17 @@ pub fn set_server_count(count: usize) {
         "a failure report can show at most {MAX_SERVERS} servers, but the test has {count}"
     );
     if is_enabled() {
-        with_cluster_events(|events| events.count = count);
+        with_cluster_events(|events| {
+            events.count = count;
+            events.stopped_at = None;
+        });
+    }
+}
+
+/// Records that the cluster is being shut down, unless that is already recorded.
+pub fn cluster_stopped() {
+    if is_enabled() {
+        with_cluster_events(|events| events.stopped_at = events.stopped_at.or(Some(elapsed())));
     }
 }
 
@@ -99,6 +109,7 @@ pub fn link_changed(i: usize, j: usize, is_connected: bool) {
 pub fn set_blocked_links(blocked: LinkSet) {
     if is_enabled() {
         with_cluster_events(|events| {
+            let blocked = events.between_running_servers(blocked);
             let previous = events.blocked_links.iter().next_back();
             if previous.map_or(LinkSet::default(), |(_, links)| *links) != blocked {
                 events.blocked_links.push((elapsed(), blocked));

@@ -45,7 +45,8 @@ function describeProgress({ role, answers, lastLeaderContact }, time) {
   if (answers) {
     const marks = answers.map((answer) => ANSWER_SYMBOLS[answer]).join("");
     const granted = answers.filter((answer) => answer === "granted").length;
-    return `${marks} ${granted}${answers.includes("unclear") ? "+" : ""} of ${answers.length} votes`;
+    const count = answers.includes("unclear") ? `${granted}+` : granted;
+    return `${marks} ${count} of ${answers.length} votes`;
   }
   if (role === "leader" || role === "down" || !areAllRpcsRecognized) return "";
   if (lastLeaderContact === undefined) return "no leader heard yet";
@@ -170,8 +171,10 @@ function drawMessages(time, handlePress) {
   for (const flight of flights) {
     const item = messageItem(flight.key);
     const button = messageButtons.get(flight.key) ?? createMessageButton(flight, handlePress);
-    const progress = (time - flight.start) / (flight.end - flight.start);
-    const fraction = flight.isLost ? Math.min(progress, 0.5) : progress;
+    const elapsed = time - flight.start;
+    const fraction = flight.isLost
+      ? Math.min(elapsed / typicalFlightMicros, 0.5)
+      : elapsed / (flight.end - flight.start);
     const center = pointBetween(item.lane, item.receiverLane, fraction, TRAFFIC_OFFSET);
     button.classList.toggle("selected", item === selected);
     button.classList.remove("dot");

@@ -10,6 +10,11 @@ const areAppliesRecorded = serverLanes.some((lane) =>
   lane.items.some((item) => item.kind === "start" || item.kind === "apply"),
 );
 
+function describeLastApplied({ entries, mayHaveMore, lastApplied }) {
+  if (areAppliesRecorded || (entries.length === 0 && !mayHaveMore)) return lastApplied;
+  return lastApplied > 0 ? `≥ ${lastApplied}` : "?";
+}
+
 function createEntryCell(log, index, firstIndex) {
   if (index > log.entries.length) {
     const isFirstMissing = index === Math.max(log.entries.length + 1, firstIndex);
@@ -58,7 +63,7 @@ function drawClusterLogs(time) {
       ...createLogCells(log, indexes),
       createElement("span", log.mayHaveMore ? "?" : log.entries.length),
       createElement("span", log.mayHaveMore ? `≥ ${log.commitIndex}` : log.commitIndex),
-      createElement("span", areAppliesRecorded ? log.lastApplied : "?"),
+      createElement("span", describeLastApplied(log)),
     );
   }
   grid.style.setProperty("--columns", columns);

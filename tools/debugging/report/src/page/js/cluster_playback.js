@@ -41,9 +41,9 @@ function describeFlight({ key, isLost }) {
 }
 
 // Returns the time at which a flight is best seen. A message is then less than halfway along, so
-// that it does not meet one in the opposite direction. A lost message has come to its stop.
+// that it does not meet one in the opposite direction.
 function flightViewTime({ start, end, isLost }) {
-  const flightTime = isLost ? 3 * typicalFlightMicros : Math.min(end - start, testEnd - start);
+  const flightTime = isLost ? typicalFlightMicros : Math.min(end - start, testEnd - start);
   return start + flightTime * 0.4;
 }
 

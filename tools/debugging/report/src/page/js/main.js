@@ -90,8 +90,7 @@ function fillToolbar() {
 
 function showInitialView() {
   showWholeTest();
-  const hint = "Nothing is selected. Click an item to see its details.";
-  byId("details-summary").replaceChildren(createElement("p", hint));
+  clearSelection();
   if (!revealLinkedItem() && data.failed) revealFailure();
   if (data.failed && hasClusterView) openClusterView();
 }
@@ -125,6 +124,7 @@ window.report = {
   showWholeTest,
   drawTimeline,
   revealItem,
+  clearSelection,
   pinLogTime,
   itemAtPoint,
   messageItem,

@@ -25,6 +25,15 @@ function selectItem(item) {
   requestRedraw();
 }
 
+function clearSelection() {
+  selected = null;
+  selectedRpcs = [];
+  const hint = "Nothing is selected. Click an item to see its details.";
+  byId("details-summary").replaceChildren(createElement("p", hint));
+  byId("details-sections").replaceChildren();
+  requestRedraw();
+}
+
 // Selects an item, and moves the view if the item is not visible. With `zoomIn`, always zooms to
 // the item. Does nothing if `item` is undefined.
 function revealItem(item, { zoomIn = false } = {}) {

@@ -1,4 +1,10 @@
 //! Tests runs with `LAB_STEPS`, which is how the command on a `make play` page replays a run.
+//! They need a working Raft, so they are not in the handout.
+
+#![allow(
+    clippy::unwrap_used,
+    reason = "clippy.toml allows `unwrap` in test functions, but not in their helpers"
+)]
 
 use harness::{LeakPolicy, SimulatedRun, TestRun, TrustLevel};
 use serde_json::Value;
@@ -179,8 +185,10 @@ fn failed_election_and_rejected_command_are_logged() {
 #[test]
 fn exercises_elect_the_intended_leaders() {
     let binary = build_test_binary("hunt-raft", "play");
-    let exercises: Vec<Value> =
-        serde_json::from_str(include_str!("../../src/exercises.json")).unwrap();
+    let exercises: Vec<Value> = serde_json::from_str(include_str!(
+        "../../../../tools/debugging/play/src/exercises.json"
+    ))
+    .unwrap();
     let raft_exercises: Vec<&Value> = exercises
         .iter()
         .filter(|exercise| exercise["test"] == "play_2")
