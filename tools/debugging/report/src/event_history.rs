@@ -60,7 +60,9 @@ impl EventHistory {
             let handler = event
                 .handled_rpc
                 .and_then(|number| record::with_rpcs(|rpcs, _| rpcs.handler_path(number)));
-            event.source_location = handler.and_then(locate);
+            if let Some(handler) = handler {
+                event.source_location = locate(handler);
+            }
         }
     }
 

@@ -1,6 +1,7 @@
 //! The history of the servers and their network. All times are measured from the start of the test.
 
 use crate::ring::Ring;
+use crate::service_events::ServiceEvent;
 use lines::ServerState;
 use std::fmt;
 use std::time::Duration;
@@ -47,6 +48,8 @@ pub struct ClusterEvents {
     pub networks: Ring<(Duration, NetworkFaults)>,
     /// The commands that servers started or applied.
     pub marks: Ring<CommandEvent>,
+    /// The values that key/value servers encoded or decoded.
+    pub service_events: Ring<ServiceEvent>,
     /// The lines that the test added to the event history, each with its time.
     pub notes: Vec<(Duration, &'static str)>,
     /// The evidence that the history of client operations is not linearizable.
@@ -241,6 +244,7 @@ impl ClusterEvents {
             },
             networks: Ring::new(EVENT_CAPACITY),
             marks: Ring::new(EVENT_CAPACITY),
+            service_events: Ring::new(EVENT_CAPACITY),
             notes: Vec::new(),
             findings: Vec::new(),
             suspects: Vec::new(),
@@ -373,6 +377,11 @@ impl ClusterEvents {
         if self.networks.iter().len() == 0 || previous != self.current_faults {
             self.networks.push((at, self.current_faults));
         }
+    }
+
+    /// Records that a key/value server encoded or decoded a value.
+    pub fn record_service_event(&mut self, event: ServiceEvent) {
+        self.service_events.push(event);
     }
 
     /// Records that `server` started or applied a command, and returns the ID of the event.

@@ -49,6 +49,7 @@ mod ring;
 mod rpc_observer;
 mod rpcs;
 mod server_calls;
+mod service_events;
 mod state_probe;
 
 pub use call_sites::{
@@ -69,8 +70,8 @@ pub use failure_focus::{
 pub use hooks::cluster::{
     cluster_stopped, command_applied, command_started, declare_no_snapshots, leader_observed,
     link_changed, register_client_endpoint, register_server_endpoint, server_crashed,
-    server_paused, server_resumed, server_started, set_blocked_links, set_long_reordering,
-    set_server_count, set_unreliable, snapshot_saved,
+    server_paused, server_resumed, server_started, service_converted, set_blocked_links,
+    set_long_reordering, set_server_count, set_unreliable, snapshot_saved,
 };
 pub use hooks::debug_log::{push_log_line, push_log_line_within_budget, recorded_log};
 pub use hooks::event_history::{
@@ -88,4 +89,5 @@ pub use ring::Ring;
 pub use rpc_observer::{describe_vote_requests_since, record_rpcs};
 pub use rpcs::{Method, RecordedRpcs, Rpc, Sender};
 pub use server_calls::{current_server, on_server};
+pub use service_events::{ServiceEvent, digest};
 pub use state_probe::{latest_state, probe_servers, set_state_probe, unresponsive_server};

@@ -4,12 +4,15 @@
 //! solution could have sent the same messages, however its threads were stalled. The `facts` module
 //! explains how much a message proves.
 
+mod applied_order;
+mod applied_state;
 mod applies;
 mod catch_up;
 mod clerks;
 pub(crate) mod diagnosis;
 mod elections;
 mod log_evidence;
+mod log_matching;
 pub(crate) mod log_safety;
 mod operation_queries;
 mod queries;
@@ -17,6 +20,7 @@ mod queries;
 mod raft_model;
 mod replication;
 mod request_ids;
+mod service_evidence;
 #[cfg(test)]
 mod soundness_tests;
 mod terms;
@@ -83,14 +87,24 @@ const HEURISTIC_CHECKERS: &[Checker] = checkers! {
         "A follower replies with success to entries from an older term.",
     terms::find_decreasing_term:
         "A running server's term decreases, for example on InstallSnapshot.",
+    terms::find_start_without_election:
+        "`start` accepts a command on a server that is not the leader.",
     applies::find_out_of_order_apply:
         "A server applies entries out of order, or applies one twice.",
     log_safety::find_rejected_matching_append:
         "A follower rejects AppendEntries although it had the entry at prevLogIndex.",
+    log_matching::find_mixed_request:
+        "A deposed leader sends entries that it got from a newer leader.",
+    log_matching::find_changed_command:
+        "Two entries with the same index and term have different commands.",
 };
 
-/// Checkers for bugs in the key/value clerk and server, in order of priority.
+/// Checkers for the failures of Lab 3, in order of priority.
 const KEY_VALUE_CHECKERS: &[Checker] = checkers! {
+    applied_order::find_diverging_logs:
+        "Two key/value servers apply different commands at one index.",
+    applied_order::find_skipped_or_repeated_entry:
+        "A key/value server skips or repeats entries, for example after a snapshot.",
     clerks::find_reused_request_id:
         "A write is lost because it has the ID of an earlier one.",
     clerks::find_return_without_success:
@@ -101,10 +115,18 @@ const KEY_VALUE_CHECKERS: &[Checker] = checkers! {
         "A retried write is applied twice, because its ID changed or the server did not detect it.",
     clerks::find_stale_read:
         "A Get misses a completed write, because its server was behind or a snapshot lacked it.",
+    applied_state::find_get_missing_write:
+        "A Get reads its value too early, or lacks a write whose entry its server has applied.",
     clerks::find_state_differing_from_log:
         "A Get lacks or repeats a write that the committed log has once.",
+    applied_state::find_wrong_result_from_same_log:
+        "A Get returns a wrong value although all servers applied the same log.",
     clerks::find_clerk_never_trying_leader:
         "A clerk keeps retrying the same servers and never tries the leader.",
+    clerks::find_leader_rejecting_request:
+        "A leader keeps rejecting a request without adding it to its log.",
+    applied_state::find_unanswered_applied_request:
+        "A handler keeps waiting after its server has applied the request.",
     clerks::find_stuck_handler:
         "A handler keeps waiting after its entry was committed or lost.",
 };
@@ -126,6 +148,8 @@ const LIVENESS_CHECKERS: &[Checker] = checkers! {
         "A candidate keeps requesting votes without starting a new term.",
     elections::find_sequential_rpcs:
         "A server waits for one reply before it sends the next request.",
+    elections::find_servers_without_parallel_rpcs:
+        "No server ever has two RPCs in flight, so one slow call blocks it.",
     elections::find_winner_not_becoming_leader:
         "Candidates keep winning elections, but none acts as leader.",
     elections::find_wrongly_denied_votes:

@@ -1,7 +1,7 @@
 //! One line of the event history, and its link to the timeline in the failure report.
 
 use super::raft_rpc::RaftRpc;
-use record::{ClusterEvents, CommandEvent, Focus};
+use record::{ClusterEvents, CommandEvent, Focus, ServiceEvent};
 use std::time::Duration;
 
 /// The maximum length of a line of a diagnosis or of the event history, in characters.
@@ -156,6 +156,16 @@ impl Event {
             Anchor::Focus(Focus::Mark(command.id)),
             description,
         )
+    }
+
+    /// Creates the event "server 1 `action`" for a key/value server that encoded or decoded a
+    /// value, with the line that did so.
+    pub(crate) fn for_service(event: &ServiceEvent, action: &str) -> Event {
+        let description = format!("server {} {action}", event.server);
+        Event {
+            source_location: Some(format!("{}:{}", event.file, event.line)),
+            ..Event::new(event.at, Anchor::Message(event.server), description)
+        }
     }
 
     /// Sets the log index that the event concerns.

@@ -1,5 +1,6 @@
 //! Defines [`Analysis`], which combines a recording with everything that is inferred from it.
 
+use super::applied_logs::AppliedLogs;
 use super::facts::{Fact, collect_facts};
 use super::raft_rpc::RaftRpc;
 use super::recording::Recording;
@@ -37,6 +38,7 @@ pub struct Analysis<'a> {
     pub(super) wrong_operation_ids: Vec<u64>,
     server_events: OnceCell<Vec<ServerEvent<'a>>>,
     role_changes: OnceCell<Vec<RoleChange>>,
+    applied_logs: OnceCell<AppliedLogs<'a>>,
     first_fact_by_term: OnceCell<VecMap<(usize, usize, u64), Fact<'a>>>,
 }
 
@@ -68,6 +70,7 @@ impl<'a> Analysis<'a> {
             wrong_operation_ids,
             server_events: OnceCell::new(),
             role_changes: OnceCell::new(),
+            applied_logs: OnceCell::new(),
             first_fact_by_term: OnceCell::new(),
         }
     }
@@ -81,6 +84,12 @@ impl<'a> Analysis<'a> {
     pub(crate) fn role_changes(&self) -> &[RoleChange] {
         self.role_changes
             .get_or_init(|| collect_role_changes(self.recording, &self.facts))
+    }
+
+    /// Returns the logs that the key/value servers applied.
+    pub(crate) fn applied_logs(&self) -> &AppliedLogs<'a> {
+        self.applied_logs
+            .get_or_init(|| AppliedLogs::new(self.recording))
     }
 
     /// Returns the starts, crashes, commands and messages of all servers in chronological order.

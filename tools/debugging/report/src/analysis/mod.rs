@@ -3,6 +3,7 @@
 //! The `judge` crate compiles this directory too, so the code here may use only `labgob`, `record`
 //! and other modules under `crate::analysis`.
 
+pub(crate) mod applied_logs;
 pub(crate) mod checkers;
 pub(crate) mod client_requests;
 pub(crate) mod decode;

@@ -60,12 +60,30 @@ pub(crate) struct RaftRpc {
 }
 
 /// A log entry in an AppendEntries request.
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct SentEntry {
     /// The entry's term, or `None` if no field was recognized as the term.
     pub(crate) term: Option<u64>,
     /// The command if it is an integer, and otherwise the strings in it, joined by spaces.
     pub(crate) command: String,
+    /// The [`record::digest`] of the encoded command, or `None` if the entry has no command.
+    pub(crate) digest: Option<u64>,
+}
+
+impl SentEntry {
+    /// Whether `text` is one of the strings in the command, or consists of whole words of one.
+    pub(crate) fn mentions(&self, text: &str) -> bool {
+        contains_words(&self.command, text)
+    }
+}
+
+/// Whether `words` occurs in `text`, with a space or the end of `text` on both sides.
+pub(crate) fn contains_words(text: &str, words: &str) -> bool {
+    text.match_indices(words).any(|(start, _)| {
+        let before = &text[..start];
+        let after = &text[start + words.len()..];
+        (before.is_empty() || before.ends_with(' ')) && (after.is_empty() || after.starts_with(' '))
+    })
 }
 
 /// Which Raft RPC a request is.
@@ -103,6 +121,11 @@ impl RaftRpc {
         matches!(self.kind, RpcKind::Append | RpcKind::Snapshot)
     }
 
+    /// Whether this is InstallSnapshot for `server`.
+    pub(crate) fn is_snapshot_for(&self, server: usize) -> bool {
+        self.kind == RpcKind::Snapshot && self.to == server
+    }
+
     /// Whether the request reached its handler at or before `time`.
     pub(crate) fn has_arrived_by(&self, time: Duration) -> bool {
         self.arrived.is_some_and(|arrived| arrived <= time)
@@ -114,6 +137,12 @@ impl RaftRpc {
             RpcKind::Append => Some(self.index? + self.entry_count?),
             _ => self.index,
         }
+    }
+
+    /// Iterates over the recorded entries of the request, each with its log index.
+    pub(crate) fn indexed_entries(&self) -> impl Iterator<Item = (u64, &SentEntry)> {
+        let indexes = self.index.into_iter().flat_map(|previous| previous + 1..);
+        indexes.zip(self.entries.iter())
     }
 
     /// Whether `entries` has every entry of the request.

@@ -8,6 +8,8 @@
 //! | `20 down 1`, `30 up 1` | Server 1 crashes, or restarts. |
 //! | `5 start 1 7 x 2` | On server 1, `start` returns index 7 and term 2 for command x. |
 //! | `9 apply 1 7 x` | Server 1 applies command x at index 7. |
+//! | `9 executes 1 x1` | The key/value server 1 decodes the command x1. |
+//! | `9 encodes 1 s`, `9 restores 1 s` | That server encodes or decodes the snapshot s. |
 //! | `9 state 1 4` | `get_state()` on server 1 returns term 4. |
 //! | `0 without snapshots` | The servers take no snapshots in this test. |
 //! | `12 0>1 append 3 6/2 yes` | Server 0 sends AppendEntries to server 1 in term 3. |
@@ -36,7 +38,7 @@
 use super::raft_rpc::{RaftRpc, RpcKind, SentEntry};
 use super::recording::Recording;
 use lines::ServerState;
-use record::{ClusterEvents, CommandStage};
+use record::{ClusterEvents, CommandStage, ServiceEvent, digest};
 use std::str::FromStr;
 use std::time::Duration;
 
@@ -62,6 +64,9 @@ pub(crate) fn recording_from_script(script: &str) -> Recording {
                     is_leader: false,
                 };
                 servers.record_state(at, at, parse_number(words[2]), state);
+            }
+            "executes" | "encodes" | "restores" => {
+                servers.record_service_event(parse_service_event(at, &words[1..]));
             }
             "without" => servers.has_snapshots = false,
             "start" | "apply" => {
@@ -130,6 +135,25 @@ fn substitute_counter(body: &str, round: i64) -> String {
     body.to_string()
 }
 
+/// Parses the words that follow the time in a step of a key/value server.
+fn parse_service_event(at: Duration, words: &[&str]) -> ServiceEvent {
+    let (type_name, line) = match words[0] {
+        "executes" => ("Op", 10),
+        "encodes" => ("Snapshot", 20),
+        _ => ("Snapshot", 30),
+    };
+    ServiceEvent {
+        at,
+        server: parse_number(words[1]),
+        thread: std::thread::current().id(),
+        is_encoding: words[0] == "encodes",
+        type_name,
+        digest: digest(words[2].as_bytes()),
+        file: "kvraft/src/server.rs",
+        line,
+    }
+}
+
 /// Parses the term of an entry, where `?` means unknown.
 fn parse_entry_term(text: &str) -> Option<u64> {
     (text != "?").then(|| parse_number(text))
@@ -141,6 +165,7 @@ fn parse_entry(text: &str) -> SentEntry {
     SentEntry {
         term: parse_entry_term(term),
         command: command.to_string(),
+        digest: (!command.is_empty()).then(|| digest(command.as_bytes())),
     }
 }
 

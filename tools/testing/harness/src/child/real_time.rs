@@ -1,7 +1,7 @@
 //! Runs a test in real time on its own thread, while the main thread acts as the watchdog.
 
 use super::thread_leaks::BaselineThreads;
-use super::{current_thread, logger, state_poller, thread_peak, watchdog};
+use super::{current_thread, logger, service_observer, state_poller, thread_peak, watchdog};
 use crate::protocol::RunRequest;
 use crate::test::Test;
 use crate::thread_limit::max_pool_threads;
@@ -18,6 +18,7 @@ pub(super) fn run(limit: Duration, (name, test): Test, request: &RunRequest) -> 
     if wants_report {
         record::enable();
         record::record_rpcs();
+        service_observer::install();
         state_poller::start();
     }
     logger::install(logger::LoggerOptions {

@@ -2,7 +2,8 @@
 
 use super::thread_leaks::BaselineThreads;
 use super::{
-    backtraces, current_thread, debugger, finish, ipc, logger, state_poller, thread_peak, watchdog,
+    backtraces, current_thread, debugger, finish, ipc, logger, service_observer, state_poller,
+    thread_peak, watchdog,
 };
 use crate::protocol::RunRequest;
 use crate::test::Test;
@@ -85,9 +86,10 @@ pub(super) fn run(
     });
     if is_recorded {
         record::record_rpcs();
-        // Backtraces are slow, so the hunt takes them only when it replays a failed trial.
+        // These are slow, so the hunt records them only when it replays a failed trial.
         if settings.is_shown || !settings.judged {
             record::record_call_sites();
+            service_observer::install();
         }
     }
     let switcher = if settings.on_kernel_threads {

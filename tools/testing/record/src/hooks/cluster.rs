@@ -10,6 +10,8 @@ use crate::failure_focus::{Focus, is_in_pending_operation, set_last_activity};
 use crate::recording::{is_enabled, with_cluster_events, with_rpcs};
 use crate::rpcs::Sender;
 use crate::server_calls::take_last_call;
+use crate::service_events::{ServiceEvent, digest};
+use labgob::Conversion;
 use lines::ServerState;
 use std::fmt;
 use std::time::Duration;
@@ -163,6 +165,23 @@ pub fn command_started(server: usize, index: usize, term: u64, command: impl fmt
 /// Records that `server` applied the command at this log index.
 pub fn command_applied(server: usize, index: usize, command: impl fmt::Display) {
     record_command_event(server, CommandStage::Applied, index, &command);
+}
+
+/// Records that the key/value service on `server` encoded or decoded a value on the calling thread.
+pub fn service_converted(server: usize, conversion: &Conversion<'_>) {
+    let digest = digest(conversion.payload);
+    with_cluster_events(|events| {
+        events.record_service_event(ServiceEvent {
+            at: unique_timestamp(),
+            server,
+            thread: std::thread::current().id(),
+            is_encoding: conversion.is_encoding,
+            type_name: conversion.type_name,
+            digest,
+            file: conversion.caller.file(),
+            line: conversion.caller.line(),
+        });
+    });
 }
 
 fn record_command_event(

@@ -54,7 +54,23 @@ fn final_rejections<'a>(
 
 /// Whether the follower that rejected `rejected` had the entry at its `prevLogIndex` at some point.
 pub(super) fn may_have_prev_entry(analysis: &Analysis<'_>, rejected: &RaftRpc) -> bool {
-    rejected.index == Some(0) || find_prev_entry(analysis, rejected).is_some()
+    rejected.index == Some(0)
+        || find_prev_entry(analysis, rejected).is_some()
+        || find_prev_entry_in_snapshot(analysis, rejected).is_some()
+}
+
+/// Returns the first snapshot that the receiver of `rejected` acknowledged, and that ends with the
+/// entry at `prevLogIndex`. The leader need not have got the reply.
+fn find_prev_entry_in_snapshot<'a>(
+    analysis: &'a Analysis<'_>,
+    rejected: &RaftRpc,
+) -> Option<&'a RaftRpc> {
+    analysis.rpcs.iter().find(|rpc| {
+        rpc.to == rejected.to
+            && rpc.receiver_incarnation.is_some()
+            && is_acknowledged_snapshot(rpc)
+            && (rpc.index, rpc.index_term) == (rejected.index, rejected.index_term)
+    })
 }
 
 /// Returns the last RPC before `rejected` in which its receiver sent or acknowledged the entry at
@@ -92,14 +108,18 @@ fn may_have_committed(
     let was_told = analysis
         .received_commit_indexes(follower, time)
         .any(|(rpc, commit)| {
-            commit >= index && !(rpc.kind == RpcKind::Append && rpc.is_rejected())
+            commit >= index && !(rpc.kind == RpcKind::Append && rpc.is_granted == Some(false))
         });
-    // As the leader of a term before that of the previous entry, it cannot have committed this one.
+    // As a leader that lacked the previous entry, it cannot have committed this one.
+    let may_have_prev_entry = |rpc: &RaftRpc| {
+        let prev_term = analysis.sender_entry_term(rpc, index - 1);
+        rpc.term >= rejected.index_term && (prev_term.is_none() || prev_term == rejected.index_term)
+    };
     was_told
         || analysis.rpcs.iter().any(|rpc| {
             rpc.from == follower
                 && rpc.is_from_leader()
-                && rpc.term >= rejected.index_term
+                && may_have_prev_entry(rpc)
                 && rpc.may_have_succeeded_by(time)
                 && rpc.last_index().is_none_or(|last| last >= index)
         })
@@ -208,9 +228,7 @@ pub(super) fn find_rejection_after_snapshot(analysis: &Analysis<'_>) -> Option<D
         let index = last.index?;
         let is_same_entry =
             |rpc: &RaftRpc| rpc.index == last.index && rpc.index_term == last.index_term;
-        let snapshot = requests
-            .iter()
-            .find(|rpc| is_acknowledged_snapshot(rpc) && is_same_entry(rpc))?;
+        let snapshot = find_prev_entry_in_snapshot(analysis, last)?;
         // A follower may install a snapshot in the background, so early rejections prove nothing.
         let installed_by = snapshot.answered? + MAX_REACTION_TIME;
         let late_count = rejections
@@ -335,12 +353,17 @@ pub(super) fn find_stuck_follower(analysis: &Analysis<'_>) -> Option<Diagnosis> 
                 "it rejected {} requests in a row; the RPCs do not show which side is wrong",
                 rejections.len()
             ))
-            .help("log why the follower replies false, and how the leader then changes nextIndex")
             .help_if(
                 other_vote.is_some(),
                 "accept the leader of the current term even as a candidate, and whatever votedFor \
                  is",
             )
+            .help_if(
+                find_prev_entry_in_snapshot(analysis, last).is_some(),
+                "after InstallSnapshot, the entry at lastIncludedIndex must have the request's \
+                 lastIncludedTerm",
+            )
+            .help("log why the follower replies false, and how the leader then changes nextIndex")
             .context(other_vote);
         Some(diagnosis)
     })

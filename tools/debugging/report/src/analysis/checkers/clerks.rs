@@ -3,22 +3,24 @@
 use super::diagnosis::{Diagnosis, Layer};
 use super::operation_queries::OperationRequests;
 use super::request_ids::{RequestIds, format_id_fields};
-use super::thresholds::MIN_REPEATED_RPCS;
+use super::service_evidence::{
+    FRESH_READ_RULE, READ_THROUGH_LOG_HELP, SNAPSHOT_CONTENTS_HELP, arrival_event, client_event,
+    completion_event, is_stuck_since, server_reply_event, snapshot_events, successful_handler,
+};
+use super::thresholds::{MAX_REACTION_TIME, MIN_REPEATED_ROUNDS, MIN_REPEATED_RPCS};
+use crate::analysis::applied_logs::find_snapshot_source;
 use crate::analysis::client_requests::{ClientRequest, IdFields, return_time};
 use crate::analysis::event::{Anchor, Event, format_time};
 use crate::analysis::handling::HandlerRun;
 use crate::analysis::inference::{AdvertisedLog, Analysis};
 use crate::analysis::raft_rpc::{RaftRpc, RpcKind};
 use crate::analysis::roles::RoleChange;
-use record::{Focus, HistoryEntry, Invocation, OpKind};
+use record::{Focus, HistoryEntry, OpKind, ServiceEvent};
 use std::collections::{BTreeSet, HashMap};
 use std::time::Duration;
 
 /// Within this time after a client request arrives, a leader has sent its entry to the followers.
 const MAX_REPLICATION_DELAY: Duration = Duration::from_secs(10);
-
-/// How long an operation must have waited to count as stuck. The hunt allows it 5 s.
-const MIN_STUCK_OPERATION_TIME: Duration = Duration::from_secs(4);
 
 /// How many entries a leader is assumed to have at most that it never sent to any follower.
 const MAX_UNSENT_ENTRIES: u64 = 20;
@@ -37,50 +39,22 @@ const REQUEST_ID_RULE: &str = "a clerk gives each operation a unique ID, and kee
 
 const EXACTLY_ONCE_RULE: &str = "a server applies each client request only once (section 8)";
 
-const FRESH_READ_RULE: &str = "a Get reflects every write that completed before it was called \
-                               (section 8)";
+const DETECT_DUPLICATES_HELP: &str = "check for duplicates when you apply an entry, on every \
+                                      server, and remember each client's highest sequence number";
+
+const REPLAY_HELP: &str =
+    "after a restart, a server must rebuild its duplicate table along with its values";
 
 const EARLY_COMMIT_HELP: &str = "if you already do, check that Raft commits only with a majority";
 
-const SNAPSHOT_CONTENTS_HELP: &str = "a snapshot must hold the values and the duplicate table exactly as of its last index, and \
-     restoring it must replace both";
-
-/// Creates an event in which the client of `operation` performs `action`.
-fn client_event(at: Duration, operation: &HistoryEntry, action: &str) -> Event {
-    let description = format!("{} {action}", operation.call.who);
-    Event::new(
-        at,
-        Anchor::Focus(Focus::Operation(operation.id)),
-        description,
-    )
-}
-
-/// Creates the event for a server's reply to `operation`.
-fn server_reply_event(
-    analysis: &Analysis<'_>,
-    handler: &HandlerRun,
-    operation: &HistoryEntry,
-) -> Event {
-    let what = &operation.call.what;
-    let action = match (what, &operation.ret) {
-        (OpKind::Get(_), Some((result, _))) => format!("answered {what} {result}"),
-        _ => format!("acknowledged {what}"),
-    };
-    handler.reply_event(analysis.role_changes(), &action)
-}
-
-/// Creates the event in which `write` returned to its client.
-fn completion_event(write: &HistoryEntry) -> Option<Event> {
-    Some(client_event(
-        return_time(write)?,
-        write,
-        &format!("completed {}", write.call.what),
-    ))
-}
-
-/// Whether a follower may have acknowledged new entries to the server while `handler` ran. If so,
-/// the handler may have waited correctly for an entry that Raft committed too soon.
-fn may_have_replicated(analysis: &Analysis<'_>, handler: &HandlerRun) -> bool {
+/// Whether `handler` may have waited correctly for an entry that Raft committed too soon. Its
+/// server must then have applied a command, or at least replicated one, while the handler ran.
+fn may_have_committed_early(analysis: &Analysis<'_>, handler: &HandlerRun) -> bool {
+    let logs = analysis.applied_logs();
+    if logs.are_same() {
+        let mut commands = logs.commands_of(handler.server);
+        return commands.any(|command| (handler.arrived..=handler.answered).contains(&command.at));
+    }
     analysis.rpcs.iter().any(|rpc| {
         rpc.from == handler.server
             && rpc.kind == RpcKind::Append
@@ -90,26 +64,10 @@ fn may_have_replicated(analysis: &Analysis<'_>, handler: &HandlerRun) -> bool {
     })
 }
 
-/// Returns [`Layer::Server`] in a test without snapshots. With snapshots, a server's state also
-/// depends on how Raft stores and delivers them.
+/// Returns [`Layer::Server`] if all servers applied the same log, or if the test has no snapshots.
+/// Otherwise, a server's state also depends on how Raft stores and delivers snapshots.
 fn server_layer(analysis: &Analysis<'_>) -> Option<Layer> {
-    (!analysis.servers.has_snapshots).then_some(Layer::Server)
-}
-
-/// Returns the handler run that completed an operation, if its reply is known to report success.
-fn successful_handler(operation: &OperationRequests<'_>) -> Option<HandlerRun> {
-    let request = operation
-        .final_request()
-        .filter(|request| request.is_success == Some(true))?;
-    HandlerRun::from_request(request)
-}
-
-/// Whether a pending operation has been blocked since `since` for long enough to explain the
-/// failure. That must be most of its duration, because a handler may time out after a few seconds.
-fn is_stuck_since(analysis: &Analysis<'_>, call: &Invocation, since: Duration) -> bool {
-    let blocked_time = analysis.end.saturating_sub(since);
-    let total_time = analysis.end.saturating_sub(call.at);
-    blocked_time >= MIN_STUCK_OPERATION_TIME && 2 * blocked_time >= total_time
+    (analysis.applied_logs().are_same() || !analysis.servers.has_snapshots).then_some(Layer::Server)
 }
 
 /// Finds a write that was lost because it had the same request ID as an earlier write.
@@ -265,8 +223,7 @@ pub(super) fn find_acknowledged_uncommitted_write(analysis: &Analysis<'_>) -> Op
                 !has_new_term,
                 "reply only once the entry has arrived on the apply channel, also for a retry",
             );
-        // In Lab 3 the applied entries are not recorded, so Raft may have delivered this one early.
-        if has_new_term || !may_have_replicated(analysis, &handler) {
+        if has_new_term || !may_have_committed_early(analysis, &handler) {
             return Some(diagnosis.layer(Some(Layer::Server)));
         }
         Some(diagnosis.help(EARLY_COMMIT_HELP))
@@ -288,7 +245,7 @@ pub(super) fn find_write_applied_twice(analysis: &Analysis<'_>) -> Option<Diagno
             .related_operations_where(|write| analysis.writes_focused_text(write))
             .last()?
     } else {
-        find_value_read_twice(analysis).or_else(|| find_reapplied_put(analysis))?
+        find_value_read_twice(analysis).or_else(|| find_reapplied_write(analysis))?
     };
     let mut deliveries = Vec::new();
     for &request in write
@@ -334,23 +291,23 @@ fn find_value_read_twice<'a>(analysis: &'a Analysis<'_>) -> Option<OperationRequ
             .what
             .written_value()
             .unwrap_or_default();
-        analysis.has_unique_value(write.operation)
+        analysis.is_value_unmistakable(write.operation, analysis.end)
             && wrong_results
                 .iter()
                 .any(|result| result.matches(value).count() > 1)
     })
 }
 
-/// Returns a put whose value a wrong get returned even though a later put had overwritten it,
-/// because a second copy of the first put follows the later one in the log.
-fn find_reapplied_put<'a>(analysis: &'a Analysis<'_>) -> Option<OperationRequests<'a>> {
+/// Returns a write whose value a wrong get returned even though a later put had overwritten it,
+/// because a second copy of the write follows that put in the log.
+fn find_reapplied_write<'a>(analysis: &'a Analysis<'_>) -> Option<OperationRequests<'a>> {
     let puts = || {
         analysis
             .related_operations_where(|operation| matches!(operation.call.what, OpKind::Put(..)))
     };
-    let last_log_index = |put: &HistoryEntry| {
+    let last_log_index = |write: &HistoryEntry| {
         analysis
-            .appends_containing(put.call.what.written_value()?)
+            .appends_containing(write.call.what.written_value()?)
             .map(|(_, index)| index)
             .max()
     };
@@ -359,31 +316,36 @@ fn find_reapplied_put<'a>(analysis: &'a Analysis<'_>) -> Option<OperationRequest
         .find_map(|get| {
             let handler = HandlerRun::from_request(get.final_request()?)?;
             let (result, _) = get.operation.ret.as_ref()?;
-            // The result is formatted with the value in double quotes.
-            let value_read = result.split('"').nth(1)?;
             let get_call = &get.operation.call;
-            let precedes_get = |put: &HistoryEntry| {
-                put.call.what.key() == get_call.what.key() && put.ends_before(get_call.at)
+            let precedes_get = |write: &HistoryEntry| {
+                write.call.what.key() == get_call.what.key() && write.ends_before(get_call.at)
             };
-            puts().find(|candidate| {
-                let put = candidate.operation;
-                let value = put.call.what.written_value().unwrap_or_default();
-                if !precedes_get(put)
-                    || !value_read.starts_with(value)
-                    || !analysis.has_unique_value(put)
+            analysis.related_writes().find(|candidate| {
+                let write = candidate.operation;
+                let value = write.call.what.written_value().unwrap_or_default();
+                // The result is formatted with the value in double quotes.
+                let is_read = result
+                    .split('"')
+                    .skip(1)
+                    .step_by(2)
+                    .any(|part| part.contains(value));
+                if !precedes_get(write)
+                    || !is_read
+                    || !analysis.is_value_unmistakable(write, handler.answered)
+                    || !analysis.has_unique_value(write, analysis.end)
                 {
                     return false;
                 }
-                let Some(put_index) = last_log_index(put) else {
+                let Some(index) = last_log_index(write) else {
                     return false;
                 };
                 let is_overwritten_by_copy = |later: &HistoryEntry| {
                     precedes_get(later)
-                        && put.ends_before(later.call.at)
-                        && last_log_index(later).is_some_and(|later_index| later_index < put_index)
+                        && write.ends_before(later.call.at)
+                        && last_log_index(later).is_some_and(|later_index| later_index < index)
                 };
                 puts().any(|later| is_overwritten_by_copy(later.operation))
-                    && analysis.knows_committed(handler.server, put_index, handler.answered)
+                    && analysis.knows_committed(handler.server, index, handler.answered)
             })
         })
 }
@@ -454,6 +416,18 @@ fn diagnose_undetected_duplicate(
         return None;
     }
 
+    let summary = "duplicate write. A server applied a retried write twice.";
+    let mut diagnosis = Diagnosis::new(summary.to_string(), EXACTLY_ONCE_RULE)
+        .note(format!(
+            "all {} requests had the same ID ({})",
+            write.requests.len(),
+            format_id_fields(stable_id)
+        ))
+        .layer(server_layer(analysis));
+    if let Some(repeat) = find_repeated_apply(analysis, write.operation) {
+        return Some(repeat.add_to(diagnosis, analysis));
+    }
+
     let (last, earlier) = deliveries.split_last()?;
     let delivery_event = |delivery: &DeliveredRequest<'_>| {
         let description = format!(
@@ -466,19 +440,9 @@ fn diagnose_undetected_duplicate(
             description,
         )
     };
-    let summary = "duplicate write. A server applied a retried write twice.";
-    let mut diagnosis = Diagnosis::new(summary.to_string(), EXACTLY_ONCE_RULE)
+    diagnosis = diagnosis
         .cause(delivery_event(last))
-        .note(format!(
-            "all {} requests had the same ID ({})",
-            write.requests.len(),
-            format_id_fields(stable_id)
-        ))
-        .help(
-            "check for duplicates when you apply an entry, on every server, and remember each \
-               client's highest sequence number",
-        )
-        .layer(server_layer(analysis));
+        .help(DETECT_DUPLICATES_HELP);
     let first_listed = earlier.len().saturating_sub(MAX_LISTED_DELIVERIES);
     for delivery in &earlier[first_listed..] {
         diagnosis = diagnosis.context(Some(delivery_event(delivery)));
@@ -490,6 +454,76 @@ fn diagnose_undetected_duplicate(
         write.requests[0].sent,
         analysis.end,
     ))
+}
+
+/// The events in which a server applied a write twice.
+struct RepeatedApply<'a> {
+    write: OpKind,
+    /// The first copy of the write, unless it was in the snapshot.
+    first: Option<&'a ServiceEvent>,
+    /// The last snapshot that the server restored before the second copy, if it covers the first.
+    restored: Option<&'a ServiceEvent>,
+    second: &'a ServiceEvent,
+    /// The server's last restart between the call of the write and its second copy.
+    restart: Option<Event>,
+}
+
+/// Returns how `write` was applied twice, either by the server that answered a wrong get or by one
+/// whose snapshot it restored.
+fn find_repeated_apply<'a>(
+    analysis: &'a Analysis<'_>,
+    write: &HistoryEntry,
+) -> Option<RepeatedApply<'a>> {
+    let handler = HandlerRun::from_request(analysis.wrong_gets().next()?.final_request()?)?;
+    let commands = analysis.commands_of_write(write);
+    let logs = analysis.applied_logs();
+    let mut server = handler.server;
+    let mut until = handler.answered;
+    loop {
+        let started = analysis.start_time_at(server, until)?;
+        let mut copies: Vec<&ServiceEvent> = logs
+            .commands_of(server)
+            .filter(|command| (started..=until).contains(&command.at))
+            .filter(|command| commands.contains(&command.digest))
+            .collect();
+        if let Some(second) = copies.pop() {
+            let first = copies.pop();
+            let since = first.map_or(started.max(write.call.at), |first| first.at);
+            let restored = logs.restores_of(server, since, second.at).last();
+            if first.is_some() || restored.is_some() {
+                return Some(RepeatedApply {
+                    write: write.call.what.clone(),
+                    first,
+                    restored,
+                    second,
+                    restart: analysis.restart_event(server, write.call.at, second.at),
+                });
+            }
+        }
+        // The server may have got both copies in a snapshot.
+        let restored = logs.restores_of(server, started, until).last()?;
+        let taken = find_snapshot_source(analysis, restored)?;
+        server = taken.server;
+        until = taken.at;
+    }
+}
+
+impl RepeatedApply<'_> {
+    /// Adds the events to `diagnosis`, with what to check.
+    fn add_to(self, diagnosis: Diagnosis, analysis: &Analysis<'_>) -> Diagnosis {
+        let first = self
+            .first
+            .map(|first| Event::for_service(first, &format!("applied {}", self.write)));
+        let second = format!("applied a retry of {}", self.write);
+        snapshot_events(analysis, self.restored)
+            .fold(diagnosis, Diagnosis::evidence)
+            .cause(Event::for_service(self.second, &second))
+            .context(first)
+            .help_if(self.restored.is_some(), SNAPSHOT_CONTENTS_HELP)
+            .help(DETECT_DUPLICATES_HELP)
+            .help_if(self.restart.is_some(), REPLAY_HELP)
+            .context(self.restart)
+    }
 }
 
 /// Adds the last restart and the last snapshot through which `server` rebuilt its state between
@@ -507,10 +541,7 @@ fn add_state_transfers(
         .filter(|snapshot| snapshot.answered >= Some(begin));
     let has_snapshots = analysis.servers.has_snapshots;
     diagnosis
-        .help_if(
-            restart.is_some() && !has_snapshots,
-            "after a restart, replaying the log must rebuild the values and the duplicate table",
-        )
+        .help_if(restart.is_some() && !has_snapshots, REPLAY_HELP)
         .help_if(
             snapshot.is_some() || (restart.is_some() && has_snapshots),
             SNAPSHOT_CONTENTS_HELP,
@@ -524,23 +555,18 @@ pub(super) fn find_stale_read(analysis: &Analysis<'_>) -> Option<Diagnosis> {
     if !analysis.is_complete {
         return None;
     }
-    let is_wrong_get = |operation: &HistoryEntry| {
-        matches!(operation.call.what, OpKind::Get(_)) && analysis.has_wrong_result(operation)
-    };
-    analysis
-        .related_operations_where(is_wrong_get)
-        .find_map(|related| {
-            let handler = successful_handler(&related)?;
-            let get = related.operation;
-            let earlier_writes: Vec<&HistoryEntry> = analysis
-                .related_writes()
-                .map(|write| write.operation)
-                .filter(|write| write.call.what.key() == get.call.what.key())
-                .filter(|write| write.ends_before(get.call.at))
-                .collect();
-            diagnose_read_on_stale_server(analysis, get, &handler, &earlier_writes)
-                .or_else(|| diagnose_missing_value(analysis, get, &handler, &earlier_writes))
-        })
+    analysis.wrong_gets().find_map(|related| {
+        let handler = successful_handler(&related)?;
+        let get = related.operation;
+        let earlier_writes: Vec<&HistoryEntry> = analysis
+            .related_writes()
+            .map(|write| write.operation)
+            .filter(|write| write.call.what.key() == get.call.what.key())
+            .filter(|write| write.ends_before(get.call.at))
+            .collect();
+        diagnose_read_on_stale_server(analysis, get, &handler, &earlier_writes)
+            .or_else(|| diagnose_missing_value(analysis, get, &handler, &earlier_writes))
+    })
 }
 
 /// Returns a diagnosis if the server that answered `get` could not have known that one of the
@@ -593,8 +619,8 @@ fn diagnose_read_on_stale_server(
         .note(format!(
             "server {server} did not know that this write was committed"
         ))
-        .help("send Gets through the log, and reply only when the Get's own entry is applied");
-    if may_have_replicated(analysis, handler) {
+        .help(READ_THROUGH_LOG_HELP);
+    if may_have_committed_early(analysis, handler) {
         return Some(diagnosis.help(EARLY_COMMIT_HELP));
     }
     Some(diagnosis.layer(Some(Layer::Server)))
@@ -621,7 +647,9 @@ fn diagnose_missing_value(
             .as_ref()
             .is_some_and(|(result, _)| result.contains(missing_value))
     };
-    if analysis.test.is_repeated || returns_value(get) {
+    // If the servers' applied logs were recorded, `find_get_missing_write` can say more.
+    let has_applied_log = analysis.applied_logs().commands_of(server).count() > 0;
+    if analysis.test.is_repeated || returns_value(get) || has_applied_log {
         return None;
     }
     let write = earlier_writes
@@ -695,7 +723,7 @@ pub(super) fn find_state_differing_from_log(analysis: &Analysis<'_>) -> Option<D
     let is_repeated = analysis.test.is_repeated;
     let has_other_copy = analysis.rpcs.iter().any(|rpc| {
         let mut entries = (rpc.index.unwrap_or(0) + 1..).zip(rpc.entries.iter());
-        entries.any(|(other, entry)| other != index && entry.command.contains(value))
+        entries.any(|(other, entry)| other != index && entry.mentions(value))
     });
     if is_repeated && has_other_copy {
         return None;
@@ -746,7 +774,11 @@ pub(super) fn find_state_differing_from_log(analysis: &Analysis<'_>) -> Option<D
             "read the value only when the Get's own entry is applied, and check that the write is \
              not mistaken for a duplicate",
         )
-        .help("check that Raft sends each entry on the apply channel once, in order");
+        .help_if(
+            !analysis.applied_logs().are_same(),
+            "check that Raft sends each entry on the apply channel once, in order",
+        )
+        .layer(analysis.applied_logs().are_same().then_some(Layer::Server));
     Some(add_state_transfers(
         diagnosis,
         analysis,
@@ -826,6 +858,61 @@ pub(super) fn find_clerk_never_trying_leader(analysis: &Analysis<'_>) -> Option<
         })
 }
 
+/// Finds a leader that keeps rejecting a request without adding anything to its log.
+pub(super) fn find_leader_rejecting_request(analysis: &Analysis<'_>) -> Option<Diagnosis> {
+    let rpcs = analysis.complete_rpcs()?;
+    let last_append = rpcs
+        .iter()
+        .rfind(|rpc| rpc.kind == RpcKind::Append && rpc.is_accepted())?;
+    let leader = last_append.from;
+    let appends = || {
+        let appends = rpcs.iter().filter(|rpc| rpc.kind == RpcKind::Append);
+        appends.filter(|rpc| rpc.from == leader && rpc.term == last_append.term)
+    };
+    // The time since which the leader has had the same log.
+    let longest = appends().map(RaftRpc::last_index).max()?;
+    let idle_since = appends().find(|rpc| rpc.last_index() == longest)?.sent;
+    analysis
+        .related_operations_where(|operation| operation.ret.is_none())
+        .find_map(|pending| {
+            let handlers: Vec<HandlerRun> = pending
+                .requests
+                .iter()
+                .filter(|request| request.is_success == Some(false))
+                .filter_map(|request| HandlerRun::from_request(request))
+                .filter(|handler| handler.server == leader)
+                .filter(|handler| (idle_since..last_append.sent).contains(&handler.arrived))
+                .collect();
+            let first = handlers.first()?;
+            let last = handlers.last()?;
+            let call = &pending.operation.call;
+            if handlers.len() < MIN_REPEATED_ROUNDS
+                || last.arrived < first.arrived + MAX_REACTION_TIME
+                || !is_stuck_since(analysis, call, first.arrived)
+            {
+                return None;
+            }
+            let summary = format!(
+                "request never started. Leader {leader} kept rejecting a request \
+                 instead of starting it."
+            );
+            let rule = "a leader adds each request that it receives to its log (Figure 2, Leaders)";
+            let action = format!("rejected {}", call.what);
+            let diagnosis = Diagnosis::new(summary, rule)
+                .cause(first.reply_event(analysis.role_changes(), &action))
+                .note(format!(
+                    "it did so {} times, and sent no new entry in that time",
+                    handlers.len()
+                ))
+                .help(
+                    "call `start` for every retry that is not applied yet, because an earlier copy \
+                     may have been overwritten, or may need a newer entry to be committed",
+                )
+                .help("check that Raft's `start` accepts a command and sends it to the followers");
+            Some(diagnosis)
+        })
+}
+
 /// Finds a handler that keeps waiting after its entry has been either committed or lost.
 pub(super) fn find_stuck_handler(analysis: &Analysis<'_>) -> Option<Diagnosis> {
     if !analysis.is_complete {
@@ -842,22 +929,24 @@ pub(super) fn find_stuck_handler(analysis: &Analysis<'_>) -> Option<Diagnosis> {
             let server = request.server?;
             let arrived = request.arrived?;
             let as_follower = find_commit_as_follower(analysis, server, arrived);
-            let is_follower = as_follower.is_some();
-            let cause = as_follower.or_else(|| find_commit_as_leader(analysis, server, arrived))?;
+            let in_new_term =
+                as_follower.or_else(|| find_idle_reelection(analysis, server, arrived));
+            let has_new_term = in_new_term.is_some();
+            let cause = in_new_term.or_else(|| find_commit_as_leader(analysis, server, arrived))?;
             let incarnation = |time| analysis.incarnations.running_at(server, time);
             let has_crashed = incarnation(arrived) != incarnation(analysis.end);
             if has_crashed || !is_stuck_since(analysis, call, cause.at) {
                 return None;
             }
             let summary = format!(
-                "stuck handler. Server {server} never answered a request whose outcome \
-                         was settled."
+                "stuck handler. Server {server} kept a request waiting that could not \
+                 make progress."
             );
             let rule = "a handler returns once its entry is applied, or can no longer be applied \
                         (section 8)";
-            let arrival = format!("{} from {} reached server {server}", call.what, call.who);
             let arrival =
-                Event::new(arrived, Anchor::Message(server), arrival).in_handler_of(request.number);
+                arrival_event(pending.operation, server, arrived).in_handler_of(request.number);
+            let has_caught_up = analysis.has_applied_all_commands(server);
             let diagnosis = Diagnosis::new(summary, rule)
                 .cause(cause.outside_handler())
                 .context(Some(arrival))
@@ -866,15 +955,20 @@ pub(super) fn find_stuck_handler(analysis: &Analysis<'_>) -> Option<Diagnosis> {
                     format_time(analysis.end)
                 ))
                 .help_if(
-                    is_follower,
+                    has_new_term,
                     "give up when the term changes, or when another command is applied at the \
                      handler's index",
                 )
-                .help(
+                .help_if(
+                    !has_new_term,
                     "register the handler before its entry can be applied, and wake it for \
                        duplicates too",
                 )
-                .help("check that Raft sends every committed entry on the apply channel");
+                .help_if(
+                    !has_caught_up,
+                    "check that Raft sends every committed entry on the apply channel",
+                )
+                .layer(has_caught_up.then_some(Layer::Server));
             Some(diagnosis)
         })
 }
@@ -914,6 +1008,32 @@ fn find_commit_as_follower(
         "server {server} accepted AppendEntries from leader {} in term {term}",
         append.from
     )))
+}
+
+/// Returns the event in which a follower accepted the whole log of `server`, which was the leader
+/// when a client request reached it at time `arrived`, and which is the leader of a later term now.
+/// Until it adds an entry in that term, it cannot commit the request's entry.
+fn find_idle_reelection(
+    analysis: &Analysis<'_>,
+    server: usize,
+    arrived: Duration,
+) -> Option<Event> {
+    let leader_requests = || analysis.rpcs.iter().filter(|rpc| rpc.is_from_leader());
+    let own_requests = || leader_requests().filter(|rpc| rpc.from == server);
+    let old_term = own_requests().rfind(|rpc| rpc.sent <= arrived)?.term?;
+    let term = leader_requests().filter_map(|rpc| rpc.term).max()?;
+    let log = analysis.leader_logs.get(&(term, server))?;
+    let append = own_requests().find(|rpc| {
+        rpc.term == Some(term) && rpc.is_accepted() && rpc.last_index() == log.last_key().copied()
+    })?;
+    let is_idle = term > old_term && log.iter().all(|(_, entry)| entry.term < term);
+    let commit = own_requests().next_back()?.commit;
+    (is_idle && commit < append.last_index()).then(|| {
+        append.request_event(format!(
+            "server {server} was the leader again, in term {term}, but needed a new entry to \
+             commit its older ones"
+        ))
+    })
 }
 
 /// Returns the event in which `server`, still the leader of the same term, announced a commit index

@@ -38,9 +38,14 @@ pub struct Diagnosis {
 /// A part of the solution to Lab 3.
 #[derive(Clone, Copy)]
 pub(crate) enum Layer {
+    /// The `raft` crate.
     Raft,
+    /// The key/value server.
     Server,
+    /// The key/value clerk.
     Clerk,
+    /// Either the key/value server or the clerk.
+    Service,
 }
 
 impl Diagnosis {
@@ -137,6 +142,7 @@ impl fmt::Display for Diagnosis {
                 Layer::Raft => "Raft (raft/src), not the key/value service",
                 Layer::Server => "the key/value server (kvraft/src/server.rs)",
                 Layer::Clerk => "the clerk (kvraft/src/client.rs)",
+                Layer::Service => "the key/value service (kvraft/src), not Raft",
             };
             lines.push(format!("  look in: {code}"));
         }

@@ -265,6 +265,37 @@ fn check_blocking_rpc(
     if !was_blocked {
         return None;
     }
+    diagnose_blocking_rpc(rpc, ended)
+}
+
+/// Finds servers that never have two RPCs in flight, although one call took long enough to matter.
+pub(super) fn find_servers_without_parallel_rpcs(analysis: &Analysis<'_>) -> Option<Diagnosis> {
+    let end_time = |rpc: &RaftRpc| rpc.ended.unwrap_or(analysis.end);
+    let mut previous_by_sender = BTreeMap::new();
+    let mut receiver_changes = 0;
+    let mut slow_rpc = None;
+    for rpc in analysis.complete_rpcs()? {
+        let Some(incarnation) = rpc.sender_incarnation else {
+            continue;
+        };
+        if let Some(previous) = previous_by_sender.insert((rpc.from, incarnation), rpc) {
+            if rpc.sent < end_time(previous) {
+                return None;
+            }
+            receiver_changes += usize::from(rpc.to != previous.to);
+        }
+        if end_time(rpc) >= rpc.sent + MAX_REACTION_TIME {
+            slow_rpc = Some(rpc);
+        }
+    }
+    let rpc = slow_rpc.filter(|_| receiver_changes >= MIN_REPEATED_ROUNDS)?;
+    diagnose_blocking_rpc(rpc, end_time(rpc))
+}
+
+/// Explains that the sender of `rpc` did nothing else until the call ended at `ended`.
+fn diagnose_blocking_rpc(rpc: &RaftRpc, ended: Duration) -> Option<Diagnosis> {
+    let &RaftRpc { from, to, .. } = rpc;
+    let term = rpc.term?;
     let summary = format!(
         "sequential RPCs. Server {from} waited for one reply before it \
                            contacted the others."

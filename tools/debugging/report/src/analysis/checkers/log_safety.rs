@@ -311,6 +311,13 @@ pub(super) fn find_rejected_matching_append(input: &CheckerInput<'_, '_>) -> Opt
                 && vote.index >= Some(entry.index)
                 && vote.index_term >= Some(entry.term)
         });
+        // A rejection after a restart is right if the entry was not persisted.
+        if !has_survived_restart && entry.proof.incarnation < incarnation {
+            let diagnosis = diagnose_lost_entry(input, follower, rpc.rejection_event()?, entry);
+            return Some(
+                diagnosis.help("if the entry was persisted, check why the handler replies false"),
+            );
+        }
         let mut diagnosis =
             diagnose_wrong_rejection(input, rpc)?.evidence(required_entry_event(follower, entry));
         if !has_survived_restart {
@@ -630,9 +637,13 @@ fn check_applied_entry(
     if append.answered > Some(at) || leader_entry_term == applied_term {
         return None;
     }
+    // An entry from a later term was created after the request.
+    if Some(applied_term) > append.term {
+        return None;
+    }
 
     // The server is not to blame if a newer leader restored the entry, if another leader told it
-    // that the index is committed, or if it had the index as a leader itself.
+    // that the index is committed, or if it may have committed the index as a leader itself.
     let may_restore_entry = |rpc: &RaftRpc| {
         rpc.term > append.term
             && analysis
@@ -642,17 +653,18 @@ fn check_applied_entry(
     let is_commit_from_elsewhere = |(rpc, commit): (&RaftRpc, u64)| {
         commit >= index && (rpc.from, rpc.term) != (append.from, append.term)
     };
-    let sent_index_as_leader = |rpc: &RaftRpc| {
+    let may_commit_as_leader = |rpc: &RaftRpc| {
         rpc.from == server
             && rpc.is_from_leader()
             && rpc.sent <= at
-            && rpc.last_index().max(rpc.commit) >= Some(index)
+            && (rpc.commit >= Some(index)
+                || (rpc.last_index() >= Some(index) && rpc.may_have_succeeded_by(at)))
     };
     if received_requests().any(may_restore_entry)
         || analysis
             .received_commit_indexes(server, at)
             .any(is_commit_from_elsewhere)
-        || analysis.rpcs.iter().any(sent_index_as_leader)
+        || analysis.rpcs.iter().any(may_commit_as_leader)
     {
         return None;
     }

@@ -4,9 +4,9 @@
 
 use crate::analysis::client_requests::{ClientRequest, final_request, return_time};
 use crate::analysis::inference::Analysis;
-use crate::analysis::raft_rpc::{RaftRpc, RpcKind};
-use record::HistoryEntry;
-use std::collections::{BTreeMap, BTreeSet};
+use crate::analysis::raft_rpc::{RaftRpc, RpcKind, contains_words};
+use record::{HistoryEntry, OpKind};
+use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::time::Duration;
 
 /// How many completed operations are sampled to find out whether values are visible in log entries.
@@ -55,32 +55,106 @@ impl Analysis<'_> {
         self.related_operations_where(|operation| operation.call.what.written_value().is_some())
     }
 
+    /// Iterates over the gets that returned a wrong result.
+    pub(super) fn wrong_gets(&self) -> impl Iterator<Item = OperationRequests<'_>> {
+        self.related_operations_where(|operation| {
+            matches!(operation.call.what, OpKind::Get(_)) && self.has_wrong_result(operation)
+        })
+    }
+
     /// Whether the test found the result of `operation` to be wrong.
     pub(super) fn has_wrong_result(&self, operation: &HistoryEntry) -> bool {
         self.wrong_operation_ids.contains(&operation.id)
     }
 
-    /// Whether the value of `write` identifies it. No other operation may contain that text in its
-    /// key or value, except for operations that returned before the write began.
-    pub(super) fn has_unique_value(&self, write: &HistoryEntry) -> bool {
+    /// Whether the value of `write` identifies it in the log entries that were created by `until`.
+    pub(super) fn has_unique_value(&self, write: &HistoryEntry, until: Duration) -> bool {
+        !self.may_be_confused(write, until, contains_words)
+    }
+
+    /// Whether the value of `write` identifies it in the results of gets that returned by `until`.
+    /// A result has no separators, so the value must not be any part of another.
+    pub(super) fn is_value_unmistakable(&self, write: &HistoryEntry, until: Duration) -> bool {
+        !self.may_be_confused(write, until, |text, value| text.contains(value))
+    }
+
+    /// Whether the key or value of another operation `contains` the value of `write`. Operations
+    /// that returned before the write began, or that began after `until`, do not count.
+    fn may_be_confused(
+        &self,
+        write: &HistoryEntry,
+        until: Duration,
+        contains: fn(&str, &str) -> bool,
+    ) -> bool {
         let value = write.call.what.written_value().unwrap_or_default();
-        let may_be_confused = |other: &HistoryEntry| {
+        let is_similar = |other: &HistoryEntry| {
             let texts = [other.call.what.key(), other.call.what.written_value()];
             other.id != write.id
+                && other.call.at <= until
                 && !other.ends_before(write.call.at)
-                && texts.into_iter().flatten().any(|text| text.contains(value))
+                && texts
+                    .into_iter()
+                    .flatten()
+                    .any(|text| contains(text, value))
         };
-        !value.is_empty() && !self.operations.iter().any(may_be_confused)
+        value.is_empty() || self.operations.iter().any(is_similar)
+    }
+
+    /// Returns the digests of the commands for `write`, or none if its value is ambiguous.
+    pub(super) fn commands_of_write(&self, write: &HistoryEntry) -> HashSet<u64> {
+        let until = return_time(write).unwrap_or(self.end);
+        match write.call.what.written_value() {
+            Some(value) if self.has_unique_value(write, until) => {
+                self.new_commands(value, |rpc| (write.call.at..=until).contains(&rpc.sent))
+            }
+            _ => HashSet::new(),
+        }
+    }
+
+    /// Returns the digests of the commands with `key` that `leader` first sent after `since`.
+    pub(super) fn commands_sent_by(
+        &self,
+        leader: usize,
+        key: &str,
+        since: Duration,
+    ) -> HashSet<u64> {
+        self.new_commands(key, |rpc| rpc.from == leader && rpc.sent >= since)
+    }
+
+    /// Returns the digests of the commands that mention `text`, and whose first RPC is selected.
+    fn new_commands(&self, text: &str, is_selected: impl Fn(&RaftRpc) -> bool) -> HashSet<u64> {
+        let mut seen = HashSet::new();
+        let mut selected = HashSet::new();
+        for rpc in &self.rpcs {
+            let entries = rpc.entries.iter().filter(|entry| entry.mentions(text));
+            for digest in entries.filter_map(|entry| entry.digest) {
+                if seen.insert(digest) && is_selected(rpc) {
+                    selected.insert(digest);
+                }
+            }
+        }
+        selected
+    }
+
+    /// Whether the service on `server` has applied the last command that any server applied.
+    pub(super) fn has_applied_all_commands(&self, server: usize) -> bool {
+        let logs = self.applied_logs();
+        let last_digest = |server| logs.commands_of(server).last().map(|last| last.digest);
+        let own: HashSet<u64> = logs
+            .commands_of(server)
+            .map(|command| command.digest)
+            .collect();
+        logs.are_same()
+            && (0..self.servers.count)
+                .filter_map(last_digest)
+                .all(|digest| own.contains(&digest))
     }
 
     /// Iterates over the AppendEntries RPCs with an entry that contains `value`, each with the log
     /// index of the first such entry.
     pub(super) fn appends_containing(&self, value: &str) -> impl Iterator<Item = (&RaftRpc, u64)> {
         self.rpcs.iter().filter_map(move |rpc| {
-            let offset = rpc
-                .entries
-                .iter()
-                .position(|entry| entry.command.contains(value))?;
+            let offset = rpc.entries.iter().position(|entry| entry.mentions(value))?;
             Some((rpc, rpc.index? + 1 + offset as u64))
         })
     }
@@ -128,7 +202,7 @@ impl Analysis<'_> {
     /// if its value is ambiguous.
     pub(super) fn committed_index(&self, write: &HistoryEntry) -> Option<u64> {
         let value = write.call.what.written_value()?;
-        if !self.has_unique_value(write) {
+        if !self.has_unique_value(write, self.end) {
             return None;
         }
         // Entries that were sent before the write began belong to older operations.

@@ -41,6 +41,12 @@ impl<'a> Analysis<'a> {
             .map(|event| event.at)
     }
 
+    /// Returns when the incarnation of `server` that was running at `time` had started.
+    pub(super) fn start_time_at(&self, server: usize, time: Duration) -> Option<Duration> {
+        let incarnation = self.incarnations.running_at(server, time)?;
+        Some(self.incarnations.start_time(server, incarnation))
+    }
+
     /// Like [`last_restart`](Self::last_restart), but returns an event.
     pub(super) fn restart_event(
         &self,

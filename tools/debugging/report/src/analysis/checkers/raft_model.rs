@@ -459,7 +459,7 @@ impl ModelCluster {
         };
         let to_entry = |term: &u64| SentEntry {
             term: Some(*term),
-            command: String::new(),
+            ..SentEntry::default()
         };
         self.rpcs.push(RaftRpc {
             number,

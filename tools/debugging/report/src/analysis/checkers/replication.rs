@@ -211,17 +211,65 @@ pub(super) fn find_repeatedly_rejected_append(analysis: &Analysis<'_>) -> Option
         let diagnosis = Diagnosis::new(summary, BACK_UP_RULE)
             .cause(cause.outside_handler())
             .evidence(last.request_event(evidence))
-            .note(repetitions)
-            .help(
-                "check that each rejection lowers nextIndex, whatever hint the follower's reply \
-                   has",
-            )
-            .help_if(
-                analysis.servers.has_snapshots,
-                "send InstallSnapshot if the entry before nextIndex is no longer in the log",
-            );
-        Some(diagnosis)
+            .note(repetitions);
+        Some(add_last_progress(diagnosis, analysis, last))
     })
+}
+
+/// Adds the last request that may have advanced the leader's view of the follower before `stuck`,
+/// with the follower's reply and what to check.
+fn add_last_progress(diagnosis: Diagnosis, analysis: &Analysis<'_>, stuck: &RaftRpc) -> Diagnosis {
+    let &RaftRpc { from, to, .. } = stuck;
+    let progress = analysis.rpcs.iter().rfind(|rpc| {
+        (rpc.from, rpc.to, rpc.term) == (from, to, stuck.term)
+            && rpc.is_from_leader()
+            && (rpc.kind == RpcKind::Snapshot || rpc.may_have_succeeded_by(stuck.sent))
+    });
+    let last_index = progress.and_then(RaftRpc::last_index);
+    let diagnosis = match (progress, last_index) {
+        (Some(rpc), Some(_)) if !rpc.has_reply => {
+            let description =
+                format!("leader {from} sent server {to} InstallSnapshot, and got no reply");
+            diagnosis
+                .context(Some(rpc.request_event(description)))
+                .help("send the snapshot again if the call fails")
+        }
+        (Some(rpc), Some(index)) => {
+            let description = format!(
+                "server {to} last accepted {} from leader {from}, up to entry {index}",
+                rpc.kind.name()
+            );
+            let overstates = rpc.accepted_up_to > last_index && rpc.accepted_up_to >= stuck.index;
+            let event = rpc.reply_event(description);
+            diagnosis
+                .context(Some(if overstates {
+                    event
+                } else {
+                    event.outside_handler()
+                }))
+                .help_if(
+                    overstates,
+                    "that reply has a higher index, but a follower may confirm only prevLogIndex \
+                     plus the entries in the request",
+                )
+                .help_if(
+                    last_index < stuck.index,
+                    "after a success, set matchIndex and nextIndex from the request that was sent, \
+                     not from the leader's current log or snapshot",
+                )
+        }
+        _ => diagnosis
+            .note(format!(
+                "it had accepted nothing from leader {from} in this term"
+            ))
+            .help("if nextIndex cannot fall below matchIndex, reset matchIndex to 0 in each term"),
+    };
+    diagnosis
+        .help("check that each rejection lowers nextIndex, whatever hint the reply has")
+        .help_if(
+            analysis.servers.has_snapshots,
+            "send InstallSnapshot if the entry before nextIndex is no longer in the log",
+        )
 }
 
 /// Finds a leader that lost seconds by decrementing `nextIndex` by only one per rejection.

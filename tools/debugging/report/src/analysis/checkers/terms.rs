@@ -6,7 +6,7 @@ use crate::analysis::facts::{Fact, Role};
 use crate::analysis::inference::Analysis;
 use crate::analysis::raft_rpc::{RaftRpc, RpcKind};
 use crate::analysis::vec_map::{VecMap, VecSet};
-use record::ObservedState;
+use record::{CommandStage, ObservedState};
 use std::time::Duration;
 
 const REJECT_STALE_TERM_RULE: &str = "a server rejects every RPC from an older term (section 5.1)";
@@ -346,10 +346,11 @@ pub(super) fn find_double_vote(analysis: &Analysis<'_>) -> Option<Diagnosis> {
             .context(restart)
             .help_if(
                 has_restarted,
-                "persist votedFor before you reply or request votes, and restore it at startup",
+                "persist currentTerm and votedFor before you reply or request votes, and restore \
+                 them at startup",
             )
             .help_if(
-                vote.is_for_self() || first_vote.is_for_self(),
+                first_vote.is_for_self(),
                 "a candidate must record its vote for itself in votedFor",
             )
             .help(
@@ -419,4 +420,39 @@ pub(super) fn find_leader_without_majority(analysis: &Analysis<'_>) -> Option<Di
         return Some(diagnosis);
     }
     None
+}
+
+/// Finds a server whose `start` accepted a command in a term in which it never requested votes.
+pub(super) fn find_start_without_election(analysis: &Analysis<'_>) -> Option<Diagnosis> {
+    let rpcs = analysis.complete_rpcs()?;
+    let mut candidates = VecSet::default();
+    let mut election_terms = VecSet::default();
+    for rpc in rpcs.iter().filter(|rpc| rpc.kind == RpcKind::Vote) {
+        candidates.insert((rpc.from, rpc.term?));
+        election_terms.insert(rpc.term?);
+    }
+    analysis.servers.marks.iter().find_map(|start| {
+        let CommandStage::Started(term) = start.step else {
+            return None;
+        };
+        let server = start.server;
+        // Nothing can be proved about a term that appears in no RequestVote.
+        if candidates.contains_key(&(server, term)) || !election_terms.contains_key(&term) {
+            return None;
+        }
+        let summary = format!(
+            "unelected leader. `start` on server {server} accepted a command without an election."
+        );
+        let rule = "only the leader adds new entries to the log (section 5.3)";
+        let cause = format!(
+            "start({}) on server {server} returned index {}, term {term}",
+            start.command, start.index
+        );
+        let diagnosis = Diagnosis::new(summary, rule)
+            .cause(Event::for_command(start, cause))
+            .note(format!("it sent no RequestVote in term {term}"))
+            .help("in `start`, check the role, read the term and add the entry under one lock")
+            .help("step down whenever currentTerm increases");
+        Some(diagnosis)
+    })
 }

@@ -41,6 +41,7 @@ pub(crate) fn decode_entries(fields: &[Field], with_commands: bool) -> Vec<SentE
             } else {
                 String::new()
             },
+            digest: with_commands.then(|| digest_command(entry)).flatten(),
         })
         .collect()
 }
@@ -93,6 +94,14 @@ fn summarize_command(entry: &[Field]) -> String {
     }
     strings.extend(extract_strings(&loose_bytes));
     strings.join(" ")
+}
+
+/// Returns the digest of an entry's command, which is its first byte string.
+fn digest_command(entry: &[Field]) -> Option<u64> {
+    let bytes = (0..entry.len()).find_map(|start| leading_bytes(&entry[start..]))?;
+    // The length prefix ends with the first byte whose highest bit is clear.
+    let prefix_end = bytes.iter().position(|byte| *byte < 0x80)?;
+    Some(record::digest(&bytes[prefix_end + 1..]))
 }
 
 /// Returns the byte string or the list of bytes with which `fields` begins, if there is one.
@@ -219,17 +228,13 @@ mod tests {
                 new_entry(2, command("a \"b\"")),
                 new_entry(300, command("y")),
             ];
-            let expected = [
-                SentEntry {
-                    term: Some(2),
-                    command: "x a \"b\"".to_string(),
-                },
-                SentEntry {
-                    term: Some(300),
-                    command: "x y".to_string(),
-                },
-            ];
-            assert_eq!(round_trip(log), expected);
+            let entries = round_trip(log);
+            let summaries: Vec<_> = entries
+                .iter()
+                .map(|entry| (entry.term, entry.command.as_str()))
+                .collect();
+            assert_eq!(summaries, [(Some(2), "x a \"b\""), (Some(300), "x y")]);
+            assert_eq!(entries[1].digest, Some(record::digest(&command("y")[1..])));
         }
         assert_decodes(|term, command| StructEntry {
             command: command.into(),
@@ -246,10 +251,9 @@ mod tests {
         struct EntryWithoutTerm {
             index: u64,
         }
-        let expected = [SentEntry {
-            term: None,
-            command: String::new(),
-        }];
-        assert_eq!(round_trip(vec![EntryWithoutTerm { index: 9 }]), expected);
+        let entries = round_trip(vec![EntryWithoutTerm { index: 9 }]);
+        assert_eq!(entries.len(), 1);
+        assert_eq!((entries[0].term, entries[0].digest), (None, None));
+        assert_eq!(entries[0].command, "");
     }
 }

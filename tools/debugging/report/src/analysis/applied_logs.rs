@@ -1,0 +1,102 @@
+//! Compares the logs that the key/value servers applied with each other, and with the log in the
+//! RPCs.
+//!
+//! The recording has a digest of each value that a server decoded or encoded. A decoded value is a
+//! command if AppendEntries carried values of its type, and a snapshot otherwise. A command does
+//! not contain its index, and a retried one can be at several indexes. Its index is therefore
+//! inferred from the RPCs and from the commands around it.
+
+mod comparison;
+mod sent_log;
+mod steps;
+
+pub(crate) use comparison::{Divergence, Jump, Origin};
+
+use super::recording::Recording;
+use comparison::Comparison;
+use record::ServiceEvent;
+use sent_log::SentLog;
+use std::collections::HashSet;
+use std::time::Duration;
+
+/// The commands and snapshots that the key/value servers applied. There are none in Lab 2.
+#[derive(Default)]
+pub(crate) struct AppliedLogs<'a> {
+    /// The commands that servers applied, in chronological order.
+    commands: Vec<&'a ServiceEvent>,
+    /// The snapshots that servers restored, in chronological order.
+    restores: Vec<&'a ServiceEvent>,
+    /// The first command that a server applied in the wrong place.
+    pub(crate) first_jump: Option<Jump<'a>>,
+    /// The first index at which two servers applied different commands.
+    pub(crate) first_divergence: Option<Divergence<'a>>,
+    /// Whether the place of every command could be checked.
+    is_verified: bool,
+}
+
+impl<'a> AppliedLogs<'a> {
+    pub(super) fn new(recording: &'a Recording) -> AppliedLogs<'a> {
+        let events = &recording.servers.service_events;
+        if events.iter().len() == 0 {
+            return AppliedLogs::default();
+        }
+        let sent = SentLog::new(recording);
+        let decoded = || events.iter().filter(|event| !event.is_encoding);
+        let command_types: HashSet<&str> = decoded()
+            .filter(|event| !sent.indexes_of(event.digest).is_empty())
+            .map(|event| event.type_name)
+            .collect();
+        let (commands, restores): (Vec<_>, Vec<_>) =
+            decoded().partition(|event| command_types.contains(event.type_name));
+
+        let comparison = Comparison::new(steps::collect_steps(recording, &command_types), sent);
+        let doubtful_steps: Vec<usize> = comparison.doubtful_steps().collect();
+        // A service may use another format than labgob for its snapshots.
+        let may_have_unseen_snapshots =
+            recording.servers.has_snapshots && !events.iter().any(|event| event.is_encoding);
+        let first_jump = doubtful_steps
+            .iter()
+            .find_map(|step| comparison.prove_jump(*step));
+        AppliedLogs {
+            is_verified: !commands.is_empty() && doubtful_steps.is_empty(),
+            commands,
+            restores,
+            first_jump: first_jump.filter(|_| !may_have_unseen_snapshots),
+            first_divergence: comparison.find_divergence(),
+        }
+    }
+
+    /// Whether all servers applied the same commands in the same order, and continued at the right
+    /// entry after each snapshot. The result is false if that is unknown.
+    pub(crate) fn are_same(&self) -> bool {
+        self.is_verified && self.first_divergence.is_none()
+    }
+
+    /// Iterates over the commands that `server` applied.
+    pub(crate) fn commands_of(&self, server: usize) -> impl Iterator<Item = &'a ServiceEvent> {
+        let commands = self.commands.iter().copied();
+        commands.filter(move |event| event.server == server)
+    }
+
+    /// Iterates over the snapshots that `server` restored between `begin` and `end`.
+    pub(crate) fn restores_of(
+        &self,
+        server: usize,
+        begin: Duration,
+        end: Duration,
+    ) -> impl Iterator<Item = &'a ServiceEvent> {
+        let restores = self.restores.iter().copied();
+        restores.filter(move |event| event.server == server && (begin..=end).contains(&event.at))
+    }
+}
+
+/// Returns the last event before `restored` in which a server encoded the same snapshot.
+pub(crate) fn find_snapshot_source<'a>(
+    recording: &'a Recording,
+    restored: &ServiceEvent,
+) -> Option<&'a ServiceEvent> {
+    let mut events = recording.servers.service_events.iter();
+    events.rfind(|event| {
+        event.is_encoding && event.digest == restored.digest && event.at < restored.at
+    })
+}

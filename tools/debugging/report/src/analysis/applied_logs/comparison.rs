@@ -1,0 +1,272 @@
+//! Works out the log index of each applied command, and checks that it is the next one.
+
+use super::sent_log::SentLog;
+use super::steps::{Base, SnapshotSource, Step};
+use record::ServiceEvent;
+use std::collections::{HashMap, HashSet};
+
+/// A command that cannot follow the state to which its server applied it.
+#[derive(Clone, Copy)]
+pub(crate) struct Jump<'a> {
+    pub(crate) origin: Origin<'a>,
+    /// The last index that the server's state included.
+    pub(crate) last_applied: u64,
+    pub(crate) command: &'a ServiceEvent,
+    /// The log index of `command`.
+    pub(crate) index: u64,
+}
+
+/// The source of a server's state at the time of a [`Jump`].
+#[derive(Clone, Copy)]
+pub(crate) enum Origin<'a> {
+    /// The server had just started.
+    Start,
+    /// It had applied this command.
+    Command(&'a ServiceEvent),
+    /// It had restored a snapshot.
+    Snapshot {
+        restored: &'a ServiceEvent,
+        /// The event in which some server had encoded that snapshot.
+        taken: &'a ServiceEvent,
+    },
+}
+
+/// Two different commands that were applied at one index.
+#[derive(Clone, Copy)]
+pub(crate) struct Divergence<'a> {
+    pub(crate) index: u64,
+    pub(crate) first: &'a ServiceEvent,
+    pub(crate) second: &'a ServiceEvent,
+}
+
+/// The steps of all servers, and the evidence against which they are checked. Its methods refer to
+/// a step by its position.
+pub(super) struct Comparison<'a> {
+    steps: Vec<Step<'a>>,
+    sent: SentLog,
+    /// The possible log indexes of each step, in ascending order.
+    indexes: Vec<Vec<u64>>,
+    /// All commands that some server applied.
+    applied: HashSet<u64>,
+    /// For each command, the steps that directly followed it.
+    successors: HashMap<u64, Vec<usize>>,
+}
+
+impl<'a> Comparison<'a> {
+    pub(super) fn new(steps: Vec<Step<'a>>, sent: SentLog) -> Comparison<'a> {
+        let digests = || steps.iter().map(|step| step.command.digest);
+        let mut comparison = Comparison {
+            indexes: digests().map(|digest| sent.indexes_of(digest)).collect(),
+            applied: digests().collect(),
+            successors: HashMap::new(),
+            steps,
+            sent,
+        };
+        let pairs: Vec<(usize, usize)> = comparison.consecutive_steps().collect();
+        for &(previous, step) in &pairs {
+            let command = comparison.digest(previous);
+            comparison.successors.entry(command).or_default().push(step);
+        }
+        // A retried command is at several indexes. Its neighbors show which of them was applied.
+        for &(previous, step) in pairs.iter().chain(pairs.iter().rev()) {
+            comparison.narrow_indexes(previous, step);
+        }
+        comparison
+    }
+
+    fn digest(&self, step: usize) -> u64 {
+        self.steps[step].command.digest
+    }
+
+    /// Iterates over the pairs of steps that one thread made in a row.
+    fn consecutive_steps(&self) -> impl Iterator<Item = (usize, usize)> {
+        let steps = self.steps.iter().enumerate();
+        steps.filter_map(|(position, step)| match step.base {
+            Base::Step(previous) => Some((previous, position)),
+            _ => None,
+        })
+    }
+
+    /// Keeps only the indexes at which `step` can follow `previous`, unless there are none.
+    fn narrow_indexes(&mut self, previous: usize, step: usize) {
+        let is_same_command = self.digest(previous) == self.digest(step);
+        let mut pairs = Vec::new();
+        for &last in &self.indexes[previous] {
+            for &index in &self.indexes[step] {
+                if self.is_next_index(last, index) || (is_same_command && index == last) {
+                    pairs.push((last, index));
+                }
+            }
+        }
+        if !pairs.is_empty() {
+            self.indexes[previous].retain(|index| pairs.iter().any(|pair| pair.0 == *index));
+            self.indexes[step].retain(|index| pairs.iter().any(|pair| pair.1 == *index));
+        }
+    }
+
+    /// Whether `index` can hold the first command after `last`. An entry that no server applied may
+    /// be a new leader's no-op.
+    fn is_next_index(&self, last: u64, index: u64) -> bool {
+        let may_be_no_op = |index| {
+            let mut commands = self.sent.commands_at(index);
+            commands.any(|command| command.is_none_or(|command| !self.applied.contains(&command)))
+        };
+        last < index && (last + 1..index).all(may_be_no_op)
+    }
+
+    /// Whether `step` comes right after `previous` in the RPCs, or on another server. A server may
+    /// also decode one command twice.
+    fn follows(&self, previous: usize, step: usize) -> bool {
+        let is_next = |last: &u64| {
+            let mut indexes = self.indexes[step].iter();
+            indexes.any(|index| self.is_next_index(*last, *index))
+        };
+        let is_same_entry = |other: usize| {
+            let indexes = &self.indexes[step];
+            let may_share_index = indexes.is_empty()
+                || indexes
+                    .iter()
+                    .any(|index| self.indexes[other].contains(index));
+            self.digest(other) == self.digest(step) && may_share_index
+        };
+        self.digest(previous) == self.digest(step)
+            || self.indexes[previous].iter().any(is_next)
+            || self.successors_elsewhere(previous, step).any(is_same_entry)
+    }
+
+    /// Iterates over the steps that followed the command of `previous` on other servers than that
+    /// of `step`.
+    fn successors_elsewhere(&self, previous: usize, step: usize) -> impl Iterator<Item = usize> {
+        let server = self.steps[step].command.server;
+        let successors = self.successors.get(&self.digest(previous));
+        let successors = successors.into_iter().flatten().copied();
+        successors.filter(move |other| self.steps[*other].command.server != server)
+    }
+
+    /// Returns the source of a snapshot that includes the most entries, and its last step, unless
+    /// that is unknown for any source.
+    fn newest_source(&self, sources: &[SnapshotSource<'a>]) -> Option<(&'a ServiceEvent, usize)> {
+        let known: Option<Vec<_>> = sources
+            .iter()
+            .map(|source| Some((source.taken, source.last_step?)))
+            .collect();
+        known?
+            .into_iter()
+            .max_by_key(|(_, last)| self.indexes[*last].last().copied().unwrap_or(u64::MAX))
+    }
+
+    /// Iterates over the steps that are not known to be in order.
+    pub(super) fn doubtful_steps(&self) -> impl Iterator<Item = usize> {
+        (0..self.steps.len()).filter(|step| !self.is_in_order(*step))
+    }
+
+    fn is_in_order(&self, step: usize) -> bool {
+        let first_index = self.indexes[step].first();
+        match &self.steps[step].base {
+            Base::Empty => first_index.is_some_and(|index| self.is_next_index(0, *index)),
+            Base::Step(previous) => self.follows(*previous, step),
+            // A snapshot may be encoded some time after the state was copied, so it may include
+            // fewer commands than its server had applied.
+            Base::Snapshot { sources, .. } => {
+                self.newest_source(sources).is_some_and(|(_, last)| {
+                    self.follows(last, step)
+                        || (first_index.is_some() && first_index <= self.indexes[last].last())
+                })
+            }
+            Base::Unknown => self.continues_thread(step),
+        }
+    }
+
+    /// Whether `step` follows the previous step of its thread.
+    fn continues_thread(&self, step: usize) -> bool {
+        let last = self.steps[step].last_on_thread;
+        last.is_some_and(|last| self.follows(last, step))
+    }
+
+    /// Whether the thread of `step` certainly belongs to the running incarnation of its server. A
+    /// thread that outlived a crash cannot get the commands that were created after the restart.
+    fn is_on_live_thread(&self, step: usize) -> bool {
+        let first = &self.steps[step];
+        first.restarted_at.is_none_or(|restart| {
+            self.steps[step..].iter().any(|later| {
+                later.command.thread == first.command.thread
+                    && later.restarted_at == first.restarted_at
+                    && self.sent.is_newer_than(later.command.digest, restart)
+            })
+        })
+    }
+
+    /// Whether `restored` and `step` happened in the same incarnation. The snapshot must have been
+    /// restored by the same thread, or by the one that started the server.
+    fn is_in_same_incarnation(&self, step: usize, restored: &ServiceEvent) -> bool {
+        let applies_commands = |other: &Step<'_>| other.command.thread == restored.thread;
+        applies_commands(&self.steps[step])
+            || (self.is_on_live_thread(step) && !self.steps.iter().any(applies_commands))
+    }
+
+    /// Returns the jump in a doubtful step, unless it may only seem to be one because some entries
+    /// were not recorded.
+    pub(super) fn prove_jump(&self, step: usize) -> Option<Jump<'a>> {
+        let (origin, last_indexes) = match &self.steps[step].base {
+            Base::Step(previous) => {
+                // Another server must have continued differently.
+                self.successors_elsewhere(*previous, step).next()?;
+                let origin = Origin::Command(self.steps[*previous].command);
+                (origin, self.indexes[*previous].clone())
+            }
+            _ if self.continues_thread(step) => return None,
+            Base::Empty if !self.is_on_live_thread(step) => return None,
+            Base::Empty => (Origin::Start, vec![0]),
+            Base::Snapshot { restored, sources } => {
+                if !self.is_in_same_incarnation(step, restored) {
+                    return None;
+                }
+                let (taken, last) = self.newest_source(sources)?;
+                let origin = Origin::Snapshot { restored, taken };
+                (origin, self.indexes[last].clone())
+            }
+            Base::Unknown => return None,
+        };
+        let (last_applied, index) = last_indexes
+            .iter()
+            .flat_map(|last| self.indexes[step].iter().map(|index| (*last, *index)))
+            .min_by_key(|(last, index)| last.abs_diff(*index))?;
+        let is_recorded =
+            self.sent.has_index(last_applied + 1) && (index == 1 || self.sent.has_index(index - 1));
+        is_recorded.then_some(Jump {
+            origin,
+            last_applied,
+            command: self.steps[step].command,
+            index,
+        })
+    }
+
+    /// Returns the first two commands that were applied at the same index. Only commands whose
+    /// index is certain are compared.
+    pub(super) fn find_divergence(&self) -> Option<Divergence<'a>> {
+        let mut first_by_index = HashMap::new();
+        self.steps
+            .iter()
+            .zip(&self.indexes)
+            .find_map(|(step, indexes)| {
+                let &[index] = indexes.as_slice() else {
+                    return None;
+                };
+                let is_certain = match step.base {
+                    Base::Empty => index == 1,
+                    Base::Step(previous) => self.indexes[previous] == [index - 1],
+                    Base::Snapshot { .. } | Base::Unknown => false,
+                };
+                if !is_certain {
+                    return None;
+                }
+                let second = step.command;
+                let first = *first_by_index.entry(index).or_insert(second);
+                (first.digest != second.digest).then_some(Divergence {
+                    index,
+                    first,
+                    second,
+                })
+            })
+    }
+}

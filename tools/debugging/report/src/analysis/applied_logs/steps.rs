@@ -1,0 +1,114 @@
+//! Pairs each command that a key/value server applied with the state that it was applied to.
+
+use crate::analysis::recording::Recording;
+use record::ServiceEvent;
+use std::collections::{HashMap, HashSet};
+use std::time::Duration;
+
+/// A command that a running server applied. Other steps are referred to by their positions.
+pub(super) struct Step<'a> {
+    pub(super) command: &'a ServiceEvent,
+    pub(super) base: Base<'a>,
+    /// When the server was last restarted, if it was.
+    pub(super) restarted_at: Option<Duration>,
+    /// The previous step of this thread. A server may decode a snapshot and then ignore it, and the
+    /// threads of a crashed server may keep running.
+    pub(super) last_on_thread: Option<usize>,
+}
+
+/// The state to which a command was applied.
+#[derive(Clone)]
+pub(super) enum Base<'a> {
+    /// The empty state of a server that had just started.
+    Empty,
+    /// The state after another step.
+    Step(usize),
+    /// A snapshot. Several servers may have encoded the same bytes, at different times.
+    Snapshot {
+        restored: &'a ServiceEvent,
+        sources: Vec<SnapshotSource<'a>>,
+    },
+    /// For example, several threads of the server apply commands.
+    Unknown,
+}
+
+/// An event in which a server encoded a snapshot.
+#[derive(Clone, Copy)]
+pub(super) struct SnapshotSource<'a> {
+    pub(super) taken: &'a ServiceEvent,
+    /// The last step that the snapshot can include, if it is known.
+    pub(super) last_step: Option<usize>,
+}
+
+/// Returns a step for each command that a running server applied, in chronological order.
+pub(super) fn collect_steps<'a>(
+    recording: &'a Recording,
+    command_types: &HashSet<&str>,
+) -> Vec<Step<'a>> {
+    let events = &recording.servers.service_events;
+    // The current state of each `(server, incarnation)`.
+    let mut states: HashMap<(usize, usize), Base<'_>> = HashMap::new();
+    let mut last_step_by_thread = HashMap::new();
+    let mut sources_by_digest: HashMap<u64, Vec<SnapshotSource<'_>>> = HashMap::new();
+    let mut steps: Vec<Step<'_>> = Vec::new();
+    for event in events.iter() {
+        let Some(incarnation) = recording.incarnations.running_at(event.server, event.at) else {
+            continue;
+        };
+        let initial_state = if events.dropped() == 0 {
+            Base::Empty
+        } else {
+            Base::Unknown
+        };
+        let state = states
+            .entry((event.server, incarnation))
+            .or_insert(initial_state);
+        if event.is_encoding {
+            // A thread of a crashed incarnation may have come between this thread's steps.
+            let own_step = last_step_by_thread.get(&(event.server, event.thread));
+            let is_interrupted =
+                matches!(state, Base::Step(last) if own_step.is_some_and(|own| own != last));
+            let source = SnapshotSource {
+                taken: event,
+                last_step: state.last_step().filter(|_| !is_interrupted),
+            };
+            sources_by_digest
+                .entry(event.digest)
+                .or_default()
+                .push(source);
+        } else if command_types.contains(event.type_name) {
+            let position = steps.len();
+            let base = match std::mem::replace(state, Base::Step(position)) {
+                Base::Step(last) if steps[last].command.thread != event.thread => Base::Unknown,
+                base => base,
+            };
+            steps.push(Step {
+                command: event,
+                base,
+                restarted_at: (incarnation > 0)
+                    .then(|| recording.incarnations.start_time(event.server, incarnation)),
+                last_on_thread: last_step_by_thread.insert((event.server, event.thread), position),
+            });
+        } else {
+            *state = Base::Snapshot {
+                restored: event,
+                sources: sources_by_digest
+                    .get(&event.digest)
+                    .cloned()
+                    .unwrap_or_default(),
+            };
+        }
+    }
+    steps
+}
+
+impl Base<'_> {
+    /// Returns the last step that this state includes, if it is known.
+    fn last_step(&self) -> Option<usize> {
+        match self {
+            Base::Step(step) => Some(*step),
+            Base::Snapshot { sources, .. } if sources.len() == 1 => sources[0].last_step,
+            Base::Snapshot { .. } | Base::Empty | Base::Unknown => None,
+        }
+    }
+}

@@ -1,0 +1,164 @@
+//! Checkers for the order in which the key/value servers applied commands and snapshots.
+
+use super::diagnosis::{Diagnosis, Layer};
+use crate::analysis::applied_logs::{Divergence, Jump, Origin};
+use crate::analysis::event::Event;
+use crate::analysis::inference::Analysis;
+use record::ServiceEvent;
+use std::time::Duration;
+
+const APPLY_IN_ORDER_RULE: &str =
+    "a server applies each entry once, in index order (Figure 2, All Servers)";
+
+const SNAPSHOT_COVERAGE_RULE: &str =
+    "a snapshot holds the effect of every entry up to its last index (section 7)";
+
+const ATOMIC_SAVE_HELP: &str =
+    "in Raft, persist the snapshot and the trimmed log in one call of `save_state_and_snapshot`";
+
+fn apply_event(command: &ServiceEvent, index: u64) -> Event {
+    Event::for_service(command, &format!("applied entry {index}")).with_index(index)
+}
+
+/// Finds two key/value servers that applied different commands at the same index.
+pub(super) fn find_diverging_logs(analysis: &Analysis<'_>) -> Option<Diagnosis> {
+    let Divergence {
+        index,
+        first,
+        second,
+    } = analysis.applied_logs().first_divergence?;
+    let summary =
+        format!("diverging logs. Raft delivered two different commands as entry {index}.");
+    let rule = "no two servers apply different entries at one index (State Machine Safety, Figure \
+                3)";
+    let other_command = format!("applied another command as entry {index}");
+    let diagnosis = Diagnosis::new(summary, rule)
+        .cause(Event::for_service(second, &other_command).with_index(index))
+        .evidence(apply_event(first, index))
+        .help("run `make hunt LAB=2`, which tests Raft alone and can say more about the cause")
+        .help_if(
+            analysis.servers.has_snapshots,
+            "check how Raft converts log indexes to positions after it has trimmed the log",
+        )
+        .layer(Some(Layer::Raft));
+    Some(diagnosis)
+}
+
+/// Finds a key/value server that skipped entries, or that applied some again.
+pub(super) fn find_skipped_or_repeated_entry(analysis: &Analysis<'_>) -> Option<Diagnosis> {
+    let jump = analysis.applied_logs().first_jump?;
+    Some(match jump.origin {
+        Origin::Start => diagnose_jump_at_start(analysis, jump),
+        Origin::Command(previous) => diagnose_jump_after_command(analysis, jump, previous),
+        Origin::Snapshot { restored, taken } => {
+            diagnose_jump_after_snapshot(analysis, jump, restored, taken)
+        }
+    })
+}
+
+/// Explains that a server began in the middle of the log, without a snapshot.
+fn diagnose_jump_at_start(analysis: &Analysis<'_>, jump: Jump<'_>) -> Diagnosis {
+    let Jump { command, index, .. } = jump;
+    let server = command.server;
+    let has_snapshots = analysis.servers.has_snapshots;
+    let restart = analysis.restart_event(server, Duration::ZERO, command.at);
+    let summary = format!("skipped entries. Server {server} began with entry {index}.");
+    let diagnosis = Diagnosis::new(summary, APPLY_IN_ORDER_RULE)
+        .cause(apply_event(command, index))
+        .help_if(has_snapshots && restart.is_some(), ATOMIC_SAVE_HELP)
+        .help_if(
+            has_snapshots,
+            "the service must receive and restore the snapshot before any later entry",
+        )
+        .help_if(
+            !has_snapshots,
+            "start lastApplied at 0, and do not persist it",
+        )
+        .context(restart);
+    if has_snapshots {
+        diagnosis.note("it had not restored a snapshot of the earlier entries".to_string())
+    } else {
+        diagnosis.layer(Some(Layer::Raft))
+    }
+}
+
+/// Explains that a server applied an entry right after `previous`, which is not the one before it.
+fn diagnose_jump_after_command(
+    analysis: &Analysis<'_>,
+    jump: Jump<'_>,
+    previous: &ServiceEvent,
+) -> Diagnosis {
+    let Jump {
+        last_applied,
+        command,
+        index,
+        ..
+    } = jump;
+    let server = command.server;
+    let is_repeat = index <= last_applied;
+    let snapshot = analysis.rpcs.iter().rfind(|rpc| {
+        rpc.is_snapshot_for(server)
+            && rpc.has_arrived_by(command.at)
+            && rpc.index >= Some(last_applied)
+    });
+    // The service may have ignored a snapshot that Raft delivered in the right place.
+    let is_service_suspect = !is_repeat && snapshot.is_some();
+    let summary = format!(
+        "out-of-order apply. Server {server} applied entry {index} right after entry \
+         {last_applied}."
+    );
+    Diagnosis::new(summary, APPLY_IN_ORDER_RULE)
+        .cause(apply_event(command, index))
+        .evidence(apply_event(previous, last_applied))
+        .context(snapshot.map(|rpc| rpc.snapshot_event()))
+        .help_if(
+            is_service_suspect,
+            "Raft must send a snapshot before the entries that follow it, and the service must \
+             restore it",
+        )
+        .help_if(
+            is_repeat,
+            "check that lastApplied cannot decrease, not even when the log is trimmed",
+        )
+        .help_if(
+            analysis.servers.has_snapshots,
+            "in AppendEntries, store each entry at its own index, even if prevLogIndex is inside \
+             the snapshot",
+        )
+        .help("read the entries and advance lastApplied under one lock, on a single thread")
+        .layer((!is_service_suspect).then_some(Layer::Raft))
+}
+
+/// Explains that a server skipped the entries right after those in its snapshot.
+fn diagnose_jump_after_snapshot(
+    analysis: &Analysis<'_>,
+    jump: Jump<'_>,
+    restored: &ServiceEvent,
+    taken: &ServiceEvent,
+) -> Diagnosis {
+    let Jump {
+        last_applied,
+        command,
+        index,
+        ..
+    } = jump;
+    let server = command.server;
+    let restart = analysis
+        .restart_event(server, taken.at, restored.at)
+        .or_else(|| analysis.restart_event(taken.server, taken.at, restored.at));
+    let summary = format!(
+        "snapshot gap. Server {server} skipped the entries between its snapshot and entry {index}."
+    );
+    let snapshot = format!("encoded a snapshot, having applied up to entry {last_applied}");
+    Diagnosis::new(summary, SNAPSHOT_COVERAGE_RULE)
+        .cause(Event::for_service(taken, &snapshot).with_index(last_applied))
+        .evidence(Event::for_service(restored, "restored that snapshot"))
+        .evidence(apply_event(command, index))
+        .help(
+            "give Raft the index of the last entry that the service has applied, and read it under \
+             the same lock as the state",
+        )
+        .help_if(restart.is_some(), ATOMIC_SAVE_HELP)
+        .help("check that Raft keeps each snapshot together with its own index")
+        .context(restart)
+}

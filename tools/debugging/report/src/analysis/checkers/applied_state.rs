@@ -1,0 +1,235 @@
+//! Checkers that compare a key/value server's replies with the commands that it applied.
+
+use super::diagnosis::{Diagnosis, Layer};
+use super::service_evidence::{
+    FRESH_READ_RULE, READ_THROUGH_LOG_HELP, SNAPSHOT_CONTENTS_HELP, arrival_event,
+    completion_event, is_stuck_since, server_reply_event, snapshot_events, successful_handler,
+};
+use crate::analysis::event::{Event, format_time};
+use crate::analysis::handling::HandlerRun;
+use crate::analysis::inference::Analysis;
+use record::{HistoryEntry, OpKind, ServiceEvent};
+use std::time::Duration;
+
+const STATE_MACHINE_RULE: &str =
+    "a server's state is the result of applying each committed entry once, in order (section 5.3)";
+
+const READ_AT_OWN_ENTRY_HELP: &str =
+    "read the value when the Get's own entry is applied, not when the request arrives";
+
+/// A wrong get, and what its server did about a write that is missing from the result.
+struct MissedWrite<'a> {
+    get: &'a HistoryEntry,
+    handler: HandlerRun,
+    write: &'a HistoryEntry,
+    /// The last snapshot that the server had restored when it answered.
+    restored: Option<&'a ServiceEvent>,
+    /// When the server applied the write, if it did so after that snapshot and before it answered.
+    applied: Option<&'a ServiceEvent>,
+}
+
+/// Finds a get that lacks a completed write, and explains where its server lost that write.
+pub(super) fn find_get_missing_write(analysis: &Analysis<'_>) -> Option<Diagnosis> {
+    if analysis.test.is_repeated {
+        return None;
+    }
+    analysis.wrong_gets().find_map(|related| {
+        let get = related.operation;
+        let handler = successful_handler(&related)?;
+        let write = analysis.operations.iter().rfind(|write| {
+            analysis.writes_focused_text(write)
+                && write.call.what.key() == get.call.what.key()
+                && write.ends_before(get.call.at)
+        })?;
+        let commands = analysis.commands_of_write(write);
+        let logs = analysis.applied_logs();
+        if commands.is_empty() || logs.commands_of(handler.server).count() == 0 {
+            return None;
+        }
+        let started = analysis.start_time_at(handler.server, handler.arrived)?;
+        let restored = logs
+            .restores_of(handler.server, started, handler.answered)
+            .last();
+        let since = restored.map_or(started, |restored| restored.at);
+        let applied = logs.commands_of(handler.server).find(|command| {
+            (since..=handler.answered).contains(&command.at) && commands.contains(&command.digest)
+        });
+        let missed = MissedWrite {
+            get,
+            handler,
+            write,
+            restored,
+            applied,
+        };
+        Some(missed.diagnose(analysis))
+    })
+}
+
+impl MissedWrite<'_> {
+    fn diagnose(&self, analysis: &Analysis<'_>) -> Diagnosis {
+        let HandlerRun {
+            server,
+            arrived,
+            answered,
+            ..
+        } = self.handler;
+        let has_applied_since = |time| {
+            let mut commands = analysis.applied_logs().commands_of(server);
+            commands.any(|command| (time..=answered).contains(&command.at))
+        };
+        let diagnosis = match (self.applied, self.restored) {
+            (Some(applied), _) if applied.at < arrived => {
+                self.diagnose_ignored_write(analysis, applied)
+            }
+            (Some(applied), _) => self.diagnose_early_read(applied, "applied the write"),
+            (None, Some(restored)) if restored.at >= arrived => self
+                .diagnose_early_read(restored, "restored a snapshot")
+                .help_if(
+                    !has_applied_since(restored.at),
+                    "if a snapshot covers a waiting handler's index, make the clerk retry, because \
+                     the snapshot has no result for the handler",
+                )
+                .help(SNAPSHOT_CONTENTS_HELP),
+            (None, Some(restored))
+                if restored.at >= self.write.call.at && has_applied_since(arrived) =>
+            {
+                self.diagnose_incomplete_snapshot(analysis, restored)
+            }
+            (None, _) => self.diagnose_stale_read(),
+        };
+        diagnosis
+            .cause(server_reply_event(analysis, &self.handler, self.get))
+            .context(completion_event(self.write))
+            .layer(analysis.applied_logs().are_same().then_some(Layer::Server))
+    }
+
+    /// Explains that the server had applied the write's entry, but the write had no effect.
+    fn diagnose_ignored_write(&self, analysis: &Analysis<'_>, applied: &ServiceEvent) -> Diagnosis {
+        let summary = format!(
+            "missing write. Server {} applied a write, but a later Get lacked it.",
+            applied.server
+        );
+        let diagnosis = Diagnosis::new(summary, STATE_MACHINE_RULE)
+            .evidence(Event::for_service(applied, "applied the write's entry"))
+            .help_if(self.restored.is_some(), SNAPSHOT_CONTENTS_HELP)
+            .help("check that the write is not mistaken for a duplicate")
+            .help("check that the handler returns the value that its own Get read");
+        diagnosis.context(snapshot_events(analysis, self.restored).next())
+    }
+
+    /// Explains that the server caught up with the write, in `event`, only while the get waited.
+    fn diagnose_early_read(&self, event: &ServiceEvent, action: &str) -> Diagnosis {
+        let summary = format!(
+            "early read. Server {} did not read the value at the Get's place in the log.",
+            event.server
+        );
+        Diagnosis::new(summary, FRESH_READ_RULE)
+            .context(Some(arrival_event(
+                self.get,
+                event.server,
+                self.handler.arrived,
+            )))
+            .evidence(Event::for_service(event, action))
+            .help(READ_AT_OWN_ENTRY_HELP)
+    }
+
+    /// Explains that the server got the write's entry only as part of a snapshot.
+    fn diagnose_incomplete_snapshot(
+        &self,
+        analysis: &Analysis<'_>,
+        restored: &ServiceEvent,
+    ) -> Diagnosis {
+        let summary = format!(
+            "incomplete snapshot. Server {} lacked a write after it restored a snapshot.",
+            restored.server
+        );
+        let rule = "a snapshot holds the effect of every entry up to its last index (section 7)";
+        let diagnosis = Diagnosis::new(summary, rule)
+            .help(SNAPSHOT_CONTENTS_HELP)
+            .help("read the snapshot's index under the same lock as its contents");
+        snapshot_events(analysis, Some(restored)).fold(diagnosis, Diagnosis::evidence)
+    }
+
+    /// Explains that the server had not reached the write's entry yet.
+    fn diagnose_stale_read(&self) -> Diagnosis {
+        let server = self.handler.server;
+        let summary = format!(
+            "stale read. Server {server} answered a Get before it applied an earlier write."
+        );
+        Diagnosis::new(summary, FRESH_READ_RULE).help(READ_THROUGH_LOG_HELP)
+    }
+}
+
+/// Finds a get with a wrong result, although all servers applied the same log.
+pub(super) fn find_wrong_result_from_same_log(analysis: &Analysis<'_>) -> Option<Diagnosis> {
+    let has_wrong_value = !analysis.servers.findings.is_empty() || !analysis.test.sought.is_empty();
+    if !has_wrong_value || !analysis.applied_logs().are_same() {
+        return None;
+    }
+    let related = analysis.wrong_gets().next()?;
+    let handler = HandlerRun::from_request(related.final_request()?)?;
+    let restored = analysis
+        .applied_logs()
+        .restores_of(handler.server, Duration::ZERO, handler.answered)
+        .last();
+    let summary =
+        "wrong result. All servers applied the same log, but a Get returned a wrong value.";
+    let diagnosis = Diagnosis::new(summary.to_string(), STATE_MACHINE_RULE)
+        .cause(server_reply_event(analysis, &handler, related.operation))
+        .help("check how the server applies each kind of command, and how it detects duplicates")
+        .help("check that each handler and each clerk waits for the result of its own request")
+        .help_if(restored.is_some(), SNAPSHOT_CONTENTS_HELP)
+        .layer(Some(Layer::Service));
+    Some(diagnosis)
+}
+
+/// Finds a handler that keeps waiting although its server has applied the request's entry.
+pub(super) fn find_unanswered_applied_request(analysis: &Analysis<'_>) -> Option<Diagnosis> {
+    analysis
+        .related_operations_where(|operation| operation.ret.is_none())
+        .find_map(|pending| {
+            let operation = pending.operation;
+            let request = pending.requests.last()?;
+            let server = request.server?;
+            let arrived = request.arrived.filter(|_| request.answered.is_none())?;
+            let incarnation = |time| analysis.incarnations.running_at(server, time);
+            if incarnation(arrived) != incarnation(analysis.end) {
+                return None;
+            }
+            // The gets of one key look alike, so the server must have applied all of them.
+            let commands = match &operation.call.what {
+                OpKind::Get(key) => analysis.commands_sent_by(server, key, arrived),
+                _ => analysis.commands_of_write(operation),
+            };
+            let applies: Vec<&ServiceEvent> = analysis
+                .applied_logs()
+                .commands_of(server)
+                .filter(|command| command.at >= arrived && commands.contains(&command.digest))
+                .collect();
+            let is_applied = |digest: &u64| applies.iter().any(|apply| apply.digest == *digest);
+            let applied = applies.first()?;
+            if !commands.iter().all(is_applied)
+                || !is_stuck_since(analysis, &operation.call, applied.at)
+            {
+                return None;
+            }
+            let summary =
+                format!("stuck handler. Server {server} applied a request, but never answered it.");
+            let rule = "a server replies once it has applied the request's entry (section 5.3)";
+            let arrival = arrival_event(operation, server, arrived).in_handler_of(request.number);
+            let diagnosis = Diagnosis::new(summary, rule)
+                .cause(Event::for_service(applied, "applied its entry"))
+                .context(Some(arrival))
+                .note(format!(
+                    "the handler was still waiting at {}",
+                    format_time(analysis.end)
+                ))
+                .help(
+                    "hold the service's lock from the call of `start` until the handler is \
+                     registered, because the entry can be applied at once",
+                )
+                .help("wake the handler for every kind of command, even for a duplicate")
+                .layer(Some(Layer::Server));
+            Some(diagnosis)
+        })
+}

@@ -1,0 +1,33 @@
+//! The values that key/value servers encoded and decoded, which are commands and snapshots.
+
+use std::hash::{DefaultHasher, Hasher};
+use std::thread::ThreadId;
+use std::time::Duration;
+
+/// An event in which a key/value server encoded or decoded a value.
+#[derive(Clone)]
+pub struct ServiceEvent {
+    /// When the event was recorded.
+    pub at: Duration,
+    /// The server's number.
+    pub server: usize,
+    /// The thread that converted the value.
+    pub thread: ThreadId,
+    /// Whether the value was encoded, as opposed to decoded.
+    pub is_encoding: bool,
+    /// The value's type.
+    pub type_name: &'static str,
+    /// The [`digest`] of the encoded value, without its length prefix.
+    pub digest: u64,
+    /// The source file that converted the value.
+    pub file: &'static str,
+    /// The line in that file.
+    pub line: u32,
+}
+
+/// Returns a hash by which equal commands or snapshots can be recognized.
+pub fn digest(bytes: &[u8]) -> u64 {
+    let mut hasher = DefaultHasher::new();
+    hasher.write(bytes);
+    hasher.finish()
+}
