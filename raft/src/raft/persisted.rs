@@ -22,6 +22,10 @@ use labgob::{Bytes, LabDecoder, LabEncoder};
 /// longer log, only the change is appended.
 const MAX_REWRITTEN_ENTRIES: usize = 1000;
 
+/// A log whose commands total more than this is not rewritten either. Each vote needs a new header,
+/// and if it took longer than an election timeout, no election would ever succeed.
+const MAX_REWRITTEN_BYTES: usize = 1 << 20;
+
 /// A summary of the persister's contents, used to work out which changes still need saving.
 #[derive(Default)]
 pub(super) struct PersistedState {
@@ -66,7 +70,7 @@ impl PersistedState {
     ) {
         let needs_header = (self.current_term, self.voted_for) != (term, vote)
             || self.last_index < self.last_written_index;
-        if needs_header && log.len() <= MAX_REWRITTEN_ENTRIES {
+        if needs_header && is_short(log) {
             let header = encode_header(term, vote, log, log.last_included_index());
             persister.save_raft_state(encode_entries(header, log.entries_from(log.first_index())));
         } else if needs_header || self.last_index < log.last_index() {
@@ -138,6 +142,13 @@ impl PersistedState {
         persisted.mark_persisted(persisted.current_term, persisted.voted_for, &log);
         Ok((persisted, log))
     }
+}
+
+/// Whether the log is cheap to rewrite in full.
+fn is_short(log: &Log) -> bool {
+    let entries = log.entries_from(log.first_index());
+    let command_sizes = entries.iter().map(|entry| entry.command.len());
+    log.len() <= MAX_REWRITTEN_ENTRIES && command_sizes.sum::<usize>() <= MAX_REWRITTEN_BYTES
 }
 
 /// Encodes a header. A reader keeps the preceding entries up to index `last_kept` and deletes the

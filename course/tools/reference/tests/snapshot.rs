@@ -39,6 +39,7 @@ const TESTS: &[harness::Test] = &harness::tests! {
     log_and_snapshot_are_consistent_after_any_crash
     persisted_size_tracks_the_remaining_log
     long_log_is_appended_to_instead_of_rewritten
+    vote_does_not_rewrite_a_large_entry
     leader_needs_a_majority_to_win_and_to_stay
     snapshots_go_one_at_a_time_to_live_followers_only
     a_large_snapshot_does_not_block_agreement
@@ -462,6 +463,29 @@ fn long_log_is_appended_to_instead_of_rewritten() {
         "the last entry is lost"
     );
     server.expect_applied((1..=3002).map(Applied::Entry));
+    server.stop();
+}
+
+/// A log can be too large to rewrite even if it has few entries.
+fn vote_does_not_rewrite_a_large_entry() {
+    let (rewrites_tx, rewrites) = unbounded();
+    let server = Follower::start(Persister::new().on_disk(move |_, change| {
+        if let persister::Change::State(state) = change {
+            rewrites_tx.send(state.len()).expect("the test is running");
+        }
+    }));
+    let args = AppendEntriesArgs {
+        term: LEADER_TERM,
+        entries: vec![Entry {
+            term: LEADER_TERM,
+            command: vec![0; 2 << 20].into(),
+        }],
+        ..AppendEntriesArgs::default()
+    };
+    let mut reply = AppendEntriesReply::default();
+    assert!(server.leader.call("Raft.AppendEntries", &args, &mut reply) && reply.success);
+    assert!(server.request_vote(2, LEADER_TERM + 1));
+    assert_eq!(rewrites.try_iter().find(|bytes| *bytes > 2 << 20), None);
     server.stop();
 }
 
