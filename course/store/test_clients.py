@@ -81,10 +81,13 @@ class ClientTests(unittest.TestCase):
                 client.reader.read()
             self.assertIsNone(self.connect().call("GET", "http"))
 
-    def test_an_oversized_command_is_rejected_with_the_limit(self):
+    def test_the_size_limit_is_exact_and_is_named(self):
         client = self.connect()
-        self.assertIn("limit of 16777216 bytes", client.call("SET", "big", bytes(16 << 20)))
+        longest = "v" * ((16 << 20) - len("SET") - len("big"))
+        self.assertIn("limit of 16777216 bytes", client.call("SET", "big", longest + "v"))
         self.assertIsNone(client.call("GET", "big"))
+        self.assertEqual(client.call("SET", "big", longest), "+OK")
+        self.assertTrue(client.call_until_available("GET", "big") == longest)
 
     def test_quit_closes_the_connection(self):
         client = self.connect()
