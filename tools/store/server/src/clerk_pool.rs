@@ -22,7 +22,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(25);
 /// The clerks of one server process.
 pub struct ClerkPool {
     ends: Vec<ClientEnd>,
-    is_leader_reachable: Box<dyn Fn() -> bool + Send + Sync>,
+    find_leader: Box<dyn Fn() -> Option<usize> + Send + Sync>,
     state: Mutex<State>,
     clerk_returned: Condvar,
 }
@@ -44,13 +44,14 @@ pub(crate) enum NoClerk {
 
 impl ClerkPool {
     /// Creates an empty pool, whose clerks will reach the servers through `ends`.
+    /// `find_leader` returns the leader's index in `ends`, or `None` if no leader is reachable.
     pub fn new(
         ends: Vec<ClientEnd>,
-        is_leader_reachable: impl Fn() -> bool + Send + Sync + 'static,
+        find_leader: impl Fn() -> Option<usize> + Send + Sync + 'static,
     ) -> ClerkPool {
         ClerkPool {
             ends,
-            is_leader_reachable: Box::new(is_leader_reachable),
+            find_leader: Box::new(find_leader),
             state: Mutex::default(),
             clerk_returned: Condvar::new(),
         }
@@ -74,14 +75,14 @@ impl ClerkPool {
         state.waiting_commands += 1;
         let admission = self.wait_for_turn(&mut state, leader_timeout, is_abandoned);
         state.waiting_commands -= 1;
-        admission?;
+        let leader = admission?;
         state.running_commands += 1;
         state.running_bytes += command_bytes;
         // The most recently used clerk is the most likely to know the leader.
         let idle_clerk = state.idle_clerks.pop();
         drop(state);
 
-        let mut clerk = idle_clerk.unwrap_or_else(|| make_clerk(self.ends.clone()));
+        let mut clerk = idle_clerk.unwrap_or_else(|| self.create_clerk(leader));
         let result = run(&mut clerk);
 
         let mut state = self.state.lock();
@@ -92,17 +93,26 @@ impl ClerkPool {
         Ok(result)
     }
 
+    /// Creates a clerk whose first endpoint is the leader's. Most clerks start there, so a burst of
+    /// new clients does not open connections to the followers just to be rejected.
+    fn create_clerk(&self, leader: usize) -> Clerk {
+        let mut ends = self.ends.clone();
+        ends.rotate_left(leader);
+        make_clerk(ends)
+    }
+
+    /// Waits until a command may start, and returns the leader.
     fn wait_for_turn(
         &self,
         state: &mut MutexGuard<'_, State>,
         leader_timeout: Duration,
         is_abandoned: impl Fn() -> bool,
-    ) -> Result<(), NoClerk> {
+    ) -> Result<usize, NoClerk> {
         let mut leaderless_since = None;
         loop {
-            if (self.is_leader_reachable)() {
+            if let Some(leader) = (self.find_leader)() {
                 if state.running_commands < MAX_CLERKS && state.running_bytes < MAX_RUNNING_BYTES {
-                    return Ok(());
+                    return Ok(leader);
                 }
                 leaderless_since = None;
             } else if leaderless_since.get_or_insert_with(Instant::now).elapsed() >= leader_timeout
@@ -126,7 +136,7 @@ mod tests {
 
     fn pool(has_leader: bool) -> ClerkPool {
         let unused_end = ClientEnd::over(Arc::new(Link::default()));
-        ClerkPool::new(vec![unused_end], move || has_leader)
+        ClerkPool::new(vec![unused_end], move || has_leader.then_some(0))
     }
 
     #[test]

@@ -14,7 +14,12 @@ pub mod disk {
     };
 
     pub fn open(path: &std::path::Path, owner: &str) -> anyhow::Result<raft::Persister> {
-        crate::wal::open(path, owner, |_| {})
+        let (persister, wal) = crate::wal::open(path, owner)?;
+        let saves = crate::group_commit::GroupCommit::new(wal);
+        Ok(persister.on_disk(move |before, change| {
+            saves.queue(before, change);
+            saves.sync();
+        }))
     }
 }
 
@@ -36,7 +41,7 @@ pub mod redis {
     use std::sync::Arc;
 
     pub fn listen(listener: &TcpListener, peers: &Arc<Peers>, ends: &[ClientEnd]) -> ! {
-        let clerks = ClerkPool::new(ends.to_vec(), || true);
-        crate::listener::accept_connections(listener, peers.clone(), clerks)
+        let clerks = ClerkPool::new(ends.to_vec(), || Some(0));
+        crate::listener::accept_connections(listener, peers.clone(), clerks, None)
     }
 }

@@ -8,9 +8,9 @@
 //! | `code` | A checksum of the server binary that created the data |
 //! | `lock` | Nothing. It is locked while servers use the folder. |
 
-use crate::wal;
+use crate::wal::{self, Wal};
 use anyhow::{Context, Result, bail, ensure};
-use raft::{Change, Persister};
+use raft::Persister;
 use rustix::fs::{FlockOperation, flock};
 use rustix::io::{FdFlags, fcntl_setfd};
 use std::fs::{self, File};
@@ -139,21 +139,16 @@ pub fn check_not_wiped(folder: &Path, server: usize) -> Result<()> {
     Ok(())
 }
 
-/// Opens a server's persister, which calls `on_save` after each save.
-pub fn open_persister(
-    folder: &Path,
-    server: usize,
-    server_count: usize,
-    on_save: impl FnMut(&Change<'_>) + Send + 'static,
-) -> Result<Persister> {
+/// Opens a server's write-ahead log, and returns it with a persister that holds its contents.
+pub fn open_wal(folder: &Path, server: usize, server_count: usize) -> Result<(Persister, Wal)> {
     check_not_wiped(folder, server)?;
     let owner = wal::owner_title(server, server_count);
-    let persister = wal::open(&wal_path(folder, server), &owner, on_save)?;
+    let opened = wal::open(&wal_path(folder, server), &owner)?;
     let marker = marker_path(folder, server);
     if !marker.exists() {
         write_atomically(&marker, &[])?;
     }
-    Ok(persister)
+    Ok(opened)
 }
 
 #[cfg(test)]
@@ -164,7 +159,7 @@ mod tests {
     #[test]
     fn a_server_whose_file_was_deleted_does_not_start() {
         let folder = tempfile::tempdir().unwrap();
-        let open = |server| open_persister(folder.path(), server, 3, |_| {}).map(drop);
+        let open = |server| open_wal(folder.path(), server, 3).map(drop);
         open(0).unwrap();
         fs::remove_file(wal_path(folder.path(), 0)).unwrap();
         assert!(open(0).unwrap_err().to_string().contains("has run before"));
@@ -174,7 +169,7 @@ mod tests {
     #[test]
     fn a_deleted_file_is_noticed_in_a_folder_without_markers() {
         let folder = tempfile::tempdir().unwrap();
-        wal::open(&wal_path(folder.path(), 0), "server 0 of 2", |_| {}).unwrap();
+        wal::open(&wal_path(folder.path(), 0), "server 0 of 2").unwrap();
         add_missing_markers(folder.path(), 2).unwrap();
         assert!(check_not_wiped(folder.path(), 0).is_ok());
         assert!(check_not_wiped(folder.path(), 1).is_err());

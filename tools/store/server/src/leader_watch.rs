@@ -47,9 +47,12 @@ impl LeaderWatch {
         self.is_leader.store(is_leader, Ordering::Relaxed);
     }
 
-    /// Whether this server reaches a leader that in turn reaches a majority.
-    pub fn is_leader_reachable(&self) -> bool {
-        self.probes.lock().contains(&Probe::LeaderWithMajority)
+    /// Returns a leader that this server reaches, and that in turn reaches a majority.
+    pub fn find_leader(&self) -> Option<usize> {
+        let probes = self.probes.lock();
+        probes
+            .iter()
+            .position(|probe| *probe == Probe::LeaderWithMajority)
     }
 
     fn probe_forever(&self, server: usize, end: &ClientEnd) {

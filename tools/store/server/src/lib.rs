@@ -9,6 +9,8 @@
 //! ```
 //!
 //! Outgoing RPCs travel over a [`link`], and the persister writes to a [`wal`] in the [`data_dir`].
+//! Saves reach the disk in batches ([`group_commit`]), and messages wait for them
+//! ([`durable_link`]).
 //! The supervisor and a server exchange the messages in [`control`].
 #![forbid(unsafe_code)]
 
@@ -18,6 +20,8 @@ mod command;
 mod compat;
 pub mod control;
 pub mod data_dir;
+pub mod durable_link;
+pub mod group_commit;
 mod info;
 pub mod leader_watch;
 pub mod link;

@@ -71,6 +71,11 @@ impl Link {
         self.delay.store(delay, Ordering::Relaxed);
     }
 
+    /// Whether the link leads to the server in this process.
+    pub(crate) fn is_local(&self) -> bool {
+        self.peers.me == Some(self.server)
+    }
+
     /// Delays or drops one message, according to the link's state.
     fn inject_faults(&self) -> io::Result<()> {
         match self.delay.load(Ordering::Relaxed) {
@@ -137,7 +142,7 @@ impl Link {
         args: &[u8],
         sent: Option<io::Result<Connection>>,
     ) -> io::Result<Option<Vec<u8>>> {
-        if self.peers.me == Some(self.server) {
+        if self.is_local() {
             return Ok(self.peers.run_handler(method, args));
         }
         let reply = match sent {

@@ -2,6 +2,7 @@
 
 use crate::auth::PEER_GREETING;
 use crate::clerk_pool::ClerkPool;
+use crate::group_commit::GroupCommit;
 use crate::info::{MAX_CLIENTS, Statistics};
 use crate::peers::Peers;
 use crate::resp::Request;
@@ -75,8 +76,14 @@ fn is_loopback(address: &str) -> bool {
     }
 }
 
-/// Serves each connection on its own thread, for as long as the process runs.
-pub fn accept_connections(listener: &TcpListener, peers: Arc<Peers>, clerks: ClerkPool) -> ! {
+/// Serves each connection on its own thread, for as long as the process runs. `saves` is `None`
+/// if the server's persister does not queue its saves.
+pub fn accept_connections(
+    listener: &TcpListener,
+    peers: Arc<Peers>,
+    clerks: ClerkPool,
+    saves: Option<Arc<GroupCommit>>,
+) -> ! {
     let max_command_bytes = if peers.addresses.iter().all(|address| is_loopback(address)) {
         MAX_LOCAL_COMMAND_BYTES
     } else {
@@ -84,6 +91,7 @@ pub fn accept_connections(listener: &TcpListener, peers: Arc<Peers>, clerks: Cle
     };
     let acceptor = Arc::new(Acceptor {
         peers,
+        saves,
         headroom_used: AtomicUsize::new(0),
         shared: Shared {
             clerks,
@@ -110,6 +118,7 @@ pub fn accept_connections(listener: &TcpListener, peers: Arc<Peers>, clerks: Cle
 
 struct Acceptor {
     peers: Arc<Peers>,
+    saves: Option<Arc<GroupCommit>>,
     headroom_used: AtomicUsize,
     shared: Shared,
 }
@@ -133,7 +142,7 @@ impl Acceptor {
                 self.peers.authenticate(&words, &mut stream)?;
                 drop(client_slot);
                 drop(headroom_slot);
-                self.peers.serve_requests(stream)
+                self.peers.serve_requests(stream, self.saves.as_deref())
             }
             _ if client_slot.is_none() => reject_client(stream.get_ref()),
             request => {
@@ -186,7 +195,7 @@ mod tests {
         let server = peers(&address, secret);
         std::thread::spawn({
             let server = server.clone();
-            move || accept_connections(&listener, server, ClerkPool::new(Vec::new(), || false))
+            move || accept_connections(&listener, server, ClerkPool::new(Vec::new(), || None), None)
         });
         server.find_itself(0).unwrap();
         address

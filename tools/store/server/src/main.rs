@@ -22,11 +22,12 @@ use std::thread::{self, sleep};
 use std::time::{Duration, SystemTime};
 use store_server::clerk_pool::ClerkPool;
 use store_server::control::{self, Control, Event, ServerStatus};
+use store_server::group_commit::GroupCommit;
 use store_server::leader_watch::LeaderWatch;
 use store_server::link::{self, Link};
 use store_server::peers::Peers;
 use store_server::save_monitor::SaveMonitor;
-use store_server::{data_dir, exit_with, listener};
+use store_server::{data_dir, durable_link, exit_with, listener};
 
 /// The limit on open files that a server requests. The usual 1024 are too few for its connections,
 /// and a save fails if none is left.
@@ -78,7 +79,7 @@ fn run() -> Result<()> {
     raise_open_file_limit()?;
     let supervisor = Arc::new(File::from(io::stdin().as_fd().try_clone_to_owned()?));
     let socket = listener::bind(&arguments.addresses[me])?;
-    let persister = Arc::new(open_persister(&arguments, supervisor.clone())?);
+    let (persister, saves) = open_persister(&arguments, supervisor.clone())?;
     let peers = Arc::new(Peers {
         secret: data_dir::load_or_create_secret(&arguments.folder)?,
         addresses: arguments.addresses,
@@ -86,24 +87,34 @@ fn run() -> Result<()> {
         ..Peers::default()
     });
     let links = peers.links();
-    let ends = link::endpoints(&links);
+    let server_ends = durable_link::endpoints(&links, &saves);
+    // Clerks and probes learn of this server's state only from its replies, so their requests to
+    // other servers need not wait for its disk.
+    let mut client_ends = link::endpoints(&links);
+    client_ends[me] = server_ends[me].clone();
     thread::spawn({
         let persister = persister.clone();
-        move || exit_with(control_loop(&links, &persister))
+        let saves = saves.clone();
+        move || exit_with(control_loop(&links, &persister, &saves))
     });
 
-    let watch = LeaderWatch::start(&ends);
-    let clerks = ClerkPool::new(ends.clone(), {
+    let watch = LeaderWatch::start(&client_ends);
+    let clerks = ClerkPool::new(client_ends, {
         let watch = watch.clone();
-        move || watch.is_leader_reachable()
+        move || watch.find_leader()
     });
     thread::spawn({
         let peers = peers.clone();
-        move || listener::accept_connections(&socket, peers, clerks)
+        move || listener::accept_connections(&socket, peers, clerks, Some(saves))
     });
     peers.find_itself(me)?;
 
-    let kv = start_kv_server(ends, me, persister.clone(), arguments.snapshot_threshold);
+    let kv = start_kv_server(
+        server_ends,
+        me,
+        persister.clone(),
+        arguments.snapshot_threshold,
+    );
     let mut handlers = Server::new();
     handlers.add_service(make_service(kv.raft()));
     handlers.add_service(make_service(kv.clone()));
@@ -136,25 +147,45 @@ fn raise_open_file_limit() -> Result<()> {
     setrlimit(Resource::Nofile, limit).context("cannot raise the limit on open files")
 }
 
-fn open_persister(arguments: &Arguments, supervisor: Arc<File>) -> Result<Persister> {
-    let mut monitor = SaveMonitor::new(arguments.snapshot_threshold);
+/// Returns the server's persister, and the queue that takes its saves to the disk.
+fn open_persister(
+    arguments: &Arguments,
+    supervisor: Arc<File>,
+) -> Result<(Arc<Persister>, Arc<GroupCommit>)> {
     let server_count = arguments.addresses.len();
-    data_dir::open_persister(&arguments.folder, arguments.me, server_count, move |save| {
-        if let Some(report) = monitor.observe(save) {
-            send_event(&supervisor, &Event::LargeSaves(report));
+    let (persister, wal) = data_dir::open_wal(&arguments.folder, arguments.me, server_count)?;
+    let saves = Arc::new(GroupCommit::new(wal));
+    thread::spawn({
+        let saves = saves.clone();
+        move || saves.sync_forever()
+    });
+    let mut monitor = SaveMonitor::new(arguments.snapshot_threshold);
+    let persister = persister.on_disk({
+        let saves = saves.clone();
+        move |before, change| {
+            saves.queue(before, change);
+            if let Some(report) = monitor.observe(change) {
+                send_event(&supervisor, &Event::LargeSaves(report));
+            }
         }
-    })
+    });
+    Ok((Arc::new(persister), saves))
 }
 
 /// Executes the supervisor's commands until it closes the socket.
-fn control_loop(links: &[Arc<Link>], persister: &Persister) -> Result<()> {
+fn control_loop(
+    links: &[Arc<Link>],
+    persister: &Persister,
+    saves: &Arc<GroupCommit>,
+) -> Result<()> {
     for command in control::receive(io::stdin()) {
+        let saves = saves.clone();
         match command.context("the supervisor sent an invalid command")? {
-            Control::CrashBeforeSave => persister.before_save(|| {
+            Control::CrashBeforeSave => persister.before_save(move || {
                 sleep(CRASH_DELAY);
-                crash();
+                crash(&saves);
             }),
-            Control::CrashAfterSave => persister.after_save(crash),
+            Control::CrashAfterSave => persister.after_save(move || crash(&saves)),
             Control::SetLinks(states) => {
                 for (link, state) in links.iter().zip(states) {
                     link.set_state(state);
@@ -165,7 +196,9 @@ fn control_loop(links: &[Arc<Link>], persister: &Persister) -> Result<()> {
     Ok(())
 }
 
-fn crash() {
+/// Kills this process, which keeps exactly the saves that have returned.
+fn crash(saves: &GroupCommit) {
+    saves.sync();
     kill_process(getpid(), Signal::KILL).expect("a process may kill itself");
 }
 

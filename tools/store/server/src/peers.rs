@@ -4,6 +4,7 @@
 //! and the arguments. The response is an array of the reply, or is empty if no handler ran.
 
 use crate::auth;
+use crate::group_commit::GroupCommit;
 use crate::resp::{protocol_error, read_array, write_array};
 use labrpc::Server;
 use parking_lot::Mutex;
@@ -100,7 +101,7 @@ impl Peers {
     /// Authenticates a caller that sent `greeting`, and serves it until the connection ends.
     pub fn serve(&self, greeting: &[Vec<u8>], mut stream: BufReader<TcpStream>) -> io::Result<()> {
         self.authenticate(greeting, &mut stream)?;
-        self.serve_requests(stream)
+        self.serve_requests(stream, None)
     }
 
     pub(crate) fn authenticate(
@@ -118,13 +119,22 @@ impl Peers {
         stream.get_ref().set_read_timeout(None)
     }
 
-    pub(crate) fn serve_requests(&self, mut stream: BufReader<TcpStream>) -> io::Result<()> {
+    /// Answers requests until the connection ends. Each reply waits until `saves` are on the disk.
+    pub(crate) fn serve_requests(
+        &self,
+        mut stream: BufReader<TcpStream>,
+        saves: Option<&GroupCommit>,
+    ) -> io::Result<()> {
         loop {
             let request = read_array(&mut stream, MAX_RPC_BYTES)?;
             let [method, args] = &request[..] else {
                 return Err(protocol_error("it sent a malformed request"));
             };
-            let reply = self.run_handler(&String::from_utf8_lossy(method), args);
+            let run_handler = || self.run_handler(&String::from_utf8_lossy(method), args);
+            let reply = match saves {
+                Some(saves) => saves.sync_after(run_handler),
+                None => run_handler(),
+            };
             write_array(stream.get_ref(), reply.as_deref().as_slice())?;
         }
     }

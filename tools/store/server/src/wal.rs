@@ -1,7 +1,7 @@
 //! The write-ahead log, which makes a server's `Persister` durable.
 //!
 //! The file starts with a title line that names its format and its owner. One record follows for
-//! each save. A record consists of this header, then Raft's state, and then the snapshot:
+//! each batch of saves. A record consists of this header, then Raft's state, and then the snapshot:
 //!
 //! | Bytes | Field |
 //! | --- | --- |
@@ -12,7 +12,7 @@
 //! | 4 | The checksum of the fields above |
 //!
 //! Numbers are little-endian, and checksums are CRC-32. Zeros may follow the last record. A crash
-//! can damage only the last record, whose save had not returned yet.
+//! can damage only the last record, which no message depends on yet.
 
 use anyhow::{Context, Result, ensure};
 use raft::{Change, Persister};
@@ -28,9 +28,6 @@ const HEADER_BYTES: usize = 25;
 /// A header with a greater length is invalid. This makes it far less likely that the bytes of a
 /// torn record look like a header by chance.
 const MAX_PART_BYTES: u64 = 1 << 40;
-
-/// The file is compacted when it exceeds twice the size of its live data by this much.
-const COMPACTION_SLACK_BYTES: u64 = 16 << 20;
 
 /// The file grows by this many zeros at a time. A save that extends the file is slower, because the
 /// file system has to sync the new length too.
@@ -51,14 +48,9 @@ pub(crate) fn read_cluster_size(path: &Path) -> Option<usize> {
     owner.rsplit_once(" of ")?.1.parse().ok()
 }
 
-/// Opens or creates the file of `owner`, such as "server 1 of 3", and returns a persister with its
-/// contents. The persister writes each save to the file and then calls `on_save`. If a save fails,
-/// the process exits.
-pub fn open(
-    path: &Path,
-    owner: &str,
-    mut on_save: impl FnMut(&Change<'_>) + Send + 'static,
-) -> Result<Persister> {
+/// Opens or creates the file of `owner`, such as "server 1 of 3". Returns a persister that holds
+/// its contents in memory, and the open log.
+pub fn open(path: &Path, owner: &str) -> Result<(Persister, Wal)> {
     let name = path.display();
     let title = format!("{TITLE_PREFIX}{owner}\n").into_bytes();
     let bytes = match fs::read(path) {
@@ -72,14 +64,17 @@ pub fn open(
     );
     let persister = replay(&bytes[title.len()..])
         .with_context(|| format!("{name} is damaged, and some of its persisted state is lost"))?;
-    let save_error = format!("cannot save to {name} (earlier saves are safe)");
-    let mut wal = Wal::create(path, title, &persister).context(save_error.clone())?;
-    Ok(persister.on_disk(move |before, change| {
-        if let Err(error) = wal.save(before, change) {
-            crate::exit_with(Err(error).context(save_error.clone()));
-        }
-        on_save(change);
-    }))
+    let state = persister.read_raft_state();
+    let wal = Wal::create(path, title, &state, &persister.read_snapshot())
+        .with_context(|| describe_save_error(path))?;
+    Ok((persister, wal))
+}
+
+fn describe_save_error(path: &Path) -> String {
+    format!(
+        "cannot save to {} (acknowledged writes are safe)",
+        path.display()
+    )
 }
 
 /// Renames a file, and waits until the new name is on the disk.
@@ -133,8 +128,10 @@ fn body_checksum(state: &[u8], snapshot: &[u8]) -> u32 {
     hasher.finalize()
 }
 
-#[derive(Clone, Copy)]
-enum RecordKind {
+/// The kind of [`Change`] that a record holds.
+#[derive(Clone, Copy, Default, PartialEq)]
+pub(crate) enum RecordKind {
+    #[default]
     Append = 0,
     State = 1,
     StateAndSnapshot = 2,
@@ -181,7 +178,7 @@ impl Header {
 }
 
 /// An open write-ahead log.
-struct Wal {
+pub struct Wal {
     path: PathBuf,
     title: Vec<u8>,
     file: File,
@@ -192,8 +189,8 @@ struct Wal {
 }
 
 impl Wal {
-    /// Atomically replaces the file with one whose only record holds the contents of `persister`.
-    fn create(path: &Path, title: Vec<u8>, persister: &Persister) -> io::Result<Wal> {
+    /// Atomically replaces the file with one whose only record holds `state` and `snapshot`.
+    fn create(path: &Path, title: Vec<u8>, state: &[u8], snapshot: &[u8]) -> io::Result<Wal> {
         let temporary = path.with_extension("new");
         let mut wal = Wal {
             path: path.to_path_buf(),
@@ -202,7 +199,7 @@ impl Wal {
             allocated_bytes: 0,
             title,
         };
-        if let Err(error) = wal.write_initial_contents(persister) {
+        if let Err(error) = wal.write_initial_contents(state, snapshot) {
             // If the disk is full, other servers may need the space.
             let _ = fs::remove_file(&temporary);
             return Err(error);
@@ -211,29 +208,29 @@ impl Wal {
         Ok(wal)
     }
 
-    fn write_initial_contents(&mut self, persister: &Persister) -> io::Result<()> {
+    fn write_initial_contents(&mut self, state: &[u8], snapshot: &[u8]) -> io::Result<()> {
         self.file.write_all(&self.title)?;
-        let state = persister.read_raft_state();
-        let snapshot = persister.read_snapshot();
-        self.write_record(RecordKind::StateAndSnapshot, &state, &snapshot)
+        self.write_record(RecordKind::StateAndSnapshot, state, snapshot)
     }
 
-    /// Writes a change to the persister, whose contents are still those of `before`.
-    fn save(&mut self, before: &Persister, change: &Change<'_>) -> io::Result<()> {
-        let live_bytes = before.raft_state_size() + before.snapshot_size();
-        if self.used_bytes > COMPACTION_SLACK_BYTES + 2 * live_bytes as u64 {
-            *self = Wal::create(&self.path, self.title.clone(), before)?;
-        }
-        match change {
-            Change::Append(state) => self.write_record(RecordKind::Append, state, &[]),
-            Change::State(state) => self.write_record(RecordKind::State, state, &[]),
-            Change::StateAndSnapshot(state, snapshot) => {
-                self.write_record(RecordKind::StateAndSnapshot, state, snapshot)
-            }
-        }
+    /// Returns the size of the title and the records.
+    pub(crate) fn used_bytes(&self) -> u64 {
+        self.used_bytes
+    }
+
+    /// Compacts the log, by replacing the file with one that holds only `state` and `snapshot`.
+    pub(crate) fn replace(&mut self, state: &[u8], snapshot: &[u8]) -> Result<()> {
+        *self = Wal::create(&self.path, self.title.clone(), state, snapshot)
+            .with_context(|| describe_save_error(&self.path))?;
+        Ok(())
     }
 
     /// Appends a record, and waits until it is on the disk.
+    pub(crate) fn append(&mut self, kind: RecordKind, state: &[u8], snapshot: &[u8]) -> Result<()> {
+        self.write_record(kind, state, snapshot)
+            .with_context(|| describe_save_error(&self.path))
+    }
+
     fn write_record(&mut self, kind: RecordKind, state: &[u8], snapshot: &[u8]) -> io::Result<()> {
         let header = Header {
             kind,
@@ -267,8 +264,19 @@ mod tests {
         (persister.read_raft_state(), snapshot)
     }
 
+    /// Returns a persister that writes one record for each save.
     fn reopen(path: &Path) -> Result<Persister> {
-        open(path, TEST_OWNER, |_| {})
+        let (persister, mut wal) = open(path, TEST_OWNER)?;
+        Ok(persister.on_disk(move |_, change| {
+            let result = match change {
+                Change::Append(state) => wal.append(RecordKind::Append, state, &[]),
+                Change::State(state) => wal.append(RecordKind::State, state, &[]),
+                Change::StateAndSnapshot(state, snapshot) => {
+                    wal.append(RecordKind::StateAndSnapshot, state, snapshot)
+                }
+            };
+            result.unwrap();
+        }))
     }
 
     /// Makes saves of each kind. For each record, returns its end and the contents up to there.
@@ -336,19 +344,7 @@ mod tests {
         let path = folder.path().join("server-0");
         write_sample(&path);
         assert_eq!(read_cluster_size(&path), Some(3));
-        let error = open(&path, "server 0 of 5", |_| {}).map(drop).unwrap_err();
+        let error = open(&path, "server 0 of 5").map(drop).unwrap_err();
         assert!(error.to_string().contains(TEST_OWNER), "{error}");
-    }
-
-    #[test]
-    fn the_file_is_compacted() {
-        let folder = tempfile::tempdir().unwrap();
-        let path = folder.path().join("server-0");
-        let persister = reopen(&path).unwrap();
-        for i in 0..30 {
-            persister.save_state_and_snapshot(vec![i; 1 << 20], vec![i; 10]);
-        }
-        assert!(fs::metadata(&path).unwrap().len() < 21 << 20);
-        assert_eq!(contents(&reopen(&path).unwrap()), contents(&persister));
     }
 }

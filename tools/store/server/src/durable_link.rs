@@ -1,0 +1,105 @@
+//! Keeps a server's messages from overtaking its saves, which [`GroupCommit`] writes in batches.
+
+use crate::group_commit::GroupCommit;
+use crate::link::Link;
+use labrpc::{Answer, ClientEnd, Transport};
+use std::sync::Arc;
+
+/// Creates endpoints for the process of a server. Requests to other servers, and the replies of its
+/// own handlers, wait until the server's earlier saves are on the disk.
+pub fn endpoints(links: &[Arc<Link>], saves: &Arc<GroupCommit>) -> Vec<ClientEnd> {
+    let new_endpoint = |link: &Arc<Link>| {
+        ClientEnd::over(Arc::new(DurableLink {
+            link: link.clone(),
+            saves: saves.clone(),
+        }))
+    };
+    links.iter().map(new_endpoint).collect()
+}
+
+struct DurableLink {
+    link: Arc<Link>,
+    saves: Arc<GroupCommit>,
+}
+
+impl Transport for DurableLink {
+    fn send(self: Arc<DurableLink>, svc_meth: &str, args: Vec<u8>) -> Answer {
+        if self.link.is_local() {
+            let run_handler = self.link.clone().send(svc_meth, args);
+            return Box::new(move || self.saves.sync_after(run_handler));
+        }
+        // The caller would have waited just as long if the save itself had synced.
+        self.saves.sync();
+        self.link.clone().send(svc_meth, args)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::clerk_pool::ClerkPool;
+    use crate::group_commit::tests::TestDisk;
+    use crate::peers::Peers;
+    use crate::{link, listener};
+    use labrpc::{Server, Service};
+
+    /// Starts a server whose handler `Disk.Save` saves a byte, and whose handler `Disk.Recover`
+    /// returns the state that would survive a crash.
+    fn start_server(disk: &Arc<TestDisk>, saves: Option<Arc<GroupCommit>>) -> Arc<Peers> {
+        let save = |disk: &TestDisk, byte: &u8, _: &mut ()| {
+            disk.persister.append_raft_state(&[*byte]);
+        };
+        let recover = |disk: &TestDisk, _: &(), state: &mut Vec<u8>| {
+            *state = disk.recover().read_raft_state();
+        };
+        let service = Service::new("Disk").method("Save", disk, save);
+        let mut handlers = Server::new();
+        handlers.add_service(service.method("Recover", disk, recover));
+        let socket = listener::bind("127.0.0.1:0").unwrap();
+        let peers = Arc::new(Peers {
+            addresses: vec![socket.local_addr().unwrap().to_string()],
+            me: Some(0),
+            own: handlers.into(),
+            ..Peers::default()
+        });
+        let clerks = ClerkPool::new(Vec::new(), || None);
+        std::thread::spawn({
+            let peers = peers.clone();
+            move || listener::accept_connections(&socket, peers, clerks, saves)
+        });
+        peers
+    }
+
+    /// Returns the links that another process has to `server`.
+    fn remote_links(server: &Peers) -> Vec<Arc<Link>> {
+        let peers = Peers {
+            addresses: server.addresses.clone(),
+            ..Peers::default()
+        };
+        Arc::new(peers).links()
+    }
+
+    #[test]
+    fn a_reply_waits_for_the_saves_of_its_handler() {
+        let disk = Arc::new(TestDisk::new());
+        let server = start_server(&disk, Some(disk.saves.clone()));
+        let local_end = endpoints(&server.links(), &disk.saves).remove(0);
+        let remote_end = link::endpoints(&remote_links(&server)).remove(0);
+        for (end, byte) in [(local_end, 1u8), (remote_end, 2)] {
+            // On a busy machine, a call can time out.
+            assert!((0..50).any(|_| end.call("Disk.Save", &byte, &mut ())));
+            assert_eq!(disk.recover().read_raft_state().last(), Some(&byte));
+        }
+    }
+
+    #[test]
+    fn a_request_waits_for_earlier_saves() {
+        let disk = Arc::new(TestDisk::new());
+        let observer = start_server(&disk, None);
+        let end = endpoints(&remote_links(&observer), &disk.saves).remove(0);
+        disk.persister.append_raft_state(b"vote");
+        let mut state: Vec<u8> = Vec::new();
+        assert!((0..50).any(|_| end.call("Disk.Recover", &(), &mut state)));
+        assert_eq!(state, b"vote");
+    }
+}

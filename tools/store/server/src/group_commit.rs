@@ -1,0 +1,275 @@
+//! Writes a server's saves to the disk in batches.
+//!
+//! Raft usually holds its lock while it saves, so a save that waited for the disk would stop the
+//! whole server. Here a save only joins a batch. The wait happens when a message leaves the server
+//! instead: [`GroupCommit::sync`] precedes every request, and [`GroupCommit::sync_after`] wraps
+//! every handler. A crash can therefore lose the latest saves, but only if nothing outside the
+//! server has seen their effects. That is indistinguishable from a crash just before those saves.
+
+use crate::wal::{RecordKind, Wal};
+use labgob::Bytes;
+use parking_lot::{Condvar, Mutex, MutexGuard};
+use raft::{Change, Persister};
+use std::cell::Cell;
+
+/// The file is compacted when it exceeds twice the size of its live data by this much.
+const COMPACTION_SLACK_BYTES: u64 = 16 << 20;
+
+thread_local! {
+    /// Whether this thread is inside [`GroupCommit::sync_after`], and so writes its own saves.
+    static WILL_SYNC: Cell<bool> = const { Cell::new(false) };
+}
+
+/// The saves of one server that are on their way to its write-ahead log.
+pub struct GroupCommit {
+    state: Mutex<State>,
+    save_queued: Condvar,
+    batch_written: Condvar,
+}
+
+struct State {
+    /// The log, or `None` while a thread has taken it to write a batch.
+    wal: Option<Wal>,
+    /// The size of the log after the latest write.
+    wal_bytes: u64,
+    /// Whether a batch that compacts the log is queued or is being written.
+    is_compacting: bool,
+    /// The saves that no thread has started to write.
+    batch: Batch,
+    /// How many saves were ever queued.
+    queued_saves: u64,
+    /// How many of those are on the disk.
+    durable_saves: u64,
+}
+
+impl GroupCommit {
+    /// Creates an empty queue in front of `wal`.
+    pub fn new(wal: Wal) -> GroupCommit {
+        GroupCommit {
+            state: Mutex::new(State {
+                wal_bytes: wal.used_bytes(),
+                wal: Some(wal),
+                is_compacting: false,
+                batch: Batch::default(),
+                queued_saves: 0,
+                durable_saves: 0,
+            }),
+            save_queued: Condvar::new(),
+            batch_written: Condvar::new(),
+        }
+    }
+
+    /// Queues a change to a persister, whose contents are still those of `before`.
+    pub fn queue(&self, before: &Persister, change: &Change<'_>) {
+        let live_bytes = (before.raft_state_size() + before.snapshot_size()) as u64;
+        let mut state = self.state.lock();
+        if !state.is_compacting && state.wal_bytes > COMPACTION_SLACK_BYTES + 2 * live_bytes {
+            state.is_compacting = true;
+            state.batch = Batch::from_contents(before);
+        }
+        state.batch.add(change);
+        state.queued_saves += 1;
+        drop(state);
+        if !WILL_SYNC.get() {
+            self.save_queued.notify_one();
+        }
+    }
+
+    /// Waits until all saves that were queued before this call are on the disk. If they cannot be
+    /// written, the process exits.
+    pub fn sync(&self) {
+        let mut state = self.state.lock();
+        let goal = state.queued_saves;
+        while state.durable_saves < goal {
+            match state.wal.take() {
+                Some(wal) => self.write_batch(&mut state, wal),
+                None => self.batch_written.wait(&mut state),
+            }
+        }
+    }
+
+    /// Runs an RPC handler, and holds its reply back until all saves up to then are on the disk.
+    pub fn sync_after<T>(&self, handler: impl FnOnce() -> T) -> T {
+        let outer = WILL_SYNC.replace(true);
+        let reply = handler();
+        WILL_SYNC.set(outer);
+        self.sync();
+        reply
+    }
+
+    /// Writes saves before any message waits for them, for as long as the process runs. This lets a
+    /// leader write to its disk while its followers write to theirs.
+    pub fn sync_forever(&self) -> ! {
+        loop {
+            let mut state = self.state.lock();
+            while state.durable_saves == state.queued_saves {
+                self.save_queued.wait(&mut state);
+            }
+            drop(state);
+            self.sync();
+        }
+    }
+
+    fn write_batch(&self, state: &mut MutexGuard<'_, State>, mut wal: Wal) {
+        let batch = std::mem::take(&mut state.batch);
+        let last_save = state.queued_saves;
+        if let Err(error) = MutexGuard::unlocked(state, || batch.write_to(&mut wal)) {
+            crate::exit_with(Err(error));
+        }
+        if batch.replaces_file {
+            state.is_compacting = false;
+        }
+        state.durable_saves = last_save;
+        state.wal_bytes = wal.used_bytes();
+        state.wal = Some(wal);
+        self.batch_written.notify_all();
+    }
+}
+
+/// The combined effect of consecutive saves. It becomes a single record, because the log's format
+/// allows a crash to damage only the last one.
+#[derive(Default)]
+struct Batch {
+    kind: RecordKind,
+    state: Vec<u8>,
+    snapshot: Bytes,
+    /// Whether the record holds everything, and starts a new file.
+    replaces_file: bool,
+}
+
+impl Batch {
+    fn from_contents(persister: &Persister) -> Batch {
+        Batch {
+            kind: RecordKind::StateAndSnapshot,
+            state: persister.read_raft_state(),
+            snapshot: persister.read_snapshot(),
+            replaces_file: true,
+        }
+    }
+
+    fn add(&mut self, change: &Change<'_>) {
+        match change {
+            Change::Append(bytes) => self.state.extend_from_slice(bytes),
+            Change::State(state) => {
+                if self.kind == RecordKind::Append {
+                    self.kind = RecordKind::State;
+                }
+                self.state.clone_from(state);
+            }
+            Change::StateAndSnapshot(state, snapshot) => {
+                self.kind = RecordKind::StateAndSnapshot;
+                self.state.clone_from(state);
+                self.snapshot = snapshot.clone();
+            }
+        }
+    }
+
+    fn write_to(&self, wal: &mut Wal) -> anyhow::Result<()> {
+        if self.replaces_file {
+            wal.replace(&self.state, &self.snapshot)
+        } else {
+            wal.append(self.kind, &self.state, &self.snapshot)
+        }
+    }
+}
+
+#[cfg(test)]
+pub(crate) mod tests {
+    use super::*;
+    use crate::wal;
+    use std::fs;
+    use std::sync::Arc;
+    use tempfile::TempDir;
+
+    /// A persister with a log in a temporary folder. No thread writes in the background.
+    pub(crate) struct TestDisk {
+        folder: TempDir,
+        pub(crate) persister: Persister,
+        pub(crate) saves: Arc<GroupCommit>,
+    }
+
+    impl TestDisk {
+        pub(crate) fn new() -> TestDisk {
+            let folder = tempfile::tempdir().unwrap();
+            let (persister, wal) = wal::open(&folder.path().join("wal"), "a test").unwrap();
+            let saves = Arc::new(GroupCommit::new(wal));
+            let persister = persister.on_disk({
+                let saves = saves.clone();
+                move |before, change| saves.queue(before, change)
+            });
+            TestDisk {
+                folder,
+                persister,
+                saves,
+            }
+        }
+
+        /// Returns the contents that a server would find if it crashed now.
+        pub(crate) fn recover(&self) -> Persister {
+            let copy = tempfile::NamedTempFile::new_in(&self.folder).unwrap();
+            fs::copy(self.folder.path().join("wal"), &copy).unwrap();
+            wal::open(copy.path(), "a test").unwrap().0
+        }
+
+        fn is_up_to_date(&self) -> bool {
+            let recovered = self.recover();
+            recovered.read_raft_state() == self.persister.read_raft_state()
+                && recovered.read_snapshot() == self.persister.read_snapshot()
+        }
+    }
+
+    #[test]
+    fn a_batch_has_the_effect_of_its_saves_in_order() {
+        let disk = TestDisk::new();
+        let mut counter = 0;
+        for kinds in (0..27).map(|number| [number / 9, number / 3 % 3, number % 3]) {
+            for kind in kinds {
+                counter += 1;
+                let bytes = vec![counter];
+                match kind {
+                    0 => disk.persister.append_raft_state(&bytes),
+                    1 => disk.persister.save_raft_state(bytes),
+                    _ => disk.persister.save_state_and_snapshot(bytes.clone(), bytes),
+                }
+            }
+            disk.saves.sync();
+            assert!(disk.is_up_to_date(), "{kinds:?}");
+        }
+    }
+
+    #[test]
+    fn sync_covers_a_save_that_was_queued_during_another_write() {
+        let disk = TestDisk::new();
+        let save_and_check = |thread: u8| {
+            for round in 0..20 {
+                let save = format!("(thread {thread}, round {round})");
+                disk.persister.append_raft_state(save.as_bytes());
+                disk.saves.sync();
+                let file = fs::read(disk.folder.path().join("wal")).unwrap();
+                assert!(
+                    file.windows(save.len())
+                        .any(|bytes| bytes == save.as_bytes())
+                );
+            }
+        };
+        std::thread::scope(|scope| {
+            for thread in 0..8 {
+                scope.spawn(move || save_and_check(thread));
+            }
+        });
+        assert!(disk.is_up_to_date());
+    }
+
+    #[test]
+    fn the_file_is_compacted_again_and_again() {
+        let disk = TestDisk::new();
+        disk.persister.save_state_and_snapshot(vec![], vec![7; 10]);
+        for byte in 0..45 {
+            disk.persister.save_raft_state(vec![byte; 1 << 20]);
+            disk.saves.sync();
+        }
+        let file = fs::metadata(disk.folder.path().join("wal")).unwrap();
+        assert!(file.len() < 21 << 20);
+        assert!(disk.is_up_to_date());
+    }
+}
