@@ -442,6 +442,7 @@
     if (logTableTime !== cursorTime) {
       logTableTime = cursorTime;
       report.pinLogTime(cursorTime);
+      scrollStepList();
     }
     positionLaneButtons();
     positionStepChips();
@@ -454,6 +455,15 @@
     panel.hint.textContent =
       `To add a step at ${seconds} s, click ${target} or a message. ` +
       "To undo, use the browser's back button.";
+  }
+
+  // Scrolls the list of steps so that it ends two steps after the cursor.
+  function scrollStepList() {
+    const pastSteps = panel.stepRows.filter(({ time }) => time <= cursorTime).length;
+    const { row } = panel.stepRows.slice(0, pastSteps + 2).pop() ?? {};
+    if (!row) return;
+    const list = row.parentElement;
+    list.scrollTop = row.offsetTop + row.offsetHeight - list.clientHeight;
   }
 
   // Puts a button next to each server's name, and hides those that would cover something else.
