@@ -4,10 +4,10 @@
 use crate::fault::Fault;
 use crate::holds;
 use crate::scenario::Scenario;
-use cluster::{Action, AnyCluster, NodeDriver};
+use cluster::{Action, AnyCluster, NodeDriver, Signal};
 use harness::record;
 use labrpc::Latency;
-use parking_lot::Mutex;
+use parking_lot::{Condvar, Mutex};
 use rand::RngExt;
 use std::collections::BTreeMap;
 use std::ops::Deref;
@@ -29,6 +29,9 @@ pub struct CheckedCluster {
     /// The servers that each client cannot reach. A client without an entry can reach all of them.
     unreachable_servers: Mutex<BTreeMap<usize, Vec<usize>>>,
     workload_mode: Mutex<WorkloadMode>,
+    workload_mode_changed: Condvar,
+    /// Raised when a new leader is seen, and when a hold is about to end.
+    pub(crate) nemesis_signal: Arc<Signal>,
 }
 
 impl Deref for CheckedCluster {
@@ -86,14 +89,17 @@ impl CheckedCluster {
             topology: Mutex::new(Action::Heal),
             unreachable_servers: Mutex::default(),
             workload_mode: Mutex::default(),
+            workload_mode_changed: Condvar::new(),
+            nemesis_signal: Arc::default(),
         });
         cluster.enable_continuous_faults();
         cluster.watch_departures();
         cluster.start_state_polling();
         cluster.enable_interception();
         cluster.keep_disk_copies();
-        if cluster.scenario.has_fault(Fault::Adaptive) {
-            holds::install(&cluster, cluster.scenario.snapshots_at.is_some());
+        if cluster.scenario.is_adaptive() {
+            let has_snapshots = cluster.scenario.snapshots_at.is_some();
+            holds::install(&cluster, has_snapshots, cluster.nemesis_signal.clone());
         }
         for i in 0..cluster.n {
             cluster.start_disconnected(i);
@@ -162,8 +168,18 @@ impl CheckedCluster {
         }
     }
 
+    /// Blocks the calling client for as long as the mode is [`WorkloadMode::Quiet`].
+    pub fn wait_while_quiet(&self) {
+        let mut mode = self.workload_mode.lock();
+        self.workload_mode_changed
+            .wait_while(&mut mode, |mode| *mode == WorkloadMode::Quiet);
+    }
+
     pub(crate) fn set_workload_mode(&self, mode: WorkloadMode) {
         *self.workload_mode.lock() = mode;
+        if mode != WorkloadMode::Quiet {
+            self.workload_mode_changed.notify_all();
+        }
     }
 
     /// Disconnects each client from the servers for which `is_disconnected(client, server)` is
@@ -200,11 +216,15 @@ impl CheckedCluster {
     /// A correct solution passes, because a leader needs a majority of the votes, and no server
     /// votes twice in one term, even after a restart.
     pub fn record_leader(&self, i: usize, term: u64) {
+        let is_new = self.newest_leader() < Some((term, i));
         if let Some(first) = self.inner.record_leader(i, term) {
             record::focus_on_server(i);
             harness::fail(&format!(
                 "Election Safety: servers {first} and {i} were both the leader in term {term}"
             ));
+        }
+        if is_new {
+            self.nemesis_signal.raise();
         }
     }
 

@@ -54,7 +54,7 @@ struct Arguments {
     /// failure, and the checker that diagnosed it ("-" if none did).
     #[arg(long, hide = true)]
     survey: Option<u64>,
-    /// The sampling weights of the faults in a survey, such as "thread pause 1 2, any 1".
+    /// The sampling weights of the faults in a survey, such as "crash 1 2, any 1".
     #[arg(long, hide = true, requires = "survey")]
     shares: Option<FaultWeights>,
     /// Act as a fork server for the process that started this one.

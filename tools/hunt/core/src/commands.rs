@@ -1,13 +1,12 @@
 //! The two commands that students use, hunting and replaying one trial, and their output.
 
 use crate::fault::{Fault, FaultTiming};
-use crate::nemesis::TICK_INTERVAL;
 use crate::runner::TrialRunner;
 use crate::scenario::Scenario;
 use crate::search::{Search, SearchProgress};
 use crate::shrink::Failure;
 use crate::trial::Trial;
-use cluster::Steps;
+use cluster::{MAX_STEPS, Steps};
 use harness::StatusLine;
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
@@ -65,13 +64,15 @@ pub(crate) fn replay_trial(runner: &TrialRunner, trial: &Trial) -> ExitCode {
 
 /// Reruns a failing trial to record the nemesis's actions, and returns a scenario that has those
 /// actions as scripted steps. Of the scenario's random faults, only the continuous ones, such as
-/// message loss, are kept. Returns `None` if there were no actions.
+/// message loss, are kept. Returns `None` if there were no actions, or too many.
 fn to_scripted_scenario(runner: &TrialRunner, trial: &Trial) -> Option<Scenario> {
-    // Outside this interval, the only actions are the starts of servers, which every trial
-    // performs.
-    let fault_phase = TICK_INTERVAL..trial.scenario.duration();
-    let steps = runner.run_in_new_process(trial).acts.within(fault_phase);
-    if steps == Steps::NONE {
+    let all_steps = runner.run_in_new_process(trial).acts;
+    // Every trial starts its servers, so those steps are left out.
+    let initial_starts = 0..trial.scenario.servers;
+    let steps = all_steps
+        .without(&initial_starts)
+        .within(Duration::ZERO..trial.scenario.duration());
+    if steps == Steps::NONE || steps.as_slice().len() > MAX_STEPS {
         return None;
     }
     let mut scenario = trial.scenario.clone();
@@ -104,13 +105,17 @@ fn print_failure(runner: &TrialRunner, failure: &Failure) {
     let simulation = runner.simulated_run(smallest);
     let make_command = |target| simulation.hunt_make_command(target).unwrap_or_default();
     println!("To replay it, run:\n  {}", make_command("hunt"));
-    // `make play` can show scripted steps, but not the nemesis's random faults.
-    if smallest.scenario.faults.iter().all(is_continuous) {
-        println!(
-            "To edit its steps in a browser, run:\n  {}",
-            make_command("play")
-        );
-    }
+    // `make play` shows the nemesis's random faults too, but can edit only scripted steps.
+    let is_scripted = smallest.scenario.faults.iter().all(is_continuous);
+    let purpose = if is_scripted {
+        "edit its steps"
+    } else {
+        "watch it"
+    };
+    println!(
+        "To {purpose} in a browser, run:\n  {}",
+        make_command("play")
+    );
     match report_location {
         Some(location) => println!("{location}"),
         None => println!("  no picture: replaying this seed gave a different run"),

@@ -18,25 +18,35 @@ pub(crate) enum FaultTiming {
 /// Each row gives the variant, its name in scenarios, its [`FaultTiming`], the longest message
 /// delay that it causes in milliseconds, its two sampling weights, and its description in
 /// docs/faults.md.
+///
+/// The retired faults follow the table. Scenarios may still name them, and get `adaptive` instead.
 macro_rules! faults {
-    ($(
-        $variant:ident, $name:literal, $timing:ident, $max_delay_ms:literal, $weights:expr,
-        $description:literal;
-    )*) => {
+    (
+        $(
+            $variant:ident, $name:literal, $timing:ident, $max_delay_ms:literal, $weights:expr,
+            $description:literal;
+        )*
+        [retired: $($retired:ident = $retired_name:literal,)*]
+    ) => {
         /// A kind of fault that the hunt can inject.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
         pub enum Fault {
             $(#[doc = $description] $variant,)*
+            $(#[doc(hidden)] $retired,)*
         }
 
         impl Fault {
             /// All kinds of faults.
             pub const ALL: [Fault; [$($name),*].len()] = [$(Fault::$variant),*];
 
+            /// The faults that are now other names for [`Fault::Adaptive`].
+            pub(crate) const RETIRED: &[Fault] = &[$(Fault::$retired),*];
+
             /// When the fault takes effect.
             pub(crate) fn timing(self) -> FaultTiming {
                 match self {
                     $(Fault::$variant => FaultTiming::$timing,)*
+                    $(Fault::$retired)|* => Fault::Adaptive.timing(),
                 }
             }
 
@@ -44,6 +54,7 @@ macro_rules! faults {
             pub(crate) fn max_message_delay(self) -> Duration {
                 match self {
                     $(Fault::$variant => Duration::from_millis($max_delay_ms),)*
+                    $(Fault::$retired)|* => Fault::Adaptive.max_message_delay(),
                 }
             }
 
@@ -52,6 +63,7 @@ macro_rules! faults {
             pub(crate) fn default_weights(self) -> [u32; 2] {
                 match self {
                     $(Fault::$variant => $weights,)*
+                    $(Fault::$retired)|* => [0, 0],
                 }
             }
 
@@ -59,6 +71,7 @@ macro_rules! faults {
             pub fn description(self) -> &'static str {
                 match self {
                     $(Fault::$variant => $description,)*
+                    $(Fault::$retired)|* => Fault::Adaptive.description(),
                 }
             }
 
@@ -66,6 +79,7 @@ macro_rules! faults {
             pub fn name(self) -> &'static str {
                 match self {
                     $(Fault::$variant => $name,)*
+                    $(Fault::$retired => $retired_name,)*
                 }
             }
         }
@@ -96,39 +110,9 @@ faults! {
         "The servers are split into two groups.";
     LeaderCut, "leader cut", Episodic, 0, [1, 1],
         "The leader is isolated, alone or in a minority.";
-    LeaderTwice, "leader changes twice", Episodic, 0, [1, 1],
-        "The leader is isolated until another is elected. Then the new leader is isolated, and \
-         the old one rejoins.";
-    LeaderAgain, "leader again", Episodic, 0, [4, 4],
-        "A leader is isolated in a minority and receives many commands. Later it is reelected \
-         and isolated again.";
-    ThreeLeaders, "three leaders", Episodic, 0, [1, 1],
-        "Three leaders in a row are isolated just after a client's request, so all three may \
-         receive the same request.";
-    TwoCamps, "two camps", Episodic, 600, [4, 6],
-        "Some clients can reach only the old leader, while the others write through the new one. \
-         Replies to the old leader are often delayed.";
-    LateRequests, "late requests", Episodic, 1500, [1, 1],
-        "The leader's requests to one follower take up to 1.5 s, and later requests overtake \
-         them.";
-    LateMessage, "late message", Episodic, 1500, [1, 8],
-        "Up to three messages on one link are held for up to 1.5 s, often across an election or \
-         a crash. The sender's call may time out first.";
-    LateVotes, "late votes", Episodic, 800, [3, 1],
-        "Several leaders in a row are isolated. In each election, one thread of a voter stalls \
-         for up to 0.8 s.";
-    VoteAskedTwice, "vote asked twice", Episodic, 150, [1, 1],
-        "A leader votes for its successor and crashes. Then a third server requests its vote in \
-         the same term.";
     ServerAlone, "server alone", Episodic, 0, [0, 0],
         "A server is isolated, and a warning is printed if twelve of its election timeouts are \
          equal. Try `SCENARIO='15000 ms: server alone'`.";
-    BareMajority, "bare majority", Episodic, 300, [10, 1],
-        "The leader can reach just enough followers for a majority, over slow links. Then it is \
-         isolated, and sometimes all servers crash.";
-    ThreadPause, "thread pause", Episodic, 1000, [12, 20],
-        "Up to three threads of a server stall for up to 1 s while they do not hold its lock. \
-         Meanwhile, the leader often changes.";
     ServerPause, "server pause", Episodic, 600, [1, 1],
         "All threads of a server are paused for up to 600 ms.";
     Standstill, "standstill", Episodic, 1000, [1, 1],
@@ -150,13 +134,35 @@ faults! {
     CrashAll, "crash of all", Episodic, 0, [0, 1],
         "All servers crash at once.";
     SlowRestarts, "slow restarts", Reactive, 0, [1, 1],
-        "A crashed server restarts after 0.1 to 1 s, instead of within 20 ms.";
-    Adaptive, "adaptive", Episodic, 300, [60, 0],
+        "A crashed server restarts after 0.1 to 1 s, instead of within 50 ms.";
+    Adaptive, "adaptive", Episodic, 300, [110, 0],
         "Messages and threads are held until their server changes, and random moves provoke that \
          change. Between two series of moves, pending work must complete.";
+    [retired:
+        LeaderTwice = "leader changes twice",
+        LeaderAgain = "leader again",
+        ThreeLeaders = "three leaders",
+        TwoCamps = "two camps",
+        LateRequests = "late requests",
+        LateMessage = "late message",
+        LateVotes = "late votes",
+        VoteAskedTwice = "vote asked twice",
+        BareMajority = "bare majority",
+        ThreadPause = "thread pause",
+    ]
 }
 
 impl Fault {
+    /// Returns the fault that the nemesis injects for this one. It differs only for a retired
+    /// fault.
+    pub(crate) fn effective(self) -> Fault {
+        if Fault::RETIRED.contains(&self) {
+            Fault::Adaptive
+        } else {
+            self
+        }
+    }
+
     /// Whether the fault's main effect is to crash a running server.
     pub(crate) fn is_crash(self) -> bool {
         matches!(

@@ -13,8 +13,9 @@
 //! | `cli`, `commands`, `survey` | the command line and its output |
 //! | `runner`, `fork_server` | start each trial in a process of its own |
 //! | `trial_run`, `checked_cluster`, `nemesis` | the servers, faults and checks of a trial |
+//! | `leader_monitor` | notices each new leader |
 //! | `holds` | holds messages and threads for the `adaptive` fault |
-//! | `audit` | after a trial, checks that the persisted state kept every promise |
+//! | `audit` | after a trial, checks that a crash at any moment would have done no harm |
 //!
 //! A hunt binary passes a [`HuntTarget`] to [`main`]. The target's test performs one trial. It
 //! starts the servers with [`TrialRun::start`], keeps clients busy during
@@ -30,7 +31,9 @@ mod compat;
 mod fault;
 mod fork_server;
 mod holds;
+mod leader_monitor;
 mod nemesis;
+mod random;
 mod runner;
 mod scenario;
 mod scenario_generator;
@@ -42,6 +45,7 @@ mod survey;
 mod trial;
 mod trial_run;
 
+pub use audit::{AcknowledgedAppend, ServiceAudit};
 pub use checked_cluster::{CheckedCluster, WorkloadMode};
 pub use cli::main;
 pub use cluster::{Incarnation, NodeDriver};

@@ -49,6 +49,18 @@ impl Scenario {
         self.faults.contains(&fault)
     }
 
+    /// Returns the faults that the nemesis injects, in which `adaptive` replaces the retired ones.
+    pub(crate) fn effective_faults(&self) -> Vec<Fault> {
+        let faults = self.faults.iter().map(|fault| fault.effective());
+        faults.collect::<BTreeSet<Fault>>().into_iter().collect()
+    }
+
+    /// Whether the nemesis injects [`Fault::Adaptive`].
+    pub(crate) fn is_adaptive(&self) -> bool {
+        let mut faults = self.faults.iter();
+        faults.any(|fault| fault.effective() == Fault::Adaptive)
+    }
+
     /// The length of the fault phase, during which the clients run and faults are injected.
     pub fn duration(&self) -> Duration {
         Duration::from_millis(self.millis)
@@ -64,7 +76,9 @@ impl Scenario {
 
     /// Whether the cluster is free of faults between two episodes of [`Fault::Adaptive`].
     pub(crate) fn allows_progress_check(&self) -> bool {
-        self.faults.len() == 1 && self.steps == Steps::NONE && self.strategy != Strategy::SlowPlaces
+        self.effective_faults() == [Fault::Adaptive]
+            && self.steps == Steps::NONE
+            && self.strategy != Strategy::SlowPlaces
     }
 
     /// The longest time by which any of the faults or steps can delay a message.

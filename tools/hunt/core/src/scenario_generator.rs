@@ -52,7 +52,7 @@ const FAULT_COUNT_CHOICES: [usize; 13] = [1, 1, 1, 1, 2, 2, 2, 2, 3, 3, 3, 4, 6]
 
 /// The default sampling weight of [`FaultFocus::Unfocused`], which is a trial whose faults are all
 /// chosen uniformly at random.
-const DEFAULT_UNFOCUSED_WEIGHT: u32 = 20;
+const DEFAULT_UNFOCUSED_WEIGHT: u32 = 5;
 
 /// The fault that a trial is guaranteed to have.
 #[derive(Clone, Copy)]
@@ -67,7 +67,7 @@ enum FaultFocus {
 
 /// The relative frequencies with which trials focus on each kind of fault.
 ///
-/// The text form is a list such as "thread pause 1 2, late message 0 1, any 1". The first number
+/// The text form is a list such as "adaptive 10 0, crash 0 1, any 1". The first number
 /// after a fault is the weight of trials that have only that fault. The second is the weight of
 /// trials that combine it with random other faults. The number after "any" is the weight of trials
 /// whose faults are all random.
@@ -140,15 +140,10 @@ impl Scenario {
         Scenario::generate_with_weights(&FaultWeights::default(), seed, snapshots)
     }
 
-    /// Like [`Scenario::generate`], but always with three, five or seven servers, and never with
-    /// [`Fault::Adaptive`].
+    /// Like [`Scenario::generate`], but always with three, five or seven servers.
     pub fn generate_for_grading(seed: u64, snapshots: bool) -> Scenario {
         let rng = &mut StdRng::seed_from_u64(seed);
-        let mut weights = FaultWeights::default();
-        weights
-            .per_fault
-            .retain(|(fault, _)| *fault != Fault::Adaptive);
-        Scenario::generate_basic(&weights, rng, snapshots)
+        Scenario::generate_basic(&FaultWeights::default(), rng, snapshots)
     }
 
     /// Like [`Scenario::generate`], but with custom weights for the faults.
@@ -205,35 +200,24 @@ impl Scenario {
     }
 
     /// Adjusts the scenario so that each of its faults can take effect. For example, slow restarts
-    /// need a fault that crashes servers, and some faults need more servers or clients.
+    /// need a fault that crashes servers, and some faults need more clients.
     fn meet_fault_prerequisites(&mut self) {
         let has_any = |faults: &[Fault]| faults.iter().any(|fault| self.faults.contains(fault));
         let needs_crash = has_any(&[Fault::CrashAtRestart, Fault::SlowRestarts]);
-        let needs_three_clients = has_any(&[
-            Fault::ClientAway,
-            Fault::ThreeLeaders,
-            Fault::TwoCamps,
-            Fault::BareMajority,
-        ]);
         if needs_crash && !self.faults.iter().any(|fault| fault.is_crash()) {
             self.faults.insert(Fault::Crash);
         }
-        if needs_three_clients {
+        if self.has_fault(Fault::ClientAway) {
+            self.snapshots_at = self.snapshots_at.map(|size| size.min(200));
             self.clients = self.clients.max(3);
         }
         if self.has_fault(Fault::Adaptive) {
-            // Its moves take long, and it stalls threads by itself.
-            self.millis *= 2;
-            self.clients = self.clients.max(2);
+            // Its moves take long, it wants a client that only reads, and it stalls threads itself.
+            self.millis *= 3;
+            self.clients += 1;
             if self.strategy == Strategy::SlowPlaces {
                 self.strategy = Strategy::Uniform;
             }
-        }
-        if self.has_fault(Fault::LeaderAgain) {
-            self.servers = self.servers.max(5);
-        }
-        if self.has_fault(Fault::ClientAway) {
-            self.snapshots_at = self.snapshots_at.map(|size| size.min(200));
         }
     }
 }
@@ -244,8 +228,6 @@ fn choose_faults(weights: &FaultWeights, rng: &mut StdRng) -> BTreeSet<Fault> {
     candidates.retain(|fault| ![Fault::ServerAlone, Fault::Adaptive].contains(fault));
     candidates.shuffle(rng);
     candidates.truncate(count);
-    // The weights favor faults that expose race conditions, because most bugs that the lab's tests
-    // and the other faults miss are races.
     match weights.choose_focus(rng) {
         FaultFocus::Only(fault) => candidates = vec![fault],
         FaultFocus::Including(fault) => candidates.push(fault),

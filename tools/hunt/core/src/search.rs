@@ -101,9 +101,10 @@ impl Search {
         let Some(failure) = &mut result.failure else {
             return result;
         };
-        let shrinker = Shrinker {
+        let mut shrinker = Shrinker {
             workers: self.workers,
-            deadline: clock() + self.shrinking,
+            // The first stage must leave time for the second.
+            deadline: clock() + self.shrinking / 2,
             clock,
             run_trial,
             on_progress: &|runs| {
@@ -114,12 +115,15 @@ impl Search {
             },
             trial_count: AtomicU64::new(0),
         };
-        shrinker.shrink(failure, failure.first.scenario.shrink_candidates());
+        shrinker.cut_off_tail(failure);
+        shrinker.shrink(failure);
+        shrinker.deadline += self.shrinking / 2;
         if shrinker.has_time_left()
             && let Some(scripted) = to_scripted(&failure.smallest)
         {
-            shrinker.shrink(failure, vec![scripted]);
+            shrinker.try_candidate(failure, &scripted);
         }
+        shrinker.shrink(failure);
         result
     }
 
@@ -220,11 +224,27 @@ mod tests {
     }
 
     #[test]
+    fn a_failure_that_needs_its_seed_is_cut_off_just_after_the_damage() {
+        let run_trial = |trial: &Trial| {
+            let fails = trial.seed == 1 && trial.scenario.millis >= 9300;
+            TrialOutcome {
+                failure: fails.then(|| "Election Safety".to_string()),
+                ..TrialOutcome::default()
+            }
+        };
+        let search = Search {
+            scenario: Some("16000 ms: adaptive".parse().unwrap()),
+            ..search_for(Duration::from_secs(60))
+        };
+        let failure = search.run(&run_trial, &|_| ()).failure.unwrap();
+        assert_eq!(failure.smallest.scenario.millis, 9500);
+    }
+
+    #[test]
     fn a_graders_search_and_shrinking_use_only_odd_cluster_sizes() {
         let sizes = Mutex::new(std::collections::BTreeSet::new());
         let run_trial = |trial: &Trial| {
             sizes.lock().insert(trial.scenario.servers);
-            assert!(!trial.scenario.has_fault(Fault::Adaptive));
             let fails = trial.seed > 500 && trial.scenario.servers >= 5;
             TrialOutcome {
                 failure: fails.then(|| "Election Safety".to_string()),
@@ -239,8 +259,8 @@ mod tests {
     #[test]
     fn both_shrinking_stages_share_one_time_limit() {
         // The clock advances by one second per trial, and only the very first trial fails. The
-        // scenario has one shrink candidate, so the first stage ends after 60 trials. The second
-        // stage would like to run 1000.
+        // scenario has one shrink candidate, which the first stage tries for half of the time. The
+        // second stage would like to run 1000.
         let trial_count = Mutex::new(0);
         let epoch = Instant::now();
         let clock = || epoch + Duration::from_secs(*trial_count.lock());

@@ -4,9 +4,11 @@ use crate::batch::{Clock, FailedTrial, TrialBatch};
 use crate::scenario::Scenario;
 use crate::signature::FailureSignature;
 use crate::trial::{Trial, TrialOutcome};
+use cluster::Steps;
 use harness::Strategy;
+use std::mem::discriminant;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 /// The number of seeds to try for each candidate scenario. Changing a scenario also changes the
 /// order in which threads run, so even a scenario that can fail does so with only some seeds.
@@ -47,32 +49,79 @@ impl Shrinker<'_> {
         (self.clock)() < self.deadline
     }
 
-    /// Tries each of the `candidates` in turn. As soon as a candidate reproduces the failure, its
-    /// trial is stored in `failure.smallest`, and shrinking starts again from that trial.
-    pub(crate) fn shrink(&self, failure: &mut Failure, candidates: Vec<Scenario>) {
-        let mut candidates = candidates.into_iter();
-        while self.has_time_left()
-            && let Some(candidate) = candidates.next()
+    /// Ends the fault phase as early as possible without changing the seed.
+    ///
+    /// A trial is the same until its faults end, so a binary search with one trial per probe finds
+    /// the moment at which the damage is done.
+    pub(crate) fn cut_off_tail(&self, failure: &mut Failure) {
+        let mut passing_millis = 0;
+        while failure.smallest.scenario.millis - passing_millis > MIN_SHRUNK_DURATION_MS
+            && self.has_time_left()
         {
-            if let Some(FailedTrial { trial, message }) = self.reproduce(failure, &candidate) {
-                candidates = trial.scenario.shrink_candidates().into_iter();
-                failure.smallest = trial;
-                failure.message = message;
+            let millis = passing_millis.midpoint(failure.smallest.scenario.millis);
+            let candidate = failure
+                .smallest
+                .scenario
+                .shortened_to(millis.max(MIN_SHRUNK_DURATION_MS));
+            if !self.try_seeds(failure, &candidate, 1) {
+                passing_millis = candidate.millis;
             }
         }
     }
 
-    /// Looks for a seed with which `candidate` fails in the same way as `failure`.
-    fn reproduce(&self, failure: &Failure, candidate: &Scenario) -> Option<FailedTrial> {
+    /// Replaces `failure.smallest` with simpler and simpler trials, until none of its candidates
+    /// reproduces the failure.
+    ///
+    /// After a success, the search continues at the same position among the new candidates, because
+    /// the earlier ones have just been tried.
+    pub(crate) fn shrink(&self, failure: &mut Failure) {
+        let mut position = 0;
+        let mut consecutive_misses = 0;
+        let mut candidates = failure.smallest.scenario.shrink_candidates();
+        while consecutive_misses < candidates.len() && self.has_time_left() {
+            position %= candidates.len();
+            if self.try_candidate(failure, &candidates[position]) {
+                candidates = failure.smallest.scenario.shrink_candidates();
+                consecutive_misses = 0;
+            } else {
+                position += 1;
+                consecutive_misses += 1;
+            }
+        }
+    }
+
+    /// If `candidate` reproduces the failure, stores its trial in `failure` and returns true.
+    pub(crate) fn try_candidate(&self, failure: &mut Failure, candidate: &Scenario) -> bool {
         let has_steps = |scenario: &Scenario| !scenario.steps.as_slice().is_empty();
         let introduces_steps = has_steps(candidate) && !has_steps(&failure.smallest.scenario);
+        let seed_count = if introduces_steps {
+            SEEDS_FOR_SCRIPTED_CANDIDATE
+        } else {
+            SEEDS_PER_CANDIDATE
+        };
+        self.try_seeds(failure, candidate, seed_count)
+    }
+
+    fn try_seeds(&self, failure: &mut Failure, candidate: &Scenario, seed_count: u64) -> bool {
+        let reproduction = self.reproduce(failure, candidate, seed_count);
+        let Some(FailedTrial { trial, message }) = reproduction else {
+            return false;
+        };
+        failure.smallest = trial;
+        failure.message = message;
+        true
+    }
+
+    /// Looks for a seed with which `candidate` fails in the same way as `failure`.
+    fn reproduce(
+        &self,
+        failure: &Failure,
+        candidate: &Scenario,
+        seed_count: u64,
+    ) -> Option<FailedTrial> {
         let batch = TrialBatch {
             workers: self.workers,
-            max_trials: if introduces_steps {
-                SEEDS_FOR_SCRIPTED_CANDIDATE
-            } else {
-                SEEDS_PER_CANDIDATE
-            },
+            max_trials: seed_count,
             deadline: self.deadline,
             clock: self.clock,
         };
@@ -95,8 +144,18 @@ impl Shrinker<'_> {
 }
 
 impl Scenario {
-    /// Returns the scenarios that differ from this one by a single simplification. Those that make
-    /// a failure easiest to understand come first.
+    /// Returns this scenario with a shorter fault phase, and without the steps that follow it.
+    fn shortened_to(&self, millis: u64) -> Scenario {
+        let end = Duration::from_millis(millis);
+        Scenario {
+            millis,
+            steps: self.steps.filter(|step| step.at < end),
+            ..self.clone()
+        }
+    }
+
+    /// Returns the scenarios that differ from this one by a single simplification. The most
+    /// useful ones come first.
     pub fn shrink_candidates(&self) -> Vec<Scenario> {
         let mut candidates = Vec::new();
         let mut add_candidate = |simplify: &dyn Fn(&mut Scenario)| {
@@ -105,15 +164,16 @@ impl Scenario {
             candidates.push(candidate);
         };
 
+        // A shorter trial comes first, because it makes all later attempts cheaper.
+        if self.millis > MIN_SHRUNK_DURATION_MS {
+            let millis = (self.millis / 2).max(MIN_SHRUNK_DURATION_MS);
+            add_candidate(&|scenario| *scenario = self.shortened_to(millis));
+        }
         for fault in &self.faults {
             add_candidate(&|scenario| scenario.faults.retain(|other| other != fault));
         }
-        // Try removing half of the steps at once before removing them one by one.
-        let step_count = self.steps.as_slice().len();
-        let halves = [0..step_count / 2, step_count / 2..step_count];
-        let halves = halves.into_iter().filter(|half| half.len() > 1);
-        for removed in halves.chain((0..step_count).map(|i| i..i + 1)) {
-            add_candidate(&|scenario| scenario.steps = self.steps.without(&removed));
+        for steps in fewer_steps(&self.steps) {
+            add_candidate(&|scenario| scenario.steps = steps.clone());
         }
         // An odd cluster never becomes even, because a grader may use only odd ones.
         let removable_servers: &[usize] = if self.servers.is_multiple_of(2) {
@@ -133,10 +193,6 @@ impl Scenario {
         if self.snapshots_at.is_some() {
             add_candidate(&|scenario| scenario.snapshots_at = None);
         }
-        if self.millis > MIN_SHRUNK_DURATION_MS {
-            let millis = (self.millis / 2).max(MIN_SHRUNK_DURATION_MS);
-            add_candidate(&|scenario| scenario.millis = millis);
-        }
         if self.strategy != Strategy::Uniform {
             add_candidate(&|scenario| scenario.strategy = Strategy::Uniform);
         }
@@ -144,9 +200,50 @@ impl Scenario {
     }
 }
 
+/// Returns lists that each lack some of `steps`. Those that lack all steps of one kind come first,
+/// and then those that lack a half, a quarter and so on, down to a single step (delta debugging).
+fn fewer_steps(steps: &Steps) -> Vec<Steps> {
+    let mut lists: Vec<Steps> = Vec::new();
+    let mut add = |list: Steps| {
+        if !lists.contains(&list) {
+            lists.push(list);
+        }
+    };
+    for step in steps.as_slice() {
+        let kind = discriminant(&step.act);
+        add(steps.filter(|other| discriminant(&other.act) != kind));
+    }
+    let step_count = steps.as_slice().len();
+    let mut chunk_size = step_count;
+    while chunk_size > 1 {
+        chunk_size = chunk_size.div_ceil(2);
+        for start in (0..step_count).step_by(chunk_size) {
+            add(steps.without(&(start..start + chunk_size)));
+        }
+    }
+    lists
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn steps_are_removed_by_kind_and_then_in_chunks() {
+        let steps: Steps = "1 crash 0; 2 heal; 3 crash 1; 4 heal".parse().unwrap();
+        let lists: Vec<String> = fewer_steps(&steps).iter().map(Steps::to_string).collect();
+        assert_eq!(
+            lists[..5],
+            [
+                "2 heal; 4 heal",
+                "1 crash 0; 3 crash 1",
+                "3 crash 1; 4 heal",
+                "1 crash 0; 2 heal",
+                "2 heal; 3 crash 1; 4 heal",
+            ]
+        );
+        assert_eq!(lists.len(), 8);
+    }
 
     #[test]
     fn shrink_candidates_differ_and_can_remove_every_fault() {

@@ -1,17 +1,17 @@
 //! The phases and liveness checks of one trial, inside the trial's own process.
 
-use crate::audit::audit_persistence;
+use crate::audit::{ServiceAudit, StallEnds, audit_persistence};
 use crate::checked_cluster::CheckedCluster;
-use crate::nemesis::{TICK_INTERVAL, monitor_leaders, run_nemesis};
+use crate::leader_monitor::{LeaderMonitor, POLL_INTERVAL};
+use crate::nemesis::run_nemesis;
 use crate::scenario::Scenario;
 use cluster::{Action, NodeDriver};
-use harness::{DIAGNOSIS_PREFIX, LockMonitor, Task, record};
-use judge::{Examination, Save};
+use harness::{DIAGNOSIS_PREFIX, LockMonitor, record};
+use judge::Save;
 use parking_lot::Mutex;
 use rand::RngExt;
 use rand::seq::SliceRandom;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
@@ -63,8 +63,7 @@ pub fn current_scenario() -> Scenario {
 pub struct TrialRun {
     /// The servers and their network.
     pub cluster: Arc<CheckedCluster>,
-    is_finished: Arc<AtomicBool>,
-    leader_monitor: Task<()>,
+    leader_monitor: LeaderMonitor,
     /// [`LIVENESS_TIMEOUT`], extended by the time for which RPCs from the fault phase may stay
     /// pending.
     liveness_timeout: Duration,
@@ -102,16 +101,9 @@ impl TrialRun {
     fn from_cluster(cluster: Arc<CheckedCluster>) -> TrialRun {
         let liveness_timeout =
             LIVENESS_TIMEOUT + cluster.scenario.max_message_delay() + LIVENESS_SLACK;
-        let is_finished = Arc::new(AtomicBool::new(false));
-        let leader_monitor = harness::spawn("monitor", {
-            let cluster = cluster.clone();
-            let is_finished = is_finished.clone();
-            move || monitor_leaders(&cluster, &is_finished)
-        });
         TrialRun {
+            leader_monitor: LeaderMonitor::start(&cluster),
             cluster,
-            is_finished,
-            leader_monitor,
             liveness_timeout,
             isolated_servers: Mutex::default(),
         }
@@ -120,7 +112,7 @@ impl TrialRun {
     /// Sleeps for a few milliseconds, and returns whether the playback should continue. It ends a
     /// little while after the last step.
     pub fn tick_playback(&self) -> bool {
-        sleep(TICK_INTERVAL);
+        sleep(POLL_INTERVAL);
         self.cluster.kill_crashed();
         let last_step = harness::steps().as_slice().last();
         let last_step_time = last_step.map_or(Duration::ZERO, |step| step.at);
@@ -176,7 +168,7 @@ impl TrialRun {
 
     /// Polls `condition` until it is true, and fails the trial with a liveness violation if that
     /// takes more than a few seconds. `describe_failure` says which expected event did not
-    /// happen.
+    /// happen, and may add further facts on indented lines.
     ///
     /// Call this only while there are no faults.
     pub fn assert_eventually(
@@ -302,8 +294,18 @@ impl TrialRun {
     /// Stops the servers. If the run's RPCs were recorded for checking, also fails the trial if
     /// they show that a server violated the Raft protocol, or if the persistence audit finds a bug.
     pub fn finish(self) {
+        self.stop_and_audit(None);
+    }
+
+    /// Like [`TrialRun::finish`], but also audits the state of the key/value service.
+    pub fn finish_with_service_audit(self, service_audit: &ServiceAudit) {
+        self.stop_and_audit(Some(service_audit));
+    }
+
+    fn stop_and_audit(self, service_audit: Option<&ServiceAudit>) {
         let copies = self.cluster.take_disk_copies();
-        let mut examination = Examination::default();
+        // This stays `None` in a grader's trials, unless their findings cost no points.
+        let mut examination = None;
         harness::check_raft_rules(|| {
             let saves: Vec<Save> = copies
                 .iter()
@@ -312,13 +314,20 @@ impl TrialRun {
                     at: copy.at,
                 })
                 .collect();
-            examination = judge::examine_recording(&saves);
-            examination.has_safety_violation
+            examination
+                .insert(judge::examine_recording(&saves))
+                .has_safety_violation
         });
-        self.is_finished.store(true, Ordering::SeqCst);
-        self.leader_monitor.wait();
+        self.leader_monitor.stop();
         self.cluster.cleanup();
-        audit_persistence(&self.cluster, &copies, &examination);
+        if let Some(examination) = &examination {
+            record::add_history_note("the audit restarted servers from their persisted states");
+            let stalls = StallEnds::from_steps(&harness::unsimulated(record::recorded_steps));
+            audit_persistence(&self.cluster, &copies, examination, &stalls);
+            if let Some(service_audit) = service_audit {
+                service_audit.run(&self.cluster, &copies, &stalls);
+            }
+        }
         // The process is about to exit, which frees the copies faster.
         std::mem::forget(copies);
     }

@@ -7,23 +7,18 @@
 mod clerk;
 #[path = "../../../../kvraft/tests/servers.rs"]
 mod servers;
+mod workload;
 
 use harness::{Task, record};
-use history::History;
-use hunt::{CheckedCluster, HuntTarget, TrialRun, WorkloadMode};
-use kvraft::{Clerk, make_clerk};
+use hunt::{HuntTarget, ServiceAudit, TrialRun};
+use kvraft::make_clerk;
 use linearizability::{KvInput, KvOp};
 use parking_lot::Mutex;
-use rand::RngExt;
 use servers::KvServers;
 use std::process::ExitCode;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
-use std::thread::sleep;
-use std::time::{Duration, Instant};
-
-/// The keys that all clients use. There are few of them, so that operations often conflict.
-const SHARED_KEYS: [&str; 2] = ["a", "b"];
+use std::time::Instant;
+use workload::{APPEND_ONLY_KEY, RecordedClient, SHARED_KEYS, Workload, client_name};
 
 /// The name of the client that performs the final checks. It sorts after the names of the other
 /// clients, so it gets the last lane in the failure report's timeline.
@@ -45,64 +40,17 @@ fn hunt_kvraft() {
         maxraftstate: scenario.snapshots_at,
     };
     let run = TrialRun::start(driver, scenario, "Hunt: key/value service");
-    let should_stop = Arc::new(AtomicBool::new(false));
-    let history = Arc::new(History::new());
-    let clients: Vec<Task<()>> = (0..run.cluster.scenario.clients)
-        .map(|number| spawn_random_client(number, &run.cluster, &history, &should_stop))
-        .collect();
+    let workload = Arc::new(Workload::default());
+    let clients = workload.spawn_clients(&run.cluster);
     run.inject_faults_checking_progress(&|| assert_no_pending_operations(&run));
-    should_stop.store(true, Ordering::SeqCst);
+    workload.stop();
     assert_clients_finish(&run, &clients);
-    run_final_checks(&run, &history);
-    run.finish();
-}
-
-fn client_name(number: usize) -> String {
-    format!("client {number}")
-}
-
-/// Starts a thread that performs random operations until `should_stop` is set.
-fn spawn_random_client(
-    number: usize,
-    cluster: &Arc<CheckedCluster>,
-    history: &Arc<History>,
-    should_stop: &Arc<AtomicBool>,
-) -> Task<()> {
-    let mut client = RecordedClient::new(cluster, client_name(number));
-    let cluster = cluster.clone();
-    let history = history.clone();
-    let should_stop = should_stop.clone();
-    harness::spawn_client(client.name.clone(), move || {
-        while !should_stop.load(Ordering::SeqCst) {
-            if cluster.next_workload_mode() == WorkloadMode::Quiet {
-                sleep(Duration::from_millis(3));
-                continue;
-            }
-            client.perform(&history, random_operation());
-            // Occasionally, a client stays idle for a long time while the others continue.
-            let is_long_break = rand::rng().random_ratio(1, 16);
-            let max_micros = if is_long_break { 500_000 } else { 30_000 };
-            sleep(Duration::from_micros(
-                rand::rng().random_range(0..max_micros),
-            ));
-        }
-    })
-}
-
-/// Returns a random operation on one of the shared keys. Every write has a unique value.
-fn random_operation() -> KvInput {
-    static NEXT_VALUE: AtomicUsize = AtomicUsize::new(0);
-    let key = SHARED_KEYS[rand::rng().random_range(0..SHARED_KEYS.len())].to_string();
-    let op = match rand::rng().random_range(0..100) {
-        0..45 => KvOp::Append,
-        45..55 => KvOp::Put,
-        _ => KvOp::Get,
-    };
-    let value = match op {
-        KvOp::Get => String::new(),
-        _ => format!("{}.", NEXT_VALUE.fetch_add(1, Ordering::SeqCst)),
-    };
-    KvInput { op, key, value }
+    run_final_checks(&run, &workload);
+    run.finish_with_service_audit(&ServiceAudit {
+        key: APPEND_ONLY_KEY,
+        appends: workload.take_appends(),
+        get: |endpoints, key| make_clerk(endpoints).get(key),
+    });
 }
 
 /// Fails the trial unless the operations in progress complete. The clients must start no new ones.
@@ -144,7 +92,7 @@ fn is_finished(task: &Task<()>) -> bool {
 /// Reads every key with a new client, and checks that the history is linearizable. This is done
 /// first with all servers connected, and then with various minorities isolated. Finally, checks the
 /// speed of appends.
-fn run_final_checks(run: &TrialRun, history: &Arc<History>) {
+fn run_final_checks(run: &TrialRun, workload: &Arc<Workload>) {
     let client = RecordedClient::new(&run.cluster, FINAL_CLIENT_NAME.to_string());
     let client = Arc::new(Mutex::new(client));
     // Each operation runs on its own thread, so that this one can fail the trial if it hangs.
@@ -155,9 +103,9 @@ fn run_final_checks(run: &TrialRun, history: &Arc<History>) {
             value: value.to_string(),
         };
         let client = client.clone();
-        let history = history.clone();
+        let workload = workload.clone();
         let operation = harness::spawn_client(FINAL_CLIENT_NAME, move || {
-            client.lock().perform(&history, input);
+            client.lock().perform(&workload, input);
         });
         run.assert_eventually(
             || is_finished(&operation),
@@ -174,36 +122,14 @@ fn run_final_checks(run: &TrialRun, history: &Arc<History>) {
     };
 
     read_all_keys();
-    history.assert_linearizable("");
+    workload.history.assert_linearizable("");
     run.with_each_majority(read_all_keys);
-    history.assert_linearizable(", after some servers were isolated");
+    workload
+        .history
+        .assert_linearizable(", after some servers were isolated");
     run.check_speed(|| {
         let started = Instant::now();
         perform(KvOp::Append, "speed", "x");
         started.elapsed()
     });
-}
-
-/// A clerk whose operations are added to the history and to the test's recording.
-struct RecordedClient {
-    name: String,
-    clerk: Clerk,
-}
-
-impl RecordedClient {
-    /// Creates a client that can reach all servers.
-    fn new(cluster: &CheckedCluster, name: String) -> RecordedClient {
-        let (number, endpoints) = cluster.make_client();
-        cluster.set_client_links(number, 0..cluster.n, true);
-        RecordedClient {
-            name,
-            clerk: make_clerk(endpoints),
-        }
-    }
-
-    fn perform(&mut self, history: &History, input: KvInput) {
-        history.record(input, |input| {
-            clerk::run(&mut self.clerk, self.name.clone(), input)
-        });
-    }
 }

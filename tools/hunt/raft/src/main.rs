@@ -155,7 +155,7 @@ impl Client {
         while !should_stop.load(Ordering::SeqCst) {
             let last_started = match self.cluster.next_workload_mode() {
                 WorkloadMode::Quiet => {
-                    sleep(Duration::from_millis(3));
+                    self.cluster.wait_while_quiet();
                     continue;
                 }
                 WorkloadMode::Rush { server, commands } => self.start_batch(commands, Some(server)),
@@ -237,7 +237,7 @@ impl Client {
         };
         run.assert_eventually(poll_agreement, || {
             let progress = self.describe_apply_progress();
-            format!("not all servers have applied a new command\n  {progress}")
+            format!("not all servers have applied a new command{progress}")
         });
         latency.unwrap_or_else(|| first_attempt_time.elapsed())
     }
@@ -259,7 +259,7 @@ impl Client {
         run.assert_eventually(is_settled, || {
             let progress = self.describe_apply_progress();
             format!(
-                "not all servers have applied index {}\n  {progress}",
+                "not all servers have applied index {}{progress}",
                 started.index
             )
         });
@@ -271,10 +271,13 @@ impl Client {
             && (0..self.cluster.n).all(|server| self.ledger.last_applied(server) >= index)
     }
 
+    /// Returns a line for each server, each preceded by a newline.
     fn describe_apply_progress(&self) -> String {
-        let servers: Vec<String> = (0..self.cluster.n)
-            .map(|i| format!("server {i} is at index {}", self.ledger.last_applied(i)))
-            .collect();
-        servers.join("\n  ")
+        let mut lines = String::new();
+        for server in 0..self.cluster.n {
+            let index = self.ledger.last_applied(server);
+            lines += &format!("\n  server {server} has applied up to index {index}");
+        }
+        lines
     }
 }

@@ -225,7 +225,7 @@ impl AnyCluster {
 
     /// Passes each message to `tap` instead of delivering it, along with its route and the name of
     /// its RPC's method. See [`labrpc::Network::tap`].
-    pub fn tap_messages(&self, tap: fn(Message, Route, &str)) {
+    pub fn tap_messages(&self, tap: impl Fn(Message, Route, &str) + Send + Sync + 'static) {
         self.net.tap(move |message, method| {
             let route = match parse_endpoint_name(message.endpoint_name()) {
                 Some((to, from)) if message.is_reply() => Route { from, to },

@@ -2,6 +2,7 @@
 
 use crate::disk_copies::DiskCopies;
 use crate::node_driver::{AnyNodeDriver, ErasedHandle, Incarnation, NodeDriver, downcast_arc};
+use crate::signal::Signal;
 use harness::StallGuard;
 use labrpc::{Fate, Latency, Network};
 use lines::PassedLine;
@@ -77,6 +78,8 @@ pub struct AnyCluster {
     pub(crate) armed_crashes: Arc<Mutex<Vec<Option<ArmedCrash>>>>,
     /// The number of requests that have left each server since [`AnyCluster::watch_departures`].
     pub(crate) departed_requests: Vec<AtomicUsize>,
+    /// Raised whenever a request leaves a server, after [`AnyCluster::watch_departures`].
+    pub request_departed: Signal,
     /// The maximum extra delay of each slow link, keyed by the RPCs' sender and receiver.
     pub(crate) slow_links: Mutex<BTreeMap<(usize, usize), Duration>>,
     /// The servers that an action has paused. Some of the pauses may have expired.
@@ -163,6 +166,7 @@ impl AnyCluster {
             interceptions: Arc::default(),
             armed_crashes: Arc::new(Mutex::new(vec![None; n])),
             departed_requests: (0..n).map(|_| AtomicUsize::default()).collect(),
+            request_departed: Signal::default(),
             slow_links: Mutex::default(),
             paused_servers: Mutex::default(),
             stalled_threads: Mutex::default(),

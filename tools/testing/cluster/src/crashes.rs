@@ -110,6 +110,7 @@ impl AnyCluster {
                 Departure::Request { end } => {
                     if let Some(i) = cluster.endpoint_owner(end) {
                         cluster.departed_requests[i].fetch_add(1, Ordering::Relaxed);
+                        cluster.request_departed.raise();
                         cluster.crash_if_armed(i, CrashPoint::AfterRequest);
                     }
                 }

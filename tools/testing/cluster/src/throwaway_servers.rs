@@ -25,6 +25,12 @@ impl ThrowawayServer<'_> {
         term
     }
 
+    /// Whether the server believes that it is the leader.
+    pub fn is_leader(&self) -> bool {
+        let (_, is_leader) = self.cluster.driver.state(&self.server);
+        is_leader
+    }
+
     /// Returns the server's RPC handlers.
     pub fn services(&self) -> Server {
         self.cluster.driver.services(&self.server)
@@ -49,15 +55,14 @@ impl AnyCluster {
         self.disk_copies.with(std::mem::take).copies
     }
 
-    /// Starts a server from `copy`, and gives it `endpoint` for reaching each of its peers. Returns
-    /// `None` if the copy's contents were discarded.
+    /// Starts a server from `copy`, with `peers` as its endpoints. Returns `None` if the copy's
+    /// contents were discarded.
     pub fn start_throwaway(
         &self,
         copy: &DiskCopy,
-        endpoint: ClientEnd,
+        peers: Vec<ClientEnd>,
     ) -> Option<ThrowawayServer<'_>> {
         let disk = self.driver.copy_disk(copy.disk.as_ref()?);
-        let peers = vec![endpoint; self.n];
         // The default incarnation has already ended, so the driver ignores what the server applies.
         let server = on_server(copy.server, || {
             self.driver

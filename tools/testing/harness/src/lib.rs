@@ -75,7 +75,8 @@ pub use protocol::LeakPolicy;
 pub use record;
 pub use record::{Operation, begin_operation, elapsed, excerpt, set_state_probe};
 pub use report::{
-    Artifacts, DIAGNOSIS_PREFIX, DebuggerStop, SimulatedRun, appended_entries, replay_command,
+    Artifacts, DIAGNOSIS_PREFIX, DebuggerStop, Diagnosis, SimulatedRun, appended_entries,
+    replay_command,
 };
 pub use sim::{
     PointVisit, StallDecision, Strategy, limit_pauses, release_thread, set_stall_hook, unsimulated,

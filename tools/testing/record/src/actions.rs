@@ -12,5 +12,5 @@ mod parse;
 mod steps;
 
 pub use action::{Action, CrashPoint, Endpoint, Verb};
-pub use parse::STEP_SYNTAX;
+pub use parse::{MAX_STEPS, STEP_SYNTAX};
 pub use steps::{InvalidStep, Step, Steps};

@@ -1,107 +1,340 @@
-//! Reports a promise that a restart would break.
+//! Words what the audits find, and fails the trial with it.
 
+use super::service::AcknowledgedAppend;
 use cluster::DiskCopy;
-use harness::{DIAGNOSIS_PREFIX, record};
+use harness::{Diagnosis, record};
 use judge::{EntryPromise, TermPromise, VotePromise};
 use std::time::Duration;
 
-/// A promise that a throwaway server did not keep. Each phrase continues "server 1 ...".
-pub(super) struct Finding<'a> {
-    /// The persisted state from which the throwaway server started.
-    copy: &'a DiskCopy,
-    /// The state that a crash would lose, such as "its vote in term 3".
+/// A bug that an audit has found.
+pub(super) struct Finding {
+    headline: String,
+    /// The server that the failure report highlights.
+    server: usize,
+    diagnosis: Diagnosis,
+}
+
+impl Finding {
+    fn new(headline: String, server: usize, summary: String, rule: &'static str) -> Finding {
+        Finding {
+            headline,
+            server,
+            diagnosis: Diagnosis::new(summary, rule),
+        }
+    }
+
+    /// Adds an event to the diagnosis and to the event history, which ends with the last of them.
+    fn event(mut self, at: Duration, description: String) -> Finding {
+        record::add_failure_evidence(at, self.server, description.clone());
+        self.diagnosis = self.diagnosis.event(at, self.server, description);
+        self
+    }
+
+    fn note(mut self, text: String) -> Finding {
+        self.diagnosis = self.diagnosis.note(text);
+        self
+    }
+
+    fn help(self, text: &'static str) -> Finding {
+        self.help_if(true, text)
+    }
+
+    fn help_if(mut self, fits_evidence: bool, text: &'static str) -> Finding {
+        if fits_evidence {
+            self.diagnosis = self.diagnosis.help(text);
+        }
+        self
+    }
+
+    /// Fails the trial.
+    pub(super) fn fail(self) -> ! {
+        record::focus_on_server(self.server);
+        harness::fail(&format!("{}\n{}", self.headline, self.diagnosis))
+    }
+}
+
+/// Something that a server told its peers, and that a restart must therefore preserve.
+struct BrokenPromise {
+    /// The summary of the diagnosis. It says what the audit saw, because the cause is unknown.
+    summary: String,
+    /// What a crash would lose, such as "its vote in term 3".
     loss: String,
+    /// What the real server did. The phrase continues "server 1 ...".
     promise: String,
     promised_at: Duration,
-    /// What the throwaway server did.
+    /// What the throwaway server did. The phrase continues "it ...".
     behavior: String,
     rule: &'static str,
 }
 
-impl<'a> Finding<'a> {
-    pub(super) fn lost_term(copy: &'a DiskCopy, promise: TermPromise, restored: u64) -> Self {
-        let term = promise.term;
-        Finding {
-            copy,
-            loss: format!("that it reached term {term}"),
-            promise: format!("acted as a voter, follower or leader in term {term}"),
-            promised_at: promise.at,
-            behavior: format!("is in term {restored}"),
-            rule: "Persist currentTerm before you reply to an RPC or act as the leader (Figure 2).",
-        }
-    }
-
-    pub(super) fn lost_vote(copy: &'a DiskCopy, vote: VotePromise) -> Self {
-        let term = vote.term;
-        Finding {
-            copy,
-            loss: format!("its vote in term {term}"),
-            promise: format!("voted for server {} in term {term}", vote.candidate),
-            promised_at: vote.at,
-            behavior: format!("votes for server {} in the same term", vote.rival),
-            rule: "Persist votedFor before you reply, and keep it for the whole term (Figure 2).",
-        }
-    }
-
-    pub(super) fn lost_entry(
-        copy: &'a DiskCopy,
-        entry: EntryPromise,
-        last_index: u64,
-        last_term: Option<u64>,
-    ) -> Self {
-        let name = format!("entry {} (term {})", entry.index, entry.term);
-        let promise = if entry.is_as_leader {
-            format!("counted itself toward the majority for {name}")
-        } else {
-            format!("acknowledged {name}")
-        };
-        let last_term = last_term.map_or(String::new(), |term| format!(" (term {term})"));
-        Finding {
-            copy,
-            loss: name,
-            promise,
-            promised_at: entry.at,
-            behavior: format!(
-                "requests votes with a log that ends at entry {last_index}{last_term}"
-            ),
-            rule: "Persist an entry before you acknowledge or count it, and keep it unless it \
-                   conflicts (Figure 2).",
-        }
-    }
-
-    /// Fails the trial, with an event history that ends when the promise became unsafe.
-    pub(super) fn fail(self) -> ! {
-        let Finding {
-            copy,
-            loss,
-            promise,
-            promised_at,
-            behavior,
-            rule,
-        } = self;
+impl BrokenPromise {
+    fn into_finding(self, copy: &DiskCopy) -> Finding {
         let server = copy.server;
-        record::focus_on_server(server);
-        record::add_failure_evidence(promised_at, server, format!("server {server} {promise}"));
-        let save = if copy.at > promised_at {
+        let crash_time = format_time(self.promised_at.max(copy.at));
+        let headline = format!(
+            "Persistence audit: a crash just after {crash_time} would make server {server} forget {}",
+            self.loss
+        );
+        let save = if copy.at > self.promised_at {
             "persisted a state that breaks this promise"
         } else {
             "last persisted its state, or started"
         };
-        record::add_failure_evidence(copy.at, server, format!("server {server} {save}"));
-
-        let crash_time = format_time(promised_at.max(copy.at));
-        harness::fail(&format!(
-            "Persistence audit: a crash just after {crash_time} would make server {server} forget \
-             {loss}\n\
-             {DIAGNOSIS_PREFIX}server {server} {promise} at {}.\n  \
-             The crash would leave the state that it had persisted by {}.\n  \
-             Restarted from that state, it {behavior}.\n  \
-             {rule}",
-            format_time(promised_at),
-            format_time(copy.at),
-        ))
+        Finding::new(headline, server, self.summary, self.rule)
+            .event(
+                self.promised_at,
+                format!("server {server} {}", self.promise),
+            )
+            .event(copy.at, format!("server {server} {save}"))
+            .note(format!("restarted from that state, it {}", self.behavior))
     }
 }
+
+/// A server that restarted from `copy` is in the term `restored`, which is too low.
+pub(super) fn lost_term(copy: &DiskCopy, promise: TermPromise, restored: u64) -> Finding {
+    let term = promise.term;
+    let promise = BrokenPromise {
+        summary: format!(
+            "lost term. After a restart, server {} would be in an older term.",
+            copy.server
+        ),
+        loss: format!("that it reached term {term}"),
+        promise: format!("acted as a voter, follower or leader in term {term}"),
+        promised_at: promise.at,
+        behavior: format!("is in term {restored}"),
+        rule: "a server persists currentTerm before it replies to an RPC or acts as the leader \
+               (Figure 2)",
+    };
+    promise
+        .into_finding(copy)
+        .help("persist in every place that changes currentTerm, and restore it in `make`")
+}
+
+/// A server that restarted from `copy` voted for another candidate in the term of `vote`.
+pub(super) fn lost_vote(copy: &DiskCopy, vote: VotePromise) -> Finding {
+    let term = vote.term;
+    let promise = BrokenPromise {
+        summary: format!(
+            "lost vote. After a restart, server {} would vote again in term {term}.",
+            copy.server
+        ),
+        loss: format!("its vote in term {term}"),
+        promise: format!("voted for server {} in term {term}", vote.candidate),
+        promised_at: vote.at,
+        behavior: format!("votes for server {} in the same term", vote.rival),
+        rule: "a server persists votedFor before it replies, and keeps it for the whole term \
+               (Figure 2)",
+    };
+    let is_own_vote = vote.candidate == copy.server;
+    let is_overwritten = copy.at > vote.at;
+    promise
+        .into_finding(copy)
+        .help_if(
+            is_own_vote,
+            "when you start an election, set votedFor to the server itself and persist it",
+        )
+        .help_if(
+            !is_own_vote && !is_overwritten,
+            "in the RequestVote handler, check, set and persist votedFor under one lock",
+        )
+        .help_if(
+            is_overwritten,
+            "clear votedFor only when the term increases, and include it in every save",
+        )
+        .help("check that `make` restores votedFor")
+}
+
+/// A server that restarted from `copy` has a log that ends before `entry`, or with an older term.
+pub(super) fn lost_entry(
+    copy: &DiskCopy,
+    entry: EntryPromise,
+    last_index: u64,
+    last_term: Option<u64>,
+) -> Finding {
+    let name = format!("entry {} (term {})", entry.index, entry.term);
+    // No entry has term 0, so the log may be intact and only described wrongly.
+    let has_impossible_last_term = last_index > 0 && last_term == Some(0);
+    let last_term = last_term.map_or(String::new(), |term| format!(" (term {term})"));
+    let promise = BrokenPromise {
+        summary: format!(
+            "lost entry. After a restart, server {} would report a log without entry {}.",
+            copy.server, entry.index
+        ),
+        promise: if entry.is_as_leader {
+            format!("counted itself toward the majority for {name}")
+        } else {
+            format!("acknowledged {name}")
+        },
+        loss: name,
+        promised_at: entry.at,
+        behavior: format!("requests votes with a log that ends at entry {last_index}{last_term}"),
+        rule: "a server persists an entry before it acknowledges or counts it, and keeps it unless \
+               it conflicts (Figure 2)",
+    };
+    let is_overwritten = copy.at > entry.at;
+    let has_snapshot = copy.size.snapshot > 0;
+    promise
+        .into_finding(copy)
+        .help_if(
+            has_impossible_last_term,
+            "if no entries follow the snapshot, lastLogTerm is the snapshot's last included term",
+        )
+        .help_if(
+            !is_overwritten && entry.is_as_leader,
+            "add the entry under the lock that `start` took, and persist it before you count the \
+             leader as its replica",
+        )
+        .help_if(
+            !is_overwritten && !entry.is_as_leader,
+            "persist in the AppendEntries handler whenever it changes the log, before it returns",
+        )
+        .help_if(
+            is_overwritten,
+            "in the AppendEntries handler, delete entries only where their terms conflict",
+        )
+        .help_if(
+            has_snapshot,
+            "when you take or install a snapshot, keep and persist the entries that follow it",
+        )
+        .help("check that RequestVote carries the index and term of the last entry")
+}
+
+/// A restart of all servers, as the service audit imitates it.
+#[derive(Clone, Copy)]
+pub(super) struct Restart<'a> {
+    /// The time of the imagined crash.
+    pub(super) crashed_at: Duration,
+    /// The persisted state of the server that was elected after the restart.
+    pub(super) leader_state: &'a DiskCopy,
+    /// The key that the audit read.
+    pub(super) key: &'a str,
+}
+
+impl Restart<'_> {
+    fn has_snapshot(&self) -> bool {
+        self.leader_state.size.snapshot > 0
+    }
+
+    fn headline(&self, consequence: &str) -> String {
+        let time = format_time(self.crashed_at);
+        format!("Service audit: a crash of all servers at {time} would {consequence}")
+    }
+
+    /// Starts a finding about `append`. `observation` says what the audit saw after the restart.
+    fn finding(
+        &self,
+        consequence: &str,
+        summary: String,
+        rule: &'static str,
+        append: &AcknowledgedAppend,
+        observation: &str,
+    ) -> Finding {
+        let server = self.leader_state.server;
+        let AcknowledgedAppend { client, value, .. } = append;
+        let key = self.key;
+        let with_snapshot = if self.has_snapshot() {
+            " and had a snapshot"
+        } else {
+            ""
+        };
+        Finding::new(self.headline(consequence), server, summary, rule)
+            .event(
+                append.returned_at,
+                format!("Append({key:?}, {value:?}) of {client} was acknowledged"),
+            )
+            .event(
+                self.leader_state.at,
+                format!("server {server} last persisted its state{with_snapshot}"),
+            )
+            .note(format!(
+                "the audit restarted all servers from their persisted states and elected server \
+                 {server}. {observation}"
+            ))
+    }
+
+    /// The value that was read after the restart lacks `append`.
+    pub(super) fn lost_append(&self, append: &AcknowledgedAppend) -> Finding {
+        self.finding(
+            "lose an Append",
+            "lost write. An acknowledged Append is missing after a restart.".to_string(),
+            "an acknowledged write survives any crash (sections 7 and 8)",
+            append,
+            "A Get then returned a value without that Append",
+        )
+        .help_if(self.has_snapshot(), CONSISTENT_SNAPSHOT_HELP)
+        .help("reply to a PutAppend only after its own entry is applied")
+        .help("check that Raft commits an entry only when a majority has persisted it")
+    }
+
+    /// The value that was read after the restart contains `append` twice.
+    pub(super) fn repeated_append(&self, append: &AcknowledgedAppend) -> Finding {
+        self.finding(
+            "apply an Append twice",
+            "repeated write. An Append is applied twice after a restart.".to_string(),
+            EXACTLY_ONCE_RULE,
+            append,
+            "A Get then returned a value that contains that Append twice",
+        )
+        .help_if(self.has_snapshot(), CONSISTENT_SNAPSHOT_HELP)
+        .help(CHECK_WHEN_APPLYING_HELP)
+    }
+
+    /// The service applied `append` again when the audit resent its request.
+    pub(super) fn undetected_duplicate(
+        &self,
+        append: &AcknowledgedAppend,
+        is_latest: bool,
+    ) -> Finding {
+        self.finding(
+            "let a retried Append apply twice",
+            "undetected duplicate. The service applied a request that it had already applied."
+                .to_string(),
+            EXACTLY_ONCE_RULE,
+            append,
+            "It then resent that request, as a clerk does when a reply is lost, and the value was \
+             appended again",
+        )
+        .help_if(
+            !is_latest,
+            "a request is a duplicate if its sequence number is less than or equal to the \
+             client's latest",
+        )
+        .help_if(
+            self.has_snapshot(),
+            "put the whole duplicate-detection table in the snapshot, and restore it from there",
+        )
+        .help(CHECK_WHEN_APPLYING_HELP)
+    }
+
+    /// The restarted cluster elected a leader, but did not answer a Get within `timeout`.
+    pub(super) fn no_answer(&self, timeout: Duration) -> Finding {
+        let server = self.leader_state.server;
+        Finding::new(
+            self.headline("stop the service"),
+            server,
+            "no progress. The service does not answer after a restart.".to_string(),
+            "the service makes progress whenever a majority is up and connected (section 2)",
+        )
+        .event(
+            self.leader_state.at,
+            format!("server {server} last persisted its state"),
+        )
+        .note(format!(
+            "the audit restarted all servers from their persisted states and elected server \
+             {server}. A Get did not return within {} s",
+            timeout.as_secs()
+        ))
+        .help("check how a restarted server restores its state, and how it catches up")
+    }
+}
+
+const EXACTLY_ONCE_RULE: &str = "each request takes effect once, even if it is retried (section 8)";
+
+const CONSISTENT_SNAPSHOT_HELP: &str = "where kvraft takes a snapshot, copy the values, the \
+                                        duplicate-detection table and the index under one lock";
+
+const CHECK_WHEN_APPLYING_HELP: &str = "when applying an entry, every server must check and update \
+                                        a duplicate-detection table that keeps every client";
 
 /// Formats a time as the event history does.
 fn format_time(time: Duration) -> String {

@@ -1,7 +1,7 @@
 //! Selects the messages and threads to hold. The rarer a kind of message or a preemption point is,
 //! the more likely each occurrence is to be selected.
 
-use harness::{PointVisit, StallDecision};
+use harness::PointVisit;
 use labrpc::Message;
 use rand::RngExt;
 use rand::rngs::StdRng;
@@ -17,7 +17,7 @@ const MESSAGE_RATE_CHOICES: [f64; 4] = [0.0, 0.01, 0.02, 0.05];
 const THREAD_RATE_CHOICES: [f64; 5] = [0.0, 1.0, 2.0, 2.0, 4.0];
 
 /// One in this many of the points at which a thread reacquires a lock is used.
-const REACQUIRE_POINT_ODDS_CHOICES: [u32; 3] = [1, 2, 4];
+const REACQUIRE_POINT_ODDS_CHOICES: [u32; 3] = [1, 2, 2];
 
 /// One in this many of the other points is used.
 const OTHER_POINT_ODDS_CHOICES: [u32; 2] = [5, 20];
@@ -29,7 +29,7 @@ const MESSAGE_WEIGHT_CHOICES: [f64; 4] = [0.0, 1.0, 1.0, 3.0];
 /// this many times the usual share of the holds.
 const REACQUIRE_WEIGHT: f64 = 3.0;
 
-const SHORT_HOLDS_PER_LONG_HOLD: f64 = 3.0;
+const SHORT_HOLDS_PER_LONG_HOLD: f64 = 6.0;
 
 #[derive(Clone, Copy)]
 pub(super) enum HoldLength {
@@ -104,16 +104,12 @@ impl Selector {
         rng.random_bool((self.message_rate * tally.weight * rarity).min(0.5))
     }
 
-    /// Returns how long to hold the visiting thread, or else the answer for the simulator.
-    pub(super) fn select_thread(
-        &mut self,
-        rng: &mut StdRng,
-        visit: PointVisit,
-    ) -> Result<HoldLength, StallDecision> {
+    /// Whether a thread may ever be held at this point in this trial.
+    pub(super) fn uses_point(&mut self, rng: &mut StdRng, visit: PointVisit) -> bool {
         // Holding a thread that has a lock usually just pauses the whole server. But a service may
         // hold its own lock while it releases and reacquires Raft's.
-        if self.thread_rate == 0.0 || (visit.holds_lock && !visit.is_reacquire) {
-            return Err(StallDecision::Never);
+        if visit.holds_lock && !visit.is_reacquire {
+            return false;
         }
         let tally = self.points.entry(visit.point).or_insert_with(|| {
             let (odds, weight) = if visit.is_reacquire {
@@ -129,9 +125,16 @@ impl Selector {
             self.total_point_weight += weight;
             Tally { count: 0.0, weight }
         });
-        if tally.weight == 0.0 {
-            return Err(StallDecision::Never);
-        }
+        tally.weight > 0.0 || visit.is_reacquire
+    }
+
+    /// Decides whether to hold a thread at a point that is in use, and for how long.
+    pub(super) fn select_thread(
+        &mut self,
+        rng: &mut StdRng,
+        visit: PointVisit,
+    ) -> Option<HoldLength> {
+        let tally = self.points.get_mut(&visit.point)?;
         tally.count += 1.0;
         let holds_per_second = self.thread_rate * tally.weight / self.total_point_weight.max(12.0);
         let visits_per_second = (tally.count + 2.0) / (harness::elapsed().as_secs_f64() + 1.0);
@@ -139,11 +142,11 @@ impl Selector {
         let any_probability = (long_probability * (1.0 + SHORT_HOLDS_PER_LONG_HOLD)).min(0.7);
         let draw: f64 = rng.random();
         if draw < long_probability {
-            Ok(HoldLength::Long)
+            Some(HoldLength::Long)
         } else if draw < any_probability {
-            Ok(HoldLength::Short)
+            Some(HoldLength::Short)
         } else {
-            Err(StallDecision::NotNow)
+            None
         }
     }
 }

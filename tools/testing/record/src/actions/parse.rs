@@ -7,7 +7,7 @@ use std::str::FromStr;
 use std::time::Duration;
 
 /// The maximum number of steps in a run.
-const MAX_STEPS: usize = 200;
+pub const MAX_STEPS: usize = 200;
 
 /// The largest time or duration in a step. Every test has ended by then.
 const MAX_STEP_TIME: Duration = Duration::from_secs(120);
@@ -60,29 +60,36 @@ impl FromStr for Steps {
 
     /// Parses steps that are separated by semicolons or newlines, and sorts them by time.
     fn from_str(text: &str) -> Result<Steps, InvalidStep> {
-        let mut steps: Vec<Step> = Vec::new();
-        for step in text.split([';', '\n']).map(str::trim) {
-            if !step.is_empty() {
-                steps.push(step.parse()?);
-            }
-        }
-        if let Some(first_excess) = steps.get(MAX_STEPS) {
+        let steps = parse_steps(text)?;
+        if let Some(first_excess) = steps.0.get(MAX_STEPS) {
             return Err(InvalidStep {
                 step: first_excess.to_string(),
                 reason: format!("a run has at most {MAX_STEPS} steps"),
             });
         }
-        steps.sort_by_key(|step| step.at);
-        Ok(Steps(steps))
+        Ok(steps)
     }
 }
 
+/// Unlike `parse`, this accepts any number of steps. It deserializes the steps that a run has
+/// recorded, and there may be many more of those than a user may script.
 impl TryFrom<String> for Steps {
     type Error = InvalidStep;
 
     fn try_from(text: String) -> Result<Steps, InvalidStep> {
-        text.parse()
+        parse_steps(&text)
     }
+}
+
+fn parse_steps(text: &str) -> Result<Steps, InvalidStep> {
+    let mut steps: Vec<Step> = Vec::new();
+    for step in text.split([';', '\n']).map(str::trim) {
+        if !step.is_empty() {
+            steps.push(step.parse()?);
+        }
+    }
+    steps.sort_by_key(|step| step.at);
+    Ok(Steps(steps))
 }
 
 impl FromStr for Step {
@@ -305,5 +312,6 @@ mod tests {
         assert!("1 heal;".repeat(MAX_STEPS).parse::<Steps>().is_ok());
         let error = parse_error_message(&"1 heal;".repeat(MAX_STEPS + 1));
         assert!(error.ends_with("at most 200 steps"), "{error}");
+        assert!(Steps::try_from("1 heal;".repeat(MAX_STEPS + 1)).is_ok());
     }
 }

@@ -70,6 +70,11 @@ impl Steps {
         self
     }
 
+    /// Returns a copy with only the steps for which `keep` is true.
+    pub fn filter(&self, keep: impl Fn(&Step) -> bool) -> Steps {
+        Steps(self.0.iter().filter(|step| keep(step)).cloned().collect())
+    }
+
     /// Returns a copy without the steps at these indexes.
     pub fn without(&self, indexes: &Range<usize>) -> Steps {
         let mut remaining = Vec::new();

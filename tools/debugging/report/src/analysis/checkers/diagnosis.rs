@@ -1,7 +1,9 @@
 //! The result of a checker, and the text that students read.
 
-use crate::analysis::event::{Event, format_time, wrap_line};
+use crate::analysis::event::{Anchor, Event, format_time, wrap_line};
+use record::Focus;
 use std::fmt;
+use std::time::Duration;
 
 /// The start of the line in a failure message that has the summary of the diagnosis.
 pub const DIAGNOSIS_PREFIX: &str = "Why: ";
@@ -79,6 +81,12 @@ impl Diagnosis {
     pub(crate) fn context(mut self, event: Option<Event>) -> Diagnosis {
         self.context.extend(event);
         self
+    }
+
+    /// Adds an event on `server` that is part of the proof.
+    pub fn event(self, at: Duration, server: usize, description: String) -> Diagnosis {
+        let anchor = Anchor::Focus(Focus::Server(server));
+        self.evidence(Event::new(at, anchor, description))
     }
 
     /// Adds a fact that has no particular time.

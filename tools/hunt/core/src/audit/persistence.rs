@@ -1,0 +1,190 @@
+//! The persistence audit, which checks that Raft persists what it promises to its peers.
+//!
+//! Each throwaway server has no network. `get_state` reveals the term that it restored, a forged
+//! RequestVote reveals its vote, and its own first RequestVote reveals the end of its log.
+
+use super::finding;
+use super::sample::{self, StallEnds};
+use cluster::{AnyCluster, DiskCopy, ThrowawayServer};
+use crossbeam_channel::{Sender, unbounded};
+use harness::record;
+use judge::{Candidacy, Examination, Promises, VoteFormat};
+use labrpc::{Answer, ClientEnd, Transport};
+use std::sync::Arc;
+use std::thread::sleep;
+use std::time::{Duration, Instant};
+
+/// The beginning of the warning about names that the audit cannot interpret.
+const NAMING_WARNING_PREFIX: &str = "the persistence audit is incomplete: ";
+
+/// The number of throwaway servers that run at the same time.
+const BATCH_SIZE: usize = 8;
+
+/// How long a throwaway server gets to start an election. If it does not, its log is not checked.
+const ELECTION_WAIT_TIMEOUT: Duration = Duration::from_millis(2500);
+
+/// How long a throwaway server's RPCs take to fail.
+const RPC_FAILURE_DELAY: Duration = Duration::from_millis(100);
+
+/// Whether `warning` says that the audit cannot interpret a solution's names.
+pub(crate) fn is_naming_warning(warning: &str) -> bool {
+    warning.starts_with(NAMING_WARNING_PREFIX)
+}
+
+/// Fails the trial if a server that restarts from one of `copies` breaks a promise. Call this after
+/// the cluster's own servers have stopped.
+pub(crate) fn audit_persistence(
+    cluster: &AnyCluster,
+    copies: &[DiskCopy],
+    examination: &Examination,
+    stalls: &StallEnds,
+) {
+    if let Some(problem) = &examination.naming_problem {
+        harness::warn(&format!("{NAMING_WARNING_PREFIX}{problem}"));
+    }
+    let Some(vote_format) = &examination.vote_format else {
+        return;
+    };
+    let promises = &examination.promises;
+    for batch in sample::choose_copies(copies, promises, stalls).chunks(BATCH_SIZE) {
+        let subjects = batch.iter().map(|&i| (&copies[i], &promises[i]));
+        audit_batch(cluster, vote_format, subjects);
+    }
+}
+
+fn audit_batch<'a>(
+    cluster: &'a AnyCluster,
+    vote_format: &VoteFormat,
+    subjects: impl Iterator<Item = (&'a DiskCopy, &'a Promises)>,
+) {
+    let (request_sender, requests) = unbounded();
+    let mut waiting = Vec::new();
+    for (id, (copy, promises)) in subjects.enumerate() {
+        let endpoint = ClientEnd::over(Arc::new(DeadEnd {
+            probe_id: id,
+            requests: request_sender.clone(),
+        }));
+        let Some(server) = cluster.start_throwaway(copy, vec![endpoint; cluster.n]) else {
+            continue;
+        };
+        let probe = Probe {
+            id,
+            copy,
+            promises,
+            initial_term: server.term(),
+            server,
+        };
+        probe.check_vote(vote_format);
+        if promises.entry.is_some() || probe.may_have_lost_term() {
+            waiting.push(probe);
+        }
+    }
+
+    let deadline = Instant::now() + ELECTION_WAIT_TIMEOUT;
+    while !waiting.is_empty()
+        && let Ok(request) = requests.recv_deadline(deadline)
+    {
+        if let Some(position) = waiting
+            .iter()
+            .position(|probe| probe.id == request.probe_id)
+            && let Some(candidacy) = vote_format.read_candidacy(&request.method, &request.args)
+        {
+            let probe = waiting.swap_remove(position);
+            probe.check_term(candidacy);
+            probe.check_log(candidacy);
+        }
+    }
+}
+
+/// A throwaway server, and the promises that it must keep.
+struct Probe<'a> {
+    id: usize,
+    copy: &'a DiskCopy,
+    promises: &'a Promises,
+    server: ThrowawayServer<'a>,
+    /// The term that `get_state` returned just after the start.
+    initial_term: u64,
+}
+
+impl Probe<'_> {
+    fn may_have_lost_term(&self) -> bool {
+        let promise = self.promises.term;
+        promise.is_some_and(|promise| self.initial_term < promise.term)
+    }
+
+    /// A correct solution passes, because it persists a term before it acts in that term.
+    ///
+    /// A server may publish its restored state late, so the initial term alone proves nothing. Its
+    /// first election must confirm it.
+    fn check_term(&self, candidacy: Candidacy) {
+        let Some(promise) = self.promises.term.filter(|_| self.may_have_lost_term()) else {
+            return;
+        };
+        let restored_term = match candidacy.term {
+            Some(election_term) => election_term.saturating_sub(1),
+            None => self.server.term(),
+        };
+        if restored_term < promise.term {
+            finding::lost_term(self.copy, promise, restored_term).fail();
+        }
+    }
+
+    /// A correct solution passes, because it persists a vote before it replies.
+    fn check_vote(&self, vote_format: &VoteFormat) {
+        let vote = self.promises.vote;
+        let Some(vote) = vote.filter(|vote| vote.term == self.initial_term) else {
+            return;
+        };
+        let Some(request) = vote_format.forge_rival_request(&vote) else {
+            return;
+        };
+        let services = self.server.services();
+        let reply = record::on_server(self.copy.server, || {
+            services.answer(&vote_format.method, &request.args)
+        });
+        if reply == Ok(request.granting_reply) {
+            finding::lost_vote(self.copy, vote).fail();
+        }
+    }
+
+    /// A correct solution passes, because it persists an entry before anything depends on that, and
+    /// keeps it until a newer leader overwrites it.
+    fn check_log(&self, candidacy: Candidacy) {
+        let (Some(entry), Some(last_index)) = (self.promises.entry, candidacy.last_log_index)
+        else {
+            return;
+        };
+        let last_term = candidacy.last_log_term;
+        if last_index < entry.index || last_term.is_some_and(|term| term < entry.term) {
+            finding::lost_entry(self.copy, entry, last_index, last_term).fail();
+        }
+    }
+}
+
+/// A request that a throwaway server tried to send.
+struct InterceptedRequest {
+    probe_id: usize,
+    method: String,
+    args: Vec<u8>,
+}
+
+/// A transport that hands every request to the audit, and lets the RPC fail.
+struct DeadEnd {
+    probe_id: usize,
+    requests: Sender<InterceptedRequest>,
+}
+
+impl Transport for DeadEnd {
+    fn send(self: Arc<Self>, svc_meth: &str, args: Vec<u8>) -> Answer {
+        // An error only means that the audit of this server is over.
+        let _ = self.requests.send(InterceptedRequest {
+            probe_id: self.probe_id,
+            method: svc_meth.to_string(),
+            args,
+        });
+        Box::new(|| {
+            sleep(RPC_FAILURE_DELAY);
+            None
+        })
+    }
+}

@@ -1,0 +1,210 @@
+//! The service audit, which checks that the key/value service's state would survive a crash.
+//!
+//! It picks a few moments of the trial. For each, it restarts a throwaway cluster from the states
+//! that the servers had persisted by then, and reads a key that gets only appends. It then resends
+//! requests that had already been acknowledged, and reads the key again.
+//!
+//! A correct solution passes, because all servers could really have crashed at that moment, and a
+//! clerk sends the same request again if the reply is lost.
+
+use super::finding::Restart;
+use super::sample::{self, CrashMoment, StallEnds};
+use super::throwaway_cluster::ThrowawayCluster;
+use cluster::{AnyCluster, DiskCopy};
+use harness::record::{self, Rpc};
+use labrpc::ClientEnd;
+use rand::seq::IndexedRandom;
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+/// How long a Get may take. It is twice the time that the assignment allows for an election.
+const GET_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// How long the audit waits for the reply to a request that it has resent.
+const RESEND_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// What the service audit needs to know about a trial.
+pub struct ServiceAudit {
+    /// A key that gets no puts.
+    pub key: &'static str,
+    /// All appends to that key, in the order in which they returned.
+    pub appends: Vec<AcknowledgedAppend>,
+    /// Reads a key with a new clerk that has these endpoints.
+    pub get: fn(Vec<ClientEnd>, &str) -> String,
+}
+
+/// An append that has returned.
+pub struct AcknowledgedAppend {
+    /// The name of the client, as in the recording.
+    pub client: String,
+    /// The appended value. It is unique, and its only period is its last character.
+    pub value: String,
+    /// When the client called the clerk, on the recording's clock.
+    pub called_at: Duration,
+    /// When the clerk returned.
+    pub returned_at: Duration,
+}
+
+impl ServiceAudit {
+    /// Fails the trial if a restart loses or repeats an append. Call this after the cluster's own
+    /// servers have stopped.
+    pub(crate) fn run(&self, cluster: &AnyCluster, copies: &[DiskCopy], stalls: &StallEnds) {
+        for moment in sample::choose_crash_moments(copies, stalls) {
+            self.audit_crash(cluster, copies, moment);
+        }
+    }
+
+    fn audit_crash(&self, cluster: &AnyCluster, copies: &[DiskCopy], moment: CrashMoment) {
+        let earlier_copies = &copies[..moment.next_copy];
+        let latest_copy = |server| earlier_copies.iter().rfind(|copy| copy.server == server);
+        let Some(states) = (0..cluster.n).map(latest_copy).collect::<Option<Vec<_>>>() else {
+            return;
+        };
+        let restart = Restart {
+            crashed_at: copies[moment.next_copy].at,
+            leader_state: states[moment.server],
+            key: self.key,
+        };
+        let acknowledged_count = self
+            .appends
+            .partition_point(|append| append.returned_at < restart.crashed_at);
+        let acknowledged = &self.appends[..acknowledged_count];
+        if acknowledged.is_empty() {
+            return;
+        }
+        let Some(throwaway) = ThrowawayCluster::start(cluster, &states, moment.server) else {
+            return;
+        };
+
+        let value = self.read_key(&throwaway, restart);
+        let counts = count_appends(&value);
+        for append in acknowledged {
+            match counts.get(append.value.as_str()) {
+                None => restart.lost_append(append).fail(),
+                Some(1) => {}
+                Some(_) => restart.repeated_append(append).fail(),
+            }
+        }
+
+        let retries = choose_retries(acknowledged);
+        for retry in &retries {
+            resend_request(&throwaway, moment.server, retry.append);
+        }
+        let value = self.read_key(&throwaway, restart);
+        let counts = count_appends(&value);
+        for Retry { append, is_latest } in retries {
+            if counts.get(append.value.as_str()) > Some(&1) {
+                restart.undetected_duplicate(append, is_latest).fail();
+            }
+        }
+    }
+
+    fn read_key(&self, throwaway: &ThrowawayCluster<'_>, restart: Restart<'_>) -> String {
+        let mut endpoints = throwaway.endpoints();
+        // Most clerks try their first endpoint first.
+        endpoints.rotate_left(restart.leader_state.server);
+        let ServiceAudit { get, key, .. } = *self;
+        let read = harness::spawn("service audit", move || get(endpoints, key));
+        match read.result().recv_timeout(GET_TIMEOUT) {
+            Ok(value) => value,
+            Err(_) => restart.no_answer(GET_TIMEOUT).fail(),
+        }
+    }
+}
+
+/// Counts how often each appended value occurs in the value of a key.
+fn count_appends(value: &str) -> BTreeMap<&str, usize> {
+    let mut counts = BTreeMap::new();
+    for appended in value.split_inclusive('.') {
+        *counts.entry(appended).or_default() += 1;
+    }
+    counts
+}
+
+/// An append whose request the audit sends again.
+struct Retry<'a> {
+    append: &'a AcknowledgedAppend,
+    /// Whether it is its client's latest append.
+    is_latest: bool,
+}
+
+/// Chooses the latest append of each client, and then a random one.
+fn choose_retries(acknowledged: &[AcknowledgedAppend]) -> Vec<Retry<'_>> {
+    let mut retries: Vec<Retry<'_>> = Vec::new();
+    for append in acknowledged.iter().rev() {
+        if retries
+            .iter()
+            .all(|retry| retry.append.client != append.client)
+        {
+            retries.push(Retry {
+                append,
+                is_latest: true,
+            });
+        }
+    }
+    if let Some(append) = acknowledged.choose(&mut rand::rng())
+        && retries
+            .iter()
+            .all(|retry| retry.append.value != append.value)
+    {
+        retries.push(Retry {
+            append,
+            is_latest: false,
+        });
+    }
+    retries
+}
+
+/// Sends `server` a copy of the request that completed `append`, if the recording has it.
+fn resend_request(throwaway: &ThrowawayCluster<'_>, server: usize, append: &AcknowledgedAppend) {
+    let request = record::with_rpcs(|rpcs, _| {
+        let rpc = rpcs
+            .iter()
+            .rfind(|rpc| is_answered_request_for(rpc, append))?;
+        let method = rpcs.methods[usize::from(rpc.method)].name.clone();
+        Some((method, rpc.raw_args()?.to_vec()))
+    });
+    let Some((method, args)) = request else {
+        return;
+    };
+    let wait_for_reply = throwaway.link_to(server).send(&method, args);
+    let reply = harness::spawn("service audit", wait_for_reply);
+    // Only the effect on the key matters, so the reply may be anything, or missing.
+    let _ = reply.result().recv_timeout(RESEND_TIMEOUT);
+}
+
+fn is_answered_request_for(rpc: &Rpc, append: &AcknowledgedAppend) -> bool {
+    let value = append.value.as_bytes();
+    let has_value = |args: &[u8]| args.windows(value.len()).any(|window| window == value);
+    (append.called_at..=append.returned_at).contains(&rpc.sent())
+        && rpc.has_reply
+        && rpc.sender.client_name() == Some(&append.client)
+        && rpc.has_all_args()
+        && rpc.raw_args().is_some_and(has_value)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn appends_are_counted_as_whole_values() {
+        let counts = count_appends("7.17.7.");
+        assert_eq!(Vec::from_iter(counts), [("17.", 1), ("7.", 2)]);
+    }
+
+    #[test]
+    fn the_latest_append_of_each_client_is_retried() {
+        let append = |client: &str, value: &str| AcknowledgedAppend {
+            client: client.to_string(),
+            value: value.to_string(),
+            called_at: Duration::ZERO,
+            returned_at: Duration::ZERO,
+        };
+        let acknowledged = [append("a", "1."), append("b", "2."), append("a", "3.")];
+        let mut retries = choose_retries(&acknowledged);
+        retries.retain(|retry| retry.is_latest);
+        let values: Vec<&str> = retries.iter().map(|retry| &*retry.append.value).collect();
+        assert_eq!(values, ["3.", "2."]);
+    }
+}

@@ -1,0 +1,126 @@
+//! A cluster of throwaway servers with a private network, which the trial's recording does not see.
+
+use cluster::{AnyCluster, DiskCopy, Signal, ThrowawayServer};
+use harness::record;
+use labrpc::{Answer, ClientEnd, Server, Transport};
+use parking_lot::Mutex;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::thread::sleep;
+use std::time::{Duration, Instant};
+
+/// How long the chosen server gets to start an election.
+const CANDIDACY_TIMEOUT: Duration = Duration::from_millis(2500);
+
+/// How long the chosen server gets to win, once it has started an election.
+const VICTORY_TIMEOUT: Duration = Duration::from_millis(30);
+
+/// The time that every request takes to arrive.
+const LATENCY: Duration = Duration::from_millis(1);
+
+/// How long a request takes to fail if it is not delivered.
+const FAILURE_DELAY: Duration = Duration::from_millis(100);
+
+/// Servers that have restarted after an imagined crash of the whole cluster. Dropping it kills
+/// them.
+pub(super) struct ThrowawayCluster<'a> {
+    network: Arc<PrivateNetwork>,
+    servers: Vec<ThrowawayServer<'a>>,
+}
+
+impl<'a> ThrowawayCluster<'a> {
+    /// Starts server `i` from `copies[i]`, and has `leader` elected. Returns `None` if it does not
+    /// win at once, which is normal if its log is behind, or if a copy was discarded.
+    pub(super) fn start(
+        cluster: &'a AnyCluster,
+        copies: &[&DiskCopy],
+        leader: usize,
+    ) -> Option<ThrowawayCluster<'a>> {
+        let mut throwaway = ThrowawayCluster {
+            network: Arc::new(PrivateNetwork {
+                services: Mutex::new(vec![None; copies.len()]),
+                has_request: AtomicBool::new(false),
+                first_request: Signal::default(),
+            }),
+            servers: Vec::new(),
+        };
+        // The other servers start only when the election begins, so they cannot time out first.
+        throwaway.start_server(cluster, copies[leader])?;
+        throwaway.network.first_request.wait(CANDIDACY_TIMEOUT);
+        for copy in copies.iter().filter(|copy| copy.server != leader) {
+            throwaway.start_server(cluster, copy)?;
+        }
+        let deadline = Instant::now() + VICTORY_TIMEOUT;
+        while Instant::now() < deadline {
+            sleep(2 * LATENCY);
+            if throwaway.servers[0].is_leader() {
+                return Some(throwaway);
+            }
+        }
+        None
+    }
+
+    fn start_server(&mut self, cluster: &'a AnyCluster, copy: &DiskCopy) -> Option<()> {
+        let server = cluster.start_throwaway(copy, self.endpoints())?;
+        self.network.services.lock()[copy.server] = Some(Arc::new(server.services()));
+        self.servers.push(server);
+        Some(())
+    }
+
+    /// Returns an endpoint for each server.
+    pub(super) fn endpoints(&self) -> Vec<ClientEnd> {
+        let server_count = self.network.services.lock().len();
+        (0..server_count)
+            .map(|server| ClientEnd::over(self.link_to(server)))
+            .collect()
+    }
+
+    /// Returns a connection to `server`, for sending requests that are already encoded.
+    pub(super) fn link_to(&self, server: usize) -> Arc<dyn Transport> {
+        Arc::new(Link {
+            network: self.network.clone(),
+            server,
+        })
+    }
+}
+
+impl Drop for ThrowawayCluster<'_> {
+    fn drop(&mut self) {
+        // The servers own endpoints that refer to the network, so this also breaks a cycle.
+        let server_count = self.network.services.lock().len();
+        let services =
+            std::mem::replace(&mut *self.network.services.lock(), vec![None; server_count]);
+        drop(services);
+    }
+}
+
+struct PrivateNetwork {
+    /// The RPC handlers of each server that is running.
+    services: Mutex<Vec<Option<Arc<Server>>>>,
+    has_request: AtomicBool,
+    first_request: Signal,
+}
+
+/// A reliable connection to one server.
+struct Link {
+    network: Arc<PrivateNetwork>,
+    server: usize,
+}
+
+impl Transport for Link {
+    fn send(self: Arc<Self>, svc_meth: &str, args: Vec<u8>) -> Answer {
+        if !self.network.has_request.swap(true, Ordering::Relaxed) {
+            self.network.first_request.raise();
+        }
+        let method = svc_meth.to_string();
+        Box::new(move || {
+            sleep(LATENCY);
+            let services = self.network.services.lock()[self.server].clone();
+            let Some(services) = services else {
+                sleep(FAILURE_DELAY);
+                return None;
+            };
+            record::on_server(self.server, || services.answer(&method, &args).ok())
+        })
+    }
+}

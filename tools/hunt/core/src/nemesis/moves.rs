@@ -1,0 +1,299 @@
+//! The moves of the `adaptive` fault. Each takes less than a few seconds, and may leave a partition
+//! or a held message behind for the next one to build on.
+
+use super::{Nemesis, has_too_many_threads};
+use crate::checked_cluster::WorkloadMode;
+use crate::holds::{self, Change};
+use crate::random::{log_uniform, percent, random_millis};
+use cluster::{Action, CrashPoint, Endpoint};
+use labrpc::Fate;
+use rand::RngExt;
+use rand::seq::IndexedRandom;
+use std::time::{Duration, Instant};
+
+/// The numbers of commands that an isolated leader may get. They are later overwritten.
+const DOOMED_COMMAND_COUNTS: [usize; 4] = [1, 3, 8, 30];
+
+const CRASH_POINTS: [CrashPoint; 4] = [
+    CrashPoint::BeforeSave,
+    CrashPoint::AfterSave,
+    CrashPoint::AfterReply,
+    CrashPoint::AfterRequest,
+];
+
+#[derive(Clone, Copy)]
+pub(super) enum Move {
+    ReplaceLeader,
+    /// Makes this follower fall behind.
+    Starve(usize),
+    MakeFollowerDecisive,
+    SlowLeadersLinks,
+    ReelectFormerLeader,
+    Crash,
+    Heal,
+    /// Holds many threads and messages of one server, and then causes a change on that server.
+    Target,
+    /// Causes a change that a held message or thread is waiting for.
+    Provoke(usize, Change),
+}
+
+impl Nemesis<'_> {
+    pub(super) fn make_move(&mut self, chosen: Move) {
+        match chosen {
+            Move::ReplaceLeader => self.replace_leader(),
+            Move::Starve(follower) => self.starve(follower),
+            Move::MakeFollowerDecisive => self.make_follower_decisive(),
+            Move::SlowLeadersLinks => self.slow_leaders_links(),
+            Move::ReelectFormerLeader => self.reelect_former_leader(),
+            Move::Crash => self.crash_some_servers(),
+            Move::Heal => self.heal(),
+            Move::Target => self.target_server(),
+            Move::Provoke(server, change) => self.provoke(server, change),
+        }
+    }
+
+    /// Runs the clients for a random time and then stops them, because later operations would
+    /// repair or hide the damage that a bug has done.
+    pub(super) fn let_clients_work(&mut self, min_millis: u32, max_millis: u32) {
+        self.cluster.set_workload_mode(WorkloadMode::Usual);
+        let duration = log_uniform(&mut rand::rng(), min_millis, max_millis);
+        self.run_until(Instant::now() + duration, |_| false);
+        self.cluster.set_workload_mode(WorkloadMode::Quiet);
+    }
+
+    /// Delays the leader's RPCs to `follower` by up to `max_delay`. Zero ends the delay.
+    fn slow_down(&self, leader: usize, follower: usize, max_delay: Duration) {
+        self.cluster
+            .perform(&Action::Slow(leader, follower, max_delay));
+    }
+
+    /// Isolates the leader, often with unfinished work, and usually waits for its successor.
+    fn replace_leader(&mut self) {
+        let Some((term, old_leader)) = self.cluster.newest_leader() else {
+            return;
+        };
+        if percent(40) {
+            self.hold_replies_to(old_leader);
+        }
+        let minority = self.isolate_in_minority(old_leader);
+        // Only the Raft hunt can send a burst. It has no clients on the network.
+        let sends_burst = self.cluster.client_count() == 0 && percent(35);
+        if sends_burst {
+            self.send_burst_to(old_leader, &minority);
+        } else if percent(40) {
+            self.let_clients_work(2, 60);
+        }
+        // Clients that keep waiting for the old leader give the new one nothing to do. Client 0
+        // stays, so that it can read what the old leader believes.
+        if percent(80) {
+            self.cluster
+                .disconnect_clients(|client, server| client > 0 && minority.contains(&server));
+        }
+        if percent(85) {
+            self.wait_for_leader_after(term);
+            if percent(70) {
+                self.let_clients_work(20, 150);
+            }
+            if sends_burst && percent(60) {
+                self.reelect_former_leader();
+            }
+        }
+    }
+
+    /// Holds one reply from each follower. When the replies arrive late, the leader may believe
+    /// that it still has a majority.
+    fn hold_replies_to(&mut self, leader: usize) {
+        let awaited = percent(70).then_some(Change::OtherBecomesLeader);
+        for follower in self.shuffled_followers() {
+            holds::hold_next_message(follower, leader, awaited);
+        }
+        // Wait for a heartbeat, so that there are replies to hold.
+        self.run_for(60..130);
+    }
+
+    /// Gives an isolated leader entries that will be overwritten. Its followers' replies are often
+    /// held until it is the leader again.
+    fn send_burst_to(&mut self, leader: usize, minority: &[usize]) {
+        let followers = minority.iter().filter(|server| **server != leader);
+        for follower in followers.filter(|_| percent(60)) {
+            holds::hold_next_message(*follower, leader, Some(Change::BecomesLeader));
+        }
+        let commands = DOOMED_COMMAND_COUNTS.choose(&mut rand::rng()).copied();
+        self.cluster.set_workload_mode(WorkloadMode::Rush {
+            server: leader,
+            commands: commands.unwrap_or(1),
+        });
+        self.run_for(2..20);
+        self.cluster.set_workload_mode(WorkloadMode::Quiet);
+    }
+
+    fn reelect_former_leader(&mut self) {
+        let leaders = self.cluster.leaders_since(0);
+        let Some((_, former_leader)) = leaders.into_iter().nth_back(1) else {
+            return;
+        };
+        self.heal();
+        self.let_clients_work(5, 150);
+        self.favor_candidate(former_leader);
+    }
+
+    /// Makes a follower miss some entries, so that it may need a snapshot, and reconnects it.
+    fn starve(&mut self, follower: usize) {
+        let Some(leader) = self.leader() else { return };
+        if percent(30) {
+            // The follower gets the entries, but the leader does not learn that.
+            let from = Endpoint::Server(follower);
+            let to = Endpoint::Server(leader);
+            for _ in 0..rand::rng().random_range(2..=8) {
+                self.cluster.perform(&Action::Decide(from, to, Fate::Lost));
+            }
+        } else {
+            self.cluster
+                .set_topology(Action::Block(vec![(leader, follower)]));
+        }
+        self.let_clients_work(20, 100);
+        self.heal();
+        // Often the log keeps growing while the follower catches up over a slow link.
+        if percent(30) {
+            self.slow_down(leader, follower, random_millis(10..100));
+            self.let_clients_work(40, 250);
+            self.slow_down(leader, follower, Duration::ZERO);
+        }
+        self.run_for(20..150);
+    }
+
+    /// Leaves the leader with a group that includes a lagging follower, and is either a bare
+    /// majority or one server short of it. Then lets the other servers elect a new leader.
+    fn make_follower_decisive(&mut self) {
+        let Some((term, leader)) = self.cluster.newest_leader() else {
+            return;
+        };
+        let mut group = self.shuffled_followers();
+        let follower = group[0];
+        let followers_for_majority = self.cluster.n / 2;
+        group.truncate((followers_for_majority - usize::from(percent(30))).max(1));
+        group.push(leader);
+
+        if percent(50) {
+            self.isolate(&[follower]);
+            self.let_clients_work(10, 150);
+        }
+        let has_slow_link = percent(60);
+        if has_slow_link {
+            self.slow_down(leader, follower, random_millis(10..300));
+        }
+        self.isolate(&group);
+        self.let_clients_work(20, 500);
+        self.isolate(&[leader]);
+        self.wait_for_leader_after(term);
+        if has_slow_link {
+            self.slow_down(leader, follower, Duration::ZERO);
+        }
+    }
+
+    /// Slows each of the leader's links by a different amount while the clients work. The fast
+    /// followers then commit entries while many RPCs to the slow ones overlap.
+    fn slow_leaders_links(&mut self) {
+        let Some(leader) = self.leader() else { return };
+        let followers = self.shuffled_followers();
+        self.heal();
+        for follower in &followers {
+            let millis = log_uniform(&mut rand::rng(), 15, 300).as_millis() as u64;
+            self.slow_down(leader, *follower, Duration::from_millis(millis));
+        }
+        self.let_clients_work(200, 900);
+        if percent(40) {
+            self.replace_leader();
+        }
+        for follower in followers {
+            self.slow_down(leader, follower, Duration::ZERO);
+        }
+    }
+
+    fn crash_some_servers(&mut self) {
+        if has_too_many_threads() {
+            return;
+        }
+        if percent(30) {
+            self.crash_at(CRASH_POINTS[rand::rng().random_range(0..CRASH_POINTS.len())]);
+            return;
+        }
+        let servers = if percent(20) {
+            (0..self.cluster.n).collect()
+        } else {
+            vec![self.random_server()]
+        };
+        for server in servers {
+            self.cluster.inject_crash(server);
+            holds::release_threads_of(server);
+        }
+        self.run_for(20..400);
+    }
+
+    fn target_server(&mut self) {
+        self.heal();
+        let change = holds::choose_change();
+        let server = if change == Change::InstallsSnapshot || percent(40) {
+            self.shuffled_followers()[0]
+        } else {
+            self.random_server()
+        };
+        holds::set_target(server, change);
+        self.let_clients_work(10, 60);
+        self.provoke(server, change);
+        // What was held during the first change may be waiting for a second one.
+        if percent(30) {
+            self.provoke(server, change);
+        }
+        holds::clear_target();
+    }
+
+    fn provoke(&mut self, server: usize, change: Change) {
+        let is_leader = self.leader() == Some(server);
+        match change {
+            Change::BecomesLeader => {
+                if is_leader {
+                    self.depose_and_reconnect_leader();
+                }
+                self.favor_candidate(server);
+            }
+            Change::InstallsSnapshot | Change::FollowsNewLeader if is_leader => {
+                self.depose_and_reconnect_leader();
+            }
+            Change::InstallsSnapshot => self.starve(server),
+            _ => self.replace_leader(),
+        }
+    }
+
+    /// Isolates the leader until its successor has some entries, and lets it rejoin as a follower.
+    fn depose_and_reconnect_leader(&mut self) {
+        let Some((term, leader)) = self.cluster.newest_leader() else {
+            return;
+        };
+        self.isolate_in_minority(leader);
+        self.wait_for_leader_after(term);
+        self.let_clients_work(10, 150);
+        self.heal();
+        self.run_for(5..150);
+    }
+
+    /// Drops the requests of all servers but one, until that one has been elected.
+    fn favor_candidate(&mut self, candidate: usize) {
+        let n = self.cluster.n;
+        let mut blocked = Vec::new();
+        for from in (0..n).filter(|from| *from != candidate) {
+            blocked.extend((0..n).filter(|to| *to != from).map(|to| (from, to)));
+        }
+        self.cluster.set_topology(Action::Block(blocked));
+        let term = self.cluster.newest_leader().map_or(0, |(term, _)| term);
+        self.wait_for_leader_after(term);
+        if percent(40) {
+            self.heal();
+        } else if percent(70) {
+            self.isolate_in_minority(candidate);
+            self.let_clients_work(10, 150);
+        } else {
+            self.isolate_in_minority(self.random_server());
+        }
+    }
+}

@@ -1,0 +1,26 @@
+//! Random choices that several kinds of faults share.
+
+use rand::RngExt;
+use std::ops::Range;
+use std::time::Duration;
+
+/// Returns a random time in a range of milliseconds. Short times are as common as long ones.
+pub(crate) fn log_uniform(rng: &mut impl RngExt, min_millis: u32, max_millis: u32) -> Duration {
+    let ratio = f64::from(max_millis) / f64::from(min_millis);
+    Duration::from_secs_f64(f64::from(min_millis) * ratio.powf(rng.random()) / 1000.0)
+}
+
+/// Returns true with the given probability, in percent.
+pub(crate) fn percent(percent: u32) -> bool {
+    rand::rng().random_ratio(percent, 100)
+}
+
+/// Returns a uniformly random time in a range of milliseconds.
+pub(crate) fn random_millis(range: Range<u64>) -> Duration {
+    Duration::from_millis(rand::rng().random_range(range))
+}
+
+/// Returns a uniformly random time in a range of microseconds.
+pub(crate) fn random_micros(range: Range<u64>) -> Duration {
+    Duration::from_micros(rand::rng().random_range(range))
+}
