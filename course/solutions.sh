@@ -14,7 +14,6 @@
 #                       PACKAGE/BINARY if the test is not in the binary test_test.
 #   Hunt: PACKAGE       This package's hunt should catch the mutant, which the tests usually miss.
 #   Why: REGEX          The mutant's expected diagnosis. See course/judge-commands/diagnoses.sh.
-#   Seldom: REASON      The mutant is rarely caught, so missing it does not fail the check.
 #   Skip: WORDS         This correct solution may fail tests whose names contain one of the words.
 #   Grade: OPTIONS      Options for `grade handin`.
 #   Points: SCORE       The expected score: `0`, `all`, `all but N`, or `for TEXT` (points for
