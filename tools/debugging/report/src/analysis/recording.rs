@@ -118,6 +118,12 @@ impl Recording {
         Some(&self.rpcs[position])
     }
 
+    /// Whether the cluster was still running at `time`. Afterward, a killed server may report
+    /// anything, and the hunt's audit starts other servers with the same numbers.
+    pub(crate) fn is_before_shutdown(&self, time: Duration) -> bool {
+        self.servers.stopped_at.is_none_or(|stopped| time < stopped)
+    }
+
     /// Whether `count` servers are a majority of the cluster.
     pub(crate) fn is_majority(&self, count: usize) -> bool {
         2 * count > self.servers.count

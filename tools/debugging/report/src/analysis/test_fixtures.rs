@@ -11,6 +11,7 @@
 //! | `9 executes 1 x1` | The key/value server 1 decodes the command x1. |
 //! | `9 encodes 1 s`, `9 restores 1 s` | That server encodes or decodes the snapshot s. |
 //! | `9 state 1 4` | `get_state()` on server 1 returns term 4. |
+//! | `9 shutdown begins` | The test stops the cluster. |
 //! | `0 without snapshots` | The servers take no snapshots in this test. |
 //! | `12 0>1 append 3 6/2 yes` | Server 0 sends AppendEntries to server 1 in term 3. |
 //! | `500*30+2 0>1 vote 4++ 1/1 no` | 30 RPCs, 2 ms apart, in terms 4, 5, ... (`--` counts down). |
@@ -68,6 +69,7 @@ pub(crate) fn recording_from_script(script: &str) -> Recording {
             "executes" | "encodes" | "restores" => {
                 servers.record_service_event(parse_service_event(at, &words[1..]));
             }
+            "shutdown" => servers.stopped_at = Some(at),
             "without" => servers.has_snapshots = false,
             "start" | "apply" => {
                 let stage = match words.get(5) {

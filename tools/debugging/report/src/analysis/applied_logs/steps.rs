@@ -51,7 +51,11 @@ pub(super) fn collect_steps<'a>(
     let mut last_step_by_thread = HashMap::new();
     let mut sources_by_digest: HashMap<u64, Vec<SnapshotSource<'_>>> = HashMap::new();
     let mut steps: Vec<Step<'_>> = Vec::new();
-    for event in events.iter() {
+    let mut restoring_threads = HashSet::new();
+    for event in events
+        .iter()
+        .take_while(|event| recording.is_before_shutdown(event.at))
+    {
         let Some(incarnation) = recording.incarnations.running_at(event.server, event.at) else {
             continue;
         };
@@ -80,6 +84,13 @@ pub(super) fn collect_steps<'a>(
             let position = steps.len();
             let base = match std::mem::replace(state, Base::Step(position)) {
                 Base::Step(last) if steps[last].command.thread != event.thread => Base::Unknown,
+                // If this thread restores its own snapshots, the other one outlived a crash.
+                Base::Snapshot { restored, .. }
+                    if restored.thread != event.thread
+                        && restoring_threads.contains(&(event.server, event.thread)) =>
+                {
+                    Base::Unknown
+                }
                 base => base,
             };
             steps.push(Step {
@@ -90,6 +101,7 @@ pub(super) fn collect_steps<'a>(
                 last_on_thread: last_step_by_thread.insert((event.server, event.thread), position),
             });
         } else {
+            restoring_threads.insert((event.server, event.thread));
             *state = Base::Snapshot {
                 restored: event,
                 sources: sources_by_digest

@@ -129,6 +129,9 @@ fn stale_request_event(rpc: &RaftRpc) -> Event {
 pub(super) fn find_decreasing_term(analysis: &Analysis<'_>) -> Option<Diagnosis> {
     let mut previous_states: Vec<Option<&ObservedState>> = vec![None; analysis.servers.count];
     analysis.servers.states.iter().find_map(|state| {
+        if !analysis.is_before_shutdown(state.at) {
+            return None;
+        }
         let previous = previous_states.get_mut(state.server)?.replace(state)?;
         let incarnation = |time| analysis.incarnations.running_at(state.server, time);
         let is_same_incarnation =
