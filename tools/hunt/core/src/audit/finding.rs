@@ -93,6 +93,7 @@ impl BrokenPromise {
 /// A server that restarted from `copy` is in the term `restored`, which is too low.
 pub(super) fn lost_term(copy: &DiskCopy, promise: TermPromise, restored: u64) -> Finding {
     let term = promise.term;
+    let promised_at = promise.at;
     let promise = BrokenPromise {
         summary: format!(
             "lost term. After a restart, server {} would be in an older term.",
@@ -100,13 +101,17 @@ pub(super) fn lost_term(copy: &DiskCopy, promise: TermPromise, restored: u64) ->
         ),
         loss: format!("that it reached term {term}"),
         promise: format!("acted as a voter, follower or leader in term {term}"),
-        promised_at: promise.at,
+        promised_at,
         behavior: format!("is in term {restored}"),
         rule: "a server persists currentTerm before it replies to an RPC or acts as the leader \
                (Figure 2)",
     };
     promise
         .into_finding(copy)
+        .help_if(
+            copy.at > promised_at,
+            "adopt the term of a request or reply only if it is greater than currentTerm",
+        )
         .help("persist in every place that changes currentTerm, and restore it in `make`")
 }
 
@@ -154,6 +159,7 @@ pub(super) fn lost_entry(
     let name = format!("entry {} (term {})", entry.index, entry.term);
     // No entry has term 0, so the log may be intact and only described wrongly.
     let has_impossible_last_term = last_index > 0 && last_term == Some(0);
+    let ends_with_older_entry = last_index > entry.index && !has_impossible_last_term;
     let last_term = last_term.map_or(String::new(), |term| format!(" (term {term})"));
     let promise = BrokenPromise {
         summary: format!(
@@ -187,6 +193,11 @@ pub(super) fn lost_entry(
         .help_if(
             !is_overwritten && !entry.is_as_leader,
             "persist in the AppendEntries handler whenever it changes the log, before it returns",
+        )
+        .help_if(
+            is_overwritten && ends_with_older_entry,
+            "an older entry now follows it, so in `start` and in the AppendEntries handler, check \
+             the term and add entries under one lock",
         )
         .help_if(
             is_overwritten,
