@@ -6,11 +6,12 @@ mod rpc_cycle;
 #[cfg(test)]
 mod tests;
 
-use super::thread_groups::{self, ThreadGroup};
-use super::thread_list;
+use super::thread_groups::{self, ThreadEntry, ThreadGroup};
+use super::thread_list::{self, ThreadInfo};
 use super::wait_reason::WaitReason;
+use super::{ipc, source_files};
 use held_locks::HeldLock;
-
+use labrpc::TaskName;
 use std::cmp::Reverse;
 
 /// The maximum number of diagnoses. Every server usually has the same bug.
@@ -23,7 +24,7 @@ const MAX_DUMPED_GROUPS: usize = 18;
 pub(super) struct HangReport {
     /// The likely cause, which is empty if none was found.
     pub(super) diagnosis: String,
-    /// The locations of the threads in labrpc's pool.
+    /// The locations of the threads in labrpc's pool, and of the test's own thread.
     pub(super) thread_dump: String,
 }
 
@@ -34,7 +35,8 @@ enum ThreadDumpPriority {
     BlockedOnLockOrSend,
     /// An RPC handler that has not returned.
     Handler,
-    ClientAwaitingReply,
+    /// A thread of the test that has called the code under test.
+    Client,
     Other,
     /// A server's threads that wait for an RPC reply. They come last, because their RPCs are
     /// usually just addressed to disconnected servers.
@@ -43,8 +45,10 @@ enum ThreadDumpPriority {
 
 /// Inspects the threads to explain the hang, and adds the suspicious events to the recording.
 pub(super) fn analyze_hang() -> HangReport {
-    let threads = thread_groups::entries_for_tasks(labrpc::running(), &thread_list::list_threads());
-    let mut groups = thread_groups::group_threads(threads, may_be_involved_in_hang);
+    let threads = thread_list::list_threads();
+    let tasks = thread_groups::entries_for_tasks(labrpc::running(), &threads);
+    let mut groups = thread_groups::group_threads(tasks, may_be_involved_in_hang);
+    groups.extend(inspect_test_thread(&threads));
     let held_locks = held_locks::find_held_locks(&groups, pending_rpc::oldest_pending_rpc);
     groups.sort_by_key(|group| {
         (
@@ -80,6 +84,29 @@ pub(super) fn analyze_hang() -> HangReport {
     }
 }
 
+/// Returns the test's own thread if it is inside the code under test, such as a clerk or `start`.
+fn inspect_test_thread(threads: &[ThreadInfo]) -> Option<ThreadGroup> {
+    // The thread is named after the test, but the kernel truncates names. Younger threads may have
+    // inherited the name.
+    let test = &ipc::request()?.test;
+    let thread = threads
+        .iter()
+        .find(|thread| !thread.name.is_empty() && test.starts_with(&thread.name))?;
+    let entry = ThreadEntry {
+        id: Some(thread.id),
+        task: TaskName::Other("the test".to_string()),
+        is_std_thread: false,
+        spawn_site: None,
+    };
+    let group = thread_groups::group_threads(vec![entry], |_| false).pop()?;
+    is_in_code_under_test(&group).then_some(group)
+}
+
+fn is_in_code_under_test(group: &ThreadGroup) -> bool {
+    let status = group.status.as_ref();
+    status.is_some_and(|status| source_files::is_code_under_test(&status.current_line.file))
+}
+
 fn may_be_involved_in_hang(group: &ThreadGroup) -> bool {
     matches!(
         wait_reason(group),
@@ -101,9 +128,7 @@ fn dump_priority(group: &ThreadGroup, held_locks: &[HeldLock]) -> ThreadDumpPrio
     match wait_reason(group) {
         Some(WaitReason::Lock | WaitReason::ChannelSend) => ThreadDumpPriority::BlockedOnLockOrSend,
         _ if group.is_handler => ThreadDumpPriority::Handler,
-        Some(WaitReason::RpcReply) if group.servers.is_empty() => {
-            ThreadDumpPriority::ClientAwaitingReply
-        }
+        _ if group.servers.is_empty() && is_in_code_under_test(group) => ThreadDumpPriority::Client,
         Some(WaitReason::RpcReply) => ThreadDumpPriority::ServerAwaitingReply,
         _ => ThreadDumpPriority::Other,
     }

@@ -38,8 +38,8 @@ pub(super) fn server_reply_event(
     operation: &HistoryEntry,
 ) -> Event {
     let what = &operation.call.what;
-    let action = match (what, &operation.ret) {
-        (OpKind::Get(_), Some((result, _))) => format!("answered {what} {result}"),
+    let action = match (what, operation.returned_value()) {
+        (OpKind::Get(_), Some(value)) => format!("answered {what} with {value}"),
         _ => format!("acknowledged {what}"),
     };
     handler.reply_event(analysis.role_changes(), &action)
