@@ -7,6 +7,7 @@
 # has these header lines, followed by an optional diff:
 #
 #   What: SENTENCE      Describes the solution.
+#   Source: URL         The public bug report whose mechanism the mutant re-creates.
 #   Base: FOLDER/NAME   The diff applies on top of that solution.
 #   Workspace: starter  The solution starts from the handout instead of this workspace.
 #   Do: COMMAND         A shell command that runs after the diff is applied.
