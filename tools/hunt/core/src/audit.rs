@@ -5,12 +5,14 @@
 //! with what the real servers had promised. A bug therefore shows up without a crash at just the
 //! right moment.
 
+mod append;
 mod finding;
 mod persistence;
 mod sample;
 mod service;
 mod throwaway_cluster;
 
+pub use append::AcknowledgedAppend;
 pub(crate) use persistence::{audit_persistence, is_naming_warning};
 pub(crate) use sample::StallEnds;
-pub use service::{AcknowledgedAppend, ServiceAudit};
+pub use service::ServiceAudit;

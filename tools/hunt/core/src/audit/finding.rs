@@ -1,6 +1,6 @@
 //! Words what the audits find, and fails the trial with it.
 
-use super::service::AcknowledgedAppend;
+use super::append::AcknowledgedAppend;
 use cluster::DiskCopy;
 use harness::{Diagnosis, record};
 use judge::{EntryPromise, TermPromise, VotePromise};

@@ -7,6 +7,7 @@
 //! A correct solution passes, because all servers could really have crashed at that moment, and a
 //! clerk sends the same request again if the reply is lost.
 
+use super::append::AcknowledgedAppend;
 use super::finding::Restart;
 use super::sample::{self, CrashMoment, StallEnds};
 use super::throwaway_cluster::ThrowawayCluster;
@@ -31,18 +32,6 @@ pub struct ServiceAudit {
     pub appends: Vec<AcknowledgedAppend>,
     /// Reads a key with a new clerk that has these endpoints.
     pub get: fn(Vec<ClientEnd>, &str) -> String,
-}
-
-/// An append that has returned.
-pub struct AcknowledgedAppend {
-    /// The name of the client, as in the recording.
-    pub client: String,
-    /// The appended value. It is unique, and its only period is its last character.
-    pub value: String,
-    /// When the client called the clerk, on the recording's clock.
-    pub called_at: Duration,
-    /// When the clerk returned.
-    pub returned_at: Duration,
 }
 
 impl ServiceAudit {
