@@ -312,8 +312,8 @@ impl CheckedCluster {
         if terms.len() == self.n && up_to_date <= self.n / 2 {
             harness::fail(&format!(
                 "Figure 2, persistent state: the servers lost their terms in a restart\n  \
-                 server {leader} was the leader in term {leader_term}, so a majority voted in it\n  \
-                 after all servers restarted, their terms were {terms:?}"
+                 server {leader} was the leader in term {leader_term}, so a majority voted in \
+                 it\n  after all servers restarted, their terms were {terms:?}"
             ));
         }
     }

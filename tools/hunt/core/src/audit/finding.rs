@@ -1,4 +1,4 @@
-//! Words what the audits find, and fails the trial with it.
+//! Turns the audits' findings into failure messages.
 
 use super::append::AcknowledgedAppend;
 use cluster::DiskCopy;
@@ -72,7 +72,8 @@ impl BrokenPromise {
         let server = copy.server;
         let crash_time = format_time(self.promised_at.max(copy.at));
         let headline = format!(
-            "Persistence audit: a crash just after {crash_time} would make server {server} forget {}",
+            "Persistence audit: a crash just after {crash_time} would make server {server} \
+             forget {}",
             self.loss
         );
         let save = if copy.at > self.promised_at {

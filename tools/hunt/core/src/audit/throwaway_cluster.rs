@@ -16,7 +16,7 @@ const CANDIDACY_TIMEOUT: Duration = Duration::from_millis(2500);
 const VICTORY_TIMEOUT: Duration = Duration::from_millis(30);
 
 /// The time that every request takes to arrive.
-const LATENCY: Duration = Duration::from_millis(1);
+const REQUEST_LATENCY: Duration = Duration::from_millis(1);
 
 /// How long a request takes to fail if it is not delivered.
 const FAILURE_DELAY: Duration = Duration::from_millis(100);
@@ -52,7 +52,7 @@ impl<'a> ThrowawayCluster<'a> {
         }
         let deadline = Instant::now() + VICTORY_TIMEOUT;
         while Instant::now() < deadline {
-            sleep(2 * LATENCY);
+            sleep(2 * REQUEST_LATENCY);
             if throwaway.servers[0].is_leader() {
                 return Some(throwaway);
             }
@@ -114,7 +114,7 @@ impl Transport for Link {
         }
         let method = svc_meth.to_string();
         Box::new(move || {
-            sleep(LATENCY);
+            sleep(REQUEST_LATENCY);
             let services = self.network.services.lock()[self.server].clone();
             let Some(services) = services else {
                 sleep(FAILURE_DELAY);

@@ -1,6 +1,6 @@
 //! Concentrates the holds on one server while the nemesis provokes a change on that server.
 //!
-//! Holds that are spread over the whole run seldom meet the change that they wait for. With a
+//! Holds that are spread over the whole run rarely meet the change that they wait for. With a
 //! target, one election or snapshot tests several places in the code at once.
 
 use super::changes::Change;
