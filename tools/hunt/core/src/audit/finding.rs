@@ -187,6 +187,11 @@ pub(super) fn lost_entry(
             "if no entries follow the snapshot, lastLogTerm is the snapshot's last included term",
         )
         .help_if(
+            !is_overwritten && ends_with_older_entry,
+            "deleted entries are back after the restart, so check how a truncation is persisted \
+             and restored",
+        )
+        .help_if(
             !is_overwritten && entry.is_as_leader,
             "add the entry under the lock that `start` took, and persist it before you count the \
              leader as its replica",

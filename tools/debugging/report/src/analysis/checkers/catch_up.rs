@@ -255,6 +255,7 @@ pub(super) fn find_rejection_after_snapshot(analysis: &Analysis<'_>) -> Option<D
                 "prevLogTerm and lastIncludedTerm were both {}",
                 last.index_term?
             ))
+            .help("in InstallSnapshot, skip a snapshot only if commitIndex already covers it")
             .help(
                 "in InstallSnapshot, take lastIncludedTerm from the request, not from your own \
                    log",

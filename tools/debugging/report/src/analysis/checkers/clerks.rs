@@ -623,7 +623,13 @@ fn diagnose_read_on_stale_server(
     if may_have_committed_early(analysis, handler) {
         return Some(diagnosis.help(EARLY_COMMIT_HELP));
     }
-    Some(diagnosis.layer(Some(Layer::Server)))
+    // A leader may have asked Raft for a lease or a read index, and the recording cannot show that.
+    let layer = if was_leader {
+        Layer::ReadPath
+    } else {
+        Layer::Server
+    };
+    Some(diagnosis.layer(Some(layer)))
 }
 
 /// Returns a diagnosis if `get` lacks the value that the test found missing, because a snapshot

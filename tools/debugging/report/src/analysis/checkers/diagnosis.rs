@@ -45,6 +45,8 @@ pub(crate) enum Layer {
     /// The key/value server.
     Server,
     /// The key/value clerk.
+    /// The server's Get handler, and anything in Raft that lets it bypass the log.
+    ReadPath,
     Clerk,
     /// Either the key/value server or the clerk.
     Service,
@@ -149,6 +151,9 @@ impl fmt::Display for Diagnosis {
             let code = match layer {
                 Layer::Raft => "Raft (raft/src), not the key/value service",
                 Layer::Server => "the key/value server (kvraft/src/server.rs)",
+                Layer::ReadPath => {
+                    "the Get handler in kvraft/src/server.rs, and any lease or ReadIndex in Raft"
+                }
                 Layer::Clerk => "the clerk (kvraft/src/client.rs)",
                 Layer::Service => "the key/value service (kvraft/src), not Raft",
             };

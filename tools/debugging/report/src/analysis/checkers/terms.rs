@@ -383,6 +383,9 @@ pub(super) fn find_leader_without_majority(analysis: &Analysis<'_>) -> Option<Di
         if analysis.is_majority(voters.len() + 1) {
             continue;
         }
+        if let Some(diagnosis) = diagnose_mislabeled_snapshot(analysis, leader) {
+            return Some(diagnosis);
+        }
         let names = voters
             .iter()
             .map(ToString::to_string)
@@ -423,6 +426,33 @@ pub(super) fn find_leader_without_majority(analysis: &Analysis<'_>) -> Option<Di
         return Some(diagnosis);
     }
     None
+}
+
+/// Explains a claim to leadership that is only an InstallSnapshot with the wrong term. That is the
+/// case if the request's term is its lastIncludedTerm, and its sender had already led a later term.
+fn diagnose_mislabeled_snapshot(analysis: &Analysis<'_>, claim: &Fact<'_>) -> Option<Diagnosis> {
+    let &Fact { server, term, .. } = claim;
+    let request = claim.source?;
+    if request.kind != RpcKind::Snapshot || request.index_term != Some(term) {
+        return None;
+    }
+    let earlier_append = analysis.complete_rpcs()?.iter().rfind(|rpc| {
+        rpc.kind == RpcKind::Append && rpc.from == server && rpc.sent < request.sent
+    })?;
+    let leader_term = earlier_append.term.filter(|later| *later > term)?;
+    let summary = format!(
+        "wrong term. Server {server} led term {leader_term}, but sent InstallSnapshot with term \
+         {term}."
+    );
+    let cause =
+        format!("server {server} sent InstallSnapshot with term and lastIncludedTerm {term}");
+    let diagnosis = Diagnosis::new(
+        summary,
+        "the term of a request is the leader's term (Figure 13)",
+    )
+    .cause(claim.source_event(cause))
+    .help("where you build InstallSnapshot, set its term to currentTerm, not to the snapshot's");
+    Some(diagnosis)
 }
 
 /// Finds a server whose `start` accepted a command in a term in which it never requested votes.
