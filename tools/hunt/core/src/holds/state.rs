@@ -253,6 +253,9 @@ impl Holds {
         step: Action,
     ) {
         let since = harness::elapsed();
+        let step_index = record::record_action(step);
+        // This rounds the duration, which is shown if the run fails before the hold ends.
+        record::set_action_duration(step_index, limit);
         self.active.push(Hold {
             held,
             server,
@@ -260,7 +263,7 @@ impl Holds {
             since,
             limit,
             deadline: since + limit,
-            step_index: record::record_action(step),
+            step_index,
         });
     }
 
