@@ -141,6 +141,7 @@ impl AnyCluster {
         self.net.delete_server(i);
         let node = &mut nodes[i];
         // The next incarnation gets a copy of the disk, which the old one cannot write to.
+        self.disk_copies.with(|list| list.retire_disk(i));
         node.disk = self.driver.copy_disk(&node.disk);
         for (to, link) in node.links.drain(..).enumerate() {
             node.earlier_request_counts[to] += self.net.get_sent_count(link.endpoint_name);

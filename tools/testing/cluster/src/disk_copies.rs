@@ -1,6 +1,7 @@
 //! Stores copies of the servers' disks, one for each save.
 
 use crate::node_driver::{ErasedHandle, PersistedSize};
+use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
@@ -25,6 +26,22 @@ pub(crate) struct CopyList {
     pub(crate) is_enabled: bool,
     pub(crate) copies: Vec<DiskCopy>,
     total_bytes: usize,
+    /// For each server, how often a crash has replaced its disk with a copy.
+    generations: BTreeMap<usize, u64>,
+}
+
+impl CopyList {
+    /// Returns a number that identifies the disk that a restart of `server` would use.
+    pub(crate) fn generation(&self, server: usize) -> u64 {
+        self.generations.get(&server).copied().unwrap_or(0)
+    }
+
+    /// Notes that a crash is about to replace the server's disk, so later saves to it are lost.
+    pub(crate) fn retire_disk(&mut self, server: usize) {
+        if self.is_enabled {
+            *self.generations.entry(server).or_default() += 1;
+        }
+    }
 }
 
 /// A shared [`CopyList`]. Its lock is taken only while the simulation is off, so no thread is ever
@@ -37,10 +54,17 @@ impl DiskCopies {
         harness::unsimulated(|| f(&mut self.0.lock().unwrap_or_else(PoisonError::into_inner)))
     }
 
-    pub(crate) fn push(&self, server: usize, disk: ErasedHandle, size: PersistedSize) {
+    /// Adds a copy of the server's disk, unless the disk of that `generation` has been retired.
+    pub(crate) fn push(
+        &self,
+        server: usize,
+        generation: u64,
+        disk: ErasedHandle,
+        size: PersistedSize,
+    ) {
         let at = record::with_rpcs(|_, now| now);
         self.with(|list| {
-            if !list.is_enabled {
+            if !list.is_enabled || list.generation(server) != generation {
                 return;
             }
             list.total_bytes += size.state + size.snapshot;

@@ -49,7 +49,7 @@ impl AnyCluster {
         self.driver.on_save(
             &disk,
             self.crash_point_hook(i, &incarnation, CrashPoint::BeforeSave),
-            self.disk_copy_hook(i, &disk, &incarnation, after_save),
+            self.disk_copy_hook(i, &disk, after_save),
         );
 
         let server = on_server(i, || {

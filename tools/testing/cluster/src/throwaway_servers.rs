@@ -81,14 +81,15 @@ impl AnyCluster {
         &self,
         server: usize,
         disk: &ErasedHandle,
-        incarnation: &Incarnation,
         next_hook: SaveHook,
     ) -> SaveHook {
         if !self.disk_copies.with(|list| list.is_enabled) {
             return next_hook;
         }
         let copies = self.disk_copies.clone();
-        let incarnation = incarnation.clone();
+        // Copying continues until the disk is replaced, which is a moment after the incarnation
+        // ends. In between, a handler can still persist its state and get its reply out.
+        let generation = copies.with(|list| list.generation(server));
         // The disk owns the hook, so a strong reference would be a cycle.
         let weak_disk = Arc::downgrade(disk);
         let weak_driver = Arc::downgrade(&self.driver);
@@ -101,9 +102,7 @@ impl AnyCluster {
                 let size = driver.persisted_size(&copy);
                 (copy, size)
             });
-            if incarnation.is_alive() {
-                copies.push(server, copy, size);
-            }
+            copies.push(server, generation, copy, size);
         };
         copy_disk();
         Box::new(move || {
