@@ -559,7 +559,8 @@ fn find_commit_knowledge(
         rpc.from == server && rpc.sender_incarnation == Some(incarnation) && commits_command(rpc)
     });
 
-    let description = format!("server {server} had entry {index} and knew that it was committed");
+    let description =
+        format!("server {server} had entry {index} and could tell that it was committed");
     let events = [
         as_follower.map(|rpc| rpc.reply_event(description.clone())),
         as_leader.map(|rpc| rpc.request_event(description.clone())),

@@ -416,7 +416,8 @@ pub(super) fn find_leader_without_majority(analysis: &Analysis<'_>) -> Option<Di
             .note(votes)
             .help_if(
                 has_campaigned,
-                "count only votes from the current term, and each voter only once",
+                "clear the votes for each election, and count only votes from the current term, \
+                 each voter once",
             )
             .help_if(!has_campaigned, "step down whenever currentTerm increases")
             .help(
@@ -445,7 +446,7 @@ fn diagnose_mislabeled_snapshot(analysis: &Analysis<'_>, claim: &Fact<'_>) -> Op
          {term}."
     );
     let cause =
-        format!("server {server} sent InstallSnapshot with term and lastIncludedTerm {term}");
+        format!("server {server} sent InstallSnapshot with term {term}, lastIncludedTerm {term}");
     let diagnosis = Diagnosis::new(
         summary,
         "the term of a request is the leader's term (Figure 13)",
