@@ -52,6 +52,14 @@ pub fn fault(value: &str, counts: &[usize]) -> Option<String> {
             ));
         }
         if seq > next[client] {
+            let expected = nth(client, next[client]);
+            if tail.contains(&expected) {
+                harness::record::focus_on_text(&expected);
+                return Some(format!(
+                    "wrong order for element {expected:?} in Append result\n  \
+                     client {client}'s later append {append:?} comes before it, at byte {offset}"
+                ));
+            }
             let missing = report_missing_append(client, next[client]);
             return Some(format!(
                 "{missing}\n  its later append {append:?} is there instead, at byte {offset}"

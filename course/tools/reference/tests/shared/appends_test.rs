@@ -47,14 +47,14 @@ fn reports_appends_in_the_wrong_order() {
     assert_rejected(
         "x 0 1 yx 0 0 y",
         &[2],
-        "wrong order: \"x 0 1 y\" comes before it",
+        "wrong order for element \"x 0 0 y\"",
     );
 }
 
 #[test]
 fn reports_text_that_no_client_appended() {
-    assert_rejected("x 1 0 y", &[1], "no client appended \"x 1 0 y\"");
-    assert_rejected("x 0 1 y", &[1], "no client appended \"x 0 1 y\"");
+    assert_rejected("x 1 0 y", &[1], "unexpected element \"x 1 0 y\"");
+    assert_rejected("x 0 1 y", &[1], "unexpected element \"x 0 1 y\"");
     assert_rejected(
         "x 0 0 y ",
         &[1],
