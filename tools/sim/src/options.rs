@@ -129,6 +129,9 @@ pub struct PointVisit {
     pub point: usize,
     /// Whether the thread is about to acquire a resource, such as a lock, that it just had.
     pub is_reacquire: bool,
+    /// Whether the thread is about to acquire its first resource since it started, woke up or was
+    /// preempted.
+    pub is_first_acquire: bool,
     /// Whether the thread holds a `parking_lot` lock.
     pub holds_lock: bool,
     /// The ID of the thread.

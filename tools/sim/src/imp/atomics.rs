@@ -6,8 +6,9 @@
 //! operations and through calls that the simulator already intercepts. Switching threads at these
 //! operations is therefore enough to produce every observable interleaving.
 
+use super::preemption_points::{Access, visit_point};
 use super::scheduler::preemption;
-use super::{preemption_points, switcher};
+use super::switcher;
 use std::arch::naked_asm;
 use std::ffi::c_int;
 use std::ptr::from_ref;
@@ -93,11 +94,11 @@ macro_rules! define_operation {
             ) -> $int {
                 // Unlike the address, this offset does not depend on where the program is loaded.
                 let code_offset = return_address.wrapping_sub(__tsan_init as *const () as usize);
+                let resource = from_ref($word).addr();
                 let role = $role;
                 match role {
                     AtomicRole::Acquire => {
-                        let resource = Some(from_ref($word).addr());
-                        let point = preemption_points::visit_point(code_offset, resource);
+                        let point = visit_point(code_offset, resource, Access::Acquire);
                         preemption::at_preemption_point(point);
                     }
                     AtomicRole::Release => {}
@@ -105,7 +106,7 @@ macro_rules! define_operation {
                 }
                 let result = $operation;
                 if let AtomicRole::Release = role {
-                    let point = preemption_points::visit_point(code_offset, None);
+                    let point = visit_point(code_offset, resource, Access::Release);
                     preemption::at_preemption_point(point);
                 }
                 result

@@ -24,9 +24,9 @@ static POINT_SUBSCRIBERS: [AtomicU8; POINT_ID_COUNT] = [const { AtomicU8::new(0)
 static POINT_COOLDOWN_ENDS: [AtomicU64; POINT_ID_COUNT] =
     [const { AtomicU64::new(0) }; POINT_ID_COUNT];
 
-/// The addresses of the last two resources that the running thread has acquired since it was
-/// scheduled, with the most recent one first.
-pub(super) static RECENTLY_ACQUIRED_ADDRESSES: [AtomicU64; 2] = [const { AtomicU64::new(0) }; 2];
+/// The addresses of the last two resources that the running thread has acquired or released since
+/// it was scheduled, with the most recent one first.
+pub(super) static RECENTLY_USED_ADDRESSES: [AtomicU64; 2] = [const { AtomicU64::new(0) }; 2];
 
 /// The bits of the stack pointer that contribute to a point's ID. All stacks begin at the same
 /// offset in a page, so the bits within a page depend only on the chain of callers.
@@ -52,22 +52,21 @@ pub(super) enum PointSubscriber {
     StallHook = 4,
 }
 
+/// What a thread does at a preemption point.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Access {
+    /// It is about to acquire a resource.
+    Acquire,
+    /// It has just released one.
+    Release,
+}
+
 /// Records that the running thread has reached the preemption point at `code_offset`, and returns
-/// that point. `acquired` is the address of the resource that the thread is about to acquire, or
-/// `None` if it has just released one.
+/// that point. `resource` is the address of the lock or channel slot that it accesses.
 #[inline]
-pub(super) fn visit_point(code_offset: usize, acquired: Option<usize>) -> PreemptionPoint {
-    let mut is_reacquire = false;
-    if let Some(address) = acquired {
-        let address = address as u64;
-        let last = RECENTLY_ACQUIRED_ADDRESSES[0].load(Relaxed);
-        let second_to_last = RECENTLY_ACQUIRED_ADDRESSES[1].load(Relaxed);
-        is_reacquire = address == last || address == second_to_last;
-        if address != last {
-            RECENTLY_ACQUIRED_ADDRESSES[0].store(address, Relaxed);
-            RECENTLY_ACQUIRED_ADDRESSES[1].store(last, Relaxed);
-        }
-    }
+pub(super) fn visit_point(code_offset: usize, resource: usize, access: Access) -> PreemptionPoint {
+    let kind = classify_access(&RECENTLY_USED_ADDRESSES, resource as u64, access);
+    let is_reacquire = kind == AccessKind::Reacquire;
     let stack_depth = (&raw const is_reacquire).addr() & STACK_POINTER_MASK.load(Relaxed);
     let location = code_offset ^ (stack_depth << 16);
     // Hash the location to 12 bits, and leave the lowest bit of the ID free.
@@ -79,6 +78,34 @@ pub(super) fn visit_point(code_offset: usize, acquired: Option<usize>) -> Preemp
     PreemptionPoint {
         id: usize::from(id) | usize::from(is_reacquire),
         is_reacquire,
+        is_first_acquire: kind == AccessKind::FirstAcquire,
+    }
+}
+
+/// How an access relates to the running thread's earlier ones.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum AccessKind {
+    FirstAcquire,
+    Reacquire,
+    Other,
+}
+
+/// Classifies an access to the resource at `address`, and adds it to `recent_addresses`.
+///
+/// A release is remembered too, because the matching acquisition may have been invisible. For
+/// example, a condition variable acquires its lock in code that is not instrumented.
+#[inline]
+fn classify_access(recent_addresses: &[AtomicU64; 2], address: u64, access: Access) -> AccessKind {
+    let last = recent_addresses[0].load(Relaxed);
+    let second_to_last = recent_addresses[1].load(Relaxed);
+    if address != last {
+        recent_addresses[0].store(address, Relaxed);
+        recent_addresses[1].store(last, Relaxed);
+    }
+    match access {
+        Access::Acquire if last == 0 => AccessKind::FirstAcquire,
+        Access::Acquire if address == last || address == second_to_last => AccessKind::Reacquire,
+        _ => AccessKind::Other,
     }
 }
 
@@ -192,6 +219,26 @@ pub(super) fn subscribe_to_all(subscriber: PointSubscriber) {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn taking_a_lock_that_was_just_released_is_a_reacquisition() {
+        let recent_addresses = Default::default();
+        let classify = |address, access| classify_access(&recent_addresses, address, access);
+        // This is what a thread does after a condition variable has given it the lock.
+        assert_eq!(classify(8, Access::Release), AccessKind::Other);
+        assert_eq!(classify(8, Access::Acquire), AccessKind::Reacquire);
+    }
+
+    #[test]
+    fn the_last_two_resources_are_remembered() {
+        let recent_addresses = Default::default();
+        let acquire = |address| classify_access(&recent_addresses, address, Access::Acquire);
+        assert_eq!(acquire(8), AccessKind::FirstAcquire);
+        assert_eq!(acquire(16), AccessKind::Other);
+        assert_eq!(acquire(8), AccessKind::Reacquire);
+        assert_eq!(acquire(24), AccessKind::Other);
+        assert_eq!(acquire(16), AccessKind::Other);
+    }
 
     #[test]
     fn a_recorded_id_overrides_the_ids_of_later_builds() {

@@ -143,6 +143,7 @@ mod tests {
         let point = PreemptionPoint {
             id,
             is_reacquire: id % 2 == 1,
+            is_first_acquire: false,
         };
         let decision = trigger.at_preemption_point(point, THREAD_ID, now, runs_server);
         decision == PauseDecision::PauseUntil(now + MAX_STALL_NS)

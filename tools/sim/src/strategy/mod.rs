@@ -94,6 +94,7 @@ mod tests {
         PreemptionPoint {
             id,
             is_reacquire: false,
+            is_first_acquire: false,
         }
     }
 

@@ -8,7 +8,7 @@ use super::simulation::{SchedulingDecision, Simulation, with_simulation, with_si
 use super::stall_hook::consult_stall_hook;
 use super::switching::apply_decision;
 use crate::imp::clock::{ALLOCATION_COST_NS, ATOMIC_BATCH_COST_NS, BYTES_FILLED_PER_NS, Clock};
-use crate::imp::preemption_points::{self, PointSubscriber, RECENTLY_ACQUIRED_ADDRESSES};
+use crate::imp::preemption_points::{self, PointSubscriber, RECENTLY_USED_ADDRESSES};
 use crate::imp::thread::{Thread, current_if_intercepted};
 use crate::imp::thread_table::ThreadState;
 use crate::rng::Rng;
@@ -51,8 +51,8 @@ static ATOMIC_OPERATION_COUNTDOWN: AtomicU64 = AtomicU64::new(0);
 static PREEMPTION_COUNTERS: [&AtomicU64; 4] = [
     &PREEMPTION_POINT_COUNTDOWN,
     &ATOMIC_OPERATION_COUNTDOWN,
-    &RECENTLY_ACQUIRED_ADDRESSES[0],
-    &RECENTLY_ACQUIRED_ADDRESSES[1],
+    &RECENTLY_USED_ADDRESSES[0],
+    &RECENTLY_USED_ADDRESSES[1],
 ];
 
 /// Resets the countdowns and the preemption points for a new simulation.

@@ -1,7 +1,7 @@
 //! The scheduler's global state, and the choice of the next thread to run.
 
 use crate::imp::clock::{Clock, NANOS_PER_SECOND, STEP_COST_NS};
-use crate::imp::preemption_points::RECENTLY_ACQUIRED_ADDRESSES;
+use crate::imp::preemption_points::RECENTLY_USED_ADDRESSES;
 use crate::imp::stacks::StackAllocator;
 use crate::imp::stall::StallTrigger;
 use crate::imp::thread::{CapturedBacktrace, Thread, is_simulated, unsimulated};
@@ -149,7 +149,7 @@ impl Simulation {
     pub(super) fn choose_next_thread(&mut self) -> Option<&'static Thread> {
         self.clock.advance_by(STEP_COST_NS);
         self.clock_reads = 0;
-        for address in &RECENTLY_ACQUIRED_ADDRESSES {
+        for address in &RECENTLY_USED_ADDRESSES {
             address.store(0, Ordering::Relaxed);
         }
         self.threads.fire_timers(self.clock.now());

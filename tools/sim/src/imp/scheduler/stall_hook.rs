@@ -25,6 +25,7 @@ pub(super) fn consult_stall_hook(me: &'static Thread, point: PreemptionPoint) {
     let visit = PointVisit {
         point: point.id,
         is_reacquire: point.is_reacquire,
+        is_first_acquire: point.is_first_acquire,
         holds_lock,
         thread: me.id,
     };
