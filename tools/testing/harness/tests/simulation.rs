@@ -73,6 +73,24 @@ fn run_in_a_fork_matches_the_run_in_a_new_process() {
     }
 }
 
+/// The hunt compares brief failures with full ones by their first lines.
+#[test]
+fn a_brief_failure_has_the_same_first_line_but_no_backtrace_or_diagnosis() {
+    for (test, detail) in [
+        ("panics_in_a_go_statement", " in panics_in_a_go_statement"),
+        ("elects_two_leaders", "Why: "),
+    ] {
+        let output = capture_output(&mut sample_command(&["compare-brief-failures", test]));
+        let Some((brief, full)) = output.text.split_once('\n') else {
+            panic!("expected two lines: {}", output.text);
+        };
+        let (first_line, _) = full.split_once("\\n").expect("the message has details");
+        assert!(brief.starts_with(first_line), "{brief}\n{full}");
+        assert!(full.contains(detail), "{full}");
+        assert!(!brief.contains(detail), "{brief}");
+    }
+}
+
 #[test]
 fn a_simulation_has_few_kernel_threads() {
     for (switch, expected) in [

@@ -124,9 +124,12 @@ impl History {
     /// Explains why the history is not linearizable, with a few lines for each affected key. Also
     /// records the counterexamples for the failure report.
     ///
-    /// Returns an empty string if the test is not being recorded, because finding an explanation
-    /// takes longer than the check itself.
+    /// Returns an empty string if the test is not being recorded or its failures are brief, because
+    /// finding an explanation takes longer than the check itself.
     pub fn explain(&self) -> String {
+        if harness::has_brief_failures() {
+            return String::new();
+        }
         self.with_all_operations(|operations, recording_ids| {
             explain_violations(operations, recording_ids, self.started)
         })

@@ -7,12 +7,30 @@ use crate::protocol::{ChildMessage, ReportPolicy};
 use crate::terminal::{FAILED_LINE_PREFIX, wrap_message};
 use record::Focus;
 use report::{Analysis, Artifacts, EventHistory, Recording, ReportInput};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 /// Ensures that only one failure is reported. The first thread that fails the test takes this lock
 /// and never releases it.
 static FIRST_FAILURE_LOCK: Mutex<()> = Mutex::new(());
+
+/// See [`set_brief_failures`].
+static HAS_BRIEF_FAILURES: AtomicBool = AtomicBool::new(false);
+
+/// Sets whether the tests that run in later forks of this process leave out the backtrace, the
+/// diagnosis and the event history when they fail. The first line of a failure stays the same.
+///
+/// Those details can take several times as long as a short simulation, so a caller that only needs
+/// to know which check failed should turn them off.
+pub fn set_brief_failures(is_brief: bool) {
+    HAS_BRIEF_FAILURES.store(is_brief, Ordering::Relaxed);
+}
+
+/// Whether [`set_brief_failures`] has turned off the details of a failure.
+pub fn has_brief_failures() -> bool {
+    HAS_BRIEF_FAILURES.load(Ordering::Relaxed)
+}
 
 /// Tells the parent that the test has passed, in case the process dies before [`report_pass`].
 pub(super) fn send_provisional_pass() {
@@ -114,6 +132,9 @@ impl FailureClaim {
         if let Some(property) = record::test_info().violated {
             message += &format!("\nThis breaks {property}.");
         }
+        if has_brief_failures() {
+            report_briefly_and_exit(message);
+        }
         let recording = Recording::capture(self.time, self.focus);
         let analysis = Analysis::new(&recording);
         let mut history = report::event_history(&analysis, self.is_on_server_thread);
@@ -150,12 +171,26 @@ impl FailureClaim {
             let artifacts = write_report(&analysis, &input);
             write_stderr(&format!("{artifacts}\n"));
         }
-        if sim::stack_overflow_backtrace().is_some() {
-            // The thread that overflowed its stack holds a lock in std that `exit` would wait for.
-            std::process::abort();
-        }
-        std::process::exit(1);
+        exit_after_failure()
     }
+}
+
+fn report_briefly_and_exit(message: String) -> ! {
+    send_to_parent(ChildMessage::Failed {
+        message,
+        mistake: None,
+        out_of_threads: labrpc::others_have_threads(),
+        is_final: true,
+    });
+    exit_after_failure()
+}
+
+fn exit_after_failure() -> ! {
+    if sim::stack_overflow_backtrace().is_some() {
+        // The thread that overflowed its stack holds a lock in std that `exit` would wait for.
+        std::process::abort();
+    }
+    std::process::exit(1)
 }
 
 /// Formats the event history and, for a simulation, the command that replays it in a debugger.

@@ -133,7 +133,11 @@ pub(super) fn handle_panic(info: &PanicHookInfo<'_>) {
         // Symbolizing a backtrace is slow on a busy machine. Claim the failure and inform the
         // parent first, so that neither a second failure nor a timeout can hide this one.
         let claim = FailureClaim::acquire(current_thread::server());
-        claim.send_provisional_failure(&format!("{headline}{location_line}\n{thread_counts}"));
+        let brief_message = format!("{headline}{location_line}\n{thread_counts}");
+        if finish::has_brief_failures() {
+            claim.report_and_exit(&brief_message);
+        }
+        claim.send_provisional_failure(&brief_message);
         let backtrace = backtraces::format_panic_backtrace(&Backtrace::new(), location);
         claim.report_and_exit(&format!("{headline}\n{backtrace}{thread_counts}"))
     })

@@ -63,6 +63,12 @@ fn main() -> ExitCode {
         print_forked_and_fresh_runs();
         return ExitCode::SUCCESS;
     }
+    if let [_, command, test] = &Vec::from_iter(std::env::args())[..]
+        && command == "compare-brief-failures"
+    {
+        print_brief_and_full_failures(test);
+        return ExitCode::SUCCESS;
+    }
     let limit = std::env::var(TIME_LIMIT_ENV_VAR)
         .ok()
         .and_then(|seconds| seconds.parse().ok());
@@ -80,22 +86,38 @@ fn print_forked_and_fresh_runs() {
     for seed in 1..=4 {
         let program = Command::new(std::env::current_exe().expect("the binary has a path"));
         for launch in [Launcher::Copy(&SAMPLE_TESTS), Launcher::Program(program)] {
-            let run = TestRun {
-                launch,
-                test: "shares_a_lock",
-                limit: LONG_WAIT,
-                trust: TrustLevel::OneOfMany,
-                workspace: None,
-                simulation: Some(SimulatedRun {
-                    seed,
-                    ..SimulatedRun::default()
-                }),
-                left_threads: LeakPolicy::Ignore,
-            };
+            let run = simulated_sample_run(launch, "shares_a_lock", seed);
             let mut output = Vec::new();
             let result = harness::run_test(run, &mut |text| output.extend_from_slice(text));
             println!("{seed}: {result:?} {:?}", String::from_utf8_lossy(&output));
         }
+    }
+}
+
+/// Simulates a test in two forks of this process, first with brief failures and then with full
+/// ones. Prints one line with the result of each.
+fn print_brief_and_full_failures(test: &str) {
+    harness::prepare_to_fork();
+    for is_brief in [true, false] {
+        harness::set_brief_failures(is_brief);
+        let launch = Launcher::Copy(&SAMPLE_TESTS);
+        let run = simulated_sample_run(launch, test, 1);
+        println!("{:?}", harness::run_test(run, &mut |_| ()));
+    }
+}
+
+fn simulated_sample_run(launch: Launcher, test: &str, seed: u64) -> TestRun<'_> {
+    TestRun {
+        launch,
+        test,
+        limit: LONG_WAIT,
+        trust: TrustLevel::OneOfMany,
+        workspace: None,
+        simulation: Some(SimulatedRun {
+            seed,
+            ..SimulatedRun::default()
+        }),
+        left_threads: LeakPolicy::Ignore,
     }
 }
 
