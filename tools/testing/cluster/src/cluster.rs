@@ -78,6 +78,8 @@ pub struct AnyCluster {
     pub(crate) armed_crashes: Arc<Mutex<Vec<Option<ArmedCrash>>>>,
     /// The number of requests that have left each server since [`AnyCluster::watch_departures`].
     pub(crate) departed_requests: Vec<AtomicUsize>,
+    /// The number of new snapshots that each server has persisted.
+    pub(crate) snapshot_counts: Vec<Arc<AtomicUsize>>,
     /// Raised whenever a request leaves a server, after [`AnyCluster::watch_departures`].
     pub request_departed: Signal,
     /// The maximum extra delay of each slow link, keyed by the RPCs' sender and receiver.
@@ -166,6 +168,7 @@ impl AnyCluster {
             interceptions: Arc::default(),
             armed_crashes: Arc::new(Mutex::new(vec![None; n])),
             departed_requests: (0..n).map(|_| AtomicUsize::default()).collect(),
+            snapshot_counts: (0..n).map(|_| Arc::default()).collect(),
             request_departed: Signal::default(),
             slow_links: Mutex::default(),
             paused_servers: Mutex::default(),

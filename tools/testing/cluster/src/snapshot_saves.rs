@@ -1,11 +1,18 @@
-//! Records when servers persist snapshots, so that the failure report can show them.
+//! Records when servers persist snapshots, for the failure report and for the hunt.
 
 use crate::cluster::AnyCluster;
 use crate::node_driver::{ErasedHandle, Incarnation, SaveHook};
 use parking_lot::Mutex;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 impl AnyCluster {
+    /// The number of snapshots that all incarnations of `server` have persisted, including those
+    /// that they received from a leader.
+    pub fn snapshot_count(&self, server: usize) -> usize {
+        self.snapshot_counts[server].load(Ordering::Relaxed)
+    }
+
     /// Returns a hook that records the save if it stored a new snapshot, and then calls
     /// `next_hook`.
     pub(crate) fn snapshot_hook(
@@ -19,6 +26,7 @@ impl AnyCluster {
         let weak_disk = Arc::downgrade(disk);
         let weak_driver = Arc::downgrade(&self.driver);
         let incarnation = incarnation.clone();
+        let snapshot_count = self.snapshot_counts[server].clone();
         let last_size = Mutex::new(self.driver.persisted_size(disk));
         let record_snapshot = move || {
             let Some((driver, disk)) = weak_driver.upgrade().zip(weak_disk.upgrade()) else {
@@ -29,6 +37,7 @@ impl AnyCluster {
             // A snapshot of the same size shows itself by making the log shorter.
             let is_new = size.snapshot != previous.snapshot || size.state < previous.state;
             if size.snapshot > 0 && is_new && incarnation.is_alive() {
+                snapshot_count.fetch_add(1, Ordering::Relaxed);
                 record::snapshot_saved(server, driver.raft_state(&disk));
             }
         };

@@ -1,4 +1,5 @@
-//! Checks that the cluster copies exactly those saves that survive a crash.
+//! Checks that the cluster copies exactly those saves that survive a crash, and that it counts
+//! the saves that have a new snapshot.
 
 use cluster::{Cluster, Incarnation, NodeDriver, PersistedSize};
 use labrpc::{ClientEnd, Latency, Server, Service};
@@ -10,10 +11,13 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 fn main() -> ExitCode {
     harness::run_with_simulated(
         &[],
-        &[(
-            "a_save_during_a_crash_is_copied",
-            a_save_during_a_crash_is_copied,
-        )],
+        &[
+            (
+                "a_save_during_a_crash_is_copied",
+                a_save_during_a_crash_is_copied,
+            ),
+            ("new_snapshots_are_counted", new_snapshots_are_counted),
+        ],
     )
 }
 
@@ -33,6 +37,20 @@ fn a_save_during_a_crash_is_copied() {
     let save_counts: Vec<usize> = copies.iter().map(|copy| copy.size.state).collect();
     assert_eq!(save_counts, [0, 1], "saves in each copy");
 }
+
+fn new_snapshots_are_counted() {
+    harness::begin_test("New snapshots are counted");
+    let cluster = Cluster::new(2, Latency::default(), CountingDriver);
+    cluster.start(0);
+    cluster.start(1);
+    for _ in 0..2 * SAVES_PER_SNAPSHOT + 1 {
+        cluster.disk(1).save();
+    }
+    assert_eq!([0, 1].map(|server| cluster.snapshot_count(server)), [0, 2]);
+}
+
+/// A [`CountingDisk`] has a larger snapshot after every so many saves.
+const SAVES_PER_SNAPSHOT: usize = 3;
 
 /// A disk whose only content is the number of saves.
 #[derive(Default)]
@@ -79,7 +97,7 @@ impl NodeDriver for CountingDriver {
     fn persisted_size(disk: &CountingDisk) -> PersistedSize {
         PersistedSize {
             state: disk.save_count(),
-            snapshot: 0,
+            snapshot: disk.save_count() / SAVES_PER_SNAPSHOT,
         }
     }
 
