@@ -4,10 +4,11 @@
 use crate::fault::Fault;
 use crate::holds;
 use crate::scenario::Scenario;
+use crate::workload_gate::{WorkloadGate, WorkloadMode};
 use cluster::{Action, AnyCluster, NodeDriver, Signal};
 use harness::record;
 use labrpc::Latency;
-use parking_lot::{Condvar, Mutex};
+use parking_lot::Mutex;
 use rand::RngExt;
 use std::collections::BTreeMap;
 use std::ops::Deref;
@@ -28,9 +29,9 @@ pub struct CheckedCluster {
     topology: Mutex<Action>,
     /// The servers that each client cannot reach. A client without an entry can reach all of them.
     unreachable_servers: Mutex<BTreeMap<usize, Vec<usize>>>,
-    workload_mode: Mutex<WorkloadMode>,
-    workload_mode_changed: Condvar,
-    /// Raised when a new leader is seen, and when a hold is about to end.
+    pub(crate) workload_gate: WorkloadGate,
+    /// Raised when a new leader is seen, when a hold is about to end, and when the operations that
+    /// the nemesis waits for have finished.
     pub(crate) nemesis_signal: Arc<Signal>,
 }
 
@@ -40,24 +41,6 @@ impl Deref for CheckedCluster {
     fn deref(&self) -> &AnyCluster {
         &self.inner
     }
-}
-
-/// The nemesis's current instruction to the clients: work as usual, pause, or send a burst of
-/// commands.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum WorkloadMode {
-    /// Each client issues operations at its own pace.
-    #[default]
-    Usual,
-    /// Clients start no new operations.
-    Quiet,
-    /// One client starts a burst of commands. Only the clients of the Raft hunt support this.
-    Rush {
-        /// The server to start the commands on. It believes that it is the leader.
-        server: usize,
-        /// The number of commands.
-        commands: usize,
-    },
 }
 
 /// The latency of a trial's network without faults. It is lower than in the lab's tests, so that
@@ -88,8 +71,7 @@ impl CheckedCluster {
             inner,
             topology: Mutex::new(Action::Heal),
             unreachable_servers: Mutex::default(),
-            workload_mode: Mutex::default(),
-            workload_mode_changed: Condvar::new(),
+            workload_gate: WorkloadGate::default(),
             nemesis_signal: Arc::default(),
         });
         cluster.enable_continuous_faults();
@@ -100,6 +82,9 @@ impl CheckedCluster {
         if cluster.scenario.is_adaptive() {
             let has_snapshots = cluster.scenario.snapshots_at.is_some();
             holds::install(&cluster, has_snapshots, cluster.nemesis_signal.clone());
+        }
+        if cluster.scenario.has_quiet_clients() {
+            cluster.set_workload_mode(WorkloadMode::Quiet);
         }
         for i in 0..cluster.n {
             cluster.start_disconnected(i);
@@ -156,30 +141,29 @@ impl CheckedCluster {
         self.heal();
     }
 
-    /// Returns the mode that the calling client should follow next.
+    /// Returns the mode that the calling client should follow next. Unless that is
+    /// [`WorkloadMode::Quiet`], the client must start an operation, and later call
+    /// [`CheckedCluster::finish_operation`].
     ///
-    /// Returning [`WorkloadMode::Rush`] changes the mode to `Quiet`, so that only one client sends
-    /// the burst.
+    /// Only one client gets [`WorkloadMode::Rush`]. The others get `Quiet`.
     pub fn next_workload_mode(&self) -> WorkloadMode {
-        let mut mode = self.workload_mode.lock();
-        match *mode {
-            WorkloadMode::Rush { .. } => std::mem::replace(&mut mode, WorkloadMode::Quiet),
-            other => other,
-        }
+        self.workload_gate.take_turn()
     }
 
     /// Blocks the calling client for as long as the mode is [`WorkloadMode::Quiet`].
     pub fn wait_while_quiet(&self) {
-        let mut mode = self.workload_mode.lock();
-        self.workload_mode_changed
-            .wait_while(&mut mode, |mode| *mode == WorkloadMode::Quiet);
+        self.workload_gate.wait_while_quiet();
+    }
+
+    /// Tells the nemesis that an operation has finished, so that it can make its next move.
+    pub fn finish_operation(&self) {
+        if self.workload_gate.finish_operation() {
+            self.nemesis_signal.raise();
+        }
     }
 
     pub(crate) fn set_workload_mode(&self, mode: WorkloadMode) {
-        *self.workload_mode.lock() = mode;
-        if mode != WorkloadMode::Quiet {
-            self.workload_mode_changed.notify_all();
-        }
+        self.workload_gate.set_mode(mode);
     }
 
     /// Disconnects each client from the servers for which `is_disconnected(client, server)` is

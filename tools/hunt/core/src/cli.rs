@@ -57,6 +57,9 @@ struct Arguments {
     /// The sampling weights of the faults in a survey, such as "crash 1 2, any 1".
     #[arg(long, hide = true, requires = "survey")]
     shares: Option<FaultWeights>,
+    /// Leave the failures of a survey undiagnosed, so that its runs take as long as a hunt's.
+    #[arg(long, hide = true, requires = "survey")]
+    no_diagnoses: bool,
     /// Act as a fork server for the process that started this one.
     #[arg(long = FORK_SERVER_OPTION, hide = true)]
     fork_server: bool,
@@ -87,6 +90,7 @@ pub fn main(target: &'static HuntTarget) -> ExitCode {
         target,
         binary,
         snapshots: arguments.snapshots,
+        explains_every_failure: arguments.survey.is_some() && !arguments.no_diagnoses,
         breakpoint: arguments.stop,
         sites_file: arguments.sites.clone(),
     });

@@ -1,12 +1,10 @@
 //! The two commands that students use, hunting and replaying one trial, and their output.
 
-use crate::fault::{Fault, FaultTiming};
 use crate::runner::TrialRunner;
-use crate::scenario::Scenario;
+use crate::scripts::to_scripts;
 use crate::search::{Search, SearchProgress};
 use crate::shrink::Failure;
 use crate::trial::Trial;
-use cluster::{MAX_STEPS, Steps};
 use harness::StatusLine;
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
@@ -21,7 +19,7 @@ pub(crate) fn run_hunt(runner: &TrialRunner, search: &Search) -> ExitCode {
     let result = search.run_with_scripting(
         &|trial| runner.run_trial(trial),
         &show_progress,
-        &|trial| to_scripted_scenario(runner, trial),
+        &|trial| to_scripts(&trial.scenario, &runner.run_in_new_process(trial).acts),
         &Instant::now,
     );
     status_line.clear();
@@ -62,29 +60,6 @@ pub(crate) fn replay_trial(runner: &TrialRunner, trial: &Trial) -> ExitCode {
     ExitCode::FAILURE
 }
 
-/// Reruns a failing trial to record the nemesis's actions, and returns a scenario that has those
-/// actions as scripted steps. Of the scenario's random faults, only the continuous ones, such as
-/// message loss, are kept. Returns `None` if there were no actions, or too many.
-fn to_scripted_scenario(runner: &TrialRunner, trial: &Trial) -> Option<Scenario> {
-    let all_steps = runner.run_in_new_process(trial).acts;
-    // Every trial starts its servers, so those steps are left out.
-    let initial_starts = 0..trial.scenario.servers;
-    let steps = all_steps
-        .without(&initial_starts)
-        .within(Duration::ZERO..trial.scenario.duration());
-    if steps == Steps::NONE || steps.as_slice().len() > MAX_STEPS {
-        return None;
-    }
-    let mut scenario = trial.scenario.clone();
-    scenario.steps = steps;
-    scenario.faults.retain(is_continuous);
-    Some(scenario)
-}
-
-fn is_continuous(fault: &Fault) -> bool {
-    fault.timing() == FaultTiming::Continuous
-}
-
 /// Reruns the smallest failing trial to write its failure report, and prints the failure along with
 /// the commands that reproduce it.
 fn print_failure(runner: &TrialRunner, failure: &Failure) {
@@ -106,7 +81,11 @@ fn print_failure(runner: &TrialRunner, failure: &Failure) {
     let make_command = |target| simulation.hunt_make_command(target).unwrap_or_default();
     println!("To replay it, run:\n  {}", make_command("hunt"));
     // `make play` shows the nemesis's random faults too, but can edit only scripted steps.
-    let is_scripted = smallest.scenario.faults.iter().all(is_continuous);
+    let is_scripted = smallest
+        .scenario
+        .faults
+        .iter()
+        .all(|fault| fault.is_continuous());
     let purpose = if is_scripted {
         "edit its steps"
     } else {

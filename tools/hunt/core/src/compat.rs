@@ -1,6 +1,6 @@
 //! Deprecated aliases for the names that earlier releases exported.
 
-use crate::checked_cluster::{CheckedCluster, WorkloadMode};
+use crate::checked_cluster::CheckedCluster;
 use crate::fault::Fault;
 use crate::runner::HuntTarget;
 use crate::scenario::Scenario;
@@ -8,13 +8,14 @@ use crate::scenario_syntax::ParseScenarioError;
 use crate::search::{Search, SearchProgress, SearchResult};
 use crate::trial::{Trial, TrialOutcome};
 use crate::trial_run::{TrialRun, current_scenario, poll_backoff};
+use crate::workload_gate::WorkloadMode;
 use cluster::{Incarnation, NodeDriver};
 use harness::{SimulatedRun, TestFailure, TestPass};
 use std::time::Instant;
 
 // This is a re-export, because variants cannot be imported through a type alias.
 #[doc(hidden)]
-pub use crate::checked_cluster::WorkloadMode as Demand;
+pub use crate::workload_gate::WorkloadMode as Demand;
 
 #[doc(hidden)]
 pub use cluster::NodeDriver as Host;

@@ -163,6 +163,11 @@ impl Fault {
         }
     }
 
+    /// Whether the fault lasts for the whole fault phase, and therefore needs no steps.
+    pub(crate) fn is_continuous(self) -> bool {
+        self.timing() == FaultTiming::Continuous
+    }
+
     /// Whether the fault's main effect is to crash a running server.
     pub(crate) fn is_crash(self) -> bool {
         matches!(

@@ -19,7 +19,16 @@ pub(crate) const FORK_SERVER_OPTION: &str = "nest";
 struct TrialRequest {
     seed: u64,
     scenario: String,
-    check_leaks: bool,
+    options: TrialOptions,
+}
+
+/// The parts of a trial that take much time, and that are not always needed.
+#[derive(Clone, Copy, Serialize, Deserialize)]
+pub(crate) struct TrialOptions {
+    /// Whether leaked threads cause a warning.
+    pub(crate) checks_leaks: bool,
+    /// Whether a failure comes with a backtrace, a diagnosis and an event history.
+    pub(crate) explains_failure: bool,
 }
 
 /// A handle to a fork server process. Dropping it stops the process.
@@ -40,17 +49,16 @@ impl ForkServer {
         Ok(ForkServer { process, stdout })
     }
 
-    /// Runs one trial and waits for its outcome. If `check_leaks` is true, leaked threads cause a
-    /// warning.
+    /// Runs one trial and waits for its outcome.
     pub(crate) fn run_trial(
         &mut self,
         trial: &Trial,
-        check_leaks: bool,
+        options: TrialOptions,
     ) -> io::Result<TrialOutcome> {
         let request = TrialRequest {
             seed: trial.seed,
             scenario: trial.scenario.to_string(),
-            check_leaks,
+            options,
         };
         let mut stdin = self.process.stdin.as_ref().expect("stdin is piped");
         writeln!(stdin, "{}", serde_json::to_string(&request)?)?;
@@ -67,9 +75,10 @@ impl Drop for ForkServer {
     }
 }
 
-/// The fork server's main loop, which handles requests until stdin is closed. `run_trial` gets each
-/// trial and whether to check it for leaked threads.
-pub(crate) fn serve_requests(run_trial: impl Fn(&Trial, bool) -> TrialOutcome) -> io::Result<()> {
+/// The fork server's main loop, which handles requests until stdin is closed.
+pub(crate) fn serve_requests(
+    run_trial: impl Fn(&Trial, TrialOptions) -> TrialOutcome,
+) -> io::Result<()> {
     harness::prepare_to_fork();
     // Bypass the standard library's shared stdin reader, because the forked children use it.
     let stdin = File::from(io::stdin().as_fd().try_clone_to_owned()?);
@@ -79,7 +88,7 @@ pub(crate) fn serve_requests(run_trial: impl Fn(&Trial, bool) -> TrialOutcome) -
             seed: request.seed,
             scenario: request.scenario.parse().map_err(io::Error::other)?,
         };
-        let outcome = run_trial(&trial, request.check_leaks);
+        let outcome = run_trial(&trial, request.options);
         println!("{}", serde_json::to_string(&outcome)?);
     }
     Ok(())

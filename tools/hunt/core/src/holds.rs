@@ -74,14 +74,15 @@ pub(crate) fn choose_change() -> Change {
 }
 
 /// Starts holding many of the server's threads and messages until `change` happens. The caller
-/// should provoke that change, and then call [`clear_target`].
+/// should provoke that change, and then call [`end_target`].
 pub(crate) fn set_target(server: usize, change: Change) {
     with_holds(|holds| holds.set_target(server, change));
 }
 
-/// Goes back to spreading the holds over all servers.
-pub(crate) fn clear_target() {
-    with_holds(|holds| holds.target = None);
+/// Announces [`Change::Progresses`] for the target, and goes back to spreading the holds over all
+/// servers.
+pub(crate) fn end_target() {
+    with_holds(Holds::end_target);
 }
 
 /// Holds the next message from one server to another, whatever its kind, until the receiver sees
@@ -91,7 +92,11 @@ pub(crate) fn hold_next_message(from: usize, to: usize, awaited: Option<Change>)
         from: Endpoint::Server(from),
         to: Endpoint::Server(to),
     };
-    with_holds(|holds| holds.orders.push(HoldOrder { route, awaited }));
+    let order = HoldOrder {
+        route,
+        awaited: awaited.map(|change| (to, change)),
+    };
+    with_holds(|holds| holds.orders.push(order));
 }
 
 /// Releases the threads of a server, because killing it may have to wait for them.

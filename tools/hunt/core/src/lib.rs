@@ -9,11 +9,12 @@
 //! | --- | --- |
 //! | `fault`, `scenario*` | describe, generate, print and parse the configuration of a trial |
 //! | `trial` | the input and the outcome of a trial |
-//! | `search`, `shrink`, `batch`, `signature` | find a failing trial and shrink it |
+//! | `search`, `shrink`, `scripts`, `batch`, `signature` | find a failing trial and shrink it |
 //! | `cli`, `commands`, `survey` | the command line and its output |
 //! | `runner`, `fork_server` | start each trial in a process of its own |
 //! | `trial_run`, `checked_cluster`, `nemesis` | the servers, faults and checks of a trial |
 //! | `leader_monitor` | notices each new leader |
+//! | `workload_gate` | tells the clients when to start operations |
 //! | `holds` | holds messages and threads for the `adaptive` fault |
 //! | `audit` | after a trial, checks that a crash at any moment would have done no harm |
 //!
@@ -38,15 +39,17 @@ mod runner;
 mod scenario;
 mod scenario_generator;
 mod scenario_syntax;
+mod scripts;
 mod search;
 mod shrink;
 mod signature;
 mod survey;
 mod trial;
 mod trial_run;
+mod workload_gate;
 
 pub use audit::{AcknowledgedAppend, ServiceAudit};
-pub use checked_cluster::{CheckedCluster, WorkloadMode};
+pub use checked_cluster::CheckedCluster;
 pub use cli::main;
 pub use cluster::{Incarnation, NodeDriver};
 pub use compat::*;
@@ -58,3 +61,4 @@ pub use search::{Search, SearchProgress, SearchResult};
 pub use shrink::Failure;
 pub use trial::{Trial, TrialOutcome};
 pub use trial_run::{TrialRun, current_scenario, poll_backoff};
+pub use workload_gate::WorkloadMode;

@@ -6,6 +6,8 @@
 mod adaptive;
 mod election_timeouts;
 mod moves;
+mod operations;
+mod provoke;
 mod simple_faults;
 
 use crate::checked_cluster::CheckedCluster;
@@ -44,6 +46,7 @@ pub(crate) fn run_nemesis(cluster: &CheckedCluster, check_progress: &dyn Fn(&[us
         heal_at: None,
         last_election_handled: 0,
         is_over: false,
+        max_moves_per_episode: None,
     };
     nemesis.perform_steps();
     nemesis.inject_random_faults();
@@ -62,6 +65,8 @@ struct Nemesis<'a> {
     last_election_handled: u64,
     /// Whether the fault phase has ended. All waits then return immediately.
     is_over: bool,
+    /// The limit for [`Fault::Adaptive`], which is chosen when its first episode begins.
+    max_moves_per_episode: Option<usize>,
 }
 
 // The main loop.

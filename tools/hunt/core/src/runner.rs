@@ -1,7 +1,7 @@
 //! Runs each trial in a process of its own, which is either forked or newly started.
 
 use crate::audit::is_naming_warning;
-use crate::fork_server::{ForkServer, serve_requests};
+use crate::fork_server::{ForkServer, TrialOptions, serve_requests};
 use crate::trial::{Trial, TrialOutcome};
 use harness::{
     DebuggerStop, Launcher, LeakPolicy, SimulatedRun, Test, TestFailure, TestRun, TrustLevel,
@@ -34,6 +34,9 @@ pub(crate) struct RunnerConfig {
     /// The path of the running hunt binary.
     pub(crate) binary: PathBuf,
     pub(crate) snapshots: bool,
+    /// Whether trials on a fork server diagnose their failures. A search does not need that, because
+    /// it runs the failing trial again to show it.
+    pub(crate) explains_every_failure: bool,
     /// The point at which to stop in a debugger.
     pub(crate) breakpoint: Option<DebuggerStop>,
     /// The file that lists the preemption points that the run reaches, from the `--sites` option.
@@ -72,8 +75,11 @@ impl TrialRunner {
             Some(server) => server,
             None => ForkServer::spawn(&self.config.binary)?,
         };
-        let check_leaks = !self.has_warned.load(Ordering::Relaxed);
-        let outcome = server.run_trial(trial, check_leaks)?;
+        let options = TrialOptions {
+            checks_leaks: !self.has_warned.load(Ordering::Relaxed),
+            explains_failure: self.config.explains_every_failure,
+        };
+        let outcome = server.run_trial(trial, options)?;
         if let Some(warning) = &outcome.warning
             && !is_naming_warning(warning)
         {
@@ -102,9 +108,10 @@ impl TrialRunner {
 
     /// Makes this process a fork server for the process that started it.
     pub(crate) fn act_as_fork_server(&self) -> io::Result<()> {
-        serve_requests(|trial, check_leaks| {
+        serve_requests(|trial, options| {
+            harness::set_brief_failures(!options.explains_failure);
             let fork = Launcher::Copy(std::slice::from_ref(&self.config.target.test));
-            let leak_policy = if check_leaks {
+            let leak_policy = if options.checks_leaks {
                 LeakPolicy::Warn
             } else {
                 LeakPolicy::Ignore

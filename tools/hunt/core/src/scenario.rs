@@ -74,11 +74,15 @@ impl Scenario {
         self.strategy == Strategy::Uniform
     }
 
+    /// Whether the clients start operations only when a move of [`Fault::Adaptive`] asks for them.
+    /// Other faults and steps need clients that keep working.
+    pub fn has_quiet_clients(&self) -> bool {
+        self.effective_faults() == [Fault::Adaptive] && self.steps == Steps::NONE
+    }
+
     /// Whether the cluster is free of faults between two episodes of [`Fault::Adaptive`].
     pub(crate) fn allows_progress_check(&self) -> bool {
-        self.effective_faults() == [Fault::Adaptive]
-            && self.steps == Steps::NONE
-            && self.strategy != Strategy::SlowPlaces
+        self.has_quiet_clients() && self.strategy != Strategy::SlowPlaces
     }
 
     /// The longest time by which any of the faults or steps can delay a message.

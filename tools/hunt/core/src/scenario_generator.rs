@@ -4,6 +4,7 @@
 //! trial each seed means.
 
 use crate::fault::Fault;
+use crate::random::pick;
 use crate::scenario::Scenario;
 use crate::scenario_syntax::{ParseScenarioError, parse_fault, split_list};
 use cluster::Steps;
@@ -19,7 +20,7 @@ use std::str::FromStr;
 /// The cluster sizes to choose from. Seven servers cost twice as much as three, and rarely find
 /// more bugs.
 const SERVER_COUNT_CHOICES: [usize; 20] =
-    [3, 3, 3, 3, 3, 3, 3, 3, 3, 3, 3, 5, 5, 5, 5, 5, 5, 5, 5, 7];
+    [3, 3, 3, 3, 3, 3, 3, 3, 3, 3, 3, 3, 3, 5, 5, 5, 5, 5, 5, 7];
 
 /// One in this many trials gets an additional server, so that half of the servers are not a
 /// majority. A grader's trials never do.
@@ -44,7 +45,7 @@ const STRATEGY_CHOICES: [Strategy; 8] = [
     Strategy::SlowPlaces,
 ];
 
-const SNAPSHOT_THRESHOLD_CHOICES: [usize; 7] = [100, 100, 100, 200, 200, 200, 400];
+const SNAPSHOT_THRESHOLD_CHOICES: [usize; 7] = [50, 50, 100, 100, 100, 200, 400];
 
 /// The choices for how many kinds of faults a trial has. The numbers are small, because one kind
 /// can mask the bug that another would expose.
@@ -170,19 +171,18 @@ impl Scenario {
                 ..Scenario::default()
             };
         }
-        let servers = choose_uniformly(&SERVER_COUNT_CHOICES, rng);
+        let servers = pick(&SERVER_COUNT_CHOICES, rng);
         let clients = if snapshots {
-            choose_uniformly(&CLIENT_COUNT_CHOICES_WITH_SNAPSHOTS, rng)
+            pick(&CLIENT_COUNT_CHOICES_WITH_SNAPSHOTS, rng)
         } else {
-            choose_uniformly(&CLIENT_COUNT_CHOICES, rng)
+            pick(&CLIENT_COUNT_CHOICES, rng)
         };
         // A trial's startup and final checks cost as much as three seconds of faults, and more with
         // the key/value service, so shorter trials would be wasteful.
         let millis = rng.random_range(if snapshots { 4000..7000 } else { 3500..6000 });
-        let strategy = choose_uniformly(&STRATEGY_CHOICES, rng);
+        let strategy = pick(&STRATEGY_CHOICES, rng);
         let snapshots_at = if snapshots && rng.random_ratio(7, 8) {
-            let index = rng.random_range(0..SNAPSHOT_THRESHOLD_CHOICES.len());
-            Some(SNAPSHOT_THRESHOLD_CHOICES[index])
+            Some(pick(&SNAPSHOT_THRESHOLD_CHOICES, rng))
         } else {
             None
         };
@@ -223,7 +223,7 @@ impl Scenario {
 }
 
 fn choose_faults(weights: &FaultWeights, rng: &mut StdRng) -> BTreeSet<Fault> {
-    let count = choose_uniformly(&FAULT_COUNT_CHOICES, rng);
+    let count = pick(&FAULT_COUNT_CHOICES, rng);
     let mut candidates = Fault::ALL.to_vec();
     candidates.retain(|fault| ![Fault::ServerAlone, Fault::Adaptive].contains(fault));
     candidates.shuffle(rng);
@@ -234,10 +234,6 @@ fn choose_faults(weights: &FaultWeights, rng: &mut StdRng) -> BTreeSet<Fault> {
         FaultFocus::Unfocused => {}
     }
     candidates.into_iter().collect()
-}
-
-fn choose_uniformly<T: Copy>(choices: &[T], rng: &mut StdRng) -> T {
-    *choices.choose(rng).expect("the list is not empty")
 }
 
 #[cfg(test)]

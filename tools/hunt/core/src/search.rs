@@ -60,7 +60,7 @@ impl Search {
         run_trial: &(dyn Fn(&Trial) -> TrialOutcome + Sync),
         on_progress: &(dyn Fn(SearchProgress) + Sync),
     ) -> SearchResult {
-        self.run_with_scripting(run_trial, on_progress, &|_| None, &Instant::now)
+        self.run_with_scripting(run_trial, on_progress, &|_| Vec::new(), &Instant::now)
     }
 
     /// Like [`Search::run`], but with scenarios from [`Scenario::generate_for_grading`].
@@ -70,23 +70,22 @@ impl Search {
     ) -> SearchResult {
         let clock = &Instant::now;
         let result = self.find_failure(Scenario::generate_for_grading, run_trial, &|_| (), clock);
-        self.shrink_failure(result, run_trial, &|_| (), &|_| None, clock)
+        self.shrink_failure(result, run_trial, &|_| (), &|_| Vec::new(), clock)
     }
 
     /// Like [`Search::run`], but shrinking has a second stage if there is time left for it.
     ///
-    /// In that stage, `to_scripted` converts the smallest trial to a scenario with scripted steps
-    /// in place of random faults. If the scripted scenario reproduces the failure, then that
-    /// scenario is shrunk too.
+    /// In that stage, `to_scripts` converts the smallest trial to scenarios with scripted steps in
+    /// place of random faults. If one of them reproduces the failure, it is shrunk too.
     pub(crate) fn run_with_scripting(
         &self,
         run_trial: &(dyn Fn(&Trial) -> TrialOutcome + Sync),
         on_progress: &(dyn Fn(SearchProgress) + Sync),
-        to_scripted: &dyn Fn(&Trial) -> Option<Scenario>,
+        to_scripts: &dyn Fn(&Trial) -> Vec<Scenario>,
         clock: Clock<'_>,
     ) -> SearchResult {
         let result = self.find_failure(Scenario::generate, run_trial, on_progress, clock);
-        self.shrink_failure(result, run_trial, on_progress, to_scripted, clock)
+        self.shrink_failure(result, run_trial, on_progress, to_scripts, clock)
     }
 
     /// Shrinks the failure in `result`, if there is one.
@@ -95,7 +94,7 @@ impl Search {
         mut result: SearchResult,
         run_trial: &(dyn Fn(&Trial) -> TrialOutcome + Sync),
         on_progress: &(dyn Fn(SearchProgress) + Sync),
-        to_scripted: &dyn Fn(&Trial) -> Option<Scenario>,
+        to_scripts: &dyn Fn(&Trial) -> Vec<Scenario>,
         clock: Clock<'_>,
     ) -> SearchResult {
         let Some(failure) = &mut result.failure else {
@@ -118,10 +117,9 @@ impl Search {
         shrinker.cut_off_tail(failure);
         shrinker.shrink(failure);
         shrinker.deadline += self.shrinking / 2;
-        if shrinker.has_time_left()
-            && let Some(scripted) = to_scripted(&failure.smallest)
-        {
-            shrinker.try_candidate(failure, &scripted);
+        if shrinker.has_time_left() {
+            let scripts = to_scripts(&failure.smallest);
+            shrinker.try_scripts(failure, &scripts);
         }
         shrinker.shrink(failure);
         result
@@ -278,9 +276,9 @@ mod tests {
             scenario: Some("500 ms: crash".parse().unwrap()),
             ..search_for(Duration::from_secs(60))
         };
-        let to_scripted = |_: &Trial| Some("500 ms: 0.1 crash 1".parse().unwrap());
+        let to_scripts = |_: &Trial| vec!["500 ms: 0.1 crash 1".parse().unwrap()];
 
-        let result = search.run_with_scripting(&run_trial, &|_| (), &to_scripted, &clock);
+        let result = search.run_with_scripting(&run_trial, &|_| (), &to_scripts, &clock);
         assert!(result.failure.is_some());
         assert_eq!(*trial_count.lock(), 1 + 100);
     }
@@ -305,7 +303,7 @@ mod tests {
             *now
         };
         let search = search_for(Duration::from_secs(20));
-        let result = search.run_with_scripting(&run_trial, &|_| (), &|_| None, &clock);
+        let result = search.run_with_scripting(&run_trial, &|_| (), &|_| Vec::new(), &clock);
         assert!(result.failure.is_none() && result.runs > 0);
         let warning = result.warning.unwrap();
         assert_eq!(warning.matches("threads leaked").count(), 1, "{warning}");

@@ -7,6 +7,7 @@ use crate::trial::{Trial, TrialOutcome};
 use cluster::Steps;
 use harness::Strategy;
 use std::mem::discriminant;
+use std::slice::from_ref;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
@@ -16,7 +17,7 @@ const SEEDS_PER_CANDIDATE: u64 = 60;
 
 /// The number of seeds to try when faults are first replaced by scripted steps. More are needed
 /// because steps happen at fixed times, whatever state the servers are in.
-const SEEDS_FOR_SCRIPTED_CANDIDATE: u64 = 1000;
+const SEEDS_PER_SCRIPT: u64 = 1000;
 
 /// Shrinking never makes the fault phase shorter than this.
 const MIN_SHRUNK_DURATION_MS: u64 = 500;
@@ -63,7 +64,7 @@ impl Shrinker<'_> {
                 .smallest
                 .scenario
                 .shortened_to(millis.max(MIN_SHRUNK_DURATION_MS));
-            if !self.try_seeds(failure, &candidate, 1) {
+            if !self.try_candidates(failure, from_ref(&candidate), 1) {
                 passing_millis = candidate.millis;
             }
         }
@@ -80,7 +81,8 @@ impl Shrinker<'_> {
         let mut candidates = failure.smallest.scenario.shrink_candidates();
         while consecutive_misses < candidates.len() && self.has_time_left() {
             position %= candidates.len();
-            if self.try_candidate(failure, &candidates[position]) {
+            let candidate = from_ref(&candidates[position]);
+            if self.try_candidates(failure, candidate, SEEDS_PER_CANDIDATE) {
                 candidates = failure.smallest.scenario.shrink_candidates();
                 consecutive_misses = 0;
             } else {
@@ -90,20 +92,20 @@ impl Shrinker<'_> {
         }
     }
 
-    /// If `candidate` reproduces the failure, stores its trial in `failure` and returns true.
-    pub(crate) fn try_candidate(&self, failure: &mut Failure, candidate: &Scenario) -> bool {
-        let has_steps = |scenario: &Scenario| !scenario.steps.as_slice().is_empty();
-        let introduces_steps = has_steps(candidate) && !has_steps(&failure.smallest.scenario);
-        let seed_count = if introduces_steps {
-            SEEDS_FOR_SCRIPTED_CANDIDATE
-        } else {
-            SEEDS_PER_CANDIDATE
-        };
-        self.try_seeds(failure, candidate, seed_count)
+    /// If one of the `scripts` reproduces the failure, stores its trial in `failure`.
+    pub(crate) fn try_scripts(&self, failure: &mut Failure, scripts: &[Scenario]) {
+        self.try_candidates(failure, scripts, SEEDS_PER_SCRIPT);
     }
 
-    fn try_seeds(&self, failure: &mut Failure, candidate: &Scenario, seed_count: u64) -> bool {
-        let reproduction = self.reproduce(failure, candidate, seed_count);
+    /// If one of `candidates` reproduces the failure with one of `seed_count` seeds, stores its
+    /// trial in `failure` and returns true.
+    fn try_candidates(
+        &self,
+        failure: &mut Failure,
+        candidates: &[Scenario],
+        seed_count: u64,
+    ) -> bool {
+        let reproduction = self.reproduce(failure, candidates, seed_count);
         let Some(FailedTrial { trial, message }) = reproduction else {
             return false;
         };
@@ -112,23 +114,25 @@ impl Shrinker<'_> {
         true
     }
 
-    /// Looks for a seed with which `candidate` fails in the same way as `failure`.
+    /// Looks for a candidate and a seed that fail in the same way as `failure`. The candidates take
+    /// turns.
     fn reproduce(
         &self,
         failure: &Failure,
-        candidate: &Scenario,
+        candidates: &[Scenario],
         seed_count: u64,
     ) -> Option<FailedTrial> {
+        let candidate_count = candidates.len() as u64;
         let batch = TrialBatch {
             workers: self.workers,
-            max_trials: seed_count,
+            max_trials: seed_count * candidate_count,
             deadline: self.deadline,
             clock: self.clock,
         };
         // Start with the same seed, which is likely to fail again if the change was irrelevant.
         let make_trial = |number| Trial {
-            seed: failure.smallest.seed.wrapping_add(number),
-            scenario: candidate.clone(),
+            seed: failure.smallest.seed.wrapping_add(number / candidate_count),
+            scenario: candidates[(number % candidate_count) as usize].clone(),
         };
         let signature = FailureSignature::from_message(&failure.message);
         let run_trial = |trial: &Trial| {

@@ -3,13 +3,13 @@
 use crate::clerk;
 use harness::Task;
 use history::History;
-use hunt::{AcknowledgedAppend, CheckedCluster};
+use hunt::{AcknowledgedAppend, CheckedCluster, WorkloadMode};
 use kvraft::{Clerk, make_clerk};
 use linearizability::{KvInput, KvOp};
 use parking_lot::{Condvar, Mutex};
 use rand::RngExt;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread::sleep;
 use std::time::Duration;
 
@@ -25,6 +25,13 @@ pub const SHARED_KEYS: [&str; 2] = [APPEND_ONLY_KEY, GENERAL_KEY];
 /// With at least this many clients, client 0 only reads.
 const MIN_CLIENTS_FOR_READER: usize = 3;
 
+/// The longest time that a client normally waits between two operations.
+const MAX_THINK_TIME: Duration = Duration::from_millis(20);
+
+/// Occasionally, a client stays idle while the others continue. Each client picks one of these as
+/// the limit for such breaks.
+const MAX_BREAK_CHOICES: [Duration; 2] = [Duration::from_millis(500), Duration::from_secs(5)];
+
 /// The state that the clients of a trial share.
 #[derive(Default)]
 pub struct Workload {
@@ -35,7 +42,8 @@ pub struct Workload {
     /// A key that was just written, and that the reading client should read next.
     key_to_read: Mutex<Option<String>>,
     wake_reader: Condvar,
-    should_stop: AtomicBool,
+    is_stopped: Mutex<bool>,
+    stopped: Condvar,
 }
 
 impl Workload {
@@ -60,7 +68,8 @@ impl Workload {
 
     /// Tells the clients to exit after their current operations.
     pub fn stop(&self) {
-        self.should_stop.store(true, Ordering::SeqCst);
+        *self.is_stopped.lock() = true;
+        self.stopped.notify_all();
         let _key_to_read = self.key_to_read.lock();
         self.wake_reader.notify_one();
     }
@@ -71,29 +80,39 @@ impl Workload {
     }
 
     fn is_stopped(&self) -> bool {
-        self.should_stop.load(Ordering::SeqCst)
+        *self.is_stopped.lock()
     }
 
     fn perform_random_operations(&self, client: &mut RecordedClient, cluster: &CheckedCluster) {
+        let max_break = MAX_BREAK_CHOICES[rand::rng().random_range(0..MAX_BREAK_CHOICES.len())];
         loop {
-            cluster.wait_while_quiet();
+            while cluster.next_workload_mode() == WorkloadMode::Quiet {
+                cluster.wait_while_quiet();
+            }
             if self.is_stopped() {
                 return;
             }
             let input = random_operation();
             let written_key = (input.op != KvOp::Get).then(|| input.key.clone());
             client.perform(self, input);
+            cluster.finish_operation();
             if written_key.is_some() && rand::rng().random_ratio(1, 2) {
                 *self.key_to_read.lock() = written_key;
                 self.wake_reader.notify_one();
             }
-            // Occasionally, a client stays idle for a long time while the others continue.
-            let is_long_break = rand::rng().random_ratio(1, 16);
-            let max_micros = if is_long_break { 500_000 } else { 30_000 };
-            sleep(Duration::from_micros(
-                rand::rng().random_range(0..max_micros),
-            ));
+            if rand::rng().random_ratio(1, 12) {
+                self.take_break(rand::rng().random_range(Duration::ZERO..max_break));
+            } else {
+                sleep(rand::rng().random_range(Duration::ZERO..MAX_THINK_TIME));
+            }
         }
+    }
+
+    /// Sleeps for `duration`, or until the workload stops.
+    fn take_break(&self, duration: Duration) {
+        let mut is_stopped = self.is_stopped.lock();
+        self.stopped
+            .wait_while_for(&mut is_stopped, |is_stopped| !*is_stopped, duration);
     }
 
     /// Reads each key just after another client has written it. This client is idle in between, so

@@ -25,6 +25,10 @@ use std::time::{Duration, Instant};
 /// The number of times that the servers must agree on a short burst of commands after the faults.
 const FINAL_AGREEMENT_ROUNDS: usize = 10;
 
+/// The longest time between two batches if the nemesis decides how many there are. Waiting longer
+/// would save no CPU time, and would only delay the nemesis.
+const MAX_THINK_TIME_BETWEEN_TURNS: Duration = Duration::from_millis(20);
+
 /// How many commands the clients of a trial start, and how often.
 struct LoadProfile {
     /// Ranges for the number of commands that a client starts at once, each with its weight.
@@ -152,6 +156,11 @@ impl Client {
 
     /// Starts batches of commands until `should_stop` is set.
     fn generate_load(&mut self, load: &LoadProfile, should_stop: &AtomicBool) {
+        let max_think_time = if self.cluster.scenario.has_quiet_clients() {
+            MAX_THINK_TIME_BETWEEN_TURNS
+        } else {
+            load.max_think_time
+        };
         while !should_stop.load(Ordering::SeqCst) {
             let last_started = match self.cluster.next_workload_mode() {
                 WorkloadMode::Quiet => {
@@ -168,7 +177,8 @@ impl Client {
                 }
                 None => sleep(Duration::from_millis(10)),
             }
-            sleep(rand::rng().random_range(Duration::ZERO..load.max_think_time));
+            self.cluster.finish_operation();
+            sleep(rand::rng().random_range(Duration::ZERO..max_think_time));
         }
     }
 

@@ -20,6 +20,9 @@ pub(crate) enum Change {
     /// The server replies to a request for its vote.
     Votes,
     InstallsSnapshot,
+    /// The cluster has done some more work. No message reveals this, so it is announced at the end
+    /// of a move that targets the server.
+    Progresses,
     /// The server replies to any other server.
     Replies,
 }

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 pub(super) struct Hold {
     pub(super) held: Held,
-    /// The server that receives the message, or whose code the thread is running.
+    /// The server that receives or sent the message, or whose code the thread is running.
     pub(super) server: usize,
     /// The change that ends the hold early.
     pub(super) awaited: Option<Change>,

@@ -1,23 +1,26 @@
 //! Selects the messages and threads to hold. The rarer a kind of message or a preemption point is,
 //! the more likely each occurrence is to be selected.
 
+use crate::random::pick;
 use harness::PointVisit;
-use labrpc::Message;
+use labrpc::{Message, TaskName};
 use rand::RngExt;
 use rand::rngs::StdRng;
-use rand::seq::IndexedRandom;
 use std::collections::BTreeMap;
 
 // Each trial picks one value from each list.
 
 /// Roughly the fraction of messages that are held.
-const MESSAGE_RATE_CHOICES: [f64; 4] = [0.0, 0.01, 0.02, 0.05];
+const MESSAGE_RATE_CHOICES: [f64; 4] = [0.0, 0.02, 0.04, 0.08];
 
 /// Roughly the number of long thread holds per second.
-const THREAD_RATE_CHOICES: [f64; 5] = [0.0, 1.0, 2.0, 2.0, 4.0];
+const LONG_HOLD_RATE_CHOICES: [f64; 4] = [0.0, 0.0, 2.0, 3.0];
 
-/// One in this many of the points at which a thread reacquires a lock is used.
-const REACQUIRE_POINT_ODDS_CHOICES: [u32; 3] = [1, 2, 2];
+/// Roughly the number of short thread holds per second.
+const SHORT_HOLD_RATE_CHOICES: [f64; 4] = [5.0, 20.0, 20.0, 60.0];
+
+/// One in this many of the points at which a thread may have stale data is used.
+const STALE_POINT_ODDS_CHOICES: [u32; 3] = [1, 2, 2];
 
 /// One in this many of the other points is used.
 const OTHER_POINT_ODDS_CHOICES: [u32; 2] = [5, 20];
@@ -25,11 +28,8 @@ const OTHER_POINT_ODDS_CHOICES: [u32; 2] = [5, 20];
 /// Each kind of message gets one of these weights.
 const MESSAGE_WEIGHT_CHOICES: [f64; 4] = [0.0, 1.0, 1.0, 3.0];
 
-/// What a thread learned under a lock may be stale when it reacquires the lock, so such points get
-/// this many times the usual share of the holds.
-const REACQUIRE_WEIGHT: f64 = 3.0;
-
-const SHORT_HOLDS_PER_LONG_HOLD: f64 = 6.0;
+/// A point at which a thread may have stale data gets this many times the usual share of the holds.
+const STALE_POINT_WEIGHT: f64 = 3.0;
 
 #[derive(Clone, Copy)]
 pub(super) enum HoldLength {
@@ -55,12 +55,25 @@ struct Tally {
     weight: f64,
 }
 
+/// The kind of a message, and how common that kind has been so far.
+#[derive(Clone, Copy)]
+pub(super) struct MessageFrequency {
+    /// A number that is the same for all messages of the kind.
+    pub(super) kind_id: usize,
+    /// This is 1 for a kind that makes up a quarter of all messages, and higher for rarer ones.
+    pub(super) rarity: f64,
+    /// The kind's weight in this trial. See [`MESSAGE_WEIGHT_CHOICES`].
+    pub(super) weight: f64,
+}
+
 pub(super) struct Selector {
     message_rate: f64,
-    thread_rate: f64,
-    reacquire_point_odds: u32,
+    long_hold_rate: f64,
+    short_hold_rate: f64,
+    stale_point_odds: u32,
     other_point_odds: u32,
-    message_kinds: BTreeMap<MessageKind, Tally>,
+    /// The ID and the tally of each kind of message.
+    message_kinds: BTreeMap<MessageKind, (usize, Tally)>,
     message_count: f64,
     points: BTreeMap<usize, Tally>,
     total_point_weight: f64,
@@ -70,8 +83,9 @@ impl Selector {
     pub(super) fn new(rng: &mut StdRng) -> Selector {
         Selector {
             message_rate: pick(&MESSAGE_RATE_CHOICES, rng),
-            thread_rate: pick(&THREAD_RATE_CHOICES, rng),
-            reacquire_point_odds: pick(&REACQUIRE_POINT_ODDS_CHOICES, rng),
+            long_hold_rate: pick(&LONG_HOLD_RATE_CHOICES, rng),
+            short_hold_rate: pick(&SHORT_HOLD_RATE_CHOICES, rng),
+            stale_point_odds: pick(&STALE_POINT_ODDS_CHOICES, rng),
             other_point_odds: pick(&OTHER_POINT_ODDS_CHOICES, rng),
             message_kinds: BTreeMap::new(),
             message_count: 0.0,
@@ -80,28 +94,37 @@ impl Selector {
         }
     }
 
-    pub(super) fn selects_message(
+    /// Counts a message, and returns its kind and how rare that is.
+    pub(super) fn count_message(
         &mut self,
         rng: &mut StdRng,
         message: &Message,
         method: &str,
         is_news: bool,
-    ) -> bool {
+    ) -> MessageFrequency {
         let kind = MessageKind {
             method: method.to_string(),
             is_reply: message.is_reply(),
             is_news,
             shape: payload_shape(message),
         };
-        let tally = self.message_kinds.entry(kind).or_insert_with(|| Tally {
-            count: 0.0,
-            weight: pick(&MESSAGE_WEIGHT_CHOICES, rng),
+        let next_id = self.message_kinds.len();
+        let (kind_id, tally) = self.message_kinds.entry(kind).or_insert_with(|| {
+            let weight = pick(&MESSAGE_WEIGHT_CHOICES, rng);
+            (next_id, Tally { count: 0.0, weight })
         });
         tally.count += 1.0;
         self.message_count += 1.0;
-        // The constants keep the first few messages from all counting as rare.
-        let rarity = ((self.message_count + 50.0) / (tally.count + 5.0) / 4.0).sqrt();
-        rng.random_bool((self.message_rate * tally.weight * rarity).min(0.5))
+        MessageFrequency {
+            kind_id: *kind_id,
+            // The constants keep the first few messages from all counting as rare.
+            rarity: ((self.message_count + 50.0) / (tally.count + 5.0) / 4.0).sqrt(),
+            weight: tally.weight,
+        }
+    }
+
+    pub(super) fn selects_message(&self, rng: &mut StdRng, frequency: MessageFrequency) -> bool {
+        rng.random_bool((self.message_rate * frequency.weight * frequency.rarity).min(0.5))
     }
 
     /// Whether a thread may ever be held at this point in this trial.
@@ -112,8 +135,8 @@ impl Selector {
             return false;
         }
         let tally = self.points.entry(visit.point).or_insert_with(|| {
-            let (odds, weight) = if visit.is_reacquire {
-                (self.reacquire_point_odds, REACQUIRE_WEIGHT)
+            let (odds, weight) = if may_have_stale_data(visit) {
+                (self.stale_point_odds, STALE_POINT_WEIGHT)
             } else {
                 (self.other_point_odds, 1.0)
             };
@@ -136,10 +159,11 @@ impl Selector {
     ) -> Option<HoldLength> {
         let tally = self.points.get_mut(&visit.point)?;
         tally.count += 1.0;
-        let holds_per_second = self.thread_rate * tally.weight / self.total_point_weight.max(12.0);
+        let share = tally.weight / self.total_point_weight.max(12.0);
         let visits_per_second = (tally.count + 2.0) / (harness::elapsed().as_secs_f64() + 1.0);
-        let long_probability = (holds_per_second / visits_per_second).min(0.4);
-        let any_probability = (long_probability * (1.0 + SHORT_HOLDS_PER_LONG_HOLD)).min(0.7);
+        let long_probability = (self.long_hold_rate * share / visits_per_second).min(0.4);
+        let short_probability = self.short_hold_rate * share / visits_per_second;
+        let any_probability = (long_probability + short_probability).min(0.7);
         let draw: f64 = rng.random();
         if draw < long_probability {
             Some(HoldLength::Long)
@@ -162,6 +186,11 @@ fn payload_shape(message: &Message) -> u32 {
     first_bytes.fold(0, |bits, byte| bits << 1 | u32::from(*byte == 0))
 }
 
-fn pick<T: Copy>(choices: &[T], rng: &mut StdRng) -> T {
-    *choices.choose(rng).expect("the list is not empty")
+/// Whether the thread may be about to act on something that it read under an earlier lock. That is
+/// likely if it reacquires a lock, or takes its first one since it was spawned or woke up.
+///
+/// An RPC handler's first lock does not count, because holding its request has the same effect.
+fn may_have_stale_data(visit: PointVisit) -> bool {
+    let is_handler = || matches!(labrpc::current_task(), Some(TaskName::Handler { .. }));
+    visit.is_reacquire || (visit.is_first_acquire && !is_handler())
 }

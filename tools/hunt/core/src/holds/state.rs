@@ -2,7 +2,7 @@
 
 use super::changes::{Change, ChangeDetector};
 use super::hold::{Held, Hold};
-use super::selection::{HoldLength, Selector};
+use super::selection::{HoldLength, MessageFrequency, Selector};
 use super::target::Target;
 use super::throttle::ClientThrottle;
 use crate::random::log_uniform;
@@ -27,11 +27,11 @@ const MIN_TIME_TO_PROVOKE: Duration = Duration::from_millis(250);
 
 /// The changes that a long hold may wait for, with their weights.
 const AWAITED_CHANGES: [(Change, u32); 5] = [
-    (Change::BecomesLeader, 1),
-    (Change::OtherBecomesLeader, 1),
-    (Change::FollowsNewLeader, 2),
+    (Change::BecomesLeader, 2),
+    (Change::OtherBecomesLeader, 2),
+    (Change::FollowsNewLeader, 4),
     (Change::Votes, 1),
-    (Change::InstallsSnapshot, 8),
+    (Change::InstallsSnapshot, 10),
 ];
 
 /// What to do after a message has been sent. It is decided while the simulation is off, and carried
@@ -50,13 +50,15 @@ pub(super) struct SelectedMessage {
     pub(super) route: Route,
     /// Whether the sender's call fails at once, as if it had timed out.
     pub(super) fails_call: bool,
-    pub(super) awaited: Option<Change>,
+    /// The server and its change to wait for. If this is `None`, the wait is chosen at random.
+    pub(super) awaited: Option<(usize, Change)>,
 }
 
 /// The nemesis's request to hold the next message on a route.
 pub(super) struct HoldOrder {
     pub(super) route: Route,
-    pub(super) awaited: Option<Change>,
+    /// See [`SelectedMessage::awaited`].
+    pub(super) awaited: Option<(usize, Change)>,
 }
 
 /// The holds of a trial, and everything that decides about further ones.
@@ -92,10 +94,16 @@ impl Holds {
         self.target = Some(Target::new(server, change, &mut self.rng));
     }
 
+    pub(super) fn end_target(&mut self) {
+        if let Some(target) = self.target.take() {
+            self.notify(target.server, Change::Progresses);
+        }
+    }
+
     pub(super) fn pick_awaited_change(&mut self) -> Option<(usize, Change)> {
         let earliest_deadline = harness::elapsed() + MIN_TIME_TO_PROVOKE;
         let weight = |hold: &Hold| match hold.awaited {
-            None | Some(Change::Replies) => 0,
+            None | Some(Change::Replies | Change::Progresses) => 0,
             _ if hold.deadline < earliest_deadline => 0,
             _ if hold.is_thread() => 8,
             _ => 1,
@@ -127,14 +135,13 @@ impl Holds {
             return reaction;
         };
 
-        let order = self.take_order(route);
         let is_news = changes.iter().any(|(_, change)| *change != Change::Replies);
+        let frequency = self
+            .selector
+            .count_message(&mut self.rng, &message, method, is_news);
+        let order = self.take_order(route, frequency);
         let rng = &mut self.rng;
-        if order.is_none()
-            && !self
-                .selector
-                .selects_message(rng, &message, method, is_news)
-        {
+        if order.is_none() && !self.selector.selects_message(rng, frequency) {
             reaction.to_deliver.push(message);
             return reaction;
         }
@@ -156,27 +163,27 @@ impl Holds {
 
     /// Returns the reason to hold the next message on `route`, if the nemesis or the target has
     /// one.
-    fn take_order(&mut self, route: Route) -> Option<HoldOrder> {
+    fn take_order(&mut self, route: Route, frequency: MessageFrequency) -> Option<HoldOrder> {
         if let Some(position) = self.orders.iter().position(|order| order.route == route) {
             return Some(self.orders.remove(position));
         }
         let target = self.target.as_mut()?;
-        let is_selected =
-            route.to == Endpoint::Server(target.server) && target.select_message(&mut self.rng);
+        let is_selected = target.select_message(route, frequency, &mut self.rng);
         is_selected.then_some(HoldOrder {
             route,
-            awaited: Some(target.change),
+            awaited: Some((target.server, target.change)),
         })
     }
 
     /// Holds a message, or gives it back if nothing may be held.
     pub(super) fn hold_message(&mut self, selected: SelectedMessage) -> Option<Message> {
         let SelectedMessage { message, route, .. } = selected;
-        let (Endpoint::Server(server), true) = (route.to, self.is_enabled) else {
+        let (Endpoint::Server(receiver), true) = (route.to, self.is_enabled) else {
             return Some(message);
         };
+        let server = selected.awaited.map_or(receiver, |(server, _)| server);
         let (awaited, limit) = match selected.awaited {
-            Some(change) => (Some(change), MAX_MESSAGE_HOLD),
+            Some((_, change)) => (Some(change), MAX_MESSAGE_HOLD),
             None => self.choose_long_wait(MAX_MESSAGE_HOLD),
         };
         let fate = if selected.fails_call {
@@ -215,7 +222,7 @@ impl Holds {
             (None, _) if self.target.is_some() => return StallDecision::NotNow,
             (None, Some(HoldLength::Long)) => self.choose_long_wait(MAX_THREAD_HOLD),
             (None, Some(HoldLength::Short)) => {
-                (Some(Change::Replies), log_uniform(&mut self.rng, 3, 150))
+                (Some(Change::Replies), log_uniform(&mut self.rng, 3, 50))
             }
             (None, None) => return StallDecision::NotNow,
         };

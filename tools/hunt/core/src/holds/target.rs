@@ -4,21 +4,23 @@
 //! target, one election or snapshot tests several places in the code at once.
 
 use super::changes::Change;
+use super::selection::MessageFrequency;
+use crate::random::pick;
+use cluster::{Endpoint, Route};
 use harness::PointVisit;
 use rand::RngExt;
 use rand::rngs::StdRng;
-use rand::seq::IndexedRandom;
 use std::collections::BTreeSet;
 
 /// The probabilities of holding a thread at a point where it reacquires a lock. Each target gets
 /// one of them.
-const REACQUIRE_PROBABILITY_CHOICES: [f64; 3] = [0.3, 0.6, 0.9];
+const REACQUIRE_PROBABILITY_CHOICES: [f64; 3] = [0.3, 0.5, 0.8];
 
 /// The same for the other points that are in use in the trial.
-const OTHER_POINT_PROBABILITY_CHOICES: [f64; 3] = [0.0, 0.0, 0.08];
+const OTHER_POINT_PROBABILITY_CHOICES: [f64; 3] = [0.0, 0.0, 0.1];
 
-/// The same for each message that is sent to the server.
-const MESSAGE_PROBABILITY_CHOICES: [f64; 4] = [0.0, 0.0, 0.0, 0.3];
+/// The same for a message of a common kind. Rare kinds are held more often.
+const MESSAGE_PROBABILITY_CHOICES: [f64; 4] = [0.0, 0.0, 0.05, 0.15];
 
 /// No more messages are held for one target than this.
 const MAX_HELD_MESSAGES: usize = 3;
@@ -32,19 +34,21 @@ pub(super) struct Target {
     message_probability: f64,
     /// Each point gets one chance, so that a rarely reached one is as likely to be used as any.
     visited_points: BTreeSet<usize>,
+    /// Each kind of message gets one chance too.
+    seen_message_kinds: BTreeSet<usize>,
     held_message_count: usize,
 }
 
 impl Target {
     pub(super) fn new(server: usize, change: Change, rng: &mut StdRng) -> Target {
-        let mut pick = |choices: &[f64]| choices.choose(rng).copied().unwrap_or_default();
         Target {
             server,
             change,
-            reacquire_probability: pick(&REACQUIRE_PROBABILITY_CHOICES),
-            other_point_probability: pick(&OTHER_POINT_PROBABILITY_CHOICES),
-            message_probability: pick(&MESSAGE_PROBABILITY_CHOICES),
+            reacquire_probability: pick(&REACQUIRE_PROBABILITY_CHOICES, rng),
+            other_point_probability: pick(&OTHER_POINT_PROBABILITY_CHOICES, rng),
+            message_probability: pick(&MESSAGE_PROBABILITY_CHOICES, rng),
             visited_points: BTreeSet::new(),
+            seen_message_kinds: BTreeSet::new(),
             held_message_count: 0,
         }
     }
@@ -59,11 +63,65 @@ impl Target {
         self.visited_points.insert(visit.point) && rng.random_bool(probability)
     }
 
-    /// Decides whether to hold a message that is sent to the server.
-    pub(super) fn select_message(&mut self, rng: &mut StdRng) -> bool {
-        let is_selected = self.held_message_count < MAX_HELD_MESSAGES
-            && rng.random_bool(self.message_probability);
+    /// Decides whether to hold a message. Only those between the server and its peers, and clients'
+    /// requests to it, are considered.
+    pub(super) fn select_message(
+        &mut self,
+        route: Route,
+        frequency: MessageFrequency,
+        rng: &mut StdRng,
+    ) -> bool {
+        let server = Endpoint::Server(self.server);
+        let is_relevant =
+            route.to == server || (route.from == server && route.to != Endpoint::Client);
+        if !is_relevant || self.held_message_count == MAX_HELD_MESSAGES {
+            return false;
+        }
+        let probability = (self.message_probability * frequency.rarity).min(0.7);
+        let is_selected =
+            self.seen_message_kinds.insert(frequency.kind_id) && rng.random_bool(probability);
         self.held_message_count += usize::from(is_selected);
         is_selected
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use rand::SeedableRng;
+
+    /// Returns how often each of the messages is held by 100 targets for server 0. A message is
+    /// given by its sender, its receiver and its kind.
+    fn count_holds<const N: usize>(messages: [(Endpoint, Endpoint, usize); N]) -> [usize; N] {
+        let rng = &mut StdRng::seed_from_u64(1);
+        let mut counts = [0; N];
+        for _ in 0..100 {
+            let mut target = Target::new(0, Change::Progresses, rng);
+            for ((from, to, kind_id), count) in messages.into_iter().zip(&mut counts) {
+                let frequency = MessageFrequency {
+                    kind_id,
+                    rarity: 10.0,
+                    weight: 1.0,
+                };
+                *count += usize::from(target.select_message(Route { from, to }, frequency, rng));
+            }
+        }
+        counts
+    }
+
+    #[test]
+    fn the_first_message_of_each_kind_to_or_from_the_server_may_be_held() {
+        let server = Endpoint::Server;
+        let counts = count_holds([
+            (server(1), server(2), 0),
+            (server(0), Endpoint::Client, 0),
+            (server(1), server(0), 0),
+            (server(1), server(0), 0),
+            (server(0), server(1), 1),
+        ]);
+        assert_eq!(
+            counts.map(|count| count > 0),
+            [false, false, true, false, true]
+        );
     }
 }

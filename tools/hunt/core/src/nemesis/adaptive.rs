@@ -3,19 +3,20 @@
 
 use super::moves::Move;
 use super::{EVENT_WAIT_TIMEOUT, Nemesis};
-use crate::checked_cluster::{CheckedCluster, WorkloadMode};
+use crate::checked_cluster::CheckedCluster;
 use crate::holds;
-use crate::random::percent;
+use crate::random::{percent, pick};
+use crate::workload_gate::WorkloadMode;
 use rand::RngExt;
 use rand::seq::IndexedRandom;
-use std::ops::Range;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
-/// The number of moves between two moments without any faults.
-const MOVES_PER_EPISODE: Range<usize> = 2..11;
+/// The largest number of moves between two moments without any faults. Each trial picks one of
+/// these. Short episodes expose a server that is stuck, and long ones build up unusual states.
+const MAX_MOVES_CHOICES: [usize; 4] = [3, 6, 14, 28];
 
-/// The same in a trial with snapshots, in which many moves take only a fraction of a second.
-const MOVES_PER_EPISODE_WITH_SNAPSHOTS: Range<usize> = 4..16;
+/// How long a new operation gets before the check for pending work begins.
+const TIME_BEFORE_PROGRESS_CHECK: Duration = Duration::from_millis(30);
 
 /// How often each move is chosen. Every episode has different weights, because one kind of move can
 /// mask the bug that another would expose.
@@ -28,19 +29,19 @@ struct MoveWeights {
 
 impl MoveWeights {
     fn choose_randomly(has_snapshots: bool) -> MoveWeights {
-        let one_of = |choices: &[u32]| choices.choose(&mut rand::rng()).copied().unwrap_or(0);
+        let one_of = |choices: &[u32]| pick(choices, &mut rand::rng());
         MoveWeights {
             general: [
-                (Move::ReplaceLeader, one_of(&[2, 6, 16])),
-                (Move::MakeFollowerDecisive, one_of(&[0, 1, 4])),
-                (Move::ReelectFormerLeader, one_of(&[0, 1, 3])),
-                (Move::SlowLeadersLinks, one_of(&[0, 3, 12])),
-                (Move::Crash, one_of(&[0, 0, 1, 3])),
-                (Move::Target, one_of(&[0, 10, 30])),
+                (Move::ReplaceLeader, one_of(&[6, 18, 48])),
+                (Move::MakeFollowerDecisive, one_of(&[0, 1, 5])),
+                (Move::ReelectFormerLeader, one_of(&[0, 1, 4])),
+                (Move::SlowLeadersLinks, one_of(&[0, 4, 24])),
+                (Move::Crash, one_of(&[0, 0, 3, 8])),
+                (Move::Target, one_of(&[0, 40, 160])),
                 (Move::Heal, one_of(&[1, 2, 4])),
             ],
-            starve: one_of(if has_snapshots { &[0, 3, 12] } else { &[0, 1] }),
-            provoke: one_of(&[3, 10, 20]),
+            starve: one_of(if has_snapshots { &[0, 6, 24] } else { &[0, 2] }),
+            provoke: one_of(&[10, 30, 60]),
         }
     }
 }
@@ -50,38 +51,44 @@ impl Nemesis<'_> {
     pub(super) fn run_adaptive_episode(&mut self) {
         let has_snapshots = self.cluster.scenario.snapshots_at.is_some();
         let weights = MoveWeights::choose_randomly(has_snapshots);
-        let move_count = rand::rng().random_range(if has_snapshots {
-            MOVES_PER_EPISODE_WITH_SNAPSHOTS
-        } else {
-            MOVES_PER_EPISODE
-        });
+        let max_moves = *self
+            .max_moves_per_episode
+            .get_or_insert_with(|| pick(&MAX_MOVES_CHOICES, &mut rand::rng()));
+        let move_count = rand::rng().random_range(max_moves / 3..=max_moves);
         self.heal_at = None;
+        self.cluster.set_workload_mode(WorkloadMode::Quiet);
         holds::begin_holding();
         self.wait_for_leader_after(0);
-        let mut starved_follower = None;
-        for _ in 0..move_count {
-            self.let_clients_work(1, 100);
-            if self.is_over {
-                break;
-            }
-            let chosen = self.choose_move(&weights);
-            self.make_move(chosen);
-            // A follower that fails to catch up is stuck only until the leader's next snapshot.
-            if let Move::Starve(follower) = chosen
-                && percent(40)
-            {
-                starved_follower = Some(follower);
-                break;
-            }
-        }
+        let suspect = self.make_moves(move_count, &weights);
         self.heal();
-        self.run_for(5..200);
+        self.run_for(5..120);
         holds::end_holding();
         if self.cluster.scenario.allows_progress_check() {
             self.cluster.clear_faults();
-            self.check_pending_work(starved_follower);
+            self.check_pending_work(suspect);
         }
-        self.cluster.set_workload_mode(WorkloadMode::Usual);
+        if !self.cluster.scenario.has_quiet_clients() {
+            self.cluster.set_workload_mode(WorkloadMode::Usual);
+        }
+    }
+
+    /// Makes up to `count` moves. It may stop early after a move from which a server has to catch
+    /// up, and then returns that server.
+    fn make_moves(&mut self, count: usize, weights: &MoveWeights) -> Option<usize> {
+        for _ in 0..count {
+            if percent(50) {
+                self.start_operations();
+            }
+            if self.is_over {
+                break;
+            }
+            let lagging_server = self.make_move(self.choose_move(weights));
+            // A follower that fails to catch up is stuck only until the leader's next snapshot.
+            if lagging_server.is_some() && percent(25) {
+                return lagging_server;
+            }
+        }
+        None
     }
 
     fn choose_move(&self, weights: &MoveWeights) -> Move {
@@ -115,7 +122,7 @@ impl Nemesis<'_> {
             self.isolate(&isolated);
             self.cluster
                 .disconnect_clients(|_, server| isolated.contains(&server));
-            self.let_clients_work(4, 8);
+            self.run_operations(1..2, TIME_BEFORE_PROGRESS_CHECK);
         }
         (self.check_progress)(&isolated);
         self.heal();

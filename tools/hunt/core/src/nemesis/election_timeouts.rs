@@ -1,8 +1,8 @@
 //! The `server alone` fault, which checks that election timeouts are randomized.
 
 use super::{EVENT_WAIT_TIMEOUT, Nemesis};
-use crate::checked_cluster::WorkloadMode;
 use crate::leader_monitor::POLL_INTERVAL;
+use crate::workload_gate::WorkloadMode;
 use rand::RngExt;
 use std::time::{Duration, Instant};
 

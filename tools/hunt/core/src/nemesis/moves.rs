@@ -2,14 +2,13 @@
 //! or a held message behind for the next one to build on.
 
 use super::{Nemesis, has_too_many_threads};
-use crate::checked_cluster::WorkloadMode;
 use crate::holds::{self, Change};
-use crate::random::{log_uniform, percent, random_millis};
+use crate::random::{log_uniform, percent, pick, random_millis};
+use crate::workload_gate::WorkloadMode;
 use cluster::{Action, CrashPoint, Endpoint};
 use labrpc::Fate;
 use rand::RngExt;
-use rand::seq::IndexedRandom;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 /// The numbers of commands that an isolated leader may get. They are later overwritten.
 const DOOMED_COMMAND_COUNTS: [usize; 4] = [1, 3, 8, 30];
@@ -38,27 +37,41 @@ pub(super) enum Move {
 }
 
 impl Nemesis<'_> {
-    pub(super) fn make_move(&mut self, chosen: Move) {
+    /// Makes a move, and returns the server that has to catch up because of it, if there is one.
+    pub(super) fn make_move(&mut self, chosen: Move) -> Option<usize> {
         match chosen {
+            Move::Target => return self.target_server(),
+            Move::Starve(follower) => {
+                self.starve(follower);
+                return Some(follower);
+            }
             Move::ReplaceLeader => self.replace_leader(),
-            Move::Starve(follower) => self.starve(follower),
             Move::MakeFollowerDecisive => self.make_follower_decisive(),
             Move::SlowLeadersLinks => self.slow_leaders_links(),
             Move::ReelectFormerLeader => self.reelect_former_leader(),
             Move::Crash => self.crash_some_servers(),
             Move::Heal => self.heal(),
-            Move::Target => self.target_server(),
             Move::Provoke(server, change) => self.provoke(server, change),
+        }
+        None
+    }
+
+    /// Drops the leader's requests to `follower`.
+    pub(super) fn block_leaders_link_to(&self, follower: usize) {
+        if let Some(leader) = self.leader() {
+            self.cluster
+                .set_topology(Action::Block(vec![(leader, follower)]));
         }
     }
 
-    /// Runs the clients for a random time and then stops them, because later operations would
-    /// repair or hide the damage that a bug has done.
-    pub(super) fn let_clients_work(&mut self, min_millis: u32, max_millis: u32) {
-        self.cluster.set_workload_mode(WorkloadMode::Usual);
-        let duration = log_uniform(&mut rand::rng(), min_millis, max_millis);
-        self.run_until(Instant::now() + duration, |_| false);
-        self.cluster.set_workload_mode(WorkloadMode::Quiet);
+    /// Sends most clients away from an old leader's minority, because clients that keep waiting
+    /// there give the new leader nothing to do. The reading client stays, so that it can read what
+    /// the old leader believes, and often one writing client stays too.
+    pub(super) fn disconnect_most_clients_from(&self, minority: &[usize]) {
+        let staying_count = if percent(50) { 2 } else { 1 };
+        self.cluster.disconnect_clients(|client, server| {
+            client >= staying_count && minority.contains(&server)
+        });
     }
 
     /// Delays the leader's RPCs to `follower` by up to `max_delay`. Zero ends the delay.
@@ -68,7 +81,7 @@ impl Nemesis<'_> {
     }
 
     /// Isolates the leader, often with unfinished work, and usually waits for its successor.
-    fn replace_leader(&mut self) {
+    pub(super) fn replace_leader(&mut self) {
         let Some((term, old_leader)) = self.cluster.newest_leader() else {
             return;
         };
@@ -80,22 +93,22 @@ impl Nemesis<'_> {
         let sends_burst = self.cluster.client_count() == 0 && percent(35);
         if sends_burst {
             self.send_burst_to(old_leader, &minority);
-        } else if percent(40) {
-            self.let_clients_work(2, 60);
+        } else if percent(60) {
+            self.start_operations();
         }
-        // Clients that keep waiting for the old leader give the new one nothing to do. Client 0
-        // stays, so that it can read what the old leader believes.
         if percent(80) {
-            self.cluster
-                .disconnect_clients(|client, server| client > 0 && minority.contains(&server));
+            self.disconnect_most_clients_from(&minority);
         }
         if percent(85) {
             self.wait_for_leader_after(term);
             if percent(70) {
-                self.let_clients_work(20, 150);
+                self.let_leader_progress();
             }
             if sends_burst && percent(60) {
                 self.reelect_former_leader();
+            } else if percent(20) {
+                self.heal();
+                self.run_for(5..150);
             }
         }
     }
@@ -118,10 +131,9 @@ impl Nemesis<'_> {
         for follower in followers.filter(|_| percent(60)) {
             holds::hold_next_message(*follower, leader, Some(Change::BecomesLeader));
         }
-        let commands = DOOMED_COMMAND_COUNTS.choose(&mut rand::rng()).copied();
         self.cluster.set_workload_mode(WorkloadMode::Rush {
             server: leader,
-            commands: commands.unwrap_or(1),
+            commands: pick(&DOOMED_COMMAND_COUNTS, &mut rand::rng()),
         });
         self.run_for(2..20);
         self.cluster.set_workload_mode(WorkloadMode::Quiet);
@@ -133,12 +145,12 @@ impl Nemesis<'_> {
             return;
         };
         self.heal();
-        self.let_clients_work(5, 150);
+        self.complete_operations(1..5);
         self.favor_candidate(former_leader);
     }
 
     /// Makes a follower miss some entries, so that it may need a snapshot, and reconnects it.
-    fn starve(&mut self, follower: usize) {
+    pub(super) fn starve(&mut self, follower: usize) {
         let Some(leader) = self.leader() else { return };
         if percent(30) {
             // The follower gets the entries, but the leader does not learn that.
@@ -148,15 +160,14 @@ impl Nemesis<'_> {
                 self.cluster.perform(&Action::Decide(from, to, Fate::Lost));
             }
         } else {
-            self.cluster
-                .set_topology(Action::Block(vec![(leader, follower)]));
+            self.block_leaders_link_to(follower);
         }
-        self.let_clients_work(20, 100);
+        self.work_until_snapshot();
         self.heal();
         // Often the log keeps growing while the follower catches up over a slow link.
         if percent(30) {
             self.slow_down(leader, follower, random_millis(10..100));
-            self.let_clients_work(40, 250);
+            self.run_operations(3..10, Duration::from_millis(250));
             self.slow_down(leader, follower, Duration::ZERO);
         }
         self.run_for(20..150);
@@ -176,14 +187,14 @@ impl Nemesis<'_> {
 
         if percent(50) {
             self.isolate(&[follower]);
-            self.let_clients_work(10, 150);
+            self.complete_operations(1..6);
         }
         let has_slow_link = percent(60);
         if has_slow_link {
             self.slow_down(leader, follower, random_millis(10..300));
         }
         self.isolate(&group);
-        self.let_clients_work(20, 500);
+        self.run_operations(2..10, log_uniform(&mut rand::rng(), 20, 500));
         self.isolate(&[leader]);
         self.wait_for_leader_after(term);
         if has_slow_link {
@@ -201,8 +212,8 @@ impl Nemesis<'_> {
             let millis = log_uniform(&mut rand::rng(), 15, 300).as_millis() as u64;
             self.slow_down(leader, *follower, Duration::from_millis(millis));
         }
-        self.let_clients_work(200, 900);
-        if percent(40) {
+        self.run_operations(5..25, Duration::from_millis(900));
+        if percent(25) {
             self.replace_leader();
         }
         for follower in followers {
@@ -215,7 +226,7 @@ impl Nemesis<'_> {
             return;
         }
         if percent(30) {
-            self.crash_at(CRASH_POINTS[rand::rng().random_range(0..CRASH_POINTS.len())]);
+            self.crash_at(pick(&CRASH_POINTS, &mut rand::rng()));
             return;
         }
         let servers = if percent(20) {
@@ -228,72 +239,5 @@ impl Nemesis<'_> {
             holds::release_threads_of(server);
         }
         self.run_for(20..400);
-    }
-
-    fn target_server(&mut self) {
-        self.heal();
-        let change = holds::choose_change();
-        let server = if change == Change::InstallsSnapshot || percent(40) {
-            self.shuffled_followers()[0]
-        } else {
-            self.random_server()
-        };
-        holds::set_target(server, change);
-        self.let_clients_work(10, 60);
-        self.provoke(server, change);
-        // What was held during the first change may be waiting for a second one.
-        if percent(30) {
-            self.provoke(server, change);
-        }
-        holds::clear_target();
-    }
-
-    fn provoke(&mut self, server: usize, change: Change) {
-        let is_leader = self.leader() == Some(server);
-        match change {
-            Change::BecomesLeader => {
-                if is_leader {
-                    self.depose_and_reconnect_leader();
-                }
-                self.favor_candidate(server);
-            }
-            Change::InstallsSnapshot | Change::FollowsNewLeader if is_leader => {
-                self.depose_and_reconnect_leader();
-            }
-            Change::InstallsSnapshot => self.starve(server),
-            _ => self.replace_leader(),
-        }
-    }
-
-    /// Isolates the leader until its successor has some entries, and lets it rejoin as a follower.
-    fn depose_and_reconnect_leader(&mut self) {
-        let Some((term, leader)) = self.cluster.newest_leader() else {
-            return;
-        };
-        self.isolate_in_minority(leader);
-        self.wait_for_leader_after(term);
-        self.let_clients_work(10, 150);
-        self.heal();
-        self.run_for(5..150);
-    }
-
-    /// Drops the requests of all servers but one, until that one has been elected.
-    fn favor_candidate(&mut self, candidate: usize) {
-        let n = self.cluster.n;
-        let mut blocked = Vec::new();
-        for from in (0..n).filter(|from| *from != candidate) {
-            blocked.extend((0..n).filter(|to| *to != from).map(|to| (from, to)));
-        }
-        self.cluster.set_topology(Action::Block(blocked));
-        let term = self.cluster.newest_leader().map_or(0, |(term, _)| term);
-        self.wait_for_leader_after(term);
-        if percent(40) {
-            self.heal();
-        } else if percent(70) {
-            self.isolate_in_minority(candidate);
-            self.let_clients_work(10, 150);
-        } else {
-            self.isolate_in_minority(self.random_server());
-        }
     }
 }

@@ -1,0 +1,135 @@
+//! The moves of the `adaptive` fault that cause the change that a held message or thread waits for.
+
+use super::Nemesis;
+use crate::holds::{self, Change};
+use crate::random::percent;
+use cluster::Action;
+
+impl Nemesis<'_> {
+    /// Holds many of one server's threads and messages, and then causes a change on that server.
+    /// Returns the server if it may now have trouble catching up with the leader.
+    pub(super) fn target_server(&mut self) -> Option<usize> {
+        self.heal();
+        let change = if percent(15) {
+            Change::Progresses
+        } else {
+            holds::choose_change()
+        };
+        let follower_percent = match change {
+            Change::InstallsSnapshot => 95,
+            _ => 40,
+        };
+        let server = if percent(follower_percent) {
+            self.shuffled_followers()[0]
+        } else {
+            self.random_server()
+        };
+        // Some holds end at the change itself, and others only after the work that follows it.
+        let awaited = if percent(40) {
+            Change::Progresses
+        } else {
+            change
+        };
+        let keeps_leader = matches!(change, Change::InstallsSnapshot | Change::Progresses);
+
+        if self.leader() != Some(server) && percent(25) {
+            self.hold_during_catch_up(server, awaited);
+        } else {
+            if !keeps_leader && percent(60) {
+                self.isolate_with_leader(server);
+            }
+            self.hold_during_operations(server, awaited);
+        }
+        self.provoke(server, change);
+        // What was held during the first change may be waiting for a second one.
+        if percent(30) {
+            self.provoke(server, change);
+        }
+        holds::end_target();
+        self.run_for(5..40);
+        keeps_leader.then_some(server)
+    }
+
+    /// Makes a follower fall behind, and holds its threads and messages while it catches up.
+    fn hold_during_catch_up(&mut self, follower: usize, awaited: Change) {
+        self.block_leaders_link_to(follower);
+        self.work_until_snapshot();
+        self.heal();
+        holds::set_target(follower, awaited);
+        // The leader tries again with its next heartbeat at the latest.
+        self.run_for(100..130);
+    }
+
+    /// Holds a server's threads and messages while it handles a few operations.
+    fn hold_during_operations(&mut self, server: usize, awaited: Change) {
+        holds::set_target(server, awaited);
+        self.start_operations();
+        // A follower applies the last entries only when it learns that they are committed.
+        if percent(50) {
+            self.run_for(12..30);
+        }
+    }
+
+    /// Makes `server` the only follower that gets the leader's next entries, so that the next leader
+    /// may overwrite them.
+    fn isolate_with_leader(&mut self, server: usize) {
+        if let Some(leader) = self.leader().filter(|leader| *leader != server) {
+            self.isolate(&[leader, server]);
+        }
+    }
+
+    /// Tries to cause `change` on `server`.
+    pub(super) fn provoke(&mut self, server: usize, change: Change) {
+        let is_leader = self.leader() == Some(server);
+        match change {
+            Change::BecomesLeader => {
+                if is_leader {
+                    self.depose_and_reconnect_leader();
+                }
+                self.favor_candidate(server);
+            }
+            Change::InstallsSnapshot | Change::FollowsNewLeader if is_leader => {
+                self.depose_and_reconnect_leader();
+            }
+            Change::InstallsSnapshot => self.starve(server),
+            Change::Progresses => self.let_leader_progress(),
+            _ => self.replace_leader(),
+        }
+    }
+
+    /// Isolates the leader until its successor has some entries, and lets it rejoin as a follower.
+    fn depose_and_reconnect_leader(&mut self) {
+        let Some((term, leader)) = self.cluster.newest_leader() else {
+            return;
+        };
+        let minority = self.isolate_in_minority(leader);
+        if percent(50) {
+            self.start_operations();
+            self.disconnect_most_clients_from(&minority);
+        }
+        self.wait_for_leader_after(term);
+        self.let_leader_progress();
+        self.heal();
+        self.run_for(5..150);
+    }
+
+    /// Drops the requests of all servers but one, until that one has been elected.
+    pub(super) fn favor_candidate(&mut self, candidate: usize) {
+        let n = self.cluster.n;
+        let mut blocked = Vec::new();
+        for from in (0..n).filter(|from| *from != candidate) {
+            blocked.extend((0..n).filter(|to| *to != from).map(|to| (from, to)));
+        }
+        self.cluster.set_topology(Action::Block(blocked));
+        let term = self.cluster.newest_leader().map_or(0, |(term, _)| term);
+        self.wait_for_leader_after(term);
+        if percent(40) {
+            self.heal();
+        } else if percent(70) {
+            self.isolate_in_minority(candidate);
+            self.start_operations();
+        } else {
+            self.isolate_in_minority(self.random_server());
+        }
+    }
+}
