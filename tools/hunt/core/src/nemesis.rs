@@ -33,11 +33,12 @@ const EVENT_WAIT_TIMEOUT: Duration = Duration::from_millis(1500);
 /// live servers.
 const MAX_THREADS_FOR_CRASH: usize = 300;
 
+/// A function that waits for the clients' pending work. It is called only when there are no faults,
+/// except that the minority in its argument is isolated.
+type ProgressCheck<'a> = &'a dyn Fn(&[usize]);
+
 /// Performs the scenario's steps and injects its faults, and returns when the fault phase is over.
-///
-/// `check_progress` must wait for the clients' pending work. It is called only when there are no
-/// faults, except that the minority in its argument is isolated.
-pub(crate) fn run_nemesis(cluster: &CheckedCluster, check_progress: &dyn Fn(&[usize])) {
+pub(crate) fn run_nemesis(cluster: &CheckedCluster, check_progress: Option<ProgressCheck<'_>>) {
     let mut nemesis = Nemesis {
         cluster,
         check_progress,
@@ -54,7 +55,7 @@ pub(crate) fn run_nemesis(cluster: &CheckedCluster, check_progress: &dyn Fn(&[us
 
 struct Nemesis<'a> {
     cluster: &'a CheckedCluster,
-    check_progress: &'a dyn Fn(&[usize]),
+    check_progress: Option<ProgressCheck<'a>>,
     /// The end of the fault phase.
     end: Instant,
     /// For each server that is down, the time at which to restart it.

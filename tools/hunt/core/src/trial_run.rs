@@ -128,42 +128,62 @@ impl TrialRun {
     /// Injects the scenario's faults for its duration, then ends them and checks that a leader is
     /// elected. The caller must keep its clients running until this returns.
     pub fn inject_faults(&self) {
-        self.inject_faults_checking_progress(&|| ());
+        run_nemesis(&self.cluster, None);
+        self.end_faults();
     }
 
-    /// Like [`TrialRun::inject_faults`], but may suspend all faults and call `check_progress`,
-    /// which must assert that the clients' pending work eventually completes. Otherwise, the
-    /// next command or snapshot could hide that a server was stuck.
-    pub fn inject_faults_checking_progress(&self, check_progress: &dyn Fn()) {
-        let cluster = &self.cluster;
-        run_nemesis(cluster, &|isolated| {
+    /// Like [`TrialRun::inject_faults`], but may suspend the faults, check that a leader is elected,
+    /// and call `check_progress`. Otherwise, the next command or snapshot could hide that a server
+    /// was stuck.
+    ///
+    /// `check_progress` gets the servers that are isolated meanwhile, which are at most a minority.
+    /// It must assert that the other servers eventually complete the clients' work.
+    pub fn inject_faults_checking_progress(&self, check_progress: &dyn Fn(&[usize])) {
+        let check = |isolated: &[usize]| {
             record::add_history_note("the hunt stopped injecting faults to wait for pending work");
             *self.isolated_servers.lock() = (!isolated.is_empty()).then(|| format!("{isolated:?}"));
-            check_progress();
+            self.assert_leader_elected(isolated);
+            check_progress(isolated);
             *self.isolated_servers.lock() = None;
-        });
-        record::add_history_note("the faults ended; all servers were running and connected");
-        cluster.quiesce();
-        let faults_ended = harness::elapsed();
-
-        // One moment with a leader is enough, so a correct solution passes even if some elections
-        // fail or a leader steps down.
-        let describe_failure = || {
-            let states: Vec<String> = (0..cluster.n)
-                .map(|i| describe_server(cluster, i))
-                .collect();
-            let vote_requests = record::describe_vote_requests_since(faults_ended);
-            format!(
-                "there is no leader{vote_requests}\n  {}",
-                states.join("\n  ")
-            )
         };
-        self.assert_eventually(|| has_current_leader(cluster), describe_failure);
+        run_nemesis(&self.cluster, Some(&check));
+        self.end_faults();
+    }
+
+    fn end_faults(&self) {
+        record::add_history_note("the faults ended; all servers were running and connected");
+        self.cluster.quiesce();
+        self.assert_leader_elected(&[]);
 
         // In half of the trials, the clients keep running while lagging servers catch up.
         if rand::rng().random() {
             sleep(rand::rng().random_range(Duration::ZERO..MAX_LOAD_AFTER_FAULTS));
         }
+    }
+
+    /// Fails the trial unless the servers that are not `isolated` elect a leader.
+    ///
+    /// One moment with a leader is enough, so a correct solution passes even if some elections fail
+    /// or a leader steps down.
+    fn assert_leader_elected(&self, isolated: &[usize]) {
+        let cluster = &self.cluster;
+        let started = harness::elapsed();
+        let describe_failure = || {
+            let states: Vec<String> = (0..cluster.n)
+                .map(|i| describe_server(cluster, i))
+                .collect();
+            let vote_requests = record::describe_vote_requests_since(started);
+            let place = if isolated.is_empty() {
+                ""
+            } else {
+                " in the majority"
+            };
+            format!(
+                "there is no leader{place}{vote_requests}\n  {}",
+                states.join("\n  ")
+            )
+        };
+        self.assert_eventually(|| has_current_leader(cluster, isolated), describe_failure);
     }
 
     /// Polls `condition` until it is true, and fails the trial with a liveness violation if that
@@ -333,9 +353,10 @@ impl TrialRun {
     }
 }
 
-/// Whether one of the servers with the highest term is a leader.
-fn has_current_leader(cluster: &CheckedCluster) -> bool {
+/// Whether one of the servers with the highest term is a leader. Isolated servers do not count.
+fn has_current_leader(cluster: &CheckedCluster, isolated: &[usize]) -> bool {
     (0..cluster.n)
+        .filter(|i| !isolated.contains(i))
         .filter_map(|i| cluster.state(i))
         .max()
         .is_some_and(|(_, is_leader)| is_leader)

@@ -15,6 +15,7 @@ use parking_lot::Mutex;
 use rand::RngExt;
 use rand::seq::{IndexedRandom, SliceRandom};
 use servers::Rafts;
+use std::cell::RefCell;
 use std::ops::Range;
 use std::process::ExitCode;
 use std::sync::Arc;
@@ -103,7 +104,15 @@ fn hunt_raft() {
             })
         })
         .collect();
-    run.inject_faults_checking_progress(&|| new_client(client_count).assert_newest_applied(&run));
+    let checking_client = RefCell::new(new_client(client_count));
+    run.inject_faults_checking_progress(&|isolated| {
+        let mut client = checking_client.borrow_mut();
+        if isolated.is_empty() {
+            client.assert_newest_applied(&run);
+        } else if client_count > 0 {
+            client.assert_agreement(&run, isolated);
+        }
+    });
     should_stop.store(true, Ordering::SeqCst);
     for thread in client_threads {
         thread.wait();
@@ -113,14 +122,14 @@ fn hunt_raft() {
         // Without clients, check only that an isolated leader is replaced.
         run.with_each_majority(|| ());
     } else {
-        let mut client = new_client(client_count);
+        let mut client = checking_client.into_inner();
         // A server may miss a wakeup that arrives just before it starts waiting. Only the last
         // command of a burst reveals that, because no later command wakes the server again.
         for _ in 0..FINAL_AGREEMENT_ROUNDS {
             client.start_burst(rand::rng().random_range(0..4));
-            client.assert_agreement(&run);
+            client.assert_agreement(&run, &[]);
         }
-        run.check_speed(|| client.assert_agreement(&run));
+        run.check_speed(|| client.assert_agreement(&run, &[]));
     }
     run.finish();
 }
@@ -143,10 +152,16 @@ impl Client {
     }
 
     /// Offers a command to the servers until one accepts it. It tries the `preferred` server first,
-    /// and then the others in random order.
-    fn start_command(&self, command: Command, preferred: Option<usize>) -> Option<Started> {
+    /// and then the others in random order, except for the `excluded` ones.
+    fn start_command(
+        &self,
+        command: Command,
+        preferred: Option<usize>,
+        excluded: &[usize],
+    ) -> Option<Started> {
         self.ledger.register_command(command);
         let mut servers: Vec<usize> = (0..self.cluster.n).collect();
+        servers.retain(|server| !excluded.contains(server));
         servers.shuffle(&mut rand::rng());
         servers.sort_by_key(|server| preferred != Some(*server));
         servers
@@ -189,7 +204,7 @@ impl Client {
         for _ in 0..size {
             let command = self.next_command();
             let previous_server = last.as_ref().map(|started| started.server);
-            last = self.start_command(command, previous_server.or(preferred));
+            last = self.start_command(command, previous_server.or(preferred), &[]);
         }
         last
     }
@@ -211,17 +226,17 @@ impl Client {
     fn start_burst(&mut self, count: usize) {
         for _ in 0..count {
             let command = self.next_command();
-            self.start_command(command, None);
+            self.start_command(command, None, &[]);
             sleep(Duration::from_micros(rand::rng().random_range(0..10_000)));
         }
     }
 
-    /// Starts a command, and fails the trial unless all servers apply it. Returns the time until
-    /// the leader applied it.
+    /// Starts a command, and fails the trial unless all servers but the `isolated` ones apply it.
+    /// Returns the time until the leader applied it.
     ///
     /// The limit is several seconds, so a correct solution passes even if leaders occasionally step
     /// down or followers are slow to apply.
-    fn assert_agreement(&mut self, run: &TrialRun) -> Duration {
+    fn assert_agreement(&mut self, run: &TrialRun, isolated: &[usize]) -> Duration {
         let command = self.next_command();
         let first_attempt_time = Instant::now();
         let mut attempt: Option<Started> = None;
@@ -232,7 +247,7 @@ impl Client {
                 self.cluster.state(started.server) != Some((started.term, true))
             };
             if attempt.as_ref().is_none_or(is_deposed) {
-                attempt = self.start_command(command, None);
+                attempt = self.start_command(command, None, isolated);
             }
             let Some(started) = &attempt else {
                 return false;
@@ -243,11 +258,16 @@ impl Client {
             if on_leader.is_some() {
                 latency.get_or_insert(first_attempt_time.elapsed());
             }
-            self.is_applied_by_all(started.index, command)
+            self.is_applied_by_all(started.index, command, isolated)
         };
         run.assert_eventually(poll_agreement, || {
             let progress = self.describe_apply_progress();
-            format!("not all servers have applied a new command{progress}")
+            let place = if isolated.is_empty() {
+                ""
+            } else {
+                " in the majority"
+            };
+            format!("not all servers{place} have applied a new command{progress}")
         });
         latency.unwrap_or_else(|| first_attempt_time.elapsed())
     }
@@ -275,10 +295,11 @@ impl Client {
         });
     }
 
-    /// Whether every server has applied `command` at `index`.
-    fn is_applied_by_all(&self, index: usize, command: Command) -> bool {
+    /// Whether every server that is not `isolated` has applied `command` at `index`.
+    fn is_applied_by_all(&self, index: usize, command: Command, isolated: &[usize]) -> bool {
+        let mut servers = (0..self.cluster.n).filter(|server| !isolated.contains(server));
         self.ledger.decided(index) == Some(Some(command))
-            && (0..self.cluster.n).all(|server| self.ledger.last_applied(server) >= index)
+            && servers.all(|server| self.ledger.last_applied(server) >= index)
     }
 
     /// Returns a line for each server, each preceded by a newline.

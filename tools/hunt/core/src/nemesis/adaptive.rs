@@ -2,7 +2,7 @@
 //! messages and threads are held, and prefers the moves that bring about what they wait for.
 
 use super::moves::Move;
-use super::{EVENT_WAIT_TIMEOUT, Nemesis};
+use super::{EVENT_WAIT_TIMEOUT, Nemesis, ProgressCheck};
 use crate::checked_cluster::CheckedCluster;
 use crate::holds;
 use crate::random::{percent, pick};
@@ -36,11 +36,15 @@ impl MoveWeights {
                 (Move::MakeFollowerDecisive, one_of(&[0, 1, 5])),
                 (Move::ReelectFormerLeader, one_of(&[0, 1, 4])),
                 (Move::SlowLeadersLinks, one_of(&[0, 4, 24])),
-                (Move::Crash, one_of(&[0, 0, 3, 8])),
+                (Move::Crash, one_of(&[0, 6, 24])),
                 (Move::Target, one_of(&[0, 40, 160])),
                 (Move::Heal, one_of(&[1, 2, 4])),
             ],
-            starve: one_of(if has_snapshots { &[0, 6, 24] } else { &[0, 2] }),
+            starve: one_of(if has_snapshots {
+                &[0, 10, 40]
+            } else {
+                &[0, 10]
+            }),
             provoke: one_of(&[10, 30, 60]),
         }
     }
@@ -60,13 +64,19 @@ impl Nemesis<'_> {
         holds::begin_holding();
         self.wait_for_leader_after(0);
         let suspect = self.make_moves(move_count, &weights);
-        self.heal();
-        self.run_for(5..120);
-        holds::end_holding();
-        if self.cluster.scenario.allows_progress_check() {
-            self.cluster.clear_faults();
-            self.check_pending_work(suspect);
+        // Even a short time with all servers connected repairs much, so it is often left out.
+        if percent(50) {
+            self.heal();
+            self.run_for(5..120);
         }
+        holds::end_holding();
+        if let Some(check_progress) = self.check_progress
+            && self.cluster.scenario.allows_progress_check()
+        {
+            self.cluster.clear_faults();
+            self.check_pending_work(check_progress, suspect);
+        }
+        self.heal();
         if !self.cluster.scenario.has_quiet_clients() {
             self.cluster.set_workload_mode(WorkloadMode::Usual);
         }
@@ -105,26 +115,47 @@ impl Nemesis<'_> {
 
     /// Waits until all servers are up, and checks that the clients' work completes.
     ///
-    /// The service's clients cannot notice a follower that is stuck unless a majority needs it. For
-    /// them, a minority that does not include `suspect` is usually isolated first.
-    fn check_pending_work(&mut self, suspect: Option<usize>) {
+    /// Clients cannot notice a server that is stuck unless a majority needs it. A minority that does
+    /// not include `suspect` is therefore often isolated for the check.
+    fn check_pending_work(&mut self, check_progress: ProgressCheck<'_>, suspect: Option<usize>) {
         let are_all_up = |cluster: &CheckedCluster| (0..cluster.n).all(|i| cluster.is_up(i));
         self.run_until(Instant::now() + EVENT_WAIT_TIMEOUT, are_all_up);
         if self.is_over {
             return;
         }
-        let mut isolated = Vec::new();
-        if self.cluster.client_count() > 0 && (suspect.is_some() || percent(70)) {
-            isolated = self.shuffled_followers();
-            isolated.retain(|follower| Some(*follower) != suspect);
-            isolated.truncate((self.cluster.n - 1) / 2);
-            isolated.sort_unstable();
-            self.isolate(&isolated);
-            self.cluster
-                .disconnect_clients(|_, server| isolated.contains(&server));
+        // The Raft hunt has no clients on the network, and sees what each server applies.
+        let has_service = self.cluster.client_count() > 0;
+        let isolates_minority = if has_service {
+            suspect.is_some() || percent(80)
+        } else {
+            percent(50)
+        };
+        let isolated = if isolates_minority {
+            self.choose_minority(suspect)
+        } else {
+            Vec::new()
+        };
+        self.isolate(&isolated);
+        self.cluster
+            .disconnect_clients(|_, server| isolated.contains(&server));
+        if has_service && isolates_minority {
             self.run_operations(1..2, TIME_BEFORE_PROGRESS_CHECK);
         }
-        (self.check_progress)(&isolated);
-        self.heal();
+        check_progress(&isolated);
+    }
+
+    /// Picks as many servers as a minority can have, and returns them in ascending order. They
+    /// sometimes include the leader, but never `spared`.
+    fn choose_minority(&self, spared: Option<usize>) -> Vec<usize> {
+        let mut minority = self.shuffled_followers();
+        if let Some(leader) = self.leader()
+            && percent(25)
+        {
+            minority.insert(0, leader);
+        }
+        minority.retain(|server| Some(*server) != spared);
+        minority.truncate((self.cluster.n - 1) / 2);
+        minority.sort_unstable();
+        minority
     }
 }

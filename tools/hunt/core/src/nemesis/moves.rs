@@ -152,7 +152,7 @@ impl Nemesis<'_> {
     /// Makes a follower miss some entries, so that it may need a snapshot, and reconnects it.
     pub(super) fn starve(&mut self, follower: usize) {
         let Some(leader) = self.leader() else { return };
-        if percent(30) {
+        if percent(40) {
             // The follower gets the entries, but the leader does not learn that.
             let from = Endpoint::Server(follower);
             let to = Endpoint::Server(leader);
@@ -227,9 +227,10 @@ impl Nemesis<'_> {
         }
         if percent(30) {
             self.crash_at(pick(&CRASH_POINTS, &mut rand::rng()));
+            self.start_operations();
             return;
         }
-        let servers = if percent(20) {
+        let servers = if percent(35) {
             (0..self.cluster.n).collect()
         } else {
             vec![self.random_server()]
