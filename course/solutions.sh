@@ -13,7 +13,7 @@
 #   Do: COMMAND         A shell command that runs after the diff is applied.
 #   Run: PACKAGE TEST   A test that should catch the mutant. Tests run in the order listed. Write
 #                       PACKAGE/BINARY if the test is not in the binary test_test.
-#   Hunt: PACKAGE       This package's hunt should catch the mutant, which the tests usually miss.
+#   Hunt: PACKAGE       This package's hunt should catch the mutant. The tests may miss it.
 #   Why: REGEX          The mutant's expected diagnosis. See course/judge-commands/diagnoses.sh.
 #   Skip: WORDS         This correct solution may fail tests whose names contain one of the words.
 #   Grade: OPTIONS      Options for `grade handin`.
