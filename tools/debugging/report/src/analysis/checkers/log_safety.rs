@@ -212,7 +212,9 @@ fn diagnose_voter_log(
             "in RequestVote, compare the last terms first, and the last indexes only if those \
                are equal",
         )
-        .help("check that AppendEntries removes entries only if they conflict");
+        .help(
+            "AppendEntries must remove a conflicting entry and all that follow it, and no others",
+        );
     Some(diagnosis)
 }
 
@@ -482,12 +484,18 @@ pub(super) fn find_changed_entry_term(analysis: &Analysis<'_>) -> Option<Diagnos
         );
         let involves_snapshot =
             rpc.kind == RpcKind::Snapshot || original.first_rpc.kind == RpcKind::Snapshot;
+        let is_previous_entry =
+            |rpc: &RaftRpc| rpc.kind == RpcKind::Append && rpc.index == Some(index);
         let diagnosis = Diagnosis::new(summary, rule)
             .cause(rpc.request_event(cause).with_index(index))
             .evidence(original.first_rpc.request_event(evidence).with_index(index))
             .help_if(
                 involves_snapshot || analysis.servers.has_snapshots,
                 "lastIncludedTerm must be the term of the snapshot's last entry",
+            )
+            .help_if(
+                is_previous_entry(rpc) || is_previous_entry(original.first_rpc),
+                "prevLogTerm must be the term of the entry at prevLogIndex, also after a retry",
             )
             .help(
                 "check the term and the role under the same lock under which you read or change \
