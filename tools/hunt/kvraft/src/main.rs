@@ -50,6 +50,7 @@ fn hunt_kvraft() {
         key: APPEND_ONLY_KEY,
         appends: workload.take_appends(),
         get: |endpoints, key| make_clerk(endpoints).get(key),
+        put_elsewhere: |endpoints| make_clerk(endpoints).put("audit", "x"),
     });
 }
 

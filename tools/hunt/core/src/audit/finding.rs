@@ -283,6 +283,20 @@ impl Restart<'_> {
         .help("check that Raft commits an entry only when a majority has persisted it")
     }
 
+    /// The first value that was read after the restart lacks `append`, but a later one has it.
+    pub(super) fn stale_read(&self, append: &AcknowledgedAppend) -> Finding {
+        self.finding(
+            "let a Get return an old value",
+            "stale read. The first Get after a restart missed an acknowledged Append.".to_string(),
+            "a Get reflects every write that completed before it was called (section 8)",
+            append,
+            "A Get then returned a value without that Append. After a Put to another key, a second \
+             Get returned the Append",
+        )
+        .help("send Gets through the log, and reply only when the Get's own entry is applied")
+        .help("a new leader knows what is committed only once it has committed an entry of its own")
+    }
+
     /// The value that was read after the restart contains `append` twice.
     pub(super) fn repeated_append(&self, append: &AcknowledgedAppend) -> Finding {
         self.finding(

@@ -8,7 +8,7 @@
 //! clerk sends the same request again if the reply is lost.
 
 use super::append::AcknowledgedAppend;
-use super::finding::Restart;
+use super::finding::{Finding, Restart};
 use super::sample::{self, CrashMoment, StallEnds};
 use super::throwaway_cluster::ThrowawayCluster;
 use cluster::{AnyCluster, DiskCopy};
@@ -18,8 +18,8 @@ use rand::seq::IndexedRandom;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-/// How long a Get may take. It is twice the time that the assignment allows for an election.
-const GET_TIMEOUT: Duration = Duration::from_secs(10);
+/// How long an operation may take. It is twice the time that the assignment allows for an election.
+const OPERATION_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// How long the audit waits for the reply to a request that it has resent.
 const RESEND_TIMEOUT: Duration = Duration::from_secs(1);
@@ -32,6 +32,8 @@ pub struct ServiceAudit {
     pub appends: Vec<AcknowledgedAppend>,
     /// Reads a key with a new clerk that has these endpoints.
     pub get: fn(Vec<ClientEnd>, &str) -> String,
+    /// Writes to some other key with a new clerk that has these endpoints.
+    pub put_elsewhere: fn(Vec<ClientEnd>),
 }
 
 impl ServiceAudit {
@@ -69,7 +71,7 @@ impl ServiceAudit {
         let counts = count_appends(&value);
         for append in acknowledged {
             match counts.get(append.value.as_str()) {
-                None => restart.lost_append(append).fail(),
+                None => self.explain_missing(&throwaway, restart, append).fail(),
                 Some(1) => {}
                 Some(_) => restart.repeated_append(append).fail(),
             }
@@ -88,15 +90,35 @@ impl ServiceAudit {
         }
     }
 
+    /// Finds out whether an append that a Get has missed is really lost. If the Get was only stale,
+    /// the append reappears once the leader has committed a new entry.
+    fn explain_missing(
+        &self,
+        throwaway: &ThrowawayCluster<'_>,
+        restart: Restart<'_>,
+        append: &AcknowledgedAppend,
+    ) -> Finding {
+        let endpoints = throwaway.endpoints();
+        let ServiceAudit { put_elsewhere, .. } = *self;
+        let put = harness::spawn("service audit", move || put_elsewhere(endpoints));
+        if put.result().recv_timeout(OPERATION_TIMEOUT).is_ok() {
+            let value = self.read_key(throwaway, restart);
+            if count_appends(&value).contains_key(append.value.as_str()) {
+                return restart.stale_read(append);
+            }
+        }
+        restart.lost_append(append)
+    }
+
     fn read_key(&self, throwaway: &ThrowawayCluster<'_>, restart: Restart<'_>) -> String {
         let mut endpoints = throwaway.endpoints();
         // Most clerks try their first endpoint first.
         endpoints.rotate_left(restart.leader_state.server);
         let ServiceAudit { get, key, .. } = *self;
         let read = harness::spawn("service audit", move || get(endpoints, key));
-        match read.result().recv_timeout(GET_TIMEOUT) {
+        match read.result().recv_timeout(OPERATION_TIMEOUT) {
             Ok(value) => value,
-            Err(_) => restart.no_answer(GET_TIMEOUT).fail(),
+            Err(_) => restart.no_answer(OPERATION_TIMEOUT).fail(),
         }
     }
 }
