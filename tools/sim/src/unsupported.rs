@@ -100,8 +100,10 @@ pub fn current_backtrace(_max_frames: usize) -> Vec<usize> {
     Vec::new()
 }
 
-pub fn with_wakeup_backtraces<T>(f: impl FnOnce() -> T) -> (T, Vec<Vec<usize>>) {
-    (f(), Vec::new())
+pub fn record_wakeup_backtraces() {}
+
+pub fn take_wakeup_backtraces() -> Vec<Vec<usize>> {
+    Vec::new()
 }
 
 pub fn thread_backtraces(ids: &[usize]) -> Vec<Vec<Frame>> {

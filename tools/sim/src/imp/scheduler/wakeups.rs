@@ -10,13 +10,15 @@ use std::sync::{MutexGuard, PoisonError};
 /// Whether any thread has asked for these backtraces. Other simulations need only check this flag.
 static IS_IN_USE: AtomicBool = AtomicBool::new(false);
 
-/// Calls `f` on the thread `me`, and returns its result with the backtraces of the other threads in
-/// all wakeups that involved `me` meanwhile.
-pub(crate) fn with_backtraces<T>(me: &Thread, f: impl FnOnce() -> T) -> (T, Vec<Vec<usize>>) {
+/// Starts collecting the backtraces of the other threads in all wakeups that involve `me`.
+pub(crate) fn start_collecting(me: &Thread) {
     IS_IN_USE.store(true, Ordering::Relaxed);
     *collected_for(me) = Some(Vec::new());
-    let result = f();
-    (result, collected_for(me).take().unwrap_or_default())
+}
+
+/// Stops collecting backtraces for `me`, and returns them.
+pub(crate) fn take_collected(me: &Thread) -> Vec<Vec<usize>> {
+    collected_for(me).take().unwrap_or_default()
 }
 
 /// Locks the backtraces that `thread` has collected. The lock is never contended, because no thread
