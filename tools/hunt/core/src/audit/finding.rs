@@ -147,6 +147,10 @@ pub(super) fn lost_vote(copy: &DiskCopy, vote: VotePromise) -> Finding {
             is_overwritten,
             "clear votedFor only when the term increases, and include it in every save",
         )
+        .help_if(
+            is_overwritten,
+            "check votedFor and set it without releasing the lock in between",
+        )
         .help("check that `make` restores votedFor")
 }
 

@@ -160,5 +160,6 @@ fn diagnose_jump_after_snapshot(
         )
         .help_if(restart.is_some(), ATOMIC_SAVE_HELP)
         .help("check that Raft keeps each snapshot together with its own index")
+        .help("check that Raft sends a snapshot to the service before the entries that follow it")
         .context(restart)
 }
