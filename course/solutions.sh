@@ -265,6 +265,15 @@ pack_submission() {
   course/ustar "$archive" flat "${paths[@]##*/}"
 }
 
+# Puts a stand-in for Docker on the PATH, unless DOCKER=real is set. Its images are removed when the
+# check ends.
+use_mock_docker() {
+  if [ "${DOCKER:-}" != real ]; then
+    export PATH=$course/tools/autolab/mock/bin:$PATH
+    trap 'rm -rf "$root/target/mock-docker/images"' EXIT
+  fi
+}
+
 # total_points [FILE]: prints the sum of the scores in the grader's output, or "no" if it has no
 # scores. Reads the log by default.
 total_points() {

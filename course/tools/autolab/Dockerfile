@@ -9,33 +9,41 @@
 FROM debian:bookworm-slim
 
 RUN apt-get update \
- && apt-get install -y --no-install-recommends ca-certificates curl gcc git libc6-dev make procps \
+ && apt-get install -y --no-install-recommends ca-certificates curl gcc libc6-dev make procps \
  && rm -rf /var/lib/apt/lists/*
 
-# Install Rust for all users. The symlinks point to the real cargo and rustc, because rustup's
-# proxies look for the toolchain in the user's home directory, where a job's user has none.
+# Install the Rust version that the assessment records, for all users. Assessments from earlier
+# releases record none. The symlinks point to the real cargo and rustc, because rustup's proxies
+# look for the toolchain in the user's home directory, where a job's user has none.
+COPY autograde-Makefile /tmp/lab3/
 RUN export RUSTUP_HOME=/opt/rustup CARGO_HOME=/opt/cargo \
+ && version="$(sed -n 's/^RUST_VERSION = //p' /tmp/lab3/autograde-Makefile)" \
  && curl -sSf -o /tmp/rustup-init \
       "https://static.rust-lang.org/rustup/dist/$(uname -m)-unknown-linux-gnu/rustup-init" \
  && chmod 755 /tmp/rustup-init \
  && /tmp/rustup-init -y --quiet --profile minimal --no-modify-path \
+      --default-toolchain "${version:-stable}" \
  && bin="$(/opt/cargo/bin/rustc --print sysroot)/bin" \
  && ln -s "$bin/cargo" "$bin/rustc" /usr/local/bin \
  && rm /tmp/rustup-init
 
 # Tango, Autolab's job runner, starts each job through autodriver. Install it, and create the users
-# and directories that it needs.
+# and directories that it needs. The commit is from September 2024.
 WORKDIR /home
-RUN useradd autolab \
+RUN commit=92ae12fd1ac6f5286c958d61b960e3601daef04a \
+ && useradd autolab \
  && useradd autograde \
  && mkdir -p autolab autograde output \
  && chown autolab:autolab autolab output \
  && chown autograde:autograde autograde \
- && git clone --quiet --depth 1 https://github.com/autolab/Tango.git /tmp/tango \
- && gcc -o /usr/bin/autodriver /tmp/tango/autodriver/autodriver.c \
+ && curl -sSf -o /tmp/autodriver.c \
+      "https://raw.githubusercontent.com/autolab/Tango/$commit/autodriver/autodriver.c" \
+ && gcc -o /usr/bin/autodriver /tmp/autodriver.c \
  && chmod u+s /usr/bin/autodriver \
- && rm -rf /tmp/tango
+ && rm /tmp/autodriver.c
 
-# Build the grader and its cache.
-COPY autograde.tar autograde-Makefile /tmp/lab3/
+# Build the grader and its cache. READY repeats the Makefile's default, because assessments from
+# some earlier releases have none.
+ENV READY=/opt/lab3
+COPY autograde.tar /tmp/lab3/
 RUN cd /tmp/lab3 && make -f autograde-Makefile image && rm -rf /tmp/lab3

@@ -31,8 +31,10 @@ pub fn render_makefile(options: &Options, deadline_secs: u64) -> Result<String> 
         .with_context(|| format!("cannot read {} (check --workspace)", path.display()))?;
     let submission = options.grading.part.submission_file_name();
     let grader_args = &options.forwarded_args;
+    let rust_version = options.rust_version()?;
     Ok(format!(
-        "HANDIN = {submission}\nSECONDS = {deadline_secs}\nOPTIONS = {grader_args}\n\n{template}"
+        "HANDIN = {submission}\nSECONDS = {deadline_secs}\nOPTIONS = {grader_args}\n\
+         RUST_VERSION = {rust_version}\n\n{template}"
     ))
 }
 
@@ -159,15 +161,33 @@ mod tests {
     fn the_makefile_forwards_only_machine_independent_grader_options() {
         let options = parse_test_command_line(
             "--part 2A --points 7,2.5 --time simulated --zone Europe/Berlin --hunt-points=1 \
-             --hunt 60 --cost --cache x",
+             --hunt 60 --cost --cache x --rust-version 1.90.1",
         );
         let makefile = render_makefile(&options, 500).unwrap();
         let expected_start = "\
 HANDIN = lab2a-handin.tar
 SECONDS = 500
 OPTIONS = --part=2A --points=7,2.5 --time=simulated --hunt=60 --hunt-points=1 --cost
+RUST_VERSION = 1.90.1
 ";
         assert!(makefile.starts_with(expected_start), "{makefile}");
+    }
+
+    #[test]
+    fn the_makefile_installs_the_grader_in_opt_without_further_settings() {
+        let makefile = tempfile::NamedTempFile::new().unwrap();
+        let text = render_makefile(&parse_test_command_line(""), 500).unwrap();
+        fs::write(&makefile, text).unwrap();
+        let output = Command::new("make")
+            .args(["--dry-run", "image", "--file"])
+            .arg(makefile.path())
+            .env_remove("READY")
+            .env_remove("MAKEFLAGS")
+            .env_remove("MAKELEVEL")
+            .output()
+            .unwrap();
+        let commands = String::from_utf8(output.stdout).unwrap();
+        assert!(commands.starts_with("mkdir -p /opt/lab3\n"), "{commands}");
     }
 
     #[test]

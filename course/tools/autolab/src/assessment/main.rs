@@ -10,9 +10,11 @@ mod files;
 mod gradescope;
 mod job;
 mod options;
+mod rust_version;
 mod settings;
 mod writeup;
 
+use anyhow::Result;
 use options::Options;
 use std::process::ExitCode;
 
@@ -22,16 +24,27 @@ fn main() -> ExitCode {
         eprintln!("assessment: {error:#}");
         return ExitCode::from(2);
     }
-    let result = if options.gradescope {
-        gradescope::write_autograder_zip(&options)
-    } else {
-        autolab::write_assessment_tar(&options)
-    };
-    match result {
+    match write_package(&options) {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
             eprintln!("assessment: {error:#}");
             ExitCode::FAILURE
         }
     }
+}
+
+/// Writes the tar or the zip, and tells the instructor which Rust version it records.
+fn write_package(options: &Options) -> Result<()> {
+    if options.gradescope {
+        gradescope::write_autograder_zip(options)?;
+    } else {
+        autolab::write_assessment_tar(options)?;
+    }
+    let version = options.rust_version()?;
+    println!(
+        "Wrote {}, which grades with Rust {version}.\n\
+         To keep that version after you update Rust, pass --rust-version {version}.",
+        options.out.display()
+    );
+    Ok(())
 }

@@ -1,5 +1,6 @@
 //! The command-line options and their validation.
 
+use crate::rust_version::RustVersion;
 use anyhow::{Context, Result, ensure};
 use clap::{CommandFactory, FromArgMatches, Parser};
 use grade::lab::GradedTest;
@@ -56,6 +57,10 @@ pub struct Options {
     /// The handout that students download from the assessment, such as lab3.tar
     #[arg(long, value_name = "FILE")]
     pub handout: Option<PathBuf>,
+    /// The Rust version with which submissions are graded, such as 1.95.0 [default: this machine's
+    /// version]
+    #[arg(long, value_name = "VERSION")]
+    rust_version: Option<RustVersion>,
     /// Write the zip for Gradescope instead of the tar for Autolab
     #[arg(long)]
     pub gradescope: bool,
@@ -112,6 +117,11 @@ impl Options {
         }
     }
 
+    /// Returns the Rust version that the autograder's image must install.
+    pub fn rust_version(&self) -> Result<RustVersion> {
+        self.rust_version.map_or_else(RustVersion::detect, Ok)
+    }
+
     /// Returns whether `test` is a gate: it earns no points, but failing it makes the score zero.
     pub fn is_gate(&self, test: &GradedTest) -> bool {
         test.is_extra() && self.grading.extra == Some(ExtraTestPolicy::Gate)
@@ -122,6 +132,7 @@ impl Options {
     pub fn validate(&self) -> Result<()> {
         validate_assessment_name(&self.assessment_name())?;
         self.time_zone()?;
+        self.rust_version()?;
         validate_forwarded_args(&self.forwarded_args)?;
         self.validate_job_timeout()
     }
