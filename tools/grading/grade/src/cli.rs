@@ -1,5 +1,6 @@
 //! Parses the command line and runs the chosen subcommand.
 
+use crate::console::print_error;
 use crate::job::GradingJob;
 use crate::options::Options;
 use crate::reaper;
@@ -89,7 +90,7 @@ pub fn main() -> ExitCode {
     match result {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
-            eprintln!("{error:#}");
+            print_error(&format!("{error:#}"));
             ExitCode::FAILURE
         }
     }
@@ -121,7 +122,7 @@ fn exit_if_options_invalid(options: &Options) {
         .validate()
         .and_then(|()| options.validate_platform());
     if let Err(error) = result {
-        eprintln!("{error:#}");
+        print_error(&format!("{error:#}"));
         std::process::exit(USAGE_EXIT_CODE)
     }
 }

@@ -7,11 +7,12 @@
 mod execute;
 
 use crate::build::{Builder, SubmissionBinaries};
-use crate::console::{print_line, print_text};
+use crate::console::{ensure_output_was_written, print_error, print_line, print_text};
 use crate::cpu_contention::ContentionMonitor;
 use crate::hunt_stage;
 use crate::options::{ExtraTestPolicy, Options};
 use crate::plan::{self, PlannedRun, RunPurpose};
+use crate::procfs;
 use crate::reaper;
 use crate::report::{gradescope, reproduce, table};
 use crate::results::{GradingResult, HuntResult, Reason};
@@ -26,9 +27,10 @@ use anyhow::{Context, Result, anyhow};
 use handin::{Solution, handout};
 use lab::GradedTest;
 use parking_lot::Mutex;
-use signal_hook::consts::{SIGINT, SIGTERM};
+use signal_hook::consts::{SIGHUP, SIGINT, SIGTERM};
 use signal_hook::iterator::Signals;
 use std::io::{IsTerminal, stdout};
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::thread;
@@ -54,6 +56,8 @@ pub struct GradingJob {
     options: Options,
     /// Where to write the results for Gradescope, if anywhere.
     gradescope_file: Option<PathBuf>,
+    /// The termination signals that have arrived.
+    signals: Mutex<Signals>,
     work_dir: WorkDir,
     /// The user to run tests as. It is `None` unless the grader runs as root.
     test_user: Option<u32>,
@@ -75,6 +79,8 @@ impl GradingJob {
         let tests = options.selected_tests()?;
         let plan = plan::plan_runs(&options, &tests);
         let scoreboard = initial_scoreboard(&options, &tests, &plan);
+        // This comes first, so that an early signal does not leave the work directory behind.
+        let signals = catch_termination_signals()?;
         let work_dir = WorkDir::create(options.work.as_deref())?;
         let test_user = rustix::process::getuid().is_root().then_some(NOBODY_UID);
         if test_user.is_some() {
@@ -84,6 +90,7 @@ impl GradingJob {
         Ok(GradingJob {
             options,
             gradescope_file,
+            signals: Mutex::new(signals),
             work_dir,
             test_user,
             plan,
@@ -104,30 +111,36 @@ impl GradingJob {
         result
     }
 
-    /// Grades the submission at `path`, prints the result and exits the process. Returns only if a
-    /// helper thread cannot be started.
-    pub fn grade_and_exit(self: Arc<GradingJob>, path: &Path) -> Result<()> {
+    /// Grades the submission at `path`, prints the result and exits the process.
+    pub fn grade_and_exit(self: Arc<GradingJob>, path: &Path) -> ! {
+        let started_threads = self.spawn_watchdog();
+        if let Err(error) = started_threads.and_then(|()| self.spawn_signal_handler()) {
+            self.exit_without_score(&error);
+        }
+        // The standard library panics if the system refuses to start a thread.
+        match catch_unwind(AssertUnwindSafe(|| self.run_all_stages(path))) {
+            Ok(Ok(())) => self.report_and_exit(),
+            Ok(Err(error)) => self.exit_without_score(&error),
+            Err(_) => self.exit_without_score(&anyhow!("it panicked (see above)")),
+        }
+    }
+
+    fn spawn_watchdog(self: &Arc<GradingJob>) -> Result<()> {
         let job = self.clone();
         thread::Builder::new()
             .name("watchdog".to_string())
             .spawn(move || job.enforce_deadline())
             .context("cannot start a thread")?;
-        self.spawn_signal_handler()?;
-        match self.run_all_stages(path) {
-            Ok(()) => self.report_and_exit(),
-            Err(error) => self.exit_without_score(&error),
-        }
+        Ok(())
     }
 
-    /// Starts a thread that cleans up and exits on `SIGINT` or `SIGTERM`.
+    /// Starts a thread that cleans up and exits on a termination signal.
     fn spawn_signal_handler(self: &Arc<GradingJob>) -> Result<()> {
-        let mut signals =
-            Signals::new([SIGINT, SIGTERM]).context("cannot install signal handlers")?;
         let job = self.clone();
         thread::Builder::new()
             .name("signals".to_string())
             .spawn(move || {
-                if signals.forever().next().is_some() {
+                if job.signals.lock().forever().next().is_some() {
                     job.exit_without_score(&anyhow!("it was interrupted"));
                 }
             })
@@ -147,7 +160,7 @@ impl GradingJob {
         let binaries = match self.build_solution(&solution)? {
             Ok(binaries) => binaries,
             Err(reason) => {
-                self.reject_submission(reason, self.options.broken);
+                self.reject_broken_submission(reason);
                 return Ok(());
             }
         };
@@ -170,7 +183,10 @@ impl GradingJob {
         {
             let hunt = match self.run_hunt(&runner_for(binary), duration) {
                 Ok(hunt) => hunt,
-                // The scores for the tests still count, and nothing is deducted.
+                Err(error) if self.options.hunt_points > 0.0 => {
+                    return Err(error.context("the hunt has no result"));
+                }
+                // No points depend on the hunt, so the scores for the tests still count.
                 Err(error) => HuntResult::skipped(&format!("the grader failed: {error:#}")),
             };
             self.scoreboard.lock().result.hunt = Some(hunt);
@@ -188,11 +204,11 @@ impl GradingJob {
     /// Reads the submission and checks its source text. Returns `None` if it was rejected.
     fn read_and_check_submission(&self, path: &Path) -> Result<Option<Solution>> {
         let submission = read_submission(&[path.to_path_buf()], self.options.part.lab())
-            .context("there is no submission to grade")?;
+            .context("cannot read the submission")?;
         let submission = match submission {
             Ok(submission) => submission,
             Err(message) => {
-                self.reject_submission(message.into(), 0.0);
+                self.reject_submission(message.into());
                 return Ok(None);
             }
         };
@@ -208,7 +224,7 @@ impl GradingJob {
         let solution = submission.solution;
         if let Some(message) = starter::detect_unchanged_starter(&solution, &self.options.workspace)
         {
-            self.reject_submission(message.into(), 0.0);
+            self.reject_submission(message.into());
             return Ok(None);
         }
         if let Some(violation) = solution.violations().next() {
@@ -216,17 +232,25 @@ impl GradingJob {
                 output: format!("{violation}\nThe submission was not compiled."),
                 ..Reason::from(violation)
             };
-            self.reject_submission(reason, self.options.broken);
+            self.reject_broken_submission(reason);
             return Ok(None);
         }
         Ok(Some(solution))
     }
 
-    /// Prints and records why no test can run. Each test earns `credit_percent` of its points.
-    fn reject_submission(&self, reason: Reason, credit_percent: f64) {
+    /// Rejects a submission that does not compile or contains forbidden code. It earns the credit
+    /// that `--broken` or `--broken-of-full-marks` gives.
+    fn reject_broken_submission(&self, reason: Reason) {
+        for progress in &mut self.scoreboard.lock().tests {
+            progress.build_failure_credit = self.options.broken_credit(progress.test);
+        }
+        self.reject_submission(reason);
+    }
+
+    /// Prints and records why no test can run.
+    fn reject_submission(&self, reason: Reason) {
         print_line(&quote_output(&reason.output));
         let mut scoreboard = self.scoreboard.lock();
-        scoreboard.build_failure_credit = credit_percent / 100.0;
         scoreboard.result.build = Some(reason);
         if self.options.hunt_duration().is_some() {
             scoreboard.result.hunt = Some(HuntResult::skipped("the submission was not built"));
@@ -238,12 +262,13 @@ impl GradingJob {
     fn build_solution(&self, solution: &Solution) -> Result<Result<SubmissionBinaries, Reason>> {
         let builder = Builder::new(&self.options, &self.work_dir)?;
         print_line("building the lab's own crates");
+        ensure_output_was_written()?;
         builder.build_lab_crates(self.time_left())?;
         self.restart_default_deadline();
 
         self.print_stage_heading("building the submission");
-        solution.write_to(&self.work_dir.workspace_dir())?;
-        let result = builder.build_submission(self.time_left());
+        ensure_output_was_written()?;
+        let result = builder.build_submission(solution, self.time_left());
         self.restart_default_deadline();
         result
     }
@@ -270,6 +295,7 @@ impl GradingJob {
             requested.as_secs()
         ));
         print_text("hunt ... ");
+        ensure_output_was_written()?;
         let search =
             hunt_stage::plan_search(requested, time_left, first_seed, part_uses_snapshots(part));
         let run_trial = |trial: &_, checks, timeout| runner.run_hunt_trial(trial, checks, timeout);
@@ -349,7 +375,7 @@ impl GradingJob {
         if let Some(path) = &self.gradescope_file
             && let Err(error) = gradescope::write_results_file(path, &result, &self.options)
         {
-            print_line(&format!("cannot write {}: {error}", path.display()));
+            self.exit_without_score(&anyhow!("cannot write {}: {error}", path.display()));
         }
         print_line(&format!("\n{}", table::format_score_table(&result)));
         // The JSON is for Autolab and for scripts, which never read from a terminal.
@@ -358,6 +384,9 @@ impl GradingJob {
                 "The two lines below repeat these results as JSON, for Autolab and scripts.",
             );
             print_line(&result.to_autolab_json());
+        }
+        if let Err(error) = ensure_output_was_written() {
+            self.exit_without_score(&error);
         }
         std::process::exit(0);
     }
@@ -370,9 +399,19 @@ impl GradingJob {
         let _exit_lock = stdout().lock();
         reaper::kill_descendants();
         self.work_dir.remove_if_temporary();
-        eprintln!("the grader failed, not the submission: {error:#}");
+        print_error(&format!("the grader failed, not the submission: {error:#}"));
         std::process::exit(1);
     }
+}
+
+/// Starts to catch `SIGINT`, `SIGTERM` and `SIGHUP`.
+fn catch_termination_signals() -> Result<Signals> {
+    let mut caught = vec![SIGINT, SIGTERM];
+    // A handler would undo the effect of `nohup`.
+    if procfs::is_signal_ignored(SIGHUP) == Some(false) {
+        caught.push(SIGHUP);
+    }
+    Signals::new(caught).context("cannot install signal handlers")
 }
 
 /// Returns the scoreboard for a job in which nothing has run yet.
@@ -403,7 +442,6 @@ fn initial_scoreboard(
         .map(|_| HuntResult::skipped(OUT_OF_TIME_MESSAGE));
     Scoreboard {
         tests: progress,
-        build_failure_credit: 0.0,
         result: GradingResult {
             files: options.part.lab().describe_files().to_string(),
             hunt,

@@ -18,6 +18,7 @@ mod cpu_contention;
 mod hunt_stage;
 mod job;
 mod late_policy;
+mod machine_failure;
 mod options;
 mod plan;
 mod procfs;

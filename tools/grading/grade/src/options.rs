@@ -137,10 +137,14 @@ pub struct Options {
         hide_default_value = true
     )]
     pub first_seed: u64,
-    /// The percentage of the points to award to a submission that does not compile or contains
-    /// forbidden code. A damaged archive or unchanged starter code always gets zero.
+    /// The percentage of all points, including extra credit, to award to a submission that does
+    /// not compile or contains forbidden code. A damaged archive or unchanged starter code always
+    /// gets zero.
     #[arg(long, value_name = "PERCENT", default_value_t = 0.0)]
     pub broken: f64,
+    /// Like --broken, but a percentage of full marks, so the submission gets no extra credit.
+    #[arg(long, value_name = "PERCENT", overrides_with = "broken")]
+    broken_of_full_marks: Option<f64>,
     /// Run only the tests whose names contain one of these comma-separated words. A word that
     /// matches no test is an error.
     #[arg(long, alias = "titles", value_delimiter = ',', value_name = "WORDS")]
@@ -316,14 +320,28 @@ impl Options {
 
     /// Returns the points for a perfect score, not counting extra tests or extra credit.
     pub fn max_regular_points(&self) -> Result<f64> {
-        // A test is extra credit only when its part is graded alone. With `--part 3`, it is not.
-        let is_extra_credit = |test: &GradedTest| test.is_extra_credit && self.part == test.part;
         Ok(self
             .selected_tests()?
             .into_iter()
-            .filter(|(test, _)| !test.is_extra() && !is_extra_credit(test))
+            .filter(|(test, _)| self.counts_toward_full_marks(test))
             .map(|(_, points)| points)
             .sum())
+    }
+
+    fn counts_toward_full_marks(&self, test: &GradedTest) -> bool {
+        // A test is extra credit only when its part is graded alone. With `--part 3`, it is not.
+        let is_extra_credit = test.is_extra_credit && self.part == test.part;
+        !test.is_extra() && !is_extra_credit
+    }
+
+    /// Returns the fraction of its points that `test` earns if the submission does not compile or
+    /// contains forbidden code.
+    pub(crate) fn broken_credit(&self, test: &GradedTest) -> f64 {
+        match self.broken_of_full_marks {
+            Some(percent) if self.counts_toward_full_marks(test) => percent / 100.0,
+            Some(_) => 0.0,
+            None => self.broken / 100.0,
+        }
     }
 
     /// Fails if an option needs the simulator and this platform does not support it.
@@ -350,10 +368,15 @@ impl Options {
             .canonicalize()
             .with_context(|| format!("cannot find {} (--workspace)", self.workspace.display()))?;
         self.validate_run_counts()?;
-        ensure!(
-            (0.0..=100.0).contains(&self.broken),
-            "--broken: expected a percentage from 0 to 100"
-        );
+        for (option, percent) in [
+            ("--broken", Some(self.broken)),
+            ("--broken-of-full-marks", self.broken_of_full_marks),
+        ] {
+            ensure!(
+                percent.is_none_or(|percent| (0.0..=100.0).contains(&percent)),
+                "{option}: expected a percentage from 0 to 100"
+            );
+        }
         self.validate_seed_counts()?;
         self.validate_options_suit_lab_part()?;
         self.validate_time_budget()
@@ -487,6 +510,7 @@ mod tests {
         for (args, expected_start) in [
             ("--must-pass 2", "--must-pass 2"),
             ("--broken 150", "--broken"),
+            ("--broken-of-full-marks NaN", "--broken-of-full-marks"),
             ("--tests nothing", "--tests"),
             ("--tests basic,typo", "--tests: no graded test has \"typo\""),
             ("--seeds 1000", "--seeds 1000: at most "),
@@ -534,6 +558,26 @@ mod tests {
         assert_eq!(points("--titles linearizability"), defaults[count - 1..]);
         assert_eq!(points("--extra 1.5")[count..], [1.5; 3]);
         assert_eq!(points("--extra gate")[count..], [0.0; 3]);
+    }
+
+    #[test]
+    fn credit_for_a_broken_submission_is_a_share_of_all_points_or_of_full_marks() {
+        for (args, expected_points) in [
+            ("", 0.0),
+            ("--broken 50", 30.0),
+            ("--broken-of-full-marks 50", 22.5),
+            ("--broken-of-full-marks 50 --extra 2", 22.5),
+            ("--broken-of-full-marks 50 --part 3", 50.0),
+            ("--broken 10 --broken-of-full-marks 50", 22.5),
+            ("--broken-of-full-marks 50 --broken 10", 6.0),
+        ] {
+            let options = parse_test_command_line(args);
+            let tests = options.selected_tests().unwrap();
+            let earned = tests
+                .iter()
+                .map(|(test, points)| points * options.broken_credit(test));
+            assert_eq!(earned.sum::<f64>(), expected_points, "{args}");
+        }
     }
 
     #[test]

@@ -94,6 +94,22 @@ pub fn machine_thread_count() -> Option<u64> {
     total.parse().ok()
 }
 
+/// Returns whether the kernel refuses allocations once the machine's memory is promised to other
+/// processes. By default, it grants them, and kills a process if memory runs out.
+pub fn is_overcommit_disabled() -> bool {
+    fs::read_to_string("/proc/sys/vm/overcommit_memory").is_ok_and(|mode| mode.trim() == "2")
+}
+
+/// Returns whether this process ignores `signal`, or `None` on systems without `/proc`.
+pub fn is_signal_ignored(signal: i32) -> Option<bool> {
+    let status = fs::read_to_string("/proc/self/status").ok()?;
+    let mask = status
+        .lines()
+        .find_map(|line| line.strip_prefix("SigIgn:"))?;
+    let mask = u64::from_str_radix(mask.trim(), 16).ok()?;
+    Some(mask & (1 << (signal - 1)) != 0)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -1,18 +1,18 @@
 //! Runs a binary that was built from the submission, one test at a time, in the sandbox.
 
 use crate::hunt_stage::TrialChecks;
-use crate::options::Options;
+use crate::machine_failure::{self, SystemLimits};
+use crate::options::{Clock, Options};
 use crate::procfs;
 use crate::reaper;
 use crate::results::{PassedRun, REVIEW_MARKER, Reason};
 use crate::sandbox::{self, ProcessKind, SandboxPolicy};
 use crate::sanitize;
-use anyhow::Result;
+use anyhow::{Result, bail};
 use harness::{LeakPolicy, PassedLine, SimulatedRun, TestFailure, TestPass, TestRun, TrustLevel};
 use hunt::{Trial, TrialOutcome};
 use lab::{Lab, Part};
-use rustix::process::{Signal, getuid};
-use std::os::unix::process::ExitStatusExt;
+use rustix::process::getuid;
 use std::path::Path;
 use std::time::Duration;
 
@@ -47,6 +47,25 @@ impl TestRunner<'_> {
         let limit = system_limit.min(self.options.processes);
         (limit < MIN_REAL_TIME_THREAD_LIMIT)
             .then(|| format!("a test may use only {limit} processes and threads here"))
+    }
+
+    /// Checks whether the machine may have caused `failure`, in a process that printed `output`. If
+    /// so, returns a phrase that completes "it failed while ...".
+    pub fn describe_machine_cause(
+        &self,
+        failure: &TestFailure,
+        output: &str,
+        clock: Clock,
+    ) -> Option<String> {
+        // Simulated threads do not count toward the system's limit.
+        let thread_headroom = procfs::process_headroom(self.uid_that_runs_tests())
+            .filter(|headroom| clock == Clock::Real && *headroom < MIN_REAL_TIME_THREAD_LIMIT);
+        let limits = SystemLimits {
+            memory: sandbox::describe_lower_memory_limit(self.options.memory << 20),
+            threads: thread_headroom
+                .map(|headroom| format!("the system allowed only {headroom} more threads")),
+        };
+        machine_failure::describe_cause(failure, output, limits)
     }
 
     /// Runs the test `function` once. It is simulated if there is a `seed`.
@@ -95,6 +114,9 @@ impl TestRunner<'_> {
     /// Runs one trial of the hunt. The runner's binary must be the one that was built for `--hunt`.
     ///
     /// Several threads may call this at once, so it is up to the caller to kill leftover processes.
+    ///
+    /// # Errors
+    /// Fails if the trial could not start, or if the machine may have made it fail.
     pub fn run_hunt_trial(
         &self,
         trial: &Trial,
@@ -120,6 +142,11 @@ impl TestRunner<'_> {
                 warning: Some(timed_out.to_string()),
                 ..TrialOutcome::default()
             });
+        }
+        if let Err(failure) = &result
+            && let Some(cause) = self.describe_machine_cause(failure, &output, Clock::Simulated)
+        {
+            bail!("a run failed while {cause}. Fix that, and regrade.");
         }
         let (outcome, _) = TrialOutcome::from_test_result(result, output.as_bytes());
         Ok(outcome)
@@ -161,14 +188,16 @@ impl TestRunner<'_> {
             left_threads: leak_policy,
         };
         let mut output = Vec::new();
-        match harness::run_test(run, &mut |bytes| {
+        let result = harness::run_test(run, &mut |bytes| {
             sanitize::append_keeping_head_and_tail(&mut output, bytes)
-        }) {
-            Err(failure @ TestFailure::NotStarted(_)) => Err(failure.into()),
-            result => Ok(TestOutput {
-                result,
-                output: String::from_utf8_lossy(&output).into_owned(),
-            }),
+        });
+        let output = String::from_utf8_lossy(&output).into_owned();
+        match result {
+            Err(failure @ TestFailure::NotStarted(_)) => match output.lines().next() {
+                Some(line) => bail!("{failure}. It printed {line:?}"),
+                None => Err(failure.into()),
+            },
+            result => Ok(TestOutput { result, output }),
         }
     }
 }
@@ -176,33 +205,6 @@ impl TestRunner<'_> {
 /// Returns whether servers must take snapshots in this part of the lab.
 pub fn part_uses_snapshots(part: Part) -> bool {
     matches!(part, Part::Lab3 | Part::Lab3B)
-}
-
-/// Checks whether the machine, and not the submission, caused a failure by running out of threads
-/// or memory. If it did, returns a phrase such as "other processes were using up the thread limit".
-pub fn describe_machine_cause_of_failure(failure: &TestFailure) -> Option<String> {
-    const THREADS_EXHAUSTED: &str = "other processes were using up the thread limit";
-    const MEMORY_EXHAUSTED: &str = "the machine was probably out of memory (SIGKILL)";
-    let cause = match failure {
-        TestFailure::Failed {
-            lacks_threads: true,
-            ..
-        } => THREADS_EXHAUSTED,
-        TestFailure::Ended {
-            status: Some(status),
-        } => {
-            if status.code() == Some(harness::OTHERS_HAVE_THREADS_CODE) {
-                THREADS_EXHAUSTED
-            } else if status.signal() == Some(Signal::KILL.as_raw()) {
-                // Student code has no way to send this signal to itself.
-                MEMORY_EXHAUSTED
-            } else {
-                return None;
-            }
-        }
-        _ => return None,
-    };
-    Some(cause.to_string())
 }
 
 /// Converts the harness's result for a passed test to a [`PassedRun`]. If the test sent
@@ -237,7 +239,6 @@ fn has_too_few_rpcs(lab: Lab, stats: &PassedLine) -> bool {
 mod tests {
     use super::*;
     use crate::options::parse_test_command_line;
-    use std::process::ExitStatus;
 
     #[test]
     fn reports_a_thread_limit_below_300() {
@@ -283,29 +284,5 @@ mod tests {
         assert!(needs_review(Lab::Three, 1));
         assert!(needs_review(Lab::Three, 49));
         assert!(!needs_review(Lab::Three, 50));
-    }
-
-    #[test]
-    fn the_machine_is_blamed_by_flag_or_exit_status_and_never_by_message() {
-        let blames_machine = |failure| describe_machine_cause_of_failure(&failure).is_some();
-        let failed = |lacks_threads| TestFailure::Failed {
-            message: "Other processes have taken the rest".to_string(),
-            mistake: None,
-            drawing: None,
-            acts: Default::default(),
-            lacks_threads,
-        };
-        assert!(blames_machine(failed(true)));
-        assert!(!blames_machine(failed(false)));
-
-        let with_wait_status = |status: i32| TestFailure::Ended {
-            status: Some(ExitStatus::from_raw(status)),
-        };
-        let with_exit_code = |code: i32| with_wait_status(code << 8);
-        let out_of_threads = with_exit_code(harness::OTHERS_HAVE_THREADS_CODE);
-        assert!(blames_machine(out_of_threads));
-        assert!(!blames_machine(with_exit_code(2)));
-        assert!(blames_machine(with_wait_status(Signal::KILL.as_raw())));
-        assert!(!blames_machine(with_wait_status(Signal::ABORT.as_raw())));
     }
 }

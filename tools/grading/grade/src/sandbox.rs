@@ -31,7 +31,9 @@ mod linux;
 ))]
 mod seccomp;
 
+use crate::procfs;
 use clap::{Args, ValueEnum};
+use rustix::process::{Resource, getrlimit};
 use std::ffi::OsString;
 use std::os::unix::process::CommandExt;
 use std::path::PathBuf;
@@ -39,6 +41,9 @@ use std::process::{Command, ExitCode};
 
 /// The hidden subcommand of `grade` that runs [`enter_and_exec`].
 const SANDBOX_SUBCOMMAND: &str = "confine";
+
+/// The size limit for each file that a compiler writes. It is many times more than a build needs.
+pub const MAX_COMPILER_FILE_BYTES: u64 = 256 << 20;
 
 /// The kind of program in the sandbox. Tests are restricted more than compilers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
@@ -119,6 +124,31 @@ pub fn enter_and_exec(policy: &SandboxPolicy) -> ExitCode {
     let error = command.args(&policy.command_line[1..]).exec();
     eprintln!("cannot start {}: {error}", program.display());
     ExitCode::FAILURE
+}
+
+/// Describes a memory limit that the grader inherited, if a sandboxed program may reach it before
+/// it has `memory_bytes` of data.
+pub fn describe_lower_memory_limit(memory_bytes: u64) -> Option<String> {
+    // This limit also counts reserved addresses, so no value is known to be enough.
+    if let Some(limit) = getrlimit(Resource::As).current {
+        let mib = limit >> 20;
+        return Some(format!(
+            "the system limited the address space to {mib} MiB (ulimit -v)"
+        ));
+    }
+    if procfs::is_overcommit_disabled() {
+        return Some("the system rationed memory (vm.overcommit_memory=2)".to_string());
+    }
+    let limit = getrlimit(Resource::Data).current?;
+    let mib = limit >> 20;
+    (limit < memory_bytes).then(|| format!("the system limited memory to {mib} MiB (ulimit -d)"))
+}
+
+/// Describes the limit on file sizes that the grader inherited, if it is below `file_bytes`.
+pub fn describe_lower_file_limit(file_bytes: u64) -> Option<String> {
+    let limit = getrlimit(Resource::Fsize).current?;
+    let kib = limit >> 10;
+    (limit < file_bytes).then(|| format!("the system limited files to {kib} KiB (ulimit -f)"))
 }
 
 /// Returns one warning for each part of the sandbox that this machine cannot enforce.

@@ -9,8 +9,6 @@ use lab::GradedTest;
 pub struct Scoreboard {
     /// One entry for each selected test.
     pub tests: Vec<TestProgress>,
-    /// The fraction of its points that each test earns if the submission cannot be built.
-    pub build_failure_credit: f64,
     /// The grading result that is being assembled. Its `tests` field stays empty until
     /// [`Scoreboard::into_result`] fills it in.
     pub result: GradingResult,
@@ -67,7 +65,7 @@ impl Scoreboard {
     /// Returns the fraction of its maximum points that `test` earned, before deductions.
     fn earned_fraction(&self, test: &TestProgress) -> f64 {
         if self.result.build.is_some() {
-            self.build_failure_credit
+            test.build_failure_credit
         } else if test.has_passed() {
             1.0
         } else {
@@ -90,6 +88,8 @@ fn deduct_from_last_tests(scores: &mut [f64], mut deduction: f64) {
 pub struct TestProgress {
     pub test: &'static GradedTest,
     pub max_points: f64,
+    /// The fraction of its points that the test earns if the submission cannot be built.
+    pub build_failure_credit: f64,
     /// Whether this is a gate test, which earns no points and makes the total zero if it fails.
     pub is_gate: bool,
     /// How many runs must pass.
@@ -115,6 +115,7 @@ impl TestProgress {
         TestProgress {
             test,
             max_points,
+            build_failure_credit: 0.0,
             is_gate: false,
             required_passes: 1,
             allowed_failures: 0,

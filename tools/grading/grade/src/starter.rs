@@ -1,20 +1,35 @@
-//! Detects a submission that is just the starter code.
-//!
-//! This works only in an instructor's workspace and in autograde.tar. A student's workspace has no
-//! separate copy of the starter code to compare with.
+//! The starter code, which the grader compares with a submission and builds as a control.
 
+use anyhow::{Context, Result};
 use handin::Solution;
+use lab::Lab;
 use std::fs;
 use std::path::Path;
 
 /// The directory with the starter code, relative to the workspace.
 pub const STARTER_DIR: &str = "course/starter";
 
+/// Reads the starter code for `lab`. Returns `None` if `workspace` has no [`STARTER_DIR`].
+pub fn read_starter(lab: Lab, workspace: &Path) -> Result<Option<Solution>> {
+    let dir = workspace.join(STARTER_DIR);
+    if !dir.exists() {
+        return Ok(None);
+    }
+    let mut files = Vec::new();
+    for file in lab.files() {
+        let path = dir.join(file.name);
+        let text =
+            fs::read_to_string(&path).with_context(|| format!("cannot read {}", path.display()))?;
+        files.push((file, text));
+    }
+    Ok(Some(Solution { lab, files }))
+}
+
 /// Checks whether the submission is just the unchanged starter code. If it is, returns a message
 /// for the student.
 ///
 /// Comments and formatting are ignored. When Lab 3 is graded, `raft.rs` is ignored too, because it
-/// belongs to Lab 2.
+/// belongs to Lab 2. A student's workspace has no [`STARTER_DIR`], so nothing is detected there.
 pub fn detect_unchanged_starter(solution: &Solution, workspace: &Path) -> Option<String> {
     let mut unchanged_files = Vec::new();
     for (file, text) in &solution.files {
@@ -36,7 +51,7 @@ pub fn detect_unchanged_starter(solution: &Solution, workspace: &Path) -> Option
 #[cfg(test)]
 mod tests {
     use super::*;
-    use lab::{Lab, STUDENT_FILES};
+    use lab::STUDENT_FILES;
 
     fn starter_code(file_name: &str) -> String {
         format!("// {file_name}\nfn f() {{\n    g({file_name:?})\n}}\n")

@@ -65,7 +65,7 @@ struct MatchedLabFile<'a> {
 /// The inner error is a message for the student that explains why the submission was rejected.
 ///
 /// # Errors
-/// The outer error means that a path cannot be read at all, which is not the student's fault.
+/// The outer error means that a file cannot be read from disk, which is not the student's fault.
 pub fn read_submission(paths: &[PathBuf], lab: Lab) -> Result<Result<Submission, String>> {
     let mut entries = Vec::new();
     for (path, upload_order) in paths.iter().zip(0..) {
@@ -92,6 +92,9 @@ pub fn read_submission(paths: &[PathBuf], lab: Lab) -> Result<Result<Submission,
         }
         _ => find_solution_in_entries(&entries, lab, 0),
     };
+    for entry in &entries {
+        entry.ensure_no_disk_error()?;
+    }
     Ok(result.map_err(|rejection| {
         let command = lab.pack_command();
         format!("{} Create the archive with `{command}`.", rejection.message)

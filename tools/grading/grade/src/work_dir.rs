@@ -1,7 +1,9 @@
 //! The scratch directory in which one submission is built and tested.
 
 use anyhow::{Context, Result, ensure};
-use std::fs::{self, Permissions};
+use rustix::fs::{FlockOperation, flock};
+use rustix::io::Errno;
+use std::fs::{self, File, Permissions};
 use std::io;
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
@@ -29,6 +31,8 @@ const OTHERS_READ_EXECUTE_MODE: u32 = 0o005;
 pub struct WorkDir {
     root: PathBuf,
     temp_dir: Option<TempDir>,
+    /// The open `--work` directory, whose lock keeps other graders out.
+    _lock: Option<File>,
 }
 
 impl WorkDir {
@@ -36,11 +40,13 @@ impl WorkDir {
     ///
     /// # Errors
     /// Fails, without deleting anything, if `path` contains files and was not created by the
-    /// grader.
+    /// grader, or if another grader is using it.
     pub fn create(path: Option<&Path>) -> Result<WorkDir> {
         let mut temp_dir = None;
+        let mut lock = None;
         let root = match path {
             Some(path) => {
+                lock = Some(create_and_lock_dir(path)?);
                 claim_and_empty_dir(path)?;
                 path
             }
@@ -56,7 +62,11 @@ impl WorkDir {
              or --work.",
             root.display()
         );
-        let work_dir = WorkDir { root, temp_dir };
+        let work_dir = WorkDir {
+            root,
+            temp_dir,
+            _lock: lock,
+        };
         for dir in [work_dir.home_dir(), work_dir.target_dir()] {
             fs::create_dir_all(&dir).with_context(|| format!("cannot create {}", dir.display()))?;
         }
@@ -128,13 +138,26 @@ fn create_temp_dir() -> Result<TempDir> {
         .context("cannot create a temporary work folder (set TMPDIR or use --work)")
 }
 
-/// Creates or empties the directory `dir`, and leaves in it only the file that marks it as the
+/// Creates `dir` if necessary, and locks it until the returned file is closed.
+fn create_and_lock_dir(dir: &Path) -> Result<File> {
+    let context = || format!("cannot use {} as the work folder (--work)", dir.display());
+    fs::create_dir_all(dir).with_context(context)?;
+    let file = File::open(dir).with_context(context)?;
+    // Some network file systems cannot lock a directory, so other errors are ignored.
+    ensure!(
+        flock(&file, FlockOperation::NonBlockingLockExclusive) != Err(Errno::WOULDBLOCK),
+        "--work {}: another grader is using this folder. Give each grader its own.",
+        dir.display()
+    );
+    Ok(file)
+}
+
+/// Empties the directory `dir`, and leaves in it only the file that marks it as the
 /// grader's work directory.
 ///
 /// Fails without deleting anything if `dir` has other files but no marker.
 fn claim_and_empty_dir(dir: &Path) -> Result<()> {
     let context = || format!("cannot use {} as the work folder (--work)", dir.display());
-    fs::create_dir_all(dir).with_context(context)?;
     let marker = dir.join(WORK_DIR_MARKER_FILE_NAME);
     if marker.is_file() {
         return remove_all_but_marker(dir).with_context(context);
@@ -250,6 +273,17 @@ mod tests {
             assert!(error.to_string().contains("is not empty"), "{error}");
             assert_eq!(sorted_file_names(dir.path()), [name]);
         }
+    }
+
+    #[test]
+    fn a_dir_that_another_grader_is_using_is_refused_and_left_unchanged() {
+        let dir = tempfile::tempdir().unwrap();
+        let first = WorkDir::create(Some(dir.path())).unwrap();
+        let artifact = first.target_dir().join("artifact");
+        fs::write(&artifact, "").unwrap();
+        let error = WorkDir::create(Some(dir.path())).err().unwrap();
+        assert!(error.to_string().contains("another grader"), "{error}");
+        assert!(artifact.exists());
     }
 
     #[test]

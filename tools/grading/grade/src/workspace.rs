@@ -26,9 +26,8 @@ const WORKSPACE_PATHS_NEEDED_FOR_BUILD: [&str; 8] = [
 
 /// Copies the workspace at `from` to `to`, leaving out the files that students submit.
 ///
-/// From a student's workspace, this copies the original handout and ignores any local changes. From
-/// an instructor's workspace, it also copies the starter code, so that the grader can recognize a
-/// submission that is unchanged.
+/// From a student's workspace, this copies the original handout and ignores any local changes. The
+/// copy has the starter code in `course/starter`, like an instructor's workspace.
 ///
 /// Every copied file gets the same old modification time. Git updates modification times even if
 /// the contents are the same, which would make cargo rebuild the cached crates.
@@ -45,6 +44,7 @@ pub fn copy(from: &Path, to: &Path) -> Result<()> {
 fn copy_handout(workspace: &Path, destination: &Path) -> Result<()> {
     let unpacked_handout = tempfile::tempdir()?;
     let source = if handout::unpack_pristine_files(workspace, unpacked_handout.path())? {
+        move_student_files_to_starter_dir(unpacked_handout.path())?;
         unpacked_handout.path()
     } else {
         workspace
@@ -62,6 +62,16 @@ fn copy_handout(workspace: &Path, destination: &Path) -> Result<()> {
         } else {
             copy_file(&from, &to, mtime)?;
         }
+    }
+    Ok(())
+}
+
+/// Moves the starter code of a pristine handout to where an instructor's workspace has it.
+fn move_student_files_to_starter_dir(handout: &Path) -> io::Result<()> {
+    let starter_dir = handout.join(STARTER_DIR);
+    fs::create_dir_all(&starter_dir)?;
+    for file in STUDENT_FILES {
+        fs::rename(handout.join(file.path), starter_dir.join(file.name))?;
     }
     Ok(())
 }

@@ -13,7 +13,7 @@ use rustix::process::{Pid, Signal, kill_process};
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
+use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant, SystemTime};
 use tempfile::TempDir;
 
@@ -74,6 +74,14 @@ impl StubLabWorkspace {
 
     fn write_file(&self, relative: &str, text: &str) {
         handin::write_atomically(&self.path(relative), text).expect("cannot write a file");
+    }
+
+    /// Writes a submission whose four files are empty, and returns its path.
+    fn write_empty_submission(&self) -> PathBuf {
+        for file in ["raft.rs", "server.rs", "client.rs", "common.rs"] {
+            self.write_file(&format!("submission/{file}"), "");
+        }
+        self.path("submission")
     }
 
     /// Returns a command that runs `subcommand` in the stub workspace, with `--work parent/work`.
@@ -173,20 +181,15 @@ fn a_second_run_can_reuse_the_work_and_cache_dirs() {
     }
 }
 
-#[test]
-fn an_interrupted_grader_exits_promptly_during_a_build() {
-    let lab = StubLabWorkspace::new();
+/// Starts to grade a submission with `command`, and returns once the build has begun to hang.
+fn start_hanging_build(lab: &StubLabWorkspace, mut command: Command) -> Child {
     let hanging_build_script = "fn main() {
         std::fs::write(\"started\", \"\").unwrap();
         std::thread::sleep(std::time::Duration::from_secs(600));
     }";
     lab.write_file("lab/labgob/build.rs", hanging_build_script);
-    for file in ["raft.rs", "server.rs", "client.rs", "common.rs"] {
-        lab.write_file(&format!("submission/{file}"), "");
-    }
-    let grader = lab
-        .grade_command("handin")
-        .arg(lab.path("submission"))
+    let grader = command
+        .arg(lab.write_empty_submission())
         .stdout(Stdio::null())
         .stderr(Stdio::piped())
         .spawn()
@@ -196,16 +199,96 @@ fn an_interrupted_grader_exits_promptly_during_a_build() {
         assert!(Instant::now() < build_deadline, "the build did not start");
         std::thread::sleep(Duration::from_millis(10));
     }
+    grader
+}
 
-    let interrupted = Instant::now();
-    kill_process(Pid::from_child(&grader), Signal::INT).expect("cannot signal the grader");
-    let output = grader
-        .wait_with_output()
-        .expect("cannot wait for the grader");
+/// Returns `command` as `env` runs it, after applying `option` to the signals.
+fn with_signal_option(option: &str, command: &Command) -> Command {
+    let mut env = Command::new("env");
+    env.arg(option)
+        .arg(command.get_program())
+        .args(command.get_args());
+    env
+}
+
+#[test]
+fn an_interrupted_grader_exits_promptly_during_a_build() {
+    for signal in [Signal::INT, Signal::TERM, Signal::HUP] {
+        let lab = StubLabWorkspace::new();
+        let command = with_signal_option("--default-signal", &lab.grade_command("handin"));
+        let grader = start_hanging_build(&lab, command);
+
+        let interrupted = Instant::now();
+        kill_process(Pid::from_child(&grader), signal).expect("cannot signal the grader");
+        let output = grader
+            .wait_with_output()
+            .expect("cannot wait for the grader");
+        let stderr = String::from_utf8_lossy(&output.stderr);
+        assert!(stderr.contains("it was interrupted"), "{output:?}");
+        assert_eq!(output.status.code(), Some(1));
+        let exit_delay = interrupted.elapsed();
+        assert!(exit_delay < Duration::from_secs(8), "{exit_delay:?}");
+    }
+}
+
+#[test]
+fn a_grader_under_nohup_survives_a_hangup() {
+    let lab = StubLabWorkspace::new();
+    let command = with_signal_option("--ignore-signal=HUP", &lab.grade_command("handin"));
+    let mut grader = start_hanging_build(&lab, command);
+    let pid = Pid::from_child(&grader);
+
+    kill_process(pid, Signal::HUP).expect("cannot signal the grader");
+    std::thread::sleep(Duration::from_secs(1));
+    let status = grader.try_wait().expect("cannot wait for the grader");
+    assert_eq!(status, None);
+    kill_process(pid, Signal::TERM).expect("cannot signal the grader");
+    grader.wait().expect("cannot wait for the grader");
+}
+
+/// The submission is an empty folder, which would get zero points and exit code 0.
+#[test]
+fn a_score_that_cannot_be_written_is_an_error() {
+    let lab = StubLabWorkspace::new();
+    lab.write_file("empty/notes", "");
+    let run = |configure: &dyn Fn(&mut Command)| {
+        let mut command = lab.grade_command("handin");
+        configure(command.arg(lab.path("empty")));
+        let output = command.output().expect("cannot start the grader");
+        output.status.code()
+    };
+    assert_eq!(run(&|_| {}), Some(0));
+
+    let closed_pipe = || std::io::pipe().expect("cannot create a pipe").1;
+    let full_disk = || fs::File::create("/dev/full").expect("cannot open /dev/full");
+    let to_closed_pipes = |command: &mut Command| {
+        command.stdout(closed_pipe()).stderr(closed_pipe());
+    };
+    let to_full_disk = |command: &mut Command| {
+        command.stdout(full_disk());
+    };
+    let results_to_full_disk = |command: &mut Command| {
+        command.args(["--gradescope", "/dev/full"]);
+    };
+    assert_eq!(run(&to_closed_pipes), Some(1));
+    assert_eq!(run(&to_full_disk), Some(1));
+    assert_eq!(run(&results_to_full_disk), Some(1));
+}
+
+/// Reading `/proc/self/mem` from the start always fails with an I/O error.
+#[test]
+fn a_submission_that_the_disk_cannot_read_gets_no_score() {
+    let lab = StubLabWorkspace::new();
+    let archive = lab.path("lab3-handin.tar");
+    std::os::unix::fs::symlink("/proc/self/mem", &archive).expect("cannot create a link");
+    let output = lab.grade_command("handin").arg(archive).output();
+    let output = output.expect("cannot start the grader");
     let stderr = String::from_utf8_lossy(&output.stderr);
-    assert!(stderr.contains("it was interrupted"), "{output:?}");
-    let exit_delay = interrupted.elapsed();
-    assert!(exit_delay < Duration::from_secs(8), "{exit_delay:?}");
+    assert_eq!(output.status.code(), Some(1), "{output:?}");
+    assert!(
+        stderr.contains("cannot read \"lab3-handin.tar\""),
+        "{stderr}"
+    );
 }
 
 #[test]

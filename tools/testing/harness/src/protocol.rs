@@ -129,6 +129,9 @@ impl LeakPolicy {
 /// before it can send the final one.
 #[derive(Serialize, Deserialize)]
 pub(crate) enum ChildMessage {
+    /// The test function is about to be called, so no code under test has run yet. Only a child
+    /// with untrusted code sends this.
+    Started,
     /// The test passed. The provisional result is sent after the test function returns and before
     /// the check for leaked threads.
     Passed {

@@ -123,7 +123,7 @@ fn result_has_the_passed_line_or_the_failure_message() {
     );
     assert_transcript_contains(
         graded_run_of_sample("no such test"),
-        &["before the test did"],
+        &["before the test began"],
     );
 }
 

@@ -9,7 +9,7 @@
 //! Several graders may use one cache at the same time.
 
 use crate::workspace;
-use anyhow::{Result, ensure};
+use anyhow::{Context, Result, ensure};
 use std::fs;
 use std::path::{Path, PathBuf};
 
@@ -57,9 +57,19 @@ impl<'a> BuildCache<'a> {
 
     /// Copies the cached build into `target_dir`. Returns false if the cache has no build for `key`
     /// or the copy fails.
-    pub fn restore(&self, key: &str, target_dir: &Path) -> bool {
+    ///
+    /// # Errors
+    /// Fails if an incomplete copy cannot be removed. Cargo would trust its truncated files.
+    pub fn restore(&self, key: &str, target_dir: &Path) -> Result<bool> {
         let is_current = fs::read_to_string(self.cache_key_file()).is_ok_and(|stamp| stamp == key);
-        is_current && workspace::copy_dir(&self.build_dir(), target_dir, None).is_ok()
+        if !is_current {
+            return Ok(false);
+        }
+        let is_restored = workspace::copy_dir(&self.build_dir(), target_dir, None).is_ok();
+        if !is_restored {
+            fs::remove_dir_all(target_dir).context("cannot remove a partly restored build")?;
+        }
+        Ok(is_restored)
     }
 
     /// Replaces the cached build with a copy of `target_dir`.
@@ -109,10 +119,25 @@ mod tests {
         }
 
         let cache = BuildCache::open(&cache_dir).unwrap();
-        assert!(!cache.restore("rustc 1", &path("restored")));
-        assert!(cache.restore("rustc 2", &path("restored")));
+        assert!(!cache.restore("rustc 1", &path("restored")).unwrap());
+        assert!(cache.restore("rustc 2", &path("restored")).unwrap());
         assert!(path("restored/lib2").exists());
         assert!(!path("restored/lib1").exists());
+    }
+
+    #[test]
+    fn a_failed_restore_leaves_no_files() {
+        let temp = tempfile::tempdir().unwrap();
+        let path = |name: &str| temp.path().join(name);
+        handin::write_atomically(&path("build/lib"), "").unwrap();
+        let cache_dir = path("cache");
+        let cache = BuildCache::open(&cache_dir).unwrap();
+        cache.store("rustc 1", &path("build")).unwrap();
+
+        // A directory in the place of a file makes the copy fail.
+        handin::write_atomically(&path("restored/lib/obstacle"), "").unwrap();
+        assert!(!cache.restore("rustc 1", &path("restored")).unwrap());
+        assert!(!path("restored").exists());
     }
 
     #[test]

@@ -39,18 +39,34 @@ pub fn find_build_dir(stdout: &str) -> Option<PathBuf> {
     None
 }
 
-/// Explains a failed build with a one-line summary of the first compiler error, followed by the
-/// first few errors in full. If the compiler reported no error, shows cargo's `stderr` instead.
-pub fn describe_compile_errors(stdout: &str, stderr: &str) -> Reason {
-    let errors: Vec<Value> = parse_messages(stdout)
+/// Returns the compiler's diagnostics that are errors.
+fn parse_errors(stdout: &str) -> impl Iterator<Item = Value> {
+    parse_messages(stdout)
         .map(|mut message| message["message"].take())
         .filter(|diagnostic| diagnostic["level"] == "error")
-        .filter(|error| !string_field(error, "message").starts_with("aborting"))
-        .collect();
-    let Some(first_error) = errors.first() else {
-        let details = truncate_middle(stderr, MAX_SHOWN_ERROR_BYTES);
-        return Reason::from(format!("It does not compile:\n{details}"));
-    };
+}
+
+/// Returns whether `error` is about the source code. Such an error has a location or an error code,
+/// unlike one about the linker or an output file.
+fn is_source_error(error: &Value) -> bool {
+    let has_location = error["spans"]
+        .as_array()
+        .is_some_and(|spans| !spans.is_empty());
+    has_location || !error["code"].is_null()
+}
+
+/// Returns all of the compiler's errors, as it would print them.
+pub fn render_errors(stdout: &str) -> String {
+    parse_errors(stdout)
+        .map(|error| string_field(&error, "rendered").to_string())
+        .collect()
+}
+
+/// Explains a failed build with a one-line summary of the first error in the source code, followed
+/// by the first few errors in full. Returns `None` if the compiler reported no such error.
+pub fn describe_source_errors(stdout: &str) -> Option<Reason> {
+    let errors: Vec<Value> = parse_errors(stdout).filter(is_source_error).collect();
+    let first_error = errors.first()?;
 
     let message = string_field(first_error, "message");
     let message = message.lines().next().unwrap_or_default();
@@ -74,11 +90,11 @@ pub fn describe_compile_errors(stdout: &str, stderr: &str) -> Reason {
         .map(|error| string_field(error, "rendered"))
         .collect();
     let details = truncate_middle(&rendered, MAX_SHOWN_ERROR_BYTES);
-    Reason {
+    Some(Reason {
         rule: Some(message.to_string()),
         line: location,
         ..Reason::from(format!("{summary}\n{details}"))
-    }
+    })
 }
 
 /// Returns the string `object[key]`, or an empty string if there is none.
@@ -109,9 +125,10 @@ mod tests {
         for i in 0..5 {
             stdout += &diagnostic_line("error", &format!("number {i}\nmore"));
         }
-        stdout += &diagnostic_line("error", "aborting due to 5 previous errors");
+        let summary = json!({ "level": "error", "message": "aborting", "spans": [] });
+        stdout += &json!({ "message": summary }).to_string();
 
-        let reason = describe_compile_errors(&stdout, "");
+        let reason = describe_source_errors(&stdout).unwrap();
         assert_eq!(reason.rule.as_deref(), Some("number 0"));
         assert_eq!(reason.line.as_deref(), Some("raft/src/raft.rs:7"));
         let expected = "\
@@ -125,16 +142,10 @@ error: number 2\nmore
 
     #[test]
     fn omits_the_count_for_a_single_error() {
-        let reason = describe_compile_errors(&diagnostic_line("error", "wrong"), "");
+        let reason = describe_source_errors(&diagnostic_line("error", "wrong")).unwrap();
         assert_eq!(
             reason.text,
             "It does not compile: raft/src/raft.rs, line 7: wrong"
         );
-    }
-
-    #[test]
-    fn falls_back_to_stderr_if_the_compiler_reported_no_error() {
-        let reason = describe_compile_errors("", "error: linker `cc` not found");
-        assert!(reason.output.contains("linker"));
     }
 }

@@ -6,14 +6,18 @@
 mod cache;
 mod cargo_home;
 mod cargo_messages;
+mod failure;
 mod rule_checks;
 mod sandboxed_cargo;
+mod submission;
 mod supervise;
 mod toolchain;
 
-use crate::options::{Clock, Options};
-use crate::reaper;
-use crate::results::Reason;
+pub use submission::SubmissionBinaries;
+
+use crate::console::{print_line, print_text};
+use crate::options::Options;
+use crate::sanitize::quote_output;
 use crate::work_dir::WorkDir;
 use crate::workspace;
 use anyhow::{Context, Result, bail};
@@ -48,30 +52,6 @@ const LAB_PACKAGES: [&str; 7] = [
 /// directory already has it. The script copies the compiled files instead. It also keeps paths
 /// inside the work directory out of cargo's fingerprints, so that the cached build stays valid.
 const REUSE_ARTIFACTS_RUSTC_WRAPPER: &str = include_str!("rustc-reuse-artifacts.sh");
-
-/// The `RUSTC_WRAPPER` script for the submission. It forbids unsafe code and saves macro
-/// expansions.
-const SUBMISSION_RUSTC_WRAPPER: &str = include_str!("rustc-submission.sh");
-
-/// The rustc flags for the test binary with `--time simulated`. They turn optimization off, because
-/// the tests do so little work themselves that optimizing them costs more time than it saves.
-const SIMULATED_TEST_RUSTC_FLAGS: &str = "-Copt-level=0";
-
-/// The rustc flags for the student's crates with `--time simulated`.
-///
-/// With one codegen unit, level 2 compiles almost as fast as a lower level. At a lower level, a
-/// solution that encodes its whole log whenever it persists takes six times as long to simulate.
-const SIMULATED_SUBMISSION_RUSTC_FLAGS: &str = "-Copt-level=2 -Ccodegen-units=1 -Clto=off";
-
-/// The paths of the binaries that were built from a submission.
-pub struct SubmissionBinaries {
-    /// The binary with the graded tests.
-    pub tests: PathBuf,
-    /// The binary that runs hunt trials, if `--hunt` was given.
-    pub hunt: Option<PathBuf>,
-    /// The binary that measures efficiency, if `--cost` was given.
-    pub cost: Option<PathBuf>,
-}
 
 /// Builds the lab's own crates and then the submission, in one work directory.
 pub struct Builder<'a> {
@@ -121,7 +101,7 @@ impl<'a> Builder<'a> {
             workspace::use_vendored_sources(&workspace_dir, vendor_dir)?;
         }
         let is_cache_hit = match &self.cache {
-            Some(cache) => cache.restore(&cache_key, &target_dir),
+            Some(cache) => cache.restore(&cache_key, &target_dir)?,
             None => false,
         };
         workspace::write_empty_student_files(&workspace_dir)?;
@@ -139,14 +119,16 @@ impl<'a> Builder<'a> {
         }
         match status {
             BuildStatus::Success { .. } => {}
-            BuildStatus::Failed { stderr, .. } if getuid().is_root() => bail!(
-                "the lab's own crates failed to build.\n\
-                 When the grader runs as root, the compiler can read only files that are owned by \
-                 root or\nworld-readable. Check the permissions if the errors mention them:\n\
-                 {stderr}"
-            ),
             BuildStatus::Failed { stderr, .. } => {
-                bail!("the lab's own crates failed to build:\n{stderr}")
+                print_text(&quote_output(&stderr));
+                if getuid().is_root() && stderr.contains("Permission denied") {
+                    print_line(
+                        "When the grader runs as root, the compiler can read only files that are \
+                         owned by root or\nworld-readable.",
+                    );
+                }
+                let cause = failure::describe_machine_failure(&stderr);
+                bail!("the lab's own crates failed to build, because {cause} (see above).")
             }
             BuildStatus::TimedOut { .. } | BuildStatus::CpuLimitExceeded => bail!(
                 "the lab's own crates did not build within {} s. Fill the cache with `grade \
@@ -231,139 +213,6 @@ impl<'a> Builder<'a> {
             self.cargo.toolchain.version,
             cargo_home.display()
         ))
-    }
-
-    /// Builds the submission, which must already be in the workspace copy, and checks it for
-    /// forbidden code. The inner error explains a failure that is the submission's fault.
-    ///
-    /// `--build-limit` limits CPU time, which does not depend on the machine's load. On systems
-    /// that do not report CPU time, it limits elapsed time instead.
-    ///
-    /// # Errors
-    /// The outer error means that the grader failed, or that the machine was too busy to finish the
-    /// build within `time_left`.
-    pub fn build_submission(
-        &self,
-        time_left: Duration,
-    ) -> Result<Result<SubmissionBinaries, Reason>> {
-        let lab = self.options.part.lab();
-        let package = lab.package();
-        // Each of these packages has one binary, which has the same name.
-        let wants_hunt = self.options.hunt_duration().is_some();
-        let hunt_package = wants_hunt.then(|| format!("hunt-{package}"));
-        let cost_package = self.options.cost.then(|| format!("cost-{package}"));
-
-        let mut command = self.cargo.command(None)?;
-        command.args(["build", "--offline", "-p", package]).args([
-            "--test",
-            GRADED_TEST_TARGET,
-            "--message-format",
-            "json",
-        ]);
-        for name in hunt_package.iter().chain(&cost_package) {
-            command.args(["-p", name, "--bin", name]);
-        }
-        if let Some(name) = &hunt_package {
-            // The hunt's binary requires this feature.
-            command.args(["--features", &format!("{name}/races")]);
-        }
-        self.use_submission_wrapper(&mut command)?;
-
-        let messages = match self.run_submission_build(command, time_left)? {
-            Ok(messages) => messages,
-            Err(reason) => return Ok(Err(reason)),
-        };
-        if let Some(violation) =
-            rule_checks::find_forbidden_compile_time_read(&self.work_dir.target_dir())?
-        {
-            return Ok(Err(violation));
-        }
-        let toolchain = &self.cargo.toolchain;
-        if let Some(violation) =
-            rule_checks::find_violation_in_expansions(lab, &self.macro_expansions_dir(), toolchain)
-        {
-            return Ok(Err(violation));
-        }
-
-        let find_binary = |target: &str| {
-            cargo_messages::find_executable(&messages, target)
-                .with_context(|| format!("cargo did not report a binary for {target}"))
-        };
-        Ok(Ok(SubmissionBinaries {
-            tests: find_binary(GRADED_TEST_TARGET)?,
-            hunt: hunt_package.as_deref().map(find_binary).transpose()?,
-            cost: cost_package.as_deref().map(find_binary).transpose()?,
-        }))
-    }
-
-    /// Runs the cargo `command` that builds the submission, within `--build-limit`, and returns
-    /// cargo's JSON messages.
-    ///
-    /// The inner error means that the submission did not compile. The outer error means that the
-    /// grader failed, or that the machine was too busy to finish within `time_left`.
-    fn run_submission_build(
-        &self,
-        command: Command,
-        time_left: Duration,
-    ) -> Result<Result<String, Reason>> {
-        let build_limit = Duration::from_secs(self.options.build_limit);
-        let timeout = if cfg!(target_os = "linux") {
-            time_left
-        } else {
-            build_limit.min(time_left)
-        };
-        let status = run_build(command, timeout, Some(build_limit))?;
-        // The compiler evaluated the student's macros and constants, which may have left processes.
-        reaper::kill_descendants();
-        let reason = match status {
-            BuildStatus::Success { stdout } => return Ok(Ok(stdout)),
-            BuildStatus::Failed { stdout, stderr } => {
-                cargo_messages::describe_compile_errors(&stdout, &stderr)
-            }
-            BuildStatus::CpuLimitExceeded => Reason::from(format!(
-                "It did not compile within {} s of CPU time.",
-                build_limit.as_secs()
-            )),
-            BuildStatus::TimedOut { cpu_time: None } => Reason::from(format!(
-                "It did not compile within {} s.",
-                timeout.as_secs()
-            )),
-            BuildStatus::TimedOut {
-                cpu_time: Some(cpu_time),
-            } => bail!(
-                "the build got only {} s of CPU time in {} s and did not finish. Regrade on a less \
-                 busy machine, or use a longer --deadline.",
-                cpu_time.as_secs(),
-                timeout.as_secs()
-            ),
-        };
-        Ok(Err(reason))
-    }
-
-    /// Makes `command` run rustc through [`SUBMISSION_RUSTC_WRAPPER`].
-    ///
-    /// Cargo does not see the flags that the wrapper adds. It therefore considers the lab's own
-    /// crates up to date, and the flags affect only the crates that contain student code.
-    fn use_submission_wrapper(&self, command: &mut Command) -> Result<()> {
-        let wrapper = self.write_script("rustc-submission.sh", SUBMISSION_RUSTC_WRAPPER)?;
-        let expansions_dir = self.macro_expansions_dir();
-        fs::create_dir_all(&expansions_dir)
-            .with_context(|| format!("cannot create {}", expansions_dir.display()))?;
-        command
-            .env("RUSTC_WRAPPER", wrapper)
-            .env("GRADE_EXPANSIONS_DIR", expansions_dir);
-        // For real time, the code is built without extra flags, just as students build it.
-        if self.options.time == Clock::Simulated {
-            command
-                .env("GRADE_SUBMISSION_FLAGS", SIMULATED_SUBMISSION_RUSTC_FLAGS)
-                .env("GRADE_TEST_FLAGS", SIMULATED_TEST_RUSTC_FLAGS);
-        }
-        Ok(())
-    }
-
-    /// Returns the directory where the rustc wrapper saves each student crate's macro expansion.
-    fn macro_expansions_dir(&self) -> PathBuf {
-        self.work_dir.root().join("expanded")
     }
 
     /// Writes an executable script into the work directory and returns its path.

@@ -3,6 +3,7 @@
 //! The submission's source text is checked before the build. These checks catch violations that
 //! macros hide.
 
+use super::failure::BuildFailure;
 use super::toolchain::Toolchain;
 use crate::console::print_line;
 use crate::results::Reason;
@@ -45,31 +46,41 @@ pub fn find_forbidden_compile_time_read(target_dir: &Path) -> Result<Option<Reas
 /// Searches the submission's macro-expanded code for forbidden code, and returns the first
 /// violation. The build saved that code in `expansions_dir`.
 ///
-/// An expansion that is missing or cannot be checked is a violation too, unless this toolchain
-/// cannot print expansions at all.
+/// # Errors
+/// Fails if an expansion is missing or cannot be searched, unless this toolchain does not support
+/// printing expansions at all.
 pub fn find_violation_in_expansions(
     lab: Lab,
     expansions_dir: &Path,
     toolchain: &Toolchain,
-) -> Option<Reason> {
+) -> Result<Option<Reason>, BuildFailure> {
     for file in lab.files() {
         let name = file.name;
         let package = file.path.split('/').next().unwrap_or_default();
-        let expansion = fs::read_to_string(expansions_dir.join(package).with_extension("rs"));
-        match expansion.map(|text| rules::check_expanded(name, &text)) {
+        let path = expansions_dir.join(package).with_extension("rs");
+        let explain = |evidence: &str| {
+            format!(
+                "Cannot check {name} for forbidden code: its crate's macro expansion failed or is \
+                 too large. Use fewer or smaller macros.\nThe check stopped because {evidence}."
+            )
+        };
+        match fs::read_to_string(&path).map(|text| rules::check_expanded(name, &text)) {
             Ok(Ok(None)) => {}
-            Ok(Ok(Some(violation))) => return Some(violation.into()),
-            _ if toolchain.can_print_macro_expansion() => {
-                return Some(Reason::from(format!(
-                    "Cannot check {name} for forbidden code: its crate's macro expansion failed or \
-                     is too large. Use fewer or smaller macros."
-                )));
+            Ok(Ok(Some(violation))) => return Ok(Some(violation.into())),
+            Ok(Err(_)) => {
+                let message = explain("the expansion could not be parsed");
+                return Err(BuildFailure::Source(message.into()));
             }
-            _ => print_line(&format!(
+            Err(_) if toolchain.lacks_macro_expansion_option() => print_line(&format!(
                 "warning: the macros in {name} were not checked, because this compiler cannot \
                  print expansions"
             )),
+            Err(error) => {
+                let log = fs::read_to_string(path.with_extension("log")).unwrap_or_default();
+                let output = format!("cannot read the macro expansion of {name}: {error}\n{log}");
+                return Err(BuildFailure::from_crash(&output, explain));
+            }
         }
     }
-    None
+    Ok(None)
 }

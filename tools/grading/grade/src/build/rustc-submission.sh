@@ -2,14 +2,22 @@
 # The RUSTC_WRAPPER for building a submission. Its arguments are rustc's command line.
 #
 # It forbids unsafe code in every crate that it compiles. It also saves the macro expansion of each
-# student crate in $GRADE_EXPANSIONS_DIR. If rustc cannot print an expansion, no file is left there.
+# student crate in $GRADE_EXPANSIONS_DIR. If rustc cannot print an expansion, only a log is left
+# there, which names the signal that ended rustc, if any.
 #
 # The two *_FLAGS variables hold extra flags separated by spaces, so they must stay unquoted.
 set -- "$@" -Funsafe_code
 case " $* " in
 *" --crate-name raft "*" raft/src/lib.rs "* | *" --crate-name kvraft "*" kvraft/src/lib.rs "*)
-  expansion=$GRADE_EXPANSIONS_DIR/$CARGO_CRATE_NAME.rs
-  RUSTC_BOOTSTRAP=1 "$@" -Zunpretty=expanded -o "$expansion" >/dev/null 2>&1 || rm -f "$expansion"
+  base=$GRADE_EXPANSIONS_DIR/$CARGO_CRATE_NAME
+  RUSTC_BOOTSTRAP=1 "$@" -Zunpretty=expanded -o "$base.part" >"$base.log" 2>&1
+  status=$?
+  if [ $status -eq 0 ]; then
+    mv "$base.part" "$base.rs"
+  else
+    rm -f "$base.part"
+    [ $status -le 128 ] || echo "(signal: SIG$(kill -l $status))" >>"$base.log"
+  fi
   exec "$@" $GRADE_SUBMISSION_FLAGS
   ;;
 *" --crate-name test_test "*) exec "$@" $GRADE_TEST_FLAGS ;;

@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 /// The memory limit for each process of a build.
-const COMPILER_MEMORY_BYTES: u64 = 4 << 30;
+pub const COMPILER_MEMORY_BYTES: u64 = 4 << 30;
 
 /// How many processes and threads a build may start. This is far more than a compiler needs, and
 /// far too few to freeze the machine.

@@ -28,17 +28,19 @@ impl Toolchain {
         self.sysroot.join("bin").join(name)
     }
 
-    /// Tries rustc's unstable `-Zunpretty=expanded` on an empty crate, and returns whether it
-    /// works.
-    pub fn can_print_macro_expansion(&self) -> bool {
-        Command::new(self.binary_path("rustc"))
+    /// Returns whether rustc rejects its unstable option `-Zunpretty=expanded`. A failure for any
+    /// other reason does not count, because the machine may have caused it.
+    pub fn lacks_macro_expansion_option(&self) -> bool {
+        let probe = Command::new(self.binary_path("rustc"))
             .env("RUSTC_BOOTSTRAP", "1")
             .args(["-Zunpretty=expanded", "--crate-type", "lib", "-"])
             .stdin(Stdio::null())
-            .stdout(Stdio::null())
-            .stderr(Stdio::null())
-            .status()
-            .is_ok_and(|status| status.success())
+            .output();
+        probe.is_ok_and(|output| {
+            let stderr = String::from_utf8_lossy(&output.stderr);
+            let names_the_option = stderr.contains("`unpretty`") || stderr.contains("option `Z`");
+            output.status.code() == Some(1) && names_the_option
+        })
     }
 }
 

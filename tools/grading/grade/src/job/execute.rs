@@ -1,13 +1,13 @@
 //! Executes the planned test runs in order, and prints the result of each.
 
 use super::{GradingJob, MIN_TIME_TO_START_SIMULATION};
-use crate::console::{print_line, print_text};
+use crate::console::{ensure_output_was_written, print_line, print_text};
 use crate::cpu_contention::ContentionMonitor;
 use crate::options::Clock;
 use crate::plan::{Inconclusive, NextAction, PlannedRun, RunPurpose, RunResult, next_action};
 use crate::report::reproduce;
 use crate::results::{PassedRun, Reason};
-use crate::runner::{TestOutput, TestRunner, describe_machine_cause_of_failure};
+use crate::runner::{TestOutput, TestRunner};
 use crate::sanitize::{quote_failure, quote_output, truncate_failure};
 use crate::time_budget;
 use anyhow::{Context, Result};
@@ -194,6 +194,7 @@ impl GradingJob {
             _ => name.to_string(),
         };
         print_text(&format!("{label} ... "));
+        ensure_output_was_written()?;
         if run.is_real_time() {
             run_in_real_time(runner, test, budget)
         } else {
@@ -242,7 +243,9 @@ impl GradingJob {
                         seeds_passed,
                     }));
                 }
-                Err(failure) => return Ok(self.report_failed_seed(test, seed, &failure, &output)),
+                Err(failure) => {
+                    return Ok(self.report_failed_seed(runner, test, seed, &failure, &output));
+                }
             }
         }
         let seconds = started.elapsed().as_secs_f64();
@@ -254,6 +257,7 @@ impl GradingJob {
     /// inconclusive result if the machine may be to blame.
     fn report_failed_seed(
         &self,
+        runner: &TestRunner<'_>,
         test: &GradedTest,
         seed: u64,
         failure: &TestFailure,
@@ -262,7 +266,7 @@ impl GradingJob {
         print_line(&format!("FAILED with seed {seed}"));
         let mut reason = failure_reason_with_test_output(failure, output);
         print_text(&quote_failure(&reason.output));
-        if let Some(cause) = describe_machine_cause_of_failure(failure) {
+        if let Some(cause) = runner.describe_machine_cause(failure, output, Clock::Simulated) {
             return RunResult::Inconclusive(Inconclusive::Disturbed {
                 failure: reason,
                 cause,
@@ -304,8 +308,9 @@ fn run_in_real_time(
         }
         Err(failure) => failure,
     };
-    let machine_problem =
-        describe_machine_cause_of_failure(&failure).or_else(|| monitor.describe_contention());
+    let machine_problem = runner
+        .describe_machine_cause(&failure, &output, Clock::Real)
+        .or_else(|| monitor.describe_contention());
     let reason = failure_reason_with_test_output(&failure, &output);
     print_line("FAILED");
     print_text(&quote_failure(&reason.output));

@@ -30,9 +30,10 @@ fn sample_scoreboard() -> Scoreboard {
     }));
     let mut failed = TestProgress::new(&Part::Lab3A.tests()[9], 2.5);
     failed.runs.push(Err("it: \"hung\"\x1b[2J\nmore".into()));
+    passed.build_failure_credit = 0.5;
+    failed.build_failure_credit = 0.5;
     Scoreboard {
         tests: vec![passed, failed],
-        build_failure_credit: 0.5,
         result: GradingResult {
             files: "the four files".to_string(),
             ..GradingResult::default()

@@ -1,6 +1,6 @@
 //! Applies a [`SandboxPolicy`] on Linux, using resource limits, Landlock, capabilities and seccomp.
 
-use super::{ProcessKind, SandboxPolicy};
+use super::{MAX_COMPILER_FILE_BYTES, ProcessKind, SandboxPolicy};
 use anyhow::{Context, Result};
 use landlock::{
     ABI, Access, AccessFs, AccessNet, Ruleset, RulesetAttr, RulesetCreatedAttr, RulesetStatus,
@@ -15,9 +15,6 @@ use std::path::PathBuf;
 
 /// The Landlock version to request. An older kernel enforces the features that it has.
 const LANDLOCK_ABI: ABI = ABI::V6;
-
-/// The size limit for each file that a compiler writes. It is many times more than a build needs.
-const MAX_COMPILER_FILE_BYTES: u64 = 256 << 20;
 
 /// The system paths that every sandboxed program may read.
 ///

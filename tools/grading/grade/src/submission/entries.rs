@@ -4,12 +4,13 @@
 //! path. Only source files and nested archives are kept in memory.
 
 use super::file_names::{self, is_archive, is_source_file};
-use anyhow::{Context, Result, anyhow, bail, ensure};
+use anyhow::{Result, anyhow, bail, ensure};
 use flate2::read::MultiGzDecoder;
 use handin::MAX_FILE_BYTES;
 use lab::StudentFile;
+use std::cell::OnceCell;
 use std::fs::{self, File};
-use std::io::{self, Cursor, Read, Seek, SeekFrom};
+use std::io::{self, Cursor, ErrorKind, Read, Seek, SeekFrom};
 use std::path::{Path, PathBuf};
 use std::time::UNIX_EPOCH;
 use tar::{Archive, EntryType};
@@ -53,6 +54,43 @@ pub(super) struct Entry {
     /// The modification time. Its unit depends on the format, so it is useful only for sorting.
     pub mtime: u64,
     content: EntryContent,
+    /// The first error with which the operating system failed to read this file from disk.
+    disk_error: OnceCell<String>,
+}
+
+/// A file that remembers the first error while reading it. The archive libraries do not distinguish
+/// such an error from a damaged archive.
+struct DiskFile<'a> {
+    file: File,
+    first_error: &'a OnceCell<String>,
+}
+
+impl DiskFile<'_> {
+    fn remember_error<T>(&self, result: io::Result<T>) -> io::Result<T> {
+        result.inspect_err(|error| {
+            // A damaged zip can ask for an invalid offset.
+            if !matches!(
+                error.kind(),
+                ErrorKind::InvalidInput | ErrorKind::Interrupted
+            ) {
+                self.first_error.get_or_init(|| error.to_string());
+            }
+        })
+    }
+}
+
+impl Read for DiskFile<'_> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        let result = self.file.read(buffer);
+        self.remember_error(result)
+    }
+}
+
+impl Seek for DiskFile<'_> {
+    fn seek(&mut self, position: SeekFrom) -> io::Result<u64> {
+        let result = self.file.seek(position);
+        self.remember_error(result)
+    }
 }
 
 /// Where the bytes of an [`Entry`] are, or why they are unavailable.
@@ -74,6 +112,7 @@ impl Entry {
             name,
             mtime,
             content,
+            disk_error: OnceCell::new(),
         }
     }
 
@@ -99,12 +138,8 @@ impl Entry {
         let size = match &self.content {
             EntryContent::InMemory(bytes) => return Ok(bytes.clone()),
             EntryContent::OnDisk(path) => {
-                let context = || format!("Cannot read {name:?}.");
-                let file = File::open(path).with_context(context)?;
-                let size = file.metadata().with_context(context)?.len();
-                file.take(MAX_FILE_BYTES)
-                    .read_to_end(&mut bytes)
-                    .with_context(context)?;
+                let (file, size) = self.open(path)?;
+                file.take(MAX_FILE_BYTES).read_to_end(&mut bytes)?;
                 size
             }
             EntryContent::Skipped { size } => *size,
@@ -120,15 +155,36 @@ impl Entry {
         Ok(bytes)
     }
 
+    /// Fails if the operating system could not read this entry, which is not the student's fault.
+    pub fn ensure_no_disk_error(&self) -> Result<()> {
+        match self.disk_error.get() {
+            Some(error) => bail!("cannot read {:?}: {error}", self.name),
+            None => Ok(()),
+        }
+    }
+
+    /// Opens this entry's file, which is at `path`, and returns it with its size.
+    fn open(&self, path: &Path) -> io::Result<(DiskFile<'_>, u64)> {
+        let first_error = &self.disk_error;
+        let opened = File::open(path).and_then(|file| {
+            let size = file.metadata()?.len();
+            Ok((DiskFile { file, first_error }, size))
+        });
+        opened.inspect_err(|error| {
+            first_error.get_or_init(|| error.to_string());
+        })
+    }
+
     /// Treats this entry as an archive and returns the entries inside it.
     pub fn list_archive(&self) -> Result<Vec<Entry>> {
         match &self.content {
             EntryContent::OnDisk(path) => {
-                let file =
-                    File::open(path).with_context(|| format!("Cannot read {:?}.", self.name))?;
-                list_archive_of_any_format(file)
+                let (file, size) = self.open(path)?;
+                list_archive_of_any_format(file, size)
             }
-            EntryContent::InMemory(bytes) => list_archive_of_any_format(Cursor::new(bytes)),
+            EntryContent::InMemory(bytes) => {
+                list_archive_of_any_format(Cursor::new(bytes), bytes.len() as u64)
+            }
             EntryContent::Skipped { .. } | EntryContent::NotRegularFile => {
                 // Report the same error as for a source file.
                 self.read_source()?;
@@ -159,9 +215,7 @@ pub(super) fn list_dir(dir: &Path, prefix: &str, entries: &mut Vec<Entry>) -> io
 }
 
 /// Detects an archive's format from its first bytes, and returns its entries.
-fn list_archive_of_any_format(mut archive: impl Read + Seek) -> Result<Vec<Entry>> {
-    let size = archive.seek(SeekFrom::End(0))?;
-    archive.rewind()?;
+fn list_archive_of_any_format(mut archive: impl Read + Seek, size: u64) -> Result<Vec<Entry>> {
     let mut header = Vec::new();
     archive.by_ref().take(8).read_to_end(&mut header)?;
     archive.rewind()?;

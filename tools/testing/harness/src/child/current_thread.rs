@@ -1,6 +1,6 @@
 //! Identifies the current thread: its name, its server, and its role in the test.
 
-use super::thread_owners;
+use super::{ipc, thread_owners};
 use labrpc::TaskName;
 use std::cell::Cell;
 
@@ -66,6 +66,7 @@ pub(super) fn is_client_thread() -> bool {
 
 /// Calls `test` with the current thread marked as the test's main thread.
 pub(super) fn run_as_test(test: fn()) {
+    sim::unsimulated(ipc::report_test_start);
     IS_TEST_THREAD.set(true);
     test();
     IS_TEST_THREAD.set(false);

@@ -120,7 +120,7 @@ impl FailureClaim {
         send_to_parent(ChildMessage::Failed {
             message: message.to_string(),
             mistake: None,
-            out_of_threads: false,
+            out_of_threads: labrpc::others_have_threads(),
             is_final: false,
         });
     }

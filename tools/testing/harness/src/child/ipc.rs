@@ -87,6 +87,13 @@ pub(super) fn counts_threads() -> bool {
     request().is_some_and(|request| request.options.counts_threads)
 }
 
+/// Tells the grader that any failure from now on may be caused by the code under test.
+pub(super) fn report_test_start() {
+    if request().is_some_and(|request| request.is_untrusted) {
+        send_to_parent(ChildMessage::Started);
+    }
+}
+
 /// Sends a message to the parent. Errors are ignored, because they mean that the parent has died.
 pub(super) fn send_to_parent(message: ChildMessage) {
     if let Some(connection) = PARENT_CONNECTION.get()

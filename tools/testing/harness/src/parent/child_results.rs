@@ -23,6 +23,8 @@ pub(super) enum ReportedResult {
 pub(super) struct ChildResults {
     /// The secret token that a message must contain to report a pass.
     token: String,
+    /// Whether the child has sent [`ChildMessage::Started`] or a pass.
+    pub(super) has_started: bool,
     /// The first final result. Later ones are ignored.
     pub(super) final_result: Option<ReportedResult>,
     /// The result that counts if the child dies before sending a final one. A provisional failure
@@ -55,12 +57,14 @@ impl ChildResults {
             return;
         };
         match message {
+            ChildMessage::Started => self.has_started = true,
             ChildMessage::Passed {
                 token,
                 line,
                 is_final,
             } => {
                 if token == self.token {
+                    self.has_started = true;
                     self.store_result(ReportedResult::Passed(line), is_final);
                 }
             }

@@ -188,6 +188,14 @@ pub(super) fn run_once(
     let status = child.kill_and_drain(on_output);
 
     let mut results = child.results;
+    // A simulation that runs out of real time is inconclusive anyway.
+    let is_slow_simulation =
+        request.simulation.is_some() && !has_exited && !results.has_final_result();
+    if request.is_untrusted && !results.has_started && !is_slow_simulation {
+        let status = status.map_or("status unknown".to_string(), |status| status.to_string());
+        let error = std::io::Error::other(format!("it ended before the test began ({status})"));
+        return Err(TestFailure::NotStarted(error));
+    }
     let result = if let Some(result) = results.final_result.take() {
         result
     } else if let Some(result) = results.provisional_result.take() {

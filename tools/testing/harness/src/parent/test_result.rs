@@ -29,7 +29,8 @@ pub struct TestPass {
 /// The reason why a test did not pass. Displays as the full failure message.
 #[derive(Debug)]
 pub enum TestFailure {
-    /// The child process could not be started.
+    /// The child process could not be started. For untrusted code, this includes a process that
+    /// ended before any code under test had run.
     NotStarted(std::io::Error),
     /// The child reported a failure.
     Failed {

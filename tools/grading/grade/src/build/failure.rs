@@ -1,0 +1,180 @@
+//! Decides whether a failed build has any evidence against the submission.
+//!
+//! Only two things are evidence: an error that the compiler found in the source code, and a limit
+//! of the grader that the compiler exceeded. Anything else, such as a signal, a full disk, a linker
+//! failure or no message at all, is a failure of the machine.
+
+use super::cargo_messages;
+use super::sandboxed_cargo::COMPILER_MEMORY_BYTES;
+use crate::results::Reason;
+use crate::sandbox::{self, MAX_COMPILER_FILE_BYTES};
+
+/// The messages with which Rust's runtime, LLVM and the C++ library report a failed allocation.
+const OUT_OF_MEMORY_MESSAGES: [&str; 3] = ["memory allocation of", "out of memory", "bad_alloc"];
+
+/// Known failures of the machine. Each pair is a text in the build's output and its description.
+const MACHINE_FAILURES: [(&str, &str); 8] = [
+    ("No space left on device", "the disk is full"),
+    ("Disk quota exceeded", "the disk quota is used up"),
+    (
+        "Resource temporarily unavailable",
+        "the system refused to start a process or a thread",
+    ),
+    ("Cannot allocate memory", "the machine is out of memory"),
+    ("Too many open files", "too many files are open"),
+    (
+        "SIGKILL",
+        "the compiler was killed, probably because the machine ran out of memory",
+    ),
+    ("linking with", "the linker failed"),
+    ("(signal: ", "a signal ended the compiler"),
+];
+
+/// Why a build failed.
+#[derive(Debug)]
+pub enum BuildFailure {
+    /// The output points to the source code. A damaged toolchain can cause such errors too, so the
+    /// failure still has to be confirmed.
+    Source(Reason),
+    /// The build exceeded `--build-limit`.
+    TooSlow(Reason),
+    /// Nothing points to the source code.
+    Machine {
+        /// A clause such as "the disk is full".
+        cause: String,
+        /// What the build printed.
+        output: String,
+    },
+}
+
+impl BuildFailure {
+    /// Classifies a failed run of `cargo build --message-format json`.
+    pub fn from_cargo_output(stdout: &str, stderr: &str) -> BuildFailure {
+        if let Some(reason) = cargo_messages::describe_source_errors(stdout) {
+            return BuildFailure::Source(reason);
+        }
+        let output = cargo_messages::render_errors(stdout) + stderr;
+        BuildFailure::from_crash(&output, |limit| {
+            format!("It does not compile, because {limit}.")
+        })
+    }
+
+    /// Classifies the `output` of a compiler that failed without finding an error in the source.
+    ///
+    /// If it exceeded one of the grader's limits, `explain` turns a clause that names the limit
+    /// into the message for the student.
+    pub fn from_crash(output: &str, explain: impl FnOnce(&str) -> String) -> BuildFailure {
+        let cause = match CompilerLimit::find_exceeded(output) {
+            Some(limit) => match limit.describe_lower_system_limit() {
+                Some(cause) => cause,
+                None => return BuildFailure::Source(explain(&limit.describe()).into()),
+            },
+            None => describe_machine_failure(output).to_string(),
+        };
+        BuildFailure::Machine {
+            cause,
+            output: output.to_string(),
+        }
+    }
+}
+
+/// Returns a clause that explains why the build that printed `output` failed, given that no
+/// submission caused it.
+pub fn describe_machine_failure(output: &str) -> &'static str {
+    let known = MACHINE_FAILURES
+        .iter()
+        .find(|(text, _)| output.contains(text));
+    match known {
+        Some((_, cause)) => cause,
+        None => "of an error that the grader does not recognize",
+    }
+}
+
+/// A limit that a submission can make the compiler exceed.
+#[derive(Clone, Copy)]
+enum CompilerLimit {
+    Memory,
+    FileSize,
+    Stack,
+}
+
+impl CompilerLimit {
+    fn find_exceeded(output: &str) -> Option<CompilerLimit> {
+        let is_out_of_memory = OUT_OF_MEMORY_MESSAGES
+            .iter()
+            .any(|message| output.contains(message));
+        if output.contains("SIGXFSZ") {
+            Some(CompilerLimit::FileSize)
+        } else if output.contains("overflowed its stack") {
+            Some(CompilerLimit::Stack)
+        } else if output.contains("SIGABRT") && is_out_of_memory {
+            Some(CompilerLimit::Memory)
+        } else {
+            None
+        }
+    }
+
+    /// Returns a clause that says that the compiler exceeded this limit.
+    fn describe(self) -> String {
+        match self {
+            CompilerLimit::Memory => format!(
+                "the compiler needed more than {} GiB of memory",
+                COMPILER_MEMORY_BYTES >> 30
+            ),
+            CompilerLimit::FileSize => format!(
+                "the compiler had to write a file of more than {} MiB",
+                MAX_COMPILER_FILE_BYTES >> 20
+            ),
+            CompilerLimit::Stack => {
+                "it is nested so deeply that the compiler overflowed its stack".to_string()
+            }
+        }
+    }
+
+    /// Describes a limit of the system that the compiler may have reached before the grader's own.
+    fn describe_lower_system_limit(self) -> Option<String> {
+        match self {
+            CompilerLimit::Memory => sandbox::describe_lower_memory_limit(COMPILER_MEMORY_BYTES),
+            CompilerLimit::FileSize => sandbox::describe_lower_file_limit(MAX_COMPILER_FILE_BYTES),
+            // The compiler sets the size of its own stack.
+            CompilerLimit::Stack => None,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use serde_json::json;
+
+    fn machine_cause(stdout: &str, stderr: &str) -> Option<String> {
+        match BuildFailure::from_cargo_output(stdout, stderr) {
+            BuildFailure::Machine { cause, .. } => Some(cause),
+            BuildFailure::Source(_) | BuildFailure::TooSlow(_) => None,
+        }
+    }
+
+    #[test]
+    fn output_that_is_not_understood_is_never_evidence() {
+        for stderr in ["", "(exit status: 101)", "error: could not compile `raft`"] {
+            let cause = machine_cause("", stderr).unwrap();
+            assert!(cause.ends_with("does not recognize"), "{cause}");
+        }
+        assert!(machine_cause("", "(signal: 6, SIGABRT: process abort signal)").is_some());
+    }
+
+    #[test]
+    fn an_error_is_evidence_only_if_it_is_about_the_source() {
+        let error = |spans, code| {
+            let text = "No space left on device";
+            let message = json!({
+                "level": "error", "message": text, "rendered": text, "spans": spans, "code": code,
+            });
+            machine_cause(&json!({ "message": message }).to_string(), "")
+        };
+        let span = json!({ "file_name": "raft/src/raft.rs", "line_start": 7, "is_primary": true });
+        assert_eq!(error(json!([]), json!(null)).unwrap(), "the disk is full");
+        assert_eq!(error(json!([span]), json!(null)), None);
+        assert_eq!(error(json!([]), json!({ "code": "E0275" })), None);
+    }
+}

@@ -1,0 +1,265 @@
+//! Builds the submission, and decides whether a failed build is the submission's fault.
+//!
+//! A failure counts against the submission only if three conditions hold. The output has evidence
+//! against it (see the `failure` module), the starter code builds in its place, and the submission
+//! then fails again.
+
+use super::failure::BuildFailure;
+use super::supervise::{BuildStatus, run_build};
+use super::{Builder, GRADED_TEST_TARGET, cargo_messages, rule_checks};
+use crate::console::{print_line, print_text};
+use crate::options::Clock;
+use crate::reaper;
+use crate::results::Reason;
+use crate::sanitize::quote_output;
+use crate::starter;
+use anyhow::{Context, Result, anyhow, bail};
+use handin::Solution;
+use std::fs;
+use std::path::PathBuf;
+use std::process::Command;
+use std::time::{Duration, Instant};
+
+/// The `RUSTC_WRAPPER` script for the submission. It forbids unsafe code and saves macro
+/// expansions.
+const SUBMISSION_RUSTC_WRAPPER: &str = include_str!("rustc-submission.sh");
+
+/// The rustc flags for the test binary with `--time simulated`. They turn optimization off, because
+/// the tests do so little work themselves that optimizing them costs more time than it saves.
+const SIMULATED_TEST_RUSTC_FLAGS: &str = "-Copt-level=0";
+
+/// The rustc flags for the student's crates with `--time simulated`.
+///
+/// With one codegen unit, level 2 compiles almost as fast as a lower level. At a lower level, a
+/// solution that encodes its whole log whenever it persists takes six times as long to simulate.
+const SIMULATED_SUBMISSION_RUSTC_FLAGS: &str = "-Copt-level=2 -Ccodegen-units=1 -Clto=off";
+
+/// The paths of the binaries that were built from a submission.
+pub struct SubmissionBinaries {
+    /// The binary with the graded tests.
+    pub tests: PathBuf,
+    /// The binary that runs hunt trials, if `--hunt` was given.
+    pub hunt: Option<PathBuf>,
+    /// The binary that measures efficiency, if `--cost` was given.
+    pub cost: Option<PathBuf>,
+}
+
+/// The outcome of building a solution once.
+enum Attempt {
+    Built(SubmissionBinaries),
+    /// It compiled, but contains forbidden code.
+    Forbidden(Reason),
+    Failed(BuildFailure),
+}
+
+impl Builder<'_> {
+    /// Builds `solution` and checks it for forbidden code. The inner error explains a failure that
+    /// is the submission's fault.
+    ///
+    /// # Errors
+    /// The outer error means that the grader or the machine failed, or that the machine was too
+    /// busy to finish within `time_left`.
+    pub fn build_submission(
+        &self,
+        solution: &Solution,
+        time_left: Duration,
+    ) -> Result<Result<SubmissionBinaries, Reason>> {
+        let deadline = Instant::now() + time_left;
+        match self.attempt_build(solution, deadline)? {
+            Attempt::Built(binaries) => Ok(Ok(binaries)),
+            Attempt::Forbidden(violation) => Ok(Err(violation)),
+            Attempt::Failed(BuildFailure::Source(reason)) => {
+                self.ensure_starter_builds(deadline)?;
+                self.ensure_failure_repeats(solution, &reason, deadline)?;
+                Ok(Err(reason))
+            }
+            // A second attempt would use up the time limit again.
+            Attempt::Failed(BuildFailure::TooSlow(reason)) => {
+                self.ensure_starter_builds(deadline)?;
+                Ok(Err(reason))
+            }
+            Attempt::Failed(failure) => Err(report_failure("the build failed", failure)),
+        }
+    }
+
+    /// Builds the starter code as a control, if the workspace has it.
+    fn ensure_starter_builds(&self, deadline: Instant) -> Result<()> {
+        let lab = self.options.part.lab();
+        let Some(starter) = starter::read_starter(lab, &self.work_dir.workspace_dir())? else {
+            return Ok(());
+        };
+        print_line("the build failed, so building the starter code to rule out the machine");
+        let failure = match self.attempt_build(&starter, deadline)? {
+            Attempt::Built(_) | Attempt::Forbidden(_) => return Ok(()),
+            Attempt::Failed(failure) => failure,
+        };
+        Err(report_failure(
+            "even the starter code failed to build",
+            failure,
+        ))
+    }
+
+    /// Builds `solution` again, after it failed for `reason`. It must fail again.
+    fn ensure_failure_repeats(
+        &self,
+        solution: &Solution,
+        reason: &Reason,
+        deadline: Instant,
+    ) -> Result<()> {
+        match self.attempt_build(solution, deadline)? {
+            Attempt::Failed(BuildFailure::Source(_) | BuildFailure::TooSlow(_)) => Ok(()),
+            Attempt::Failed(failure) => Err(report_failure("the build failed", failure)),
+            Attempt::Built(_) | Attempt::Forbidden(_) => {
+                print_text(&quote_output(&reason.output));
+                bail!("the build failed once (see above), but not when it was repeated. Regrade.")
+            }
+        }
+    }
+
+    /// Writes `solution` into the workspace copy, builds it, and checks it for forbidden code.
+    fn attempt_build(&self, solution: &Solution, deadline: Instant) -> Result<Attempt> {
+        solution.write_to(&self.work_dir.workspace_dir())?;
+        let package = solution.lab.package();
+        // Each of these packages has one binary, which has the same name.
+        let wants_hunt = self.options.hunt_duration().is_some();
+        let hunt_package = wants_hunt.then(|| format!("hunt-{package}"));
+        let cost_package = self.options.cost.then(|| format!("cost-{package}"));
+
+        let mut command = self.cargo.command(None)?;
+        command.args(["build", "--offline", "-p", package]).args([
+            "--test",
+            GRADED_TEST_TARGET,
+            "--message-format",
+            "json",
+        ]);
+        for name in hunt_package.iter().chain(&cost_package) {
+            command.args(["-p", name, "--bin", name]);
+        }
+        if let Some(name) = &hunt_package {
+            // The hunt's binary requires this feature.
+            command.args(["--features", &format!("{name}/races")]);
+        }
+        self.use_submission_wrapper(&mut command)?;
+
+        let messages = match self.run_within_build_limit(command, deadline)? {
+            Ok(messages) => messages,
+            Err(failure) => return Ok(Attempt::Failed(failure)),
+        };
+        let target_dir = self.work_dir.target_dir();
+        if let Some(violation) = rule_checks::find_forbidden_compile_time_read(&target_dir)? {
+            return Ok(Attempt::Forbidden(violation));
+        }
+        let expansions_dir = self.macro_expansions_dir();
+        let toolchain = &self.cargo.toolchain;
+        match rule_checks::find_violation_in_expansions(solution.lab, &expansions_dir, toolchain) {
+            Ok(None) => {}
+            Ok(Some(violation)) => return Ok(Attempt::Forbidden(violation)),
+            Err(failure) => return Ok(Attempt::Failed(failure)),
+        }
+
+        let find_binary = |target: &str| {
+            cargo_messages::find_executable(&messages, target)
+                .with_context(|| format!("cargo did not report a binary for {target}"))
+        };
+        Ok(Attempt::Built(SubmissionBinaries {
+            tests: find_binary(GRADED_TEST_TARGET)?,
+            hunt: hunt_package.as_deref().map(find_binary).transpose()?,
+            cost: cost_package.as_deref().map(find_binary).transpose()?,
+        }))
+    }
+
+    /// Runs the cargo `command` within `--build-limit`, and returns cargo's JSON messages.
+    ///
+    /// `--build-limit` limits CPU time, which does not depend on the machine's load. On systems
+    /// that do not report CPU time, it limits elapsed time instead.
+    ///
+    /// # Errors
+    /// The outer error means that cargo could not start, or did not finish before `deadline`.
+    fn run_within_build_limit(
+        &self,
+        command: Command,
+        deadline: Instant,
+    ) -> Result<Result<String, BuildFailure>> {
+        let limit_seconds = self.options.build_limit;
+        let build_limit = Duration::from_secs(limit_seconds);
+        let time_left = deadline.saturating_duration_since(Instant::now());
+        let timeout = if cfg!(target_os = "linux") {
+            time_left
+        } else {
+            build_limit.min(time_left)
+        };
+        let status = run_build(command, timeout, Some(build_limit))?;
+        // The compiler evaluated the student's macros and constants, which may have left processes.
+        reaper::kill_descendants();
+        let failure = match status {
+            BuildStatus::Success { stdout } => return Ok(Ok(stdout)),
+            BuildStatus::Failed { stdout, stderr } => {
+                BuildFailure::from_cargo_output(&stdout, &stderr)
+            }
+            BuildStatus::CpuLimitExceeded => BuildFailure::TooSlow(
+                format!("It did not compile within {limit_seconds} s of CPU time.").into(),
+            ),
+            BuildStatus::TimedOut { cpu_time: None } if timeout >= build_limit => {
+                BuildFailure::TooSlow(
+                    format!("It did not compile within {limit_seconds} s.").into(),
+                )
+            }
+            BuildStatus::TimedOut { cpu_time } => bail!(
+                "the build got only {} s of CPU time in {} s and did not finish. Regrade on a less \
+                 busy machine, or use a longer --deadline.",
+                cpu_time.unwrap_or(timeout).as_secs(),
+                timeout.as_secs()
+            ),
+        };
+        Ok(Err(failure))
+    }
+
+    /// Makes `command` run rustc through [`SUBMISSION_RUSTC_WRAPPER`].
+    ///
+    /// Cargo does not see the flags that the wrapper adds. It therefore considers the lab's own
+    /// crates up to date, and the flags affect only the crates that contain student code.
+    fn use_submission_wrapper(&self, command: &mut Command) -> Result<()> {
+        let wrapper = self.write_script("rustc-submission.sh", SUBMISSION_RUSTC_WRAPPER)?;
+        let expansions_dir = self.macro_expansions_dir();
+        // An earlier attempt's expansions must not pass for those of this one.
+        if expansions_dir.exists() {
+            fs::remove_dir_all(&expansions_dir)
+                .with_context(|| format!("cannot remove {}", expansions_dir.display()))?;
+        }
+        fs::create_dir_all(&expansions_dir)
+            .with_context(|| format!("cannot create {}", expansions_dir.display()))?;
+        command
+            .env("RUSTC_WRAPPER", wrapper)
+            .env("GRADE_EXPANSIONS_DIR", expansions_dir);
+        // For real time, the code is built without extra flags, just as students build it.
+        if self.options.time == Clock::Simulated {
+            command
+                .env("GRADE_SUBMISSION_FLAGS", SIMULATED_SUBMISSION_RUSTC_FLAGS)
+                .env("GRADE_TEST_FLAGS", SIMULATED_TEST_RUSTC_FLAGS);
+        }
+        Ok(())
+    }
+
+    /// Returns the directory where the rustc wrapper saves each student crate's macro expansion.
+    fn macro_expansions_dir(&self) -> PathBuf {
+        self.work_dir.root().join("expanded")
+    }
+}
+
+/// Prints the output of a build whose `failure` is not the submission's fault, and returns a
+/// one-line error that starts with `summary`.
+fn report_failure(summary: &str, failure: BuildFailure) -> anyhow::Error {
+    match failure {
+        BuildFailure::Machine { cause, output } => {
+            print_text(&quote_output(&output));
+            anyhow!("{summary}, because {cause}. Fix that, and regrade.")
+        }
+        BuildFailure::Source(reason) => {
+            print_text(&quote_output(&reason.output));
+            anyhow!("{summary} (see above). Check the toolchain and the cache, and regrade.")
+        }
+        BuildFailure::TooSlow(_) => {
+            anyhow!("{summary} within --build-limit. Raise that limit, and regrade.")
+        }
+    }
+}

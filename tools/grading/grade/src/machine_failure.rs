@@ -1,0 +1,142 @@
+//! Decides whether the machine, and not the submission, may have made a test fail.
+//!
+//! A submission is safe Rust and cannot send signals. It can therefore end its process only by
+//! making Rust's runtime abort, and the runtime prints why.
+
+use harness::TestFailure;
+use rustix::process::Signal;
+use std::os::unix::process::ExitStatusExt;
+use std::process::ExitStatus;
+
+const THREADS_EXHAUSTED: &str = "other processes were using up the thread limit";
+
+/// The messages with which Rust's runtime aborts after a failed allocation, a stack overflow or a
+/// nested panic.
+const ABORT_MESSAGES: [&str; 3] = ["memory allocation of", "overflowed its stack", "panic"];
+
+/// The messages with which labrpc and `std::thread::spawn` report that a thread could not start.
+const SPAWN_FAILURE_MESSAGES: [&str; 2] = ["cannot start a thread", "failed to spawn thread"];
+
+/// The system's limits that are too low for some correct solutions. Each is a phrase that completes
+/// "it failed while ...".
+#[derive(Clone, Default)]
+pub struct SystemLimits {
+    pub memory: Option<String>,
+    pub threads: Option<String>,
+}
+
+/// If the machine may have caused `failure`, returns a phrase that completes "it failed while ...".
+///
+/// The submission can print anything, so the test's `output` alone never blames the machine.
+pub fn describe_cause(failure: &TestFailure, output: &str, limits: SystemLimits) -> Option<String> {
+    match failure {
+        TestFailure::Failed {
+            lacks_threads: true,
+            ..
+        } => return Some(THREADS_EXHAUSTED.to_string()),
+        TestFailure::Ended { status: None } => {
+            return Some("the grader lost track of its process".to_string());
+        }
+        TestFailure::Ended {
+            status: Some(status),
+        } => {
+            if let Some(cause) = describe_exit_status(*status, output) {
+                return Some(cause);
+            }
+        }
+        _ => {}
+    }
+    let text = format!("{output}{failure}");
+    if contains_any(&text, &SPAWN_FAILURE_MESSAGES) {
+        limits.threads.or(limits.memory)
+    } else if text.contains("memory") {
+        // The runtime, the simulator and the C library each have their own message for this.
+        limits.memory
+    } else {
+        None
+    }
+}
+
+/// Describes an exit status that the submission cannot have caused.
+fn describe_exit_status(status: ExitStatus, output: &str) -> Option<String> {
+    if status.code() == Some(harness::OTHERS_HAVE_THREADS_CODE) {
+        return Some(THREADS_EXHAUSTED.to_string());
+    }
+    let signal = status.signal()?;
+    if signal == Signal::ABORT.as_raw() && contains_any(output, &ABORT_MESSAGES) {
+        None
+    } else if signal == Signal::KILL.as_raw() {
+        Some("the machine was probably out of memory (SIGKILL)".to_string())
+    } else {
+        Some("something outside the test was sending signals".to_string())
+    }
+}
+
+fn contains_any(text: &str, messages: &[&str]) -> bool {
+    messages.iter().any(|message| text.contains(message))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn ended_with_wait_status(status: i32) -> TestFailure {
+        TestFailure::Ended {
+            status: Some(ExitStatus::from_raw(status)),
+        }
+    }
+
+    fn reported_failure(message: &str, lacks_threads: bool) -> TestFailure {
+        TestFailure::Failed {
+            message: message.to_string(),
+            mistake: None,
+            drawing: None,
+            acts: Default::default(),
+            lacks_threads,
+        }
+    }
+
+    fn blames_machine(failure: TestFailure, output: &str) -> bool {
+        describe_cause(&failure, output, SystemLimits::default()).is_some()
+    }
+
+    #[test]
+    fn a_message_alone_never_blames_the_machine() {
+        let message = "cannot start a thread. Other processes have taken the rest";
+        assert!(blames_machine(reported_failure(message, true), ""));
+        assert!(!blames_machine(reported_failure(message, false), message));
+
+        let with_exit_code = |code: i32| ended_with_wait_status(code << 8);
+        let out_of_threads = with_exit_code(harness::OTHERS_HAVE_THREADS_CODE);
+        assert!(blames_machine(out_of_threads, ""));
+        assert!(!blames_machine(with_exit_code(2), message));
+    }
+
+    #[test]
+    fn the_only_signal_that_counts_against_a_submission_is_an_explained_abort() {
+        let explanation = "memory allocation of 64 bytes failed";
+        for signal in 1..32 {
+            assert!(blames_machine(ended_with_wait_status(signal), ""));
+            assert_eq!(
+                blames_machine(ended_with_wait_status(signal), explanation),
+                signal != Signal::ABORT.as_raw()
+            );
+        }
+    }
+
+    #[test]
+    fn a_low_system_limit_excuses_only_a_failure_that_it_can_cause() {
+        let limits = SystemLimits {
+            memory: Some("memory".to_string()),
+            threads: Some("threads".to_string()),
+        };
+        let cause = |failure, output| describe_cause(&failure, output, limits.clone());
+        let aborted = ended_with_wait_status(Signal::ABORT.as_raw());
+        assert_eq!(cause(aborted, "memory allocation of 1").unwrap(), "memory");
+        let no_stack = reported_failure("there is no memory for the stack", false);
+        assert_eq!(cause(no_stack, "").unwrap(), "memory");
+        let refused = reported_failure("failed to spawn thread", false);
+        assert_eq!(cause(refused, "").unwrap(), "threads");
+        assert_eq!(cause(reported_failure("wrong value", false), ""), None);
+    }
+}
