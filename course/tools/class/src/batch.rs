@@ -2,22 +2,25 @@
 //! and the next run resumes from there.
 
 use crate::cli::Arguments;
+use crate::console::Console;
 use crate::corrections::{CORRECTIONS_FILE, Corrections, CorrectionsTable, Subjects};
 use crate::discover::find_submissions;
 use crate::grade_book::GradeBook;
 use crate::grade_history::GradeHistory;
 use crate::grades::{Grade, Scheme, Status};
 use crate::ledger::Ledger;
-use crate::ledger_view::{self, to_terminal_lines};
+use crate::ledger_view::{self, abbreviate};
 use crate::matching::Class;
 use crate::output::Output;
 use crate::results_folder::{
-    LEDGER_FILE, MOODLE_FEEDBACK_FILE, REPORT_FILE, ResultsFolder, TestRuns, WORKBOOK_FILE,
+    LEDGER_FILE, MOODLE_FEEDBACK_FILE, REPORT_FILE, ResultsFolder, WORKBOOK_FILE,
 };
 use crate::roster::Roster;
 use crate::settings::Settings;
+use crate::shutdown::Shutdown;
 use crate::submission::file_name;
 use crate::table_writer::{spreadsheet_table, to_aligned_text, to_csv};
+use crate::test_runs::TestRuns;
 use crate::workers::{Grader, Job};
 use anyhow::{Result, bail, ensure};
 use clap::Parser;
@@ -30,14 +33,19 @@ use std::time::{Duration, Instant};
 use std::{fs, iter};
 
 /// Runs `grade folder`. `grader` is the program that grades one submission.
-pub fn run(arguments: &Arguments, grader: &Path) -> Result<()> {
+pub fn run(
+    arguments: &Arguments,
+    grader: &Path,
+    console: &mut Console<'_>,
+    shutdown: &Shutdown,
+) -> Result<()> {
     let folder = &arguments.folder;
     let results = arguments.out.clone().map(|path| ResultsFolder { path });
     let Configuration {
         settings,
         grader_args,
         options,
-    } = Configuration::load(arguments, results.as_ref())?;
+    } = Configuration::load(arguments, results.as_ref(), console)?;
     let policy = settings.late_policy()?;
     let roster = settings.roster.as_deref().map(Roster::read).transpose()?;
     let to_grade_book = |roster| GradeBook::new(roster, settings.column.as_deref());
@@ -67,22 +75,23 @@ pub fn run(arguments: &Arguments, grader: &Path) -> Result<()> {
         let names: Vec<&str> = class.members.iter().map(|one| one.name.as_str()).collect();
         results.protect_users_files(folder, &names)?;
     }
+    shutdown.check()?;
     let corrections = update_corrections(arguments, results.as_ref(), &subjects)?;
     let lab = options.part.lab();
     let ledger = Ledger::build(&subjects, &corrections, grade_book.as_ref(), lab);
     let ledger_table = ledger_view::table(&ledger, &policy);
-    print!("{}", ledger_view::summary(&ledger, &found, folder, &policy));
+    console.print(&ledger_view::summary(&ledger, &found, folder, &policy))?;
     if let Some(results) = &results {
         results.save_settings(&settings)?;
         results.write(LEDGER_FILE, to_csv(&spreadsheet_table(&ledger_table))?)?;
     }
     if arguments.list {
         if let Some(advice) = grade_book.as_ref().and_then(|book| scheme.advice(book)) {
-            println!("{advice}");
+            console.print_line(advice)?;
         }
-        print!("\n{}", to_aligned_text(&ledger_table));
+        console.print(&format!("\n{}", to_aligned_text(&ledger_table)))?;
     }
-    print!("{}", ledger_view::questions(&ledger));
+    console.print(&ledger_view::questions(&ledger))?;
     let Some(results) = results.filter(|_| !arguments.list) else {
         return Ok(());
     };
@@ -92,11 +101,14 @@ pub fn run(arguments: &Arguments, grader: &Path) -> Result<()> {
     let history = results.read_history();
     let runs = results.open_test_runs(&grader_args, &options, &solutions)?;
     if let Some(cause) = &runs.invalidated_by {
-        println!("The stored test results do not apply, because {cause}.");
+        console.print_line(format!(
+            "The stored test results do not apply, because {cause}."
+        ))?;
     }
     for solution in regraded.iter().filter_map(|&i| solutions[i].as_ref()) {
         runs.discard(solution)?;
     }
+    console.print_lines(&describe_doubtful_results(&runs, &ledger, &solutions))?;
     let read_log = |solution: &Option<Solution>| runs.read_log(solution.as_ref()?);
     let mut output = Output {
         results: &results,
@@ -110,9 +122,11 @@ pub fn run(arguments: &Arguments, grader: &Path) -> Result<()> {
     let grader = Grader {
         program: grader,
         args: add_seed_and_cache(grader_args, &options, runs.first_seed)?,
+        work_dir: options.work.as_deref(),
+        shutdown,
     };
-    run_tests(arguments, &grader, &runs, &mut output)?;
-    finish(arguments, &output, history.as_ref())
+    run_tests(arguments, &grader, &runs, &mut output, console)?;
+    finish(arguments, &output, history.as_ref(), console)
 }
 
 /// The options for this run, from the command line and from the results folder.
@@ -125,7 +139,11 @@ struct Configuration {
 
 impl Configuration {
     /// Combines the command line with the remembered options, and prints the result.
-    fn load(arguments: &Arguments, results: Option<&ResultsFolder>) -> Result<Configuration> {
+    fn load(
+        arguments: &Arguments,
+        results: Option<&ResultsFolder>,
+        console: &mut Console<'_>,
+    ) -> Result<Configuration> {
         let mut previous = None;
         let mut grader_args = arguments.options.clone();
         let mut lines = Vec::new();
@@ -153,7 +171,7 @@ impl Configuration {
         if let Some(previous) = &previous {
             lines.extend(list_changes("settings", settings.changes_since(previous)));
         }
-        print!("{}", to_terminal_lines(&lines));
+        console.print_lines(&lines)?;
         Ok(Configuration {
             settings,
             grader_args,
@@ -230,6 +248,34 @@ fn find_students_to_regrade(
     Ok(students)
 }
 
+/// Lists the students whose stored results are not reused, although they have scores.
+fn describe_doubtful_results(
+    runs: &TestRuns,
+    ledger: &Ledger,
+    solutions: &[Option<Solution>],
+) -> Vec<String> {
+    let mut names = Vec::new();
+    for (record, solution) in ledger.records.iter().zip(solutions) {
+        if solution
+            .as_ref()
+            .is_some_and(|one| runs.has_doubtful_log(one))
+        {
+            names.push(record.name.clone());
+        }
+    }
+    if names.is_empty() {
+        return Vec::new();
+    }
+    vec![
+        "An earlier release stored results that a failure of the machine may have affected.".into(),
+        format!(
+            "  To be graded again ({}): {}",
+            names.len(),
+            abbreviate(&names)
+        ),
+    ]
+}
+
 fn add_seed_and_cache(
     mut args: Vec<OsString>,
     options: &Options,
@@ -250,6 +296,7 @@ fn run_tests(
     grader: &Grader<'_>,
     runs: &TestRuns,
     output: &mut Output<'_>,
+    console: &mut Console<'_>,
 ) -> Result<()> {
     output.results.remove(MOODLE_FEEDBACK_FILE)?;
     for (student, record) in output.ledger.records.iter().enumerate() {
@@ -260,46 +307,55 @@ fn run_tests(
     output.write_tables()?;
     let reused_count = output.logs.iter().flatten().count();
     if reused_count > 0 {
-        println!("Students with stored test results: {reused_count}");
+        console.print_line(format!("Students with stored test results: {reused_count}"))?;
     }
 
-    let mut jobs = plan_jobs(runs, output)?;
+    let mut jobs = plan_jobs(output)?;
     jobs.retain(|job| arguments.share.is_none_or(|s| s.contains(job.students[0])));
     if jobs.is_empty() {
         return Ok(());
     }
-    println!("Building the lab's own crates, which takes a few minutes the first time...");
+    console
+        .print_line("Building the lab's own crates, which takes a few minutes the first time...")?;
     grader.prepare()?;
     let started = Instant::now();
     let mut finished_count = 0;
     grader.run_all(&jobs, arguments.jobs, |job, log| {
+        // Rejecting a submission without a solution takes no time, so that result is not stored.
+        if let Some(solution) = &output.solutions[job.students[0]] {
+            runs.save_log(solution, &log)?;
+        }
+        let mut lines = Vec::new();
         for &student in &job.students {
             output.logs[student] = Some(log.clone());
             output.write_feedback(student)?;
-            print!("{}", to_terminal_lines(&[progress(&output.grade(student))]));
+            lines.push(progress(&output.grade(student)));
         }
+        output.write_tables()?;
         finished_count += 1;
         if finished_count < jobs.len() {
             let estimate = estimate_time_left(started.elapsed(), finished_count, jobs.len());
-            println!("  {finished_count} of {} graded{estimate}", jobs.len());
+            lines.push(format!(
+                "  {finished_count} of {} graded{estimate}",
+                jobs.len()
+            ));
         }
-        output.write_tables().map(drop)
+        console.print_lines(&lines)
     })
 }
 
 /// Returns one job for each distinct solution that needs testing, and for each rejected submission.
-fn plan_jobs(runs: &TestRuns, output: &Output<'_>) -> Result<Vec<Job>> {
+fn plan_jobs(output: &Output<'_>) -> Result<Vec<Job>> {
     let mut jobs: Vec<Job> = Vec::new();
     for (student, record) in output.ledger.records.iter().enumerate() {
         let Some(attempt) = record.counted().filter(|_| output.logs[student].is_none()) else {
             continue;
         };
         let solution = output.solutions[student].as_ref();
-        let log_path = match solution {
-            Some(solution) => runs.log_path(solution),
-            None => runs.rejection_log_path(&record.name),
+        let has_same_solution = |job: &&mut Job| {
+            solution.is_some() && output.solutions[job.students[0]].as_ref() == solution
         };
-        if let Some(job) = jobs.iter_mut().find(|job| job.log_path == log_path) {
+        if let Some(job) = jobs.iter_mut().find(has_same_solution) {
             job.students.push(student);
             continue;
         }
@@ -318,7 +374,6 @@ fn plan_jobs(runs: &TestRuns, output: &Output<'_>) -> Result<Vec<Job>> {
         jobs.push(Job {
             students: vec![student],
             input,
-            log_path,
         });
     }
     Ok(jobs)
@@ -347,10 +402,11 @@ fn finish(
     arguments: &Arguments,
     output: &Output<'_>,
     history: Option<&GradeHistory>,
+    console: &mut Console<'_>,
 ) -> Result<()> {
     let results = &output.results.path;
     let grades = output.grades();
-    println!("\n{}", output.write_tables()?.to_text());
+    console.print(&format!("\n{}\n", output.write_tables()?.to_text()))?;
     let mut lines = Vec::new();
     for (label, name) in [
         ("Ledger", LEDGER_FILE),
@@ -365,10 +421,13 @@ fn finish(
         if let Some(history) = history {
             lines.extend(list_changes("grades", history.changes(&grades)));
         }
+    }
+    console.print_lines(&lines)?;
+    // If the changes could not be printed, the next run lists them again.
+    if arguments.share.is_none() {
         GradeHistory::save(results, &grades)?;
     }
-    print!("{}", to_terminal_lines(&lines));
-    print!("{}", ledger_view::questions(output.ledger));
+    console.print(&ledger_view::questions(output.ledger))?;
 
     let has_failed = |grade: &&Grade| grade.status == Status::GraderFailed;
     let failure_count = grades.iter().filter(has_failed).count();

@@ -13,18 +13,21 @@
 mod batch;
 mod cli;
 mod columns;
+mod console;
 mod corrections;
 mod discover;
 mod export_metadata;
 mod feedback;
 mod grade_book;
 mod grade_history;
+mod grader_process;
 mod grades;
 mod identifier;
 mod ilias;
 mod lateness;
 mod ledger;
 mod ledger_view;
+mod legacy_results;
 mod lms;
 mod matching;
 mod moodle;
@@ -34,16 +37,22 @@ mod results_folder;
 mod roster;
 mod score_export;
 mod settings;
+mod shutdown;
 mod stable_hash;
 mod submission;
 mod table_reader;
 mod table_writer;
+mod test_runs;
 #[cfg(test)]
 mod tests;
 mod workers;
 
+use anyhow::Result;
 use clap::Parser;
+use console::Console;
+use shutdown::Shutdown;
 use std::env;
+use std::io::{self, Write};
 use std::process::ExitCode;
 
 /// Handles the `folder` subcommand. With any other subcommand, this binary behaves like `grade`, so
@@ -53,14 +62,31 @@ fn main() -> ExitCode {
         return grade::main();
     }
     let arguments = cli::Arguments::parse_from(env::args_os().skip(1));
-    let result = env::current_exe()
-        .map_err(Into::into)
-        .and_then(|grader| batch::run(&arguments, &grader));
-    match result {
+    let shutdown = match Shutdown::on_signals() {
+        Ok(shutdown) => shutdown,
+        Err(error) => return report_error(&error),
+    };
+    let exit_code = match grade_class(&arguments, &shutdown) {
         Ok(()) => ExitCode::SUCCESS,
-        Err(error) => {
-            eprintln!("{}", grade::replace_control_chars(&format!("{error:#}")));
-            ExitCode::FAILURE
-        }
-    }
+        Err(error) => report_error(&error),
+    };
+    shutdown.reraise_signal();
+    exit_code
+}
+
+fn grade_class(arguments: &cli::Arguments, shutdown: &Shutdown) -> Result<()> {
+    let grader = env::current_exe()?;
+    batch::run(
+        arguments,
+        &grader,
+        &mut Console(&mut io::stdout()),
+        shutdown,
+    )
+}
+
+fn report_error(error: &anyhow::Error) -> ExitCode {
+    let message = grade::replace_control_chars(&format!("{error:#}"));
+    // If the reader is gone, the exit code still reports the failure.
+    let _ = writeln!(io::stderr(), "{message}");
+    ExitCode::FAILURE
 }

@@ -5,6 +5,7 @@ use crate::grade_history::{GradeHistory, HISTORY_FILE};
 use crate::settings::Settings;
 use crate::stable_hash;
 use crate::submission::{file_name, read_solution};
+use crate::test_runs::TestRuns;
 use anyhow::{Context, Result, bail, ensure};
 use grade::lab::Lab;
 use grade::{GradingResult, Options};
@@ -37,16 +38,6 @@ const TEST_RUNS_DIR: &str = "test-runs";
 
 pub struct ResultsFolder {
     pub path: PathBuf,
-}
-
-/// The stored test results for one set of options, tests and seeds.
-pub struct TestRuns {
-    dir: PathBuf,
-    /// The contents of the options file.
-    configuration: String,
-    pub first_seed: u64,
-    /// Why the results of the last run no longer apply, if they do not.
-    pub invalidated_by: Option<String>,
 }
 
 impl ResultsFolder {
@@ -200,6 +191,7 @@ impl ResultsFolder {
             configuration: format!("{args_line}{tests_line}{first_seed}\n"),
             first_seed,
             invalidated_by,
+            uses_work_dir: options.work.is_some(),
         };
         if stored_seed.is_some() && runs.invalidated_by.is_none() {
             self.import_legacy_runs(&runs, options.part.lab())?;
@@ -222,7 +214,7 @@ impl ResultsFolder {
                 && GradingResult::parse(&log).is_some()
                 && let Some(solution) = read_solution(&[sources.path()], lab)
             {
-                write_atomically(&runs.log_path(&solution), log)?;
+                runs.save_legacy_log(&solution, &log)?;
             }
         }
         Ok(())
@@ -269,30 +261,6 @@ impl ResultsFolder {
 
     fn starts_with(&self, name: &str, prefix: &str) -> bool {
         fs::read(self.path.join(name)).is_ok_and(|bytes| bytes.starts_with(prefix.as_bytes()))
-    }
-}
-
-impl TestRuns {
-    pub fn log_path(&self, solution: &Solution) -> PathBuf {
-        let hash = stable_hash::hash_test_run(&self.configuration, solution);
-        self.dir.join(format!("{hash:016x}.txt"))
-    }
-
-    /// Returns the path for the log of a submission that has no solution. Rejecting it takes no
-    /// time, so this log is never reused.
-    pub fn rejection_log_path(&self, student: &str) -> PathBuf {
-        self.dir.join(format!("rejected-{student}.txt"))
-    }
-
-    /// Returns the grader's output for `solution`, if a run ended with a score.
-    pub fn read_log(&self, solution: &Solution) -> Option<String> {
-        let bytes = fs::read(self.log_path(solution)).ok()?;
-        let log = String::from_utf8_lossy(&bytes).into_owned();
-        GradingResult::parse(&log).map(|_| log)
-    }
-
-    pub fn discard(&self, solution: &Solution) -> Result<()> {
-        remove_if_present(&self.log_path(solution))
     }
 }
 

@@ -2,8 +2,10 @@
 
 mod corrections;
 mod exports;
+mod failures;
 mod grade_book;
 mod lateness;
+mod legacy_results;
 mod matching;
 mod random_classes;
 mod report;
@@ -11,10 +13,13 @@ mod results_folder;
 
 use crate::batch;
 use crate::cli::Arguments;
+use crate::console::Console;
+use crate::shutdown::Shutdown;
 use crate::table_reader::{Row, parse_table};
 use clap::Parser;
 use std::ffi::OsString;
 use std::fs;
+use std::io::Write;
 use std::path::{Path, PathBuf};
 use tempfile::TempDir;
 
@@ -61,6 +66,13 @@ impl TestClass {
         self.write(&format!("handins/{file}"), "/".repeat(points));
     }
 
+    /// Adds a file that makes the stub grader run these shell commands before it prints a score.
+    /// `$class` is the temporary folder.
+    fn submit_script(&self, file: &str, commands: &str) {
+        let script = format!("// sh: class='{}'; {commands}\n", self.0.path().display());
+        self.write(&format!("handins/{file}"), script);
+    }
+
     fn submit_to_blackboard(&self, login: &str, time: &str, points: usize) {
         let prefix = format!("Lab_{login}_attempt_{time}");
         let name = if login == "abell" {
@@ -77,19 +89,33 @@ impl TestClass {
         self.write("results/corrections.csv", csv);
     }
 
-    /// Runs `grade folder` with only these arguments. `@name` is a path in the temporary folder.
-    fn run_exactly(&self, args: &[&str]) -> Result<(), String> {
+    /// Runs `grade folder` with only these arguments, and returns its output. `@name` is a path in
+    /// the temporary folder.
+    fn run_exactly(&self, args: &[&str]) -> Result<String, String> {
+        let mut output = Vec::new();
+        self.run_with(args, &mut output, &Shutdown::default())?;
+        Ok(String::from_utf8(output).unwrap())
+    }
+
+    fn run_with(
+        &self,
+        args: &[&str],
+        output: &mut (dyn Write + Send),
+        shutdown: &Shutdown,
+    ) -> Result<(), String> {
         let expand = |arg: &&str| match arg.strip_prefix('@') {
             Some(name) => self.path(name).into_os_string(),
             None => OsString::from(arg),
         };
         let args = ["grade folder", "@handins"].iter().chain(args).map(expand);
         let grader = Path::new(env!("CARGO_MANIFEST_DIR")).join("src/tests/stub-grader");
-        batch::run(&Arguments::parse_from(args), &grader).map_err(|error| format!("{error:#}"))
+        let arguments = Arguments::parse_from(args);
+        batch::run(&arguments, &grader, &mut Console(output), shutdown)
+            .map_err(|error| format!("{error:#}"))
     }
 
     /// Grades Lab 2A with the roster, if there is one.
-    fn run(&self, args: &[&str]) -> Result<(), String> {
+    fn run(&self, args: &[&str]) -> Result<String, String> {
         let mut all = vec!["--out", "@results"];
         if self.path("roster.csv").exists() {
             all.extend(["--roster", "@roster.csv"]);
@@ -147,6 +173,11 @@ impl TestClass {
     fn undecided_count(&self) -> usize {
         let counts = self.column("ledger.csv", COUNTS_COLUMN);
         counts.iter().filter(|cell| *cell == "undecided").count()
+    }
+
+    fn stored_logs(&self) -> Vec<PathBuf> {
+        let entries = fs::read_dir(self.path("results/test-runs")).unwrap();
+        entries.map(|entry| entry.unwrap().path()).collect()
     }
 
     /// Returns the line with which the stub grader identifies its process.

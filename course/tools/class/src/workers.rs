@@ -1,13 +1,15 @@
 //! Runs the grader on several submissions at a time.
 
-use anyhow::{Context, Result, anyhow, ensure};
-use grade::CLASS_RUN_ENV_VAR;
+use crate::grader_process::{self, Finished};
+use crate::shutdown::Shutdown;
+use anyhow::{Context, Result, anyhow, bail};
+use grade::{CLASS_RUN_ENV_VAR, GradingResult};
 use parking_lot::Mutex;
 use std::ffi::OsString;
-use std::fs::{self, File};
+use std::io::{self, Write};
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
-use std::{io, thread};
+use std::process::Command;
+use std::thread;
 
 /// One run of the grader, which serves all students who submitted the same solution.
 pub struct Job {
@@ -15,27 +17,38 @@ pub struct Job {
     pub students: Vec<usize>,
     /// The archive or the folder to grade.
     pub input: PathBuf,
-    pub log_path: PathBuf,
 }
 
 /// The program that grades one submission, and its options.
 pub struct Grader<'a> {
     pub program: &'a Path,
     pub args: Vec<OsString>,
+    /// The folder that `args` names with `--work`.
+    pub work_dir: Option<&'a Path>,
+    pub shutdown: &'a Shutdown,
 }
 
 impl Grader<'_> {
-    /// Builds the lab's own crates, which each job would otherwise build for itself.
+    /// Builds the lab's own crates, which each job would otherwise build for itself. This also
+    /// empties the work folder, or fails if that folder is not the grader's.
     pub fn prepare(&self) -> Result<()> {
-        let status = self.command("prepare").args(&self.args).status()?;
-        ensure!(
-            status.success(),
-            "The lab's own crates failed to build. See the error above."
-        );
+        let mut command = self.command("prepare");
+        command.args(&self.args);
+        let Finished { status, output } =
+            grader_process::run(command, self.shutdown).context("cannot run the grader")?;
+        self.shutdown.check()?;
+        if !status.success() {
+            // If the reader is gone, the error below still ends the run.
+            let _ = io::stderr().write_all(output.as_bytes());
+            bail!("The lab's own crates failed to build ({status}). See the error above.");
+        }
         Ok(())
     }
 
     /// Runs the `jobs` on `thread_count` threads, and calls `on_finished` with each job's output.
+    /// That output ends with scores only if the grader succeeded.
+    ///
+    /// An error or a shutdown request stops all graders, and their output is discarded.
     pub fn run_all(
         &self,
         jobs: &[Job],
@@ -45,35 +58,44 @@ impl Grader<'_> {
         let queue = Mutex::new(jobs.iter());
         let on_finished = Mutex::new(on_finished);
         let next_job = || queue.lock().next();
-        let work = || -> Result<()> {
-            while let Some(job) = next_job() {
-                let log = self
-                    .run(job)
-                    .unwrap_or_else(|error| format!("cannot run the grader: {error}"));
-                on_finished.lock()(job, log)?;
+        let work = |number: u8| -> Result<()> {
+            let work_dir = self.work_dir.filter(|_| thread_count > 1);
+            let work_dir = work_dir.map(|dir| dir.join(format!("job-{number}")));
+            while !self.shutdown.is_requested()
+                && let Some(job) = next_job()
+            {
+                let log = self.run(job, work_dir.as_deref());
+                if !self.shutdown.is_requested() {
+                    on_finished.lock()(job, log).inspect_err(|_| self.shutdown.request())?;
+                }
             }
             Ok(())
         };
-        thread::scope(|scope| {
-            let threads: Vec<_> = (0..thread_count).map(|_| scope.spawn(work)).collect();
+        thread::scope(|scope| -> Result<()> {
+            let mut threads = Vec::new();
+            for number in 1..=thread_count {
+                let thread = thread::Builder::new().spawn_scoped(scope, move || work(number));
+                let thread = thread.inspect_err(|_| self.shutdown.request());
+                threads.push(thread.context("cannot start a thread")?);
+            }
             for thread in threads {
-                let result = thread.join().map_err(|_| anyhow!("a thread panicked"))?;
-                result.context("cannot save the results")?;
+                thread.join().map_err(|_| anyhow!("a thread panicked"))??;
             }
             Ok(())
-        })
+        })?;
+        self.shutdown.check()
     }
 
-    fn run(&self, job: &Job) -> io::Result<String> {
-        let log = File::create(&job.log_path)?;
-        self.command("handin")
-            .arg(&job.input)
-            .args(&self.args)
-            .stdin(Stdio::null())
-            .stdout(log.try_clone()?)
-            .stderr(log)
-            .status()?;
-        Ok(String::from_utf8_lossy(&fs::read(&job.log_path)?).into_owned())
+    fn run(&self, job: &Job, work_dir: Option<&Path>) -> String {
+        let mut command = self.command("handin");
+        command.arg(&job.input).args(&self.args);
+        if let Some(dir) = work_dir {
+            command.arg("--work").arg(dir);
+        }
+        match grader_process::run(command, self.shutdown) {
+            Ok(finished) => to_log(finished),
+            Err(error) => format!("cannot run the grader: {error}"),
+        }
     }
 
     fn command(&self, subcommand: &str) -> Command {
@@ -81,4 +103,18 @@ impl Grader<'_> {
         command.arg(subcommand).env(CLASS_RUN_ENV_VAR, "1");
         command
     }
+}
+
+/// Returns a grader's output, whose last line is either the scores or the reason why there are
+/// none. Scores do not count unless the grader exited with code 0.
+fn to_log(Finished { status, output }: Finished) -> String {
+    let has_scores = GradingResult::parse(&output).is_some();
+    let has_explained_failure = status.code() == Some(1) && !has_scores && !output.is_empty();
+    if status.success() && has_scores || has_explained_failure {
+        return output;
+    }
+    format!(
+        "{}\nthe grader failed, not the submission: it ended without a result ({status})\n",
+        output.trim_end()
+    )
 }

@@ -1,0 +1,27 @@
+//! Prints a run's progress. Unlike `print!`, it returns an error if the reader is gone.
+
+use crate::ledger_view::to_terminal_lines;
+use anyhow::{Context, Result};
+use std::io::Write;
+
+/// The standard output, or a buffer in tests.
+pub struct Console<'a>(pub &'a mut (dyn Write + Send));
+
+impl Console<'_> {
+    /// Prints `text`, which must already be safe for a terminal.
+    pub fn print(&mut self, text: &str) -> Result<()> {
+        let result = self.0.write_all(text.as_bytes());
+        result
+            .and_then(|()| self.0.flush())
+            .context("The run stopped, because it cannot write to its output")
+    }
+
+    /// Prints lines that may contain students' text.
+    pub fn print_lines(&mut self, lines: &[String]) -> Result<()> {
+        self.print(&to_terminal_lines(lines))
+    }
+
+    pub fn print_line(&mut self, line: impl Into<String>) -> Result<()> {
+        self.print_lines(&[line.into()])
+    }
+}
