@@ -18,8 +18,9 @@ const DAYS_UNTIL_DUE: i32 = 21;
 
 /// Returns the YAML settings for an assessment that starts on the day of `now`.
 ///
-/// Submissions are due at 23:59 in the time zone of `now`. `handout` is the name of the file that
-/// students download, if there is one.
+/// Submissions are due at 23:59:59 in the time zone of `now`, because a deadline of 23:59 lasts to
+/// the end of that minute in `grade folder`. There are no grace days, as in `grade folder`.
+/// `handout` is the name of the file that students download, if there is one.
 pub fn render_yaml(
     options: &Options,
     now: &ZonedDateTime,
@@ -39,7 +40,7 @@ pub fn render_yaml(
         .context("cannot compute the start date")?;
     let due = now
         .checked_add(DAYS_UNTIL_DUE.days())
-        .and_then(|day| day.with().time(time(23, 59, 0, 0)).build())
+        .and_then(|day| day.with().time(time(23, 59, 59, 0)).build())
         .context("cannot compute the due date")?;
     let end = due
         .checked_add(i64::from(MAX_LATE_DAYS).days())
@@ -171,8 +172,8 @@ mod tests {
             "late_penalty:\n  kind: percent\n  value: 10.0\n",
             // The lab is due after 21 days, and late submissions are accepted for 3 more.
             "  start_at: '2026-03-10 00:00:00 +0100'\n",
-            "  due_at: '2026-03-31 23:59:00 +0200'\n",
-            "  end_at: '2026-04-03 23:59:00 +0200'\n",
+            "  due_at: '2026-03-31 23:59:59 +0200'\n",
+            "  end_at: '2026-04-03 23:59:59 +0200'\n",
         ] {
             assert!(yaml.contains(expected), "{expected}\n{yaml}");
         }
