@@ -1,6 +1,8 @@
 //! Grades a class from start to finish. The tables are up to date whenever the run is interrupted,
 //! and the next run resumes from there.
 
+use crate::autolab_export::GradeExport;
+use crate::autolab_import::AutolabImport;
 use crate::cli::Arguments;
 use crate::console::Console;
 use crate::corrections::{CORRECTIONS_FILE, Corrections, CorrectionsTable, Subjects};
@@ -58,12 +60,16 @@ pub fn run(
         .chain(&settings.roster)
         .cloned()
         .collect();
-    let found = find_submissions(folder, &excluded, roster.as_ref(), &policy.zone)?;
+    let mut found = find_submissions(folder, &excluded, roster.as_ref(), &policy.zone)?;
     ensure!(
         !found.submissions.is_empty(),
         "{} contains no submissions. Each one must be an archive or a folder.",
         folder.display()
     );
+    let autolab_export = roster.as_ref().and_then(GradeExport::from_roster);
+    if let Some(export) = autolab_export {
+        export.add_times(&mut found.submissions);
+    }
     let class = Class::new(roster.as_ref(), &found.submissions);
     let subjects = Subjects {
         class: &class,
@@ -114,6 +120,7 @@ pub fn run(
         results: &results,
         ledger: &ledger,
         grade_book: grade_book.as_ref(),
+        autolab: AutolabImport::new(&subjects, autolab_export, &options)?,
         scheme: &scheme,
         assignment: format!("Lab {}", options.part),
         solutions: &solutions,
@@ -416,6 +423,7 @@ fn finish(
         lines.push(format!("{label}: {}", results.join(name).display()));
     }
     lines.extend(output.describe_grade_book());
+    lines.extend(output.describe_autolab_import());
     if arguments.share.is_none() {
         lines.extend(output.write_moodle_feedback()?);
         if let Some(history) = history {

@@ -35,7 +35,7 @@ pub struct Arguments {
     #[arg(long, value_name = "K/N", value_parser = parse_shard)]
     pub share: Option<Shard>,
     /// A table of the students' names, email addresses or IDs, such as a grade book from Canvas or
-    /// Moodle.
+    /// Moodle, or Autolab's grade export.
     #[arg(long, value_name = "FILE")]
     pub roster: Option<PathBuf>,
     /// Assign a submission to a student, or to `nobody`, by adding a line to corrections.csv. For a

@@ -1,5 +1,6 @@
 //! Fills the grades into a copy of the roster, which the instructor imports into the course system.
 
+use crate::autolab_export::GradeExport;
 use crate::identifier::normalize_name;
 use crate::roster::{Roster, is_points_possible_row};
 use crate::table_reader::{Table, cell, parse_number};
@@ -75,6 +76,9 @@ impl<'a> GradeBook<'a> {
 
     /// Returns the existing contents of a student's cell.
     pub fn mark(&self, student: usize) -> Mark {
+        if GradeExport::from_roster(self.roster).is_some_and(|export| export.is_excused(student)) {
+            return Mark::Excused;
+        }
         let row = &self.roster.table.rows[self.roster.students[student].row];
         let text = self.column.map_or("", |column| cell(row, column));
         let word = normalize_name(text);

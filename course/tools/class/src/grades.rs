@@ -290,6 +290,6 @@ fn describe_choice(record: &Record) -> Option<String> {
 }
 
 /// Removes floating-point error, and the sign of a negative zero.
-fn round(points: f64) -> f64 {
+pub fn round(points: f64) -> f64 {
     (points * 1e6).round() / 1e6 + 0.0
 }

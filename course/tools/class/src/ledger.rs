@@ -62,6 +62,13 @@ pub struct Attempt {
     pub decision: Decision,
 }
 
+impl Attempt {
+    /// Returns whether a correction gives this submission to the student.
+    pub fn is_assigned(&self) -> bool {
+        self.assigned_on_line.is_some()
+    }
+}
+
 /// Whether an attempt counts.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub enum Decision {
@@ -328,6 +335,9 @@ impl<'a> Builder<'a> {
             let source = match submission.time {
                 Some(_) => "no deadline was given with --due",
                 None if is_from_moodle => "the roster has no status from Moodle's worksheet",
+                None if *submission.system == lms::AUTOLAB => {
+                    "only Autolab's grade export (--roster) has times, for the latest submissions"
+                }
                 None => "the export has no time",
             };
             LateFinding::new(Lateness::Unknown, source)

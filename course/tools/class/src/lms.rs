@@ -59,7 +59,7 @@ pub const BY_HAND: CourseSystem = CourseSystem {
     ],
 };
 
-const AUTOLAB: CourseSystem = CourseSystem {
+pub const AUTOLAB: CourseSystem = CourseSystem {
     name: "Autolab",
     file_pattern: r"^(?<email>[^@]+@[^_]+)_(?<attempt>\d+)_.",
     ..BY_HAND

@@ -10,6 +10,9 @@
 //!    [`output`] writes the tables and the feedback.
 #![forbid(unsafe_code)]
 
+mod autolab_export;
+mod autolab_import;
+mod autolab_problems;
 mod batch;
 mod cli;
 mod columns;

@@ -1,5 +1,6 @@
 //! Keeps the tables, the report and the feedback in the results folder up to date.
 
+use crate::autolab_import::AutolabImport;
 use crate::feedback::{feedback_text, moodle_archive};
 use crate::grade_book::{GradeBook, Mark};
 use crate::grades::{Grade, Scheme};
@@ -20,6 +21,8 @@ pub struct Output<'a> {
     pub results: &'a ResultsFolder,
     pub ledger: &'a Ledger,
     pub grade_book: Option<&'a GradeBook<'a>>,
+    /// `None` if the class does not use Autolab.
+    pub autolab: Option<AutolabImport<'a>>,
     pub scheme: &'a Scheme,
     /// The assignment's name, such as "Lab 3A".
     pub assignment: String,
@@ -54,7 +57,11 @@ impl Output<'_> {
         let title = format!("{}, {date}", self.assignment);
         results.write(SCORES_FILE, score_export::to_csv(&grades))?;
         results.write(WORKBOOK_FILE, score_export::to_workbook(&grades, &title)?)?;
-        results.write_or_remove(AUTOLAB_FILE, score_export::to_autolab_csv(&grades))?;
+        let autolab_csv = match &self.autolab {
+            Some(autolab) => autolab.to_csv(self.ledger, &grades)?,
+            None => score_export::to_autolab_csv(&grades).map(String::into_bytes),
+        };
+        results.write_or_remove(AUTOLAB_FILE, autolab_csv)?;
         if let Some(book) = self.grade_book {
             let values: Vec<Option<f64>> = grades.iter().map(|grade| grade.book_grade).collect();
             let csv = book.to_csv(&self.assignment, self.scheme.new_column_maximum, &values)?;
@@ -84,6 +91,15 @@ impl Output<'_> {
         Ok(notes)
     }
 
+    /// Names the file for Autolab, and lists what it cannot express.
+    pub fn describe_autolab_import(&self) -> Vec<String> {
+        let path = self.results.path.join(AUTOLAB_FILE);
+        match &self.autolab {
+            Some(autolab) => autolab.describe(&path, self.ledger, &self.grades()),
+            None => Vec::new(),
+        }
+    }
+
     /// Describes how the new grade book differs from the cells that the roster already had.
     pub fn describe_grade_book(&self) -> Vec<String> {
         let Some(book) = self.grade_book else {
@@ -106,6 +122,9 @@ impl Output<'_> {
         }
         let path = self.results.path.join(GRADE_BOOK_FILE);
         let mut lines = vec![format!("Grade book: {}", path.display())];
+        if self.autolab.is_some() {
+            lines.push("  Autolab cannot import it.".to_string());
+        }
         for (verb, cells) in [("replaced", replaced), ("kept", kept)] {
             if !cells.is_empty() {
                 let count = cells.len();

@@ -1,4 +1,4 @@
-//! Writes the score table for scripts (CSV), for spreadsheets (xlsx) and for Autolab.
+//! Writes the score table for scripts (CSV) and for spreadsheets (xlsx).
 
 use crate::grades::Grade;
 use crate::table_writer::escape_formula;
@@ -149,8 +149,8 @@ fn set_up_printing(sheet: &mut Worksheet, title: &str) -> Result<()> {
     Ok(())
 }
 
-/// Returns the points for each test by email address, as Autolab imports them. Returns `None` if no
-/// student with a grade has an address.
+/// Returns the points for each test by email address, for a class that does not use Autolab.
+/// Returns `None` if no student with a grade has an address.
 pub fn to_autolab_csv(grades: &[Grade]) -> Option<String> {
     let mut csv = String::new();
     for grade in grades.iter().filter(|grade| grade.points.is_some()) {

@@ -1,5 +1,7 @@
 //! Tests that run `grade folder` on small classes, with a stub in place of the grader.
 
+mod autolab;
+mod autolab_model;
 mod corrections;
 mod exports;
 mod failures;

@@ -1,0 +1,144 @@
+//! Reads Autolab's grade export ("Bulk export grades"), which serves as a roster.
+//!
+//! Its columns are `Submission Time`, `Email`, `Total`, one for each problem, `First name`,
+//! `Last name`, `Section` and `Lecture`. The time is that of the student's latest submission.
+
+use crate::identifier::{Kind, normalize_id, normalize_name};
+use crate::lateness::{LateFinding, Lateness};
+use crate::lms;
+use crate::roster::Roster;
+use crate::submission::{Submission, SubmissionTime};
+use crate::table_reader::{Row, cell};
+use jiff::Timestamp;
+
+/// The HTML entities that Rails puts into the output of a template, which the export is.
+const HTML_ENTITIES: [(&str, &str); 5] = [
+    // These are the quotes around a cell.
+    ("&quot;", ""),
+    ("&#39;", "'"),
+    ("&lt;", "<"),
+    ("&gt;", ">"),
+    ("&amp;", "&"),
+];
+
+/// A roster that is Autolab's grade export.
+#[derive(Clone, Copy)]
+pub struct GradeExport<'a> {
+    roster: &'a Roster,
+    header: &'a [String],
+    time_column: usize,
+    total_column: usize,
+}
+
+impl<'a> GradeExport<'a> {
+    /// Returns `None` if the roster is another kind of table.
+    pub fn from_roster(roster: &'a Roster) -> Option<GradeExport<'a>> {
+        let header = &roster.table.rows[roster.layout.header_row?];
+        let (time_column, total_column) = find_time_and_total(header)?;
+        Some(GradeExport {
+            roster,
+            header,
+            time_column,
+            total_column,
+        })
+    }
+
+    /// Returns the names of the assessment's problems, in the order in which Autolab imports them.
+    /// Returns `None` if the columns around them were moved or deleted.
+    pub fn problems(&self) -> Option<Vec<String>> {
+        let end = find_column(self.header, "firstname")?;
+        let names = self.header.get(self.total_column + 1..end)?;
+        let is_in_place = self.time_column < self.total_column && !names.is_empty();
+        is_in_place.then(|| names.iter().map(|name| name.trim().to_string()).collect())
+    }
+
+    pub fn has_submission(&self, student: usize) -> bool {
+        !self.cell(student, self.time_column).is_empty()
+    }
+
+    pub fn is_excused(&self, student: usize) -> bool {
+        normalize_name(self.cell(student, self.total_column)) == "excused"
+    }
+
+    /// Returns whether Autolab gives the student zero, whatever the scores are.
+    pub fn is_zeroed(&self, student: usize) -> bool {
+        normalize_name(self.cell(student, self.total_column)) == "zeroed"
+    }
+
+    /// Gives each student's time to the highest version among that student's `submissions`.
+    pub fn add_times(&self, submissions: &mut [Submission]) {
+        for (index, student) in self.roster.students.iter().enumerate() {
+            let latest = student.email().and_then(|e| find_latest(submissions, e));
+            let Some(id) = latest.filter(|_| self.has_submission(index)) else {
+                continue;
+            };
+            let submission = &mut submissions[id];
+            let text = self.cell(index, self.time_column);
+            if let Some(timestamp) = parse_time_with_offset(text) {
+                let source = "Autolab's time of the latest submission";
+                submission.time = Some(SubmissionTime { timestamp, source });
+            } else if submission.late_mark.is_none() {
+                let line = self.roster.table.line_numbers[student.row];
+                let source = format!(
+                    "line {line} of the roster has {text:?}, but Autolab exports times such as \
+                     \"2026-12-01 23:59:30 -0500\""
+                );
+                submission.late_mark = Some(LateFinding::new(Lateness::Unknown, source));
+            }
+        }
+    }
+
+    fn cell(&self, student: usize, column: usize) -> &'a str {
+        let row = self.roster.students[student].row;
+        cell(&self.roster.table.rows[row], column)
+    }
+}
+
+/// Returns the index of the highest version that the account `email` submitted to Autolab.
+pub fn find_latest(submissions: &[Submission], email: &str) -> Option<usize> {
+    let email = normalize_id(email);
+    (0..submissions.len())
+        .filter(|&id| account_email(&submissions[id]).as_ref() == Some(&email))
+        .max_by_key(|&id| submissions[id].sequence)
+}
+
+/// Returns the normalized address of the account that made a submission, if it is from Autolab.
+pub fn account_email(submission: &Submission) -> Option<String> {
+    let email = submission.authors.first()?.get(Kind::Email)?;
+    (*submission.system == lms::AUTOLAB).then(|| normalize_id(email))
+}
+
+/// Restores names such as O'Brien, if the table with this header row is a grade export.
+pub fn decode_entities(rows: &mut [Row], header_row: usize) {
+    if find_time_and_total(&rows[header_row]).is_none() {
+        return;
+    }
+    for cell in rows.iter_mut().flatten() {
+        for (entity, text) in HTML_ENTITIES {
+            *cell = cell.replace(entity, text);
+        }
+    }
+}
+
+fn find_time_and_total(header: &[String]) -> Option<(usize, usize)> {
+    find_column(header, "email")?;
+    let time = find_column(header, "submissiontime")?;
+    Some((time, find_column(header, "total")?))
+}
+
+fn find_column(header: &[String], name: &str) -> Option<usize> {
+    header.iter().position(|cell| normalize_name(cell) == name)
+}
+
+/// Parses a time such as "2026-12-01 23:59:30 -0500" or "2026-12-02 04:59:30 UTC". Autolab uses the
+/// zone of the instructor's browser, so a time that lost its offset is unknown.
+fn parse_time_with_offset(text: &str) -> Option<Timestamp> {
+    let words: Vec<&str> = text.split_whitespace().collect();
+    match words[..] {
+        [day, clock, zone] if zone.eq_ignore_ascii_case("UTC") => {
+            format!("{day}T{clock}Z").parse().ok()
+        }
+        [day, clock, offset] => format!("{day}T{clock}{offset}").parse().ok(),
+        _ => text.parse().ok(),
+    }
+}

@@ -1,0 +1,290 @@
+//! The round trip with Autolab: its grade export comes in, and its import file goes out.
+
+use super::autolab_model::Assessment;
+use super::{TestClass, assert_contains};
+use crate::lateness::{days_late, parse_deadline};
+use grade::lab::Part;
+use jiff::SignedDuration;
+use jiff::tz::TimeZone;
+use serde_json::{Map, json};
+
+const PROBLEMS: [&str; 2] = ["01 initial election", "02 election after network failure"];
+
+const LATE_RULE: [&str; 5] = [
+    "--due",
+    "2026-12-01 23:59",
+    "--time-zone",
+    "America/New_York",
+    "--late-rule",
+];
+
+const HOUR: i64 = 60 * 60;
+const DAY: i64 = 24 * HOUR;
+
+/// Formats a time that is `seconds` after the deadline as Autolab exports it.
+fn export_time(seconds: i64) -> String {
+    let zone = TimeZone::get(LATE_RULE[3]).unwrap();
+    let deadline = parse_deadline(LATE_RULE[1], &zone).unwrap();
+    let time = deadline.checked_add(SignedDuration::from_secs(seconds));
+    time.unwrap().strftime("%Y-%m-%d %H:%M:%S %z").to_string()
+}
+
+fn export_header(problems: &[&str]) -> String {
+    let problems = problems.join(",");
+    format!("Submission Time,Email,Total,{problems},First name,Last name,Section,Lecture\n")
+}
+
+/// Returns an assessment, and a class whose roster is that assessment's grade export.
+fn set_up(problems: &[&str], students: &[(&str, Option<i64>)]) -> (Assessment, TestClass) {
+    let mut export = export_header(problems);
+    for (login, seconds) in students {
+        let time = seconds.map(export_time).unwrap_or_default();
+        let total = seconds.map_or("not_submitted", |_| "0.0");
+        let scores = ",".repeat(problems.len());
+        export += &format!("{time},{login}@x.edu,{total}{scores},{login},Doe,A,1\n");
+    }
+    (Assessment::new(problems, students), TestClass::new(&export))
+}
+
+/// Adds a file to which the stub grader gives these scores.
+fn submit_file(class: &TestClass, file: &str, scores: &[(&str, f64)]) {
+    let entries = scores.iter().map(|(name, n)| (name.to_string(), json!(n)));
+    let line = json!({"scores": entries.collect::<Map<_, _>>()});
+    class.submit_script(file, &format!("echo '{line}'; exit"));
+}
+
+fn submit(class: &TestClass, login: &str, version: u32, [first, second]: [f64; 2]) {
+    let file = format!("{login}@x.edu_{version}_raft.rs");
+    submit_file(class, &file, &[(PROBLEMS[0], first), (PROBLEMS[1], second)]);
+}
+
+/// Asserts that the output lists exactly these `names` under the caveat that has this `phrase`.
+#[track_caller]
+fn assert_caveat(output: &str, phrase: &str, names: &str) {
+    let mut lines = output.lines().skip_while(|line| !line.contains(phrase));
+    assert_eq!(lines.nth(1).map(str::trim), Some(names), "{output}");
+}
+
+fn correct(class: &TestClass, lines: &str) {
+    if !class.path("results").exists() {
+        class.run(&["--list"]).unwrap();
+    }
+    class.correct(format!(
+        "student,adjustment,excused,extension,days late\n{lines}"
+    ));
+}
+
+#[test]
+fn autolabs_totals_equal_the_grades_and_the_penalty_applies_once() {
+    let students = [
+        ("a", Some(-HOUR)),
+        ("b", Some(HOUR)),
+        ("c", Some(DAY + HOUR)),
+        ("d", Some(-HOUR)),
+        ("e", Some(4 * DAY + HOUR)),
+        ("f", None),
+        ("g", None),
+        ("h", None),
+    ];
+    let (mut autolab, class) = set_up(&PROBLEMS, &students);
+    for login in ["a", "b", "c", "d", "e"] {
+        submit(&class, login, 1, [5.0, 5.0]);
+    }
+    submit_file(
+        &class,
+        "h/raft.rs",
+        &[(PROBLEMS[0], 5.0), (PROBLEMS[1], 5.0)],
+    );
+    correct(&class, "c,1\nd,-7.5\nf,2\nh,,,,2\n");
+    let output = class.run(&LATE_RULE).unwrap();
+    assert_eq!(class.points(), ["10", "9", "9", "2.5", "0", "2", "", "8"]);
+    let file = class.result("autolab.csv");
+    autolab.import(&file);
+    assert_eq!(autolab.totals(), class.points());
+    assert_contains(
+        &file,
+        "a@x.edu,5,5\nb@x.edu,5,5\nc@x.edu,5,6.25\nd@x.edu,2.5,0\n",
+    );
+    assert_contains(&output, "\"Bulk import grades\": ");
+    assert_contains(&output, "results/autolab.csv\n");
+    assert_caveat(&output, "include an adjustment", "c Doe; d Doe; f Doe");
+    assert_caveat(&output, "The scores were changed", "c Doe; e Doe; h Doe");
+}
+
+#[test]
+fn without_the_late_rule_only_autolab_deducts() {
+    let (mut autolab, class) = set_up(&PROBLEMS, &[("a", Some(-HOUR)), ("b", Some(HOUR))]);
+    submit(&class, "a", 1, [5.0, 0.0]);
+    submit(&class, "b", 1, [5.0, 0.0]);
+    correct(&class, "a,5\nb,5\n");
+    let output = class.run(&LATE_RULE[..4]).unwrap();
+    autolab.import(&class.result("autolab.csv"));
+    assert_eq!(autolab.totals(), ["10", "9"]);
+    assert_caveat(&output, "also scales the adjustment", "b Doe");
+}
+
+#[test]
+fn only_a_correction_changes_the_grade_type() {
+    let students = [("a", Some(-HOUR)), ("b", None), ("c", Some(-HOUR))];
+    let (mut autolab, class) = set_up(&PROBLEMS, &students);
+    autolab.account("c").grade_type = "excused".to_string();
+    submit(&class, "a", 1, [5.0, 5.0]);
+    submit(&class, "c", 1, [5.0, 5.0]);
+    for (lines, expected) in [
+        ("a,,yes\nb,,yes\n", ["excused", "excused", "excused"]),
+        ("a,,no\nb,,no\n", ["10", "0", "excused"]),
+    ] {
+        correct(&class, lines);
+        class.run(&[]).unwrap();
+        autolab.import(&class.result("autolab.csv"));
+        assert_eq!(autolab.totals(), expected);
+    }
+}
+
+#[test]
+fn each_score_reaches_its_problem_when_only_some_tests_run() {
+    let tests = Part::Lab2.tests();
+    let extra_tests = Part::Lab2.extra_tests();
+    let regular = tests[4].problem;
+    let extra = extra_tests[1].problem;
+    for (policy, has_extra_problems) in [("2", true), ("gate", false)] {
+        let mut problems: Vec<&str> = tests.iter().map(|test| test.problem).collect();
+        let mut scores = vec![(regular, 5.0)];
+        if has_extra_problems {
+            problems.extend(extra_tests.iter().map(|test| test.problem));
+            scores.push((extra, 2.0));
+        }
+        let mut autolab = Assessment::new(&problems, &[("a", Some(0)), ("b", Some(0))]);
+        let class = TestClass::new("");
+        submit_file(&class, "a@x.edu_1_raft.rs", &scores);
+        submit_file(&class, "b@x.edu_1_raft.rs", &scores);
+        correct(&class, "b@x.edu,,yes\n");
+        let selection = format!("{regular},{extra}");
+        let args = [
+            "--out", "@results", "--", "--part", "2", "--tests", &selection, "--extra", policy,
+        ];
+        let output = class.run_exactly(&args).unwrap();
+
+        autolab.account("a").scores.insert(problems[0].into(), 1.0);
+        autolab.import(&class.result("autolab.csv"));
+        scores.insert(0, (problems[0], 1.0));
+        let imported = autolab.account("a").scores.iter();
+        let imported: Vec<_> = imported.map(|(name, n)| (name.as_str(), *n)).collect();
+        assert_eq!(imported, scores);
+        assert_eq!(autolab.totals()[1], "excused");
+        assert_contains(&output, &format!("It assumes {} problems", problems.len()));
+        assert_contains(&output, "Problems that were not graded");
+        assert_eq!(output.contains("x10 before x2"), has_extra_problems);
+    }
+}
+
+#[test]
+fn the_grade_export_decides_which_problems_there_are() {
+    let problems = ["style", PROBLEMS[1], PROBLEMS[0]];
+    let (_, class) = set_up(&problems, &[("a", Some(0))]);
+    submit(&class, "a", 1, [1.0, 2.0]);
+    assert!(!class.run(&[]).unwrap().contains("It assumes"));
+    assert_eq!(class.result("autolab.csv"), "a@x.edu,,2,1\n");
+
+    class.write(
+        "roster.csv",
+        export_header(&PROBLEMS[..1]) + ",a@x.edu,,,a,Doe,A,1\n",
+    );
+    assert_contains(&class.run(&[]).unwrap(), "Missing problems: 02 election");
+    assert!(!class.path("results/autolab.csv").exists());
+}
+
+#[test]
+fn the_time_belongs_to_the_highest_version() {
+    let (mut autolab, class) = set_up(&PROBLEMS, &[("a", Some(4 * DAY + HOUR))]);
+    submit(&class, "a", 9, [5.0, 0.0]);
+    submit(&class, "a", 10, [5.0, 5.0]);
+    assert_contains(&class.run(&LATE_RULE).unwrap_err(), "Corrections needed");
+    assert_eq!(class.days_late(), ["5", "unknown"]);
+    assert!(!class.path("results/autolab.csv").exists());
+
+    class.correct("file,days late\na@x.edu_9_raft.rs,0\n");
+    let output = class.run(&[]).unwrap();
+    autolab.import(&class.result("autolab.csv"));
+    assert_eq!(class.points(), ["5"]);
+    assert_eq!(autolab.totals(), ["5"]);
+    assert_caveat(&output, "which is not the graded one", "a Doe");
+}
+
+#[test]
+fn whatever_the_file_cannot_express_is_listed() {
+    let students = [
+        ("a", Some(HOUR)),
+        ("b", Some(DAY - 29)),
+        ("c", Some(11 * DAY + HOUR)),
+        ("d", Some(-HOUR)),
+        ("-e", Some(-HOUR)),
+        ("f", Some(-60)),
+    ];
+    let (_, class) = set_up(&PROBLEMS, &students);
+    for login in ["a", "b", "c", "-e", "f"] {
+        submit(&class, login, 1, [5.0, 5.0]);
+    }
+    correct(&class, "a,,,1\nc,3\n");
+    let output = class.run(&LATE_RULE).unwrap();
+    assert_caveat(&output, "cannot be imported", "a Doe");
+    assert_caveat(&output, "last minute", "b Doe");
+    assert_caveat(&output, "unknown or total", "c Doe");
+    assert_caveat(&output, "that the folder lacks", "d Doe");
+    assert_caveat(&output, "usable email address", "-e Doe");
+    assert_contains(&output, "Autolab cannot import it");
+    let expected = "a@x.edu,5,5\nb@x.edu,5,5\nf@x.edu,5,5\n";
+    assert_eq!(class.result("autolab.csv"), expected);
+}
+
+#[test]
+fn the_export_is_read_with_its_offsets_grade_types_and_entities() {
+    let rows = "2026-12-02 04:59:59 UTC,a@x.edu,zeroed,,,Ann,O&#39;Brien,&quot;&quot;,1\n\
+                2026-12-02 06:00:00 +0100,b@x.edu,9.0,5.0,5.0,Ben,Cole,A,1\n\
+                12/2/2026 3:00,c@x.edu,10.0,5.0,5.0,Cara,Dunn,A,1\n\
+                2026-12-01 10:00:00 -0500,d@x.edu,excused,,,Dev,Eng,A,1\n";
+    let export = export_header(&PROBLEMS) + rows;
+    let resaved = export.replace("&#39;", "'").replace("&quot;", "");
+    let resaved = format!(
+        "\u{feff}{}",
+        resaved.replace(',', ";").replace('\n', "\r\n")
+    );
+    for roster in [export, resaved] {
+        let class = TestClass::new(&roster);
+        for login in ["a", "b", "c", "d"] {
+            submit(&class, login, 1, [5.0, 5.0]);
+        }
+        let output = class.run(&LATE_RULE[..4]).unwrap();
+        assert_eq!(class.days_late(), ["0", "1", "unknown", "0"]);
+        assert_eq!(class.points(), ["10", "10", "10", ""]);
+        assert_contains(&class.result("ledger.csv"), "line 4 of the roster has");
+        assert_caveat(&output, "Zeroed in Autolab", "Ann O'Brien");
+    }
+}
+
+#[test]
+fn a_reassigned_file_does_not_give_its_scores_to_the_uploader() {
+    let class = TestClass::new("Name,Login\nAnna Bell,abell\n");
+    submit(&class, "other", 1, [5.0, 5.0]);
+    let output = class.run(&["--is", "other@x.edu_1_raft.rs=abell"]).unwrap();
+    assert!(!class.path("results/autolab.csv").exists());
+    assert_caveat(&output, "usable email address", "Anna Bell");
+}
+
+/// The assessment is due at 23:59:59. Autolab's form turns that into 23:59:00, which a late slack
+/// of 59 s makes up for.
+#[test]
+fn autolab_counts_the_same_days_late_except_in_one_second_of_each_day() {
+    let deadline = parse_deadline(LATE_RULE[1], &TimeZone::UTC).unwrap();
+    for slack in [0, 59] {
+        let mut autolab = Assessment::new(&[], &[]);
+        autolab.slack = slack;
+        let differs = |&seconds: &i64| {
+            let time = deadline.timestamp() + SignedDuration::from_secs(seconds);
+            i64::from(days_late(time, &deadline)) != autolab.days_late(seconds + slack)
+        };
+        let near_midnight = (0..=3).flat_map(|day| day * DAY - 120..day * DAY + 120);
+        let differences: Vec<i64> = near_midnight.filter(differs).collect();
+        assert_eq!(differences, [1, 2, 3].map(|day| day * DAY - slack));
+    }
+}
