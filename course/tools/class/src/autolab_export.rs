@@ -3,23 +3,14 @@
 //! Its columns are `Submission Time`, `Email`, `Total`, one for each problem, `First name`,
 //! `Last name`, `Section` and `Lecture`. The time is that of the student's latest submission.
 
+use crate::autolab_table::{find_column, find_time_and_total};
 use crate::identifier::{Kind, normalize_id, normalize_name};
 use crate::lateness::{LateFinding, Lateness};
 use crate::lms;
 use crate::roster::Roster;
 use crate::submission::{Submission, SubmissionTime};
-use crate::table_reader::{Row, cell};
+use crate::table_reader::cell;
 use jiff::Timestamp;
-
-/// The HTML entities that Rails puts into the output of a template, which the export is.
-const HTML_ENTITIES: [(&str, &str); 5] = [
-    // These are the quotes around a cell.
-    ("&quot;", ""),
-    ("&#39;", "'"),
-    ("&lt;", "<"),
-    ("&gt;", ">"),
-    ("&amp;", "&"),
-];
 
 /// A roster that is Autolab's grade export.
 #[derive(Clone, Copy)]
@@ -106,28 +97,6 @@ pub fn find_latest(submissions: &[Submission], email: &str) -> Option<usize> {
 pub fn account_email(submission: &Submission) -> Option<String> {
     let email = submission.authors.first()?.get(Kind::Email)?;
     (*submission.system == lms::AUTOLAB).then(|| normalize_id(email))
-}
-
-/// Restores names such as O'Brien, if the table with this header row is a grade export.
-pub fn decode_entities(rows: &mut [Row], header_row: usize) {
-    if find_time_and_total(&rows[header_row]).is_none() {
-        return;
-    }
-    for cell in rows.iter_mut().flatten() {
-        for (entity, text) in HTML_ENTITIES {
-            *cell = cell.replace(entity, text);
-        }
-    }
-}
-
-fn find_time_and_total(header: &[String]) -> Option<(usize, usize)> {
-    find_column(header, "email")?;
-    let time = find_column(header, "submissiontime")?;
-    Some((time, find_column(header, "total")?))
-}
-
-fn find_column(header: &[String], name: &str) -> Option<usize> {
-    header.iter().position(|cell| normalize_name(cell) == name)
 }
 
 /// Parses a time such as "2026-12-01 23:59:30 -0500" or "2026-12-02 04:59:30 UTC". Autolab uses the

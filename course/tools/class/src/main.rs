@@ -13,6 +13,7 @@
 mod autolab_export;
 mod autolab_import;
 mod autolab_problems;
+mod autolab_table;
 mod batch;
 mod cli;
 mod columns;

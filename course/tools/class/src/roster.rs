@@ -1,6 +1,6 @@
 //! The roster, which lists the students of a class.
 
-use crate::autolab_export;
+use crate::autolab_table;
 use crate::columns::Layout;
 use crate::identifier::{
     Identifier, Kind, is_same_number, name_spellings, normalize_id, normalize_name, to_file_name,
@@ -73,7 +73,7 @@ impl Roster {
             "it has no column of names, IDs or email addresses. Add a header such as Name,Email."
         );
         if let Some(header_row) = layout.header_row {
-            autolab_export::decode_entities(&mut table.rows, header_row);
+            autolab_table::decode_entities(&mut table.rows, header_row);
         }
         let mut students: Vec<Student> = Vec::new();
         for index in layout.header_row.map_or(0, |index| index + 1)..table.rows.len() {

@@ -1,0 +1,38 @@
+//! Recognizes a table as Autolab's grade export, and decodes its cells.
+
+use crate::identifier::normalize_name;
+use crate::table_reader::Row;
+
+/// The HTML entities that Rails puts into the output of a template, which the export is.
+const HTML_ENTITIES: [(&str, &str); 5] = [
+    // These are the quotes around a cell.
+    ("&quot;", ""),
+    ("&#39;", "'"),
+    ("&lt;", "<"),
+    ("&gt;", ">"),
+    ("&amp;", "&"),
+];
+
+/// Restores names such as O'Brien, if the table with this header row is a grade export.
+pub fn decode_entities(rows: &mut [Row], header_row: usize) {
+    if find_time_and_total(&rows[header_row]).is_none() {
+        return;
+    }
+    for cell in rows.iter_mut().flatten() {
+        for (entity, text) in HTML_ENTITIES {
+            *cell = cell.replace(entity, text);
+        }
+    }
+}
+
+/// Returns the columns of the time and the total, if this is the header of a grade export.
+pub fn find_time_and_total(header: &[String]) -> Option<(usize, usize)> {
+    find_column(header, "email")?;
+    let time = find_column(header, "submissiontime")?;
+    Some((time, find_column(header, "total")?))
+}
+
+/// Returns the column whose normalized header is `name`.
+pub fn find_column(header: &[String], name: &str) -> Option<usize> {
+    header.iter().position(|cell| normalize_name(cell) == name)
+}
