@@ -222,7 +222,8 @@ def check_pair(command: list[str], stage: str, fault: str) -> bool:
     if not was_injected:
         is_right, outcome = False, "the stage was never reached"
     elif score is None:
-        is_right, outcome = exit_code == 1, output.splitlines()[-1]
+        outcome = output.splitlines()[-1]
+        is_right = exit_code == 1 and (fault != "full-disk" or "MiB free" in outcome)
     else:
         is_right = exit_code == 0 and score == FULL_SCORE and fault in SURVIVABLE_FAULTS
         outcome = f"{score:g} of {FULL_SCORE} points"

@@ -12,7 +12,6 @@ use crate::cpu_contention::ContentionMonitor;
 use crate::hunt_stage;
 use crate::options::{ExtraTestPolicy, Options};
 use crate::plan::{self, PlannedRun, RunPurpose};
-use crate::procfs;
 use crate::reaper;
 use crate::report::{gradescope, reproduce, table};
 use crate::results::{GradingResult, HuntResult, Reason};
@@ -20,6 +19,7 @@ use crate::runner::{TestRunner, part_uses_snapshots};
 use crate::sandbox;
 use crate::sanitize::{quote_failure, quote_output, replace_control_chars};
 use crate::scoring::{Scoreboard, TestProgress};
+use crate::signals::termination_signals;
 use crate::starter;
 use crate::submission::read_submission;
 use crate::work_dir::WorkDir;
@@ -27,7 +27,6 @@ use anyhow::{Context, Result, anyhow};
 use handin::{Solution, handout};
 use lab::GradedTest;
 use parking_lot::Mutex;
-use signal_hook::consts::{SIGHUP, SIGINT, SIGTERM};
 use signal_hook::iterator::Signals;
 use std::io::{IsTerminal, stdout};
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -80,7 +79,8 @@ impl GradingJob {
         let plan = plan::plan_runs(&options, &tests);
         let scoreboard = initial_scoreboard(&options, &tests, &plan);
         // This comes first, so that an early signal does not leave the work directory behind.
-        let signals = catch_termination_signals()?;
+        let signals =
+            Signals::new(termination_signals()).context("cannot install signal handlers")?;
         let work_dir = WorkDir::create(options.work.as_deref())?;
         let test_user = rustix::process::getuid().is_root().then_some(NOBODY_UID);
         if test_user.is_some() {
@@ -397,21 +397,15 @@ impl GradingJob {
     /// errors should fit on one line.
     fn exit_without_score(&self, error: &anyhow::Error) -> ! {
         let _exit_lock = stdout().lock();
+        let mut message = format!("the grader failed, not the submission: {error:#}");
+        if let Some(disk_space) = self.work_dir.describe_low_disk_space() {
+            message = format!("{}. {disk_space}", message.trim_end_matches('.'));
+        }
         reaper::kill_descendants();
         self.work_dir.remove_if_temporary();
-        print_error(&format!("the grader failed, not the submission: {error:#}"));
+        print_error(&message);
         std::process::exit(1);
     }
-}
-
-/// Starts to catch `SIGINT`, `SIGTERM` and `SIGHUP`.
-fn catch_termination_signals() -> Result<Signals> {
-    let mut caught = vec![SIGINT, SIGTERM];
-    // A handler would undo the effect of `nohup`.
-    if procfs::is_signal_ignored(SIGHUP) == Some(false) {
-        caught.push(SIGHUP);
-    }
-    Signals::new(caught).context("cannot install signal handlers")
 }
 
 /// Returns the scoreboard for a job in which nothing has run yet.

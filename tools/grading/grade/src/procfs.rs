@@ -100,16 +100,6 @@ pub fn is_overcommit_disabled() -> bool {
     fs::read_to_string("/proc/sys/vm/overcommit_memory").is_ok_and(|mode| mode.trim() == "2")
 }
 
-/// Returns whether this process ignores `signal`, or `None` on systems without `/proc`.
-pub fn is_signal_ignored(signal: i32) -> Option<bool> {
-    let status = fs::read_to_string("/proc/self/status").ok()?;
-    let mask = status
-        .lines()
-        .find_map(|line| line.strip_prefix("SigIgn:"))?;
-    let mask = u64::from_str_radix(mask.trim(), 16).ok()?;
-    Some(mask & (1 << (signal - 1)) != 0)
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;

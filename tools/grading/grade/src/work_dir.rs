@@ -17,6 +17,10 @@ const WORK_DIR_MARKER_FILE_NAME: &str = ".grade-work-dir";
 const WORK_DIR_MARKER_FILE_TEXT: &str =
     "`grade --work` created this folder and deletes everything in it on each run.\n";
 
+/// The free space below which a build may have failed for lack of it. A tool that fails deletes its
+/// partial output, so the disk is rarely still full afterward.
+const LOW_DISK_SPACE_MIB: u64 = 100;
+
 const MAX_REMOVE_ATTEMPTS: usize = 400;
 
 const REMOVE_RETRY_DELAY: Duration = Duration::from_millis(5);
@@ -118,6 +122,14 @@ impl WorkDir {
     /// Returns the directory that serves as `HOME` and `TMPDIR` during builds.
     pub fn home_dir(&self) -> PathBuf {
         self.root.join("home")
+    }
+
+    /// Returns a sentence that states the free space on this directory's disk, if it is low.
+    pub fn describe_low_disk_space(&self) -> Option<String> {
+        let disk = rustix::fs::statvfs(&self.root).ok()?;
+        let free_mib = disk.f_bavail.saturating_mul(disk.f_frsize) >> 20;
+        (free_mib < LOW_DISK_SPACE_MIB)
+            .then(|| format!("The work folder's disk has only {free_mib} MiB free."))
     }
 
     /// Removes the directory now if it is temporary. Call this before `std::process::exit`, which

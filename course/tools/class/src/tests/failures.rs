@@ -1,7 +1,7 @@
 //! Graders that fail, runs that are interrupted, and jobs that run at the same time.
 
 use super::{TestClass, assert_contains};
-use crate::shutdown::{Shutdown, handled_signals};
+use crate::shutdown::Shutdown;
 use signal_hook::consts::SIGINT;
 use std::fs;
 use std::io::{self, ErrorKind, Write};
@@ -63,7 +63,10 @@ fn a_grader_that_fails_gives_no_grade_and_is_run_again() {
 #[test]
 fn a_signal_stops_the_graders_and_discards_their_output() {
     // A second SIGINT would end the test process.
-    for signal in handled_signals().into_iter().filter(|s| *s != SIGINT) {
+    for signal in grade::termination_signals()
+        .into_iter()
+        .filter(|s| *s != SIGINT)
+    {
         let class = class_with_busy_grader(&format!("kill -{signal} $PPID"));
         let shutdown = Shutdown::on_signals().unwrap();
         let result = class.run_with(&TWO_JOBS, &mut io::sink(), &shutdown);

@@ -1,0 +1,40 @@
+//! The signals that stop the grader.
+
+use signal_hook::consts::{SIGHUP, SIGINT, SIGTERM};
+use std::fs;
+
+/// Returns the signals that should stop grading. A handler must not undo `nohup`, so this leaves
+/// out the signals that the process ignores, and `SIGHUP` if the system does not list them.
+pub fn termination_signals() -> Vec<i32> {
+    let status = fs::read_to_string("/proc/self/status").unwrap_or_default();
+    signals_not_ignored_in(&status)
+}
+
+fn signals_not_ignored_in(status: &str) -> Vec<i32> {
+    let bit = |signal: i32| 1 << (signal - 1);
+    let mask = status.lines().find_map(|line| line.strip_prefix("SigIgn:"));
+    let mask = mask.and_then(|mask| u128::from_str_radix(mask.trim(), 16).ok());
+    let ignored = mask.unwrap_or(bit(SIGHUP));
+    let mut signals = vec![SIGHUP, SIGINT, SIGTERM];
+    signals.retain(|&signal| ignored & bit(signal) == 0);
+    signals
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_ignored_signal_stays_ignored() {
+        for (status, expected) in [
+            (
+                "SigIgn:\t0000000000001000\n",
+                &[SIGHUP, SIGINT, SIGTERM][..],
+            ),
+            ("SigIgn:\t0000000000001001\n", &[SIGINT, SIGTERM]),
+            ("", &[SIGINT, SIGTERM]),
+        ] {
+            assert_eq!(signals_not_ignored_in(status), expected, "{status}");
+        }
+    }
+}
