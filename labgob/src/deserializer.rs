@@ -62,6 +62,12 @@ pub(crate) trait Listener {
     /// enclose it. The scalar is built lazily, so that ordinary decoding does not pay for it.
     fn on_scalar(&mut self, _depth: usize, _make_scalar: impl FnOnce() -> Scalar) {}
 
+    /// Receives the name of an enum's variant, before the variant's fields.
+    fn on_variant(&mut self, _name: &'static str) {}
+
+    /// Called for an `Option` that is `None`.
+    fn on_none(&mut self) {}
+
     /// Called before a field is read. `name` is `None` for an element of a list or tuple. Returns
     /// the name of the enclosing field, which is later passed to [`Listener::leave_field`].
     fn enter_field(&mut self, _name: Option<&'static str>) -> Option<&'static str> {
@@ -414,6 +420,7 @@ impl<'de, 'v, L: Listener> Deserializer<'v> for &mut LimitedDeserializer<'_, 'de
         match self.read_primitive::<u8>()? {
             0 => {
                 self.listener.on_text(format_args!("None"))?;
+                self.listener.on_none();
                 visitor.visit_none()
             }
             1 => self.read_nested(format_args!("Some("), ")", |deserializer| {
@@ -591,6 +598,7 @@ impl<'v, L: Listener> EnumAccess<'v> for EnumReader<'_, '_, '_, 'v, L> {
         let index: u32 = self.deserializer.read_varint()?;
         let name = self.variants.get(index as usize).copied().unwrap_or("?");
         self.deserializer.listener.on_text(format_args!("{name}"))?;
+        self.deserializer.listener.on_variant(name);
         let variant: Result<S::Value> = seed.deserialize(index.into_deserializer());
         Ok((variant?, self))
     }

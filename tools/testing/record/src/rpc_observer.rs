@@ -2,7 +2,7 @@
 
 use crate::call_sites;
 use crate::recording::with_rpcs;
-use labrpc::{Contents, Fields, Observer, Request, Step, TaskName};
+use labrpc::{Contents, Fields, Observer, Outlines, Request, Step, TaskName};
 use std::time::Duration;
 
 struct RpcObserver;
@@ -23,6 +23,10 @@ impl Observer for RpcObserver {
 
     fn offers_handler(&self, svc_meth: &str, path: &'static str) {
         with_rpcs(|rpcs, _| rpcs.register_handler(svc_meth, path));
+    }
+
+    fn offers_outlines(&self, svc_meth: &str, outlines: Outlines) {
+        with_rpcs(|rpcs, _| rpcs.register_outlines(svc_meth, outlines));
     }
 
     fn sends(&self, request: Request<'_>) -> u64 {

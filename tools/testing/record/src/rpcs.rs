@@ -1,7 +1,7 @@
 //! The recorded RPCs of clients and servers, with their timestamps and encoded payloads.
 
 use labgob::Field;
-use labrpc::{Contents, Failure, Fields, Step};
+use labrpc::{Contents, Failure, Fields, Outlines, Step};
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
@@ -157,6 +157,8 @@ pub struct RecordedRpcs {
     senders: BTreeMap<String, Sender>,
     /// The path of each method's handler function, keyed by the method's index.
     handler_paths: BTreeMap<u8, &'static str>,
+    /// The functions that outline each method's messages, keyed by the method's index.
+    outlines: BTreeMap<u8, Outlines>,
 }
 
 impl Default for RecordedRpcs {
@@ -175,6 +177,7 @@ impl RecordedRpcs {
             methods: Vec::new(),
             senders: BTreeMap::new(),
             handler_paths: BTreeMap::new(),
+            outlines: BTreeMap::new(),
         }
     }
 
@@ -187,6 +190,18 @@ impl RecordedRpcs {
     pub(crate) fn register_handler(&mut self, method: &str, path: &'static str) {
         let index = self.intern_method(method);
         self.handler_paths.insert(index, path);
+    }
+
+    /// Records the functions that outline the messages of `method`.
+    pub fn register_outlines(&mut self, method: &str, outlines: Outlines) {
+        let index = self.intern_method(method);
+        self.outlines.insert(index, outlines);
+    }
+
+    /// Returns the functions that outline the messages of the method with this index, if a server
+    /// has registered it.
+    pub fn outlines(&self, method: u8) -> Option<Outlines> {
+        self.outlines.get(&method).copied()
     }
 
     /// Returns the path of the function that handled the RPC at `position` among the kept ones.
