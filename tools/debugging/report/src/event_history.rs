@@ -43,7 +43,7 @@ pub struct EventHistory {
     pub(crate) events: Vec<Event>,
     /// The number of earlier events that are not in `events`.
     pub(crate) omitted_events: u64,
-    /// Whether there is no diagnosis, but there might be one if the RPCs used Figure 2's names.
+    /// Whether there is no diagnosis, but there might be one if the RPCs were easier to read.
     pub(crate) needs_naming_hints: bool,
     /// Whether a get returned a wrong result although the RPCs between servers show no bug.
     pub(crate) suspects_service: bool,
@@ -106,9 +106,9 @@ pub fn event_history(analysis: &Analysis<'_>, server_thread_failed: bool) -> Eve
             merge_diagnosis_events(&mut key_events, events);
         }
         None => {
-            history.needs_naming_hints = !analysis.has_recognized_names();
+            history.needs_naming_hints = analysis.gaps.iter().any(|gap| gap.fix.is_some());
             history.suspects_service = analysis.is_complete
-                && !history.needs_naming_hints
+                && analysis.gaps.is_empty()
                 && !analysis.rpcs.is_empty()
                 && (!analysis.servers.findings.is_empty() || !analysis.test.sought.is_empty());
         }

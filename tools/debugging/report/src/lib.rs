@@ -25,7 +25,6 @@ mod partitions;
 #[allow(dead_code, reason = "the `judge` crate uses the rest")]
 mod promises;
 mod report_input;
-mod rpc_inference;
 mod simulated_run;
 mod terminal;
 

@@ -76,7 +76,6 @@ pub(crate) fn replay_logs<'a>(
 ) -> ReplayedLogs<'a> {
     let cluster = &analysis.servers;
     let mut replay = LogReplay {
-        analysis,
         entry_table: EntryTable::new(),
         logs: (0..cluster.count).map(|_| ServerLog::default()).collect(),
         in_flight: HashMap::new(),
@@ -102,7 +101,7 @@ pub(crate) fn replay_logs<'a>(
         replay.apply_snapshot_save(save, commands);
     }
 
-    let mut warnings = analysis.naming.hints.clone();
+    let mut warnings: Vec<String> = analysis.gaps.iter().map(ToString::to_string).collect();
     if !replay.indexes_are_usable {
         warnings
             .push("The log indexes in RPCs differ from those that start() returned".to_string());
@@ -116,8 +115,7 @@ pub(crate) fn replay_logs<'a>(
 }
 
 /// The state of a reconstruction that is in progress.
-struct LogReplay<'a, 'recording> {
-    analysis: &'a Analysis<'recording>,
+struct LogReplay<'a> {
     entry_table: EntryTable<'a>,
     logs: Vec<ServerLog>,
     /// The entries in each request that has not been handled yet, by RPC number. They are stored
@@ -132,7 +130,7 @@ struct LogReplay<'a, 'recording> {
     has_unclear_snapshots: bool,
 }
 
-impl<'a> LogReplay<'a, '_> {
+impl<'a> LogReplay<'a> {
     /// Calls `change` with a server's log, and records what it changed.
     fn change_log(
         &mut self,
@@ -193,9 +191,7 @@ impl<'a> LogReplay<'a, '_> {
         if let Some(prev_index) = self.usable_prev_index(rpc) {
             let sent = log.on_request_sent(rpc, prev_index, &mut self.entry_table);
             self.in_flight.insert(rpc.number, sent);
-        } else if self.analysis.naming.may_carry_entries(rpc)
-            && (log.is_empty() || !self.starts_are_recorded)
-        {
+        } else if rpc.may_carry_entries() && (log.is_empty() || !self.starts_are_recorded) {
             // The sender may have entries, but their indexes are unknown.
             log.mark_length_unknown();
         }
@@ -207,7 +203,7 @@ impl<'a> LogReplay<'a, '_> {
                 // The request came from a crashed incarnation, so it has no event for being sent.
                 ServerLog::default().on_request_sent(rpc, prev_index, &mut self.entry_table)
             })),
-            None if self.analysis.naming.may_carry_entries(rpc) => None,
+            None if rpc.may_carry_entries() => None,
             None => return,
         };
         log.on_request_handled(rpc, sent, &self.logs[rpc.from], &mut self.entry_table);

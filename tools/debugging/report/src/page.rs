@@ -14,7 +14,6 @@ use crate::analysis::event::{Anchor, Event};
 use crate::analysis::inference::Analysis;
 use crate::log_replay::{EncodedCommands, LogChange, replay_logs};
 use crate::report_input::ReportInput;
-use crate::rpc_inference::infer_rpcs;
 use lanes::{Lane, build_lanes, to_micros};
 use record::{Counterexample, Focus, LogBuffer};
 use rpc_table::RpcTable;
@@ -26,36 +25,15 @@ use std::time::Duration;
 /// The maximum number of debug log lines in a report. Those closest to the failure are chosen.
 const MAX_LOG_LINES: usize = 30_000;
 
-const INFERENCE_REMARK: &str = "Some of your RPCs do not use the names from Figure 2. This page \
-    infers their meaning from their values where it can, but diagnoses need the names.";
-
 /// Returns the HTML of the failure report.
 pub(crate) fn render_html(
     analysis: &Analysis<'_>,
     input: &ReportInput<'_>,
     log: &LogBuffer,
 ) -> String {
-    match record::with_rpcs(|rpcs, _| infer_rpcs(analysis, rpcs)) {
-        Some(inferred) => fill_template(
-            &Analysis::new(&inferred),
-            input,
-            log,
-            Some(INFERENCE_REMARK),
-        ),
-        None => fill_template(analysis, input, log, None),
-    }
-}
-
-fn fill_template(
-    analysis: &Analysis<'_>,
-    input: &ReportInput<'_>,
-    log: &LogBuffer,
-    remark: Option<&str>,
-) -> String {
     let focus_time = focus_time(analysis).unwrap_or(analysis.end);
     let line_range = log_lines_around(log, focus_time);
-    let mut remarks = collect_remarks(analysis, input, log, line_range.len());
-    remarks.extend(remark.map(str::to_string));
+    let remarks = collect_remarks(analysis, input, log, line_range.len());
     let lines = log.lines.range(line_range).map(|(line, _)| line);
     let lines = lines.filter(|line| input.has_failed || line.at <= analysis.end);
     // Take the lock only once, so that every RPC in the table has a lane for its sender.

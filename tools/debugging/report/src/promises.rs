@@ -3,7 +3,6 @@
 //! The hunt's persistence audit compares these promises with the persisted state. Only the `judge`
 //! crate uses this module. `report` compiles it just to run its tests.
 
-use crate::analysis::checkers::log_safety::vote_indexes_match_append_indexes;
 use crate::analysis::inference::Analysis;
 use crate::analysis::raft_rpc::{RaftRpc, RpcKind};
 use crate::analysis::server_events::{ServerEvent, ServerEventKind};
@@ -103,12 +102,9 @@ impl Circumstances {
 /// must be complete.
 pub(crate) fn promises_per_save(analysis: &Analysis<'_>, saves: &[Save]) -> Vec<Promises> {
     let server_count = analysis.servers.count;
-    let numbering = IndexNumbering {
-        matches_votes: vote_indexes_match_append_indexes(&analysis.rpcs),
-        matches_tests: analysis.indexes_match_tests(),
-    };
+    let indexes_match_tests = analysis.indexes_match_tests();
     let mut trackers: Vec<PromiseTracker<'_, '_>> = (0..server_count)
-        .map(|server| PromiseTracker::new(analysis, server, numbering))
+        .map(|server| PromiseTracker::new(analysis, server, indexes_match_tests))
         .collect();
     let mut latest_saves: Vec<Option<usize>> = vec![None; server_count];
     let mut result: Vec<Promises> = Vec::with_capacity(saves.len());
@@ -133,13 +129,6 @@ pub(crate) fn promises_per_save(analysis: &Analysis<'_>, saves: &[Save]) -> Vec<
     result
 }
 
-/// Whether the log indexes in AppendEntries can be compared with those from other sources.
-#[derive(Clone, Copy)]
-struct IndexNumbering {
-    matches_votes: bool,
-    matches_tests: bool,
-}
-
 /// A leader and the term in which it was elected.
 #[derive(Clone, Copy, PartialEq, Eq)]
 struct Leader {
@@ -151,7 +140,8 @@ struct Leader {
 struct PromiseTracker<'a, 'rpc> {
     analysis: &'a Analysis<'rpc>,
     server: usize,
-    numbering: IndexNumbering,
+    /// Whether the log indexes in RPCs can be compared with those of applied commands.
+    indexes_match_tests: bool,
     term: Option<TermPromise>,
     vote: Option<VotePromise>,
     entry: Option<EntryPromise>,
@@ -170,11 +160,11 @@ struct PromiseTracker<'a, 'rpc> {
 }
 
 impl<'a, 'rpc> PromiseTracker<'a, 'rpc> {
-    fn new(analysis: &'a Analysis<'rpc>, server: usize, numbering: IndexNumbering) -> Self {
+    fn new(analysis: &'a Analysis<'rpc>, server: usize, indexes_match_tests: bool) -> Self {
         PromiseTracker {
             analysis,
             server,
-            numbering,
+            indexes_match_tests,
             term: None,
             vote: None,
             entry: None,
@@ -215,8 +205,7 @@ impl<'a, 'rpc> PromiseTracker<'a, 'rpc> {
                 self.observe_own_leadership(rpc);
             }
             ServerEventKind::Command(command)
-                if matches!(command.step, CommandStage::Applied)
-                    && self.numbering.matches_tests =>
+                if matches!(command.step, CommandStage::Applied) && self.indexes_match_tests =>
             {
                 self.observe_commit(command.index, event.at);
             }
@@ -417,7 +406,7 @@ impl<'a, 'rpc> PromiseTracker<'a, 'rpc> {
     fn promise_entry(&mut self, entry: EntryPromise, confirmed_in: u64) {
         let is_later_entry = self.entry.is_none_or(|promise| promise.index < entry.index);
         let is_news = is_later_entry || self.entry_confirmed_in < confirmed_in;
-        if !self.numbering.matches_votes || !is_news {
+        if !is_news {
             return;
         }
         // A stalled handler may reply after a newer leader has already overwritten the entry.

@@ -107,10 +107,11 @@ pub fn format_event_history(
         text += &wrap_line(&format!("  {number:2}. {time:>9} s  "), &event.description);
     }
     if history.needs_naming_hints {
-        text += "\nSome RPC methods or fields are not named as in Figure 2 of the paper, so fewer \
-                 bugs can be\ndiagnosed. See docs/reading-failures.md.";
-        for hint in &analysis.naming.hints {
-            text += &format!("\n  {hint}.");
+        text += "\nSome RPCs could not be read, so fewer bugs can be diagnosed. See \
+                 docs/reading-failures.md.";
+        for gap in &analysis.gaps {
+            text += "\n";
+            text += &wrap_line("  ", &format!("{gap}."));
         }
     }
     // Stop at the cause if it happened on a server, and otherwise at the last event that did.

@@ -13,6 +13,6 @@ mod service;
 mod throwaway_cluster;
 
 pub use append::AcknowledgedAppend;
-pub(crate) use persistence::{audit_persistence, is_naming_warning};
+pub(crate) use persistence::audit_persistence;
 pub(crate) use sample::StallEnds;
 pub use service::ServiceAudit;

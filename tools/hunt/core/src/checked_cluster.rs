@@ -3,6 +3,7 @@
 
 use crate::fault::Fault;
 use crate::holds;
+use crate::restored_term::wait_for_restored_term;
 use crate::scenario::Scenario;
 use crate::workload_gate::{WorkloadGate, WorkloadMode};
 use cluster::{Action, AnyCluster, NodeDriver, Signal};
@@ -17,6 +18,10 @@ use std::time::Duration;
 
 /// The longest extra delay on the link that [`Fault::SlowLink`] affects.
 const SLOW_LINK_MAX_DELAY: Duration = Duration::from_millis(80);
+
+/// How long a restarted server may report term 0. One that has lost its term starts an election
+/// within this time, and then reports term 1.
+const RESTORED_TERM_TIMEOUT: Duration = Duration::from_millis(1200);
 
 /// The cluster of a trial. It wraps an [`AnyCluster`] and adds checks for Election Safety and for
 /// the persistence of terms. Its methods are thread-safe.
@@ -248,9 +253,8 @@ impl CheckedCluster {
     fn check_term_persisted(&self, i: usize) {
         let leaders = self.leaders_since(0);
         let last_leadership = leaders.into_iter().rfind(|(_, leader)| *leader == i);
-        let state = self.inner.state(i);
         if let Some((leader_term, _)) = last_leadership
-            && let Some((term, _)) = state
+            && let Some(term) = self.restored_term(i)
             && term < leader_term
         {
             record::focus_on_server(i);
@@ -259,6 +263,11 @@ impl CheckedCluster {
                  it was the leader in term {leader_term}, but it restarted in term {term}"
             ));
         }
+    }
+
+    /// Returns the term of server `i`, or `None` if it is down or keeps reporting term 0.
+    fn restored_term(&self, i: usize) -> Option<u64> {
+        wait_for_restored_term(RESTORED_TERM_TIMEOUT, || Some(self.inner.state(i)?.0))
     }
 
     /// Connects newly started servers, as far as the current partition allows.
@@ -288,12 +297,15 @@ impl CheckedCluster {
         let Some((leader_term, leader)) = self.newest_leader() else {
             return;
         };
-        let terms: Vec<u64> = (0..self.n)
-            .filter_map(|i| self.inner.state(i))
-            .map(|(term, _)| term)
-            .collect();
-        let up_to_date = terms.iter().filter(|term| **term >= leader_term).count();
-        if terms.len() == self.n && up_to_date <= self.n / 2 {
+        let is_majority_current =
+            |terms: &[u64]| terms.iter().filter(|term| **term >= leader_term).count() > self.n / 2;
+        let states = (0..self.n).filter_map(|i| self.inner.state(i));
+        let mut terms: Vec<u64> = states.map(|(term, _)| term).collect();
+        // A server that has never heard of any term stays in term 0, so wait only if it matters.
+        if !is_majority_current(&terms) {
+            terms = (0..self.n).map_while(|i| self.restored_term(i)).collect();
+        }
+        if terms.len() == self.n && !is_majority_current(&terms) {
             harness::fail(&format!(
                 "Figure 2, persistent state: the servers lost their terms in a restart\n  \
                  server {leader} was the leader in term {leader_term}, so a majority voted in \

@@ -30,6 +30,9 @@ pub(crate) fn run_hunt(runner: &TrialRunner, search: &Search) -> ExitCode {
     let passed = result.runs;
     let seconds = result.took.as_secs_f64();
     let Some(failure) = result.failure else {
+        for paragraph in runner.describe_coverage() {
+            print_wrapped(&harness::wrap_message(&paragraph));
+        }
         let rate = passed as f64 / seconds;
         println!("hunt: {passed} runs in {seconds:.1} s ({rate:.0}/s), none failed");
         return ExitCode::SUCCESS;

@@ -3,6 +3,7 @@
 //!
 //! Requests and outcomes are exchanged as lines of JSON on the server's stdin and stdout.
 
+use crate::coverage::Coverage;
 use crate::trial::{Trial, TrialOutcome};
 use serde::{Deserialize, Serialize};
 use std::fs::File;
@@ -20,6 +21,14 @@ struct TrialRequest {
     seed: u64,
     scenario: String,
     options: TrialOptions,
+}
+
+/// The fork server's answer.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct TrialResponse {
+    pub(crate) outcome: TrialOutcome,
+    /// What the trial checked, if it passed.
+    pub(crate) coverage: Option<Coverage>,
 }
 
 /// The parts of a trial that take much time, and that are not always needed.
@@ -54,7 +63,7 @@ impl ForkServer {
         &mut self,
         trial: &Trial,
         options: TrialOptions,
-    ) -> io::Result<TrialOutcome> {
+    ) -> io::Result<TrialResponse> {
         let request = TrialRequest {
             seed: trial.seed,
             scenario: trial.scenario.to_string(),
@@ -77,7 +86,7 @@ impl Drop for ForkServer {
 
 /// The fork server's main loop, which handles requests until stdin is closed.
 pub(crate) fn serve_requests(
-    run_trial: impl Fn(&Trial, TrialOptions) -> TrialOutcome,
+    run_trial: impl Fn(&Trial, TrialOptions) -> TrialResponse,
 ) -> io::Result<()> {
     harness::prepare_to_fork();
     // Bypass the standard library's shared stdin reader, because the forked children use it.
@@ -88,8 +97,8 @@ pub(crate) fn serve_requests(
             seed: request.seed,
             scenario: request.scenario.parse().map_err(io::Error::other)?,
         };
-        let outcome = run_trial(&trial, request.options);
-        println!("{}", serde_json::to_string(&outcome)?);
+        let response = run_trial(&trial, request.options);
+        println!("{}", serde_json::to_string(&response)?);
     }
     Ok(())
 }

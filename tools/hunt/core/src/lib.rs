@@ -17,6 +17,8 @@
 //! | `workload_gate` | tells the clients when to start operations |
 //! | `holds` | holds messages and threads for the `adaptive` fault |
 //! | `audit` | after a trial, checks that a crash at any moment would have done no harm |
+//! | `restored_term` | asks a restarted server for its term |
+//! | `coverage` | counts what the audits checked, and reports what they could not |
 //!
 //! A hunt binary passes a [`HuntTarget`] to [`main`]. The target's test performs one trial. It
 //! starts the servers with [`TrialRun::start`], keeps clients busy during
@@ -29,12 +31,14 @@ mod checked_cluster;
 mod cli;
 mod commands;
 mod compat;
+mod coverage;
 mod fault;
 mod fork_server;
 mod holds;
 mod leader_monitor;
 mod nemesis;
 mod random;
+mod restored_term;
 mod runner;
 mod scenario;
 mod scenario_generator;

@@ -1,7 +1,7 @@
 //! Runs each trial in a process of its own, which is either forked or newly started.
 
-use crate::audit::is_naming_warning;
-use crate::fork_server::{ForkServer, TrialOptions, serve_requests};
+use crate::coverage::{Coverage, CoverageTotals};
+use crate::fork_server::{ForkServer, TrialOptions, TrialResponse, serve_requests};
 use crate::trial::{Trial, TrialOutcome};
 use harness::{
     DebuggerStop, Launcher, LeakPolicy, SimulatedRun, Test, TestFailure, TestRun, TrustLevel,
@@ -47,9 +47,11 @@ pub(crate) struct RunnerConfig {
 pub(crate) struct TrialRunner {
     config: RunnerConfig,
     idle_fork_servers: Mutex<Vec<ForkServer>>,
-    /// Whether any trial has produced a warning, other than the audit's about names. Once one has,
-    /// later trials skip the check for leaked threads, because only the first leak warning is
-    /// shown, and locating leaked threads takes as long as the trial itself.
+    /// What the trials that passed on a fork server have checked.
+    coverage: Mutex<CoverageTotals>,
+    /// Whether any trial has produced a warning. Once one has, later trials skip the check for
+    /// leaked threads, because only the first leak warning is shown, and locating leaked threads
+    /// takes as long as the trial itself.
     has_warned: AtomicBool,
 }
 
@@ -58,8 +60,14 @@ impl TrialRunner {
         TrialRunner {
             config,
             idle_fork_servers: Mutex::default(),
+            coverage: Mutex::default(),
             has_warned: AtomicBool::new(false),
         }
+    }
+
+    /// Describes what the trials so far have checked, and what they could not.
+    pub(crate) fn describe_coverage(&self) -> Vec<String> {
+        self.coverage.lock().describe()
     }
 
     /// Runs a trial on a fork server, or in a new process if the fork server fails.
@@ -79,10 +87,11 @@ impl TrialRunner {
             checks_leaks: !self.has_warned.load(Ordering::Relaxed),
             explains_failure: self.config.explains_every_failure,
         };
-        let outcome = server.run_trial(trial, options)?;
-        if let Some(warning) = &outcome.warning
-            && !is_naming_warning(warning)
-        {
+        let TrialResponse { outcome, coverage } = server.run_trial(trial, options)?;
+        if let Some(coverage) = coverage {
+            self.coverage.lock().add(coverage);
+        }
+        if outcome.warning.is_some() {
             self.has_warned.store(true, Ordering::Relaxed);
         }
         self.idle_fork_servers.lock().push(server);
@@ -92,8 +101,8 @@ impl TrialRunner {
     /// Runs a trial in a newly started process, without writing a failure report.
     pub(crate) fn run_in_new_process(&self, trial: &Trial) -> TrialOutcome {
         let simulation = self.simulated_run(trial);
-        let (outcome, _) = self.launch(self.new_process(), simulation, LeakPolicy::Warn);
-        outcome
+        let (response, _) = self.launch(self.new_process(), simulation, LeakPolicy::Warn);
+        response.outcome
     }
 
     /// Runs a trial in a newly started process. If it fails, writes a failure report, and also
@@ -103,7 +112,8 @@ impl TrialRunner {
             is_shown: true,
             ..self.simulated_run(trial)
         };
-        self.launch(self.new_process(), simulation, LeakPolicy::Warn)
+        let (response, location) = self.launch(self.new_process(), simulation, LeakPolicy::Warn);
+        (response.outcome, location)
     }
 
     /// Makes this process a fork server for the process that started it.
@@ -116,8 +126,8 @@ impl TrialRunner {
             } else {
                 LeakPolicy::Ignore
             };
-            let (outcome, _) = self.launch(fork, self.simulated_run(trial), leak_policy);
-            outcome
+            let (response, _) = self.launch(fork, self.simulated_run(trial), leak_policy);
+            response
         })
     }
 
@@ -142,7 +152,7 @@ impl TrialRunner {
         launcher: Launcher,
         simulation: SimulatedRun,
         leak_policy: LeakPolicy,
-    ) -> (TrialOutcome, Option<String>) {
+    ) -> (TrialResponse, Option<String>) {
         let run = TestRun {
             launch: launcher,
             test: self.config.target.test.0,
@@ -168,6 +178,8 @@ impl TrialRunner {
             );
             std::process::exit(2);
         }
-        TrialOutcome::from_test_result(result, &output)
+        let coverage = result.as_ref().ok().and_then(Coverage::from_pass);
+        let (outcome, location) = TrialOutcome::from_test_result(result, &output);
+        (TrialResponse { outcome, coverage }, location)
     }
 }

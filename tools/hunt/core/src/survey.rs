@@ -9,6 +9,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Instant;
 
 /// Runs one trial for each seed, without stopping at failures, and prints one line for each.
+/// What the passing trials checked goes to stderr.
 pub(crate) fn run_survey(
     runner: &TrialRunner,
     seeds: Range<u64>,
@@ -30,6 +31,9 @@ pub(crate) fn run_survey(
             scope.spawn(worker);
         }
     });
+    for paragraph in runner.describe_coverage() {
+        eprintln!("{paragraph}");
+    }
 }
 
 /// Runs a trial and prints its tab-separated line. See `--survey` for the columns.

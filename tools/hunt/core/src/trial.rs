@@ -1,6 +1,5 @@
 //! The input and the outcome of a trial, as seen by the process that starts it.
 
-use crate::audit::is_naming_warning;
 use crate::scenario::Scenario;
 use cluster::Steps;
 use harness::{SimulatedRun, TestFailure, TestPass};
@@ -63,11 +62,7 @@ impl TrialOutcome {
         let mut outcome = TrialOutcome::default();
         let mut report_location = None;
         match result {
-            Ok(pass) => {
-                // Every trial repeats the audit's warning, so it must not hide the others.
-                let warnings = pass.remarks.into_iter();
-                outcome.warning = warnings.min_by_key(|warning| is_naming_warning(warning));
-            }
+            Ok(pass) => outcome.warning = pass.remarks.into_iter().next(),
             Err(TestFailure::Failed {
                 message,
                 mistake,

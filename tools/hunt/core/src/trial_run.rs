@@ -2,6 +2,7 @@
 
 use crate::audit::{ServiceAudit, StallEnds, audit_persistence};
 use crate::checked_cluster::CheckedCluster;
+use crate::coverage::{Check, Coverage};
 use crate::leader_monitor::{LeaderMonitor, POLL_INTERVAL};
 use crate::nemesis::run_nemesis;
 use crate::scenario::Scenario;
@@ -343,10 +344,16 @@ impl TrialRun {
         if let Some(examination) = &examination {
             record::add_history_note("the audit restarted servers from their persisted states");
             let stalls = StallEnds::from_steps(&harness::unsimulated(record::recorded_steps));
-            audit_persistence(&self.cluster, &copies, examination, &stalls);
-            if let Some(service_audit) = service_audit {
-                service_audit.run(&self.cluster, &copies, &stalls);
+            let mut coverage = Coverage::new(examination, service_audit.is_some());
+            // There are promises only if the RPCs were understood well enough for the checkers.
+            if !examination.promises.is_empty() {
+                coverage.count(Check::Rules);
             }
+            audit_persistence(&self.cluster, &copies, examination, &stalls, &mut coverage);
+            if let Some(service_audit) = service_audit {
+                service_audit.run(&self.cluster, &copies, &stalls, &mut coverage);
+            }
+            coverage.send_to_parent();
         }
         // The process is about to exit, which frees the copies faster.
         std::mem::forget(copies);

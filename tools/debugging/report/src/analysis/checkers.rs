@@ -13,11 +13,11 @@ pub(crate) mod diagnosis;
 mod elections;
 mod log_evidence;
 mod log_matching;
-pub(crate) mod log_safety;
+mod log_safety;
 mod operation_queries;
 mod queries;
 #[cfg(test)]
-mod raft_model;
+pub(super) mod raft_model;
 mod replication;
 mod request_ids;
 mod service_evidence;

@@ -236,11 +236,11 @@ fn count_reactions<'a>(
     counts
 }
 
-/// Splits a formatted reply into the `name: value` parts that could signal success or rejection.
-/// Parts that contain a digit or are `None` are skipped.
+/// Splits a formatted reply into the variants and `name: value` parts that could signal success or
+/// rejection. Parts that contain a digit or are `None` are skipped.
 fn status_fields(reply: &str) -> impl Iterator<Item = &str> {
     reply
-        .split(['{', '}', ','])
+        .split(['{', '}', '(', ')', ','])
         .map(str::trim)
         .filter(|field| !field.contains(|c: char| c.is_ascii_digit()) && !field.ends_with("None"))
 }

@@ -11,8 +11,9 @@
 //!
 //! Facts with different terms became true in the order of their terms, whatever their times.
 
+use super::incarnations::Incarnations;
 use super::raft_rpc::{RaftRpc, RpcKind};
-use super::recording::{Incarnations, Recording};
+use super::recording::Recording;
 use record::ObservedState;
 use std::time::Duration;
 

@@ -5,8 +5,8 @@ use std::time::Duration;
 
 /// A decoded RPC from one server to another, with its reply.
 ///
-/// Students define their own message types, so the Raft fields are recognized by name. Such a field
-/// is `None` if the message has nothing with a recognizable name.
+/// Students define their own message types, so a field is `None` if the `decode` module could not
+/// establish its value. Log indexes count from 1, however the message counts them.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct RaftRpc {
     /// The RPC's position among all recorded RPCs. The failure report identifies it by this
@@ -31,7 +31,9 @@ pub(crate) struct RaftRpc {
     /// the receiver must have persisted anything that it accepted.
     pub(crate) receiver_incarnation: Option<usize>,
     pub(crate) kind: RpcKind,
-    /// The number of fields in the request if all of them are integers, and `None` otherwise.
+    /// Whether clients call this method too, so that it is not one of Raft's.
+    pub(crate) is_forwarded: bool,
+    /// The number of values in the request if each is an integer or an empty `Option`.
     pub(crate) numeric_field_count: Option<usize>,
     /// The sender's term.
     pub(crate) term: Option<u64>,
@@ -119,6 +121,26 @@ impl RaftRpc {
     /// Whether this is AppendEntries or InstallSnapshot, which only leaders send.
     pub(crate) fn is_from_leader(&self) -> bool {
         matches!(self.kind, RpcKind::Append | RpcKind::Snapshot)
+    }
+
+    /// Whether the request may carry log entries or a snapshot.
+    pub(crate) fn may_carry_entries(&self) -> bool {
+        let has_only_integers = self.numeric_field_count > Some(0);
+        match self.kind {
+            RpcKind::Vote | RpcKind::PreVote => false,
+            RpcKind::Append => self.entry_count != Some(0) && !has_only_integers,
+            RpcKind::Snapshot => true,
+            RpcKind::Unknown => !has_only_integers && !self.is_forwarded,
+        }
+    }
+
+    /// Whether this is AppendEntries without entries, or an unknown RPC with an empty list.
+    pub(crate) fn is_heartbeat(&self) -> bool {
+        match self.kind {
+            RpcKind::Append => !self.may_carry_entries(),
+            RpcKind::Unknown => self.entry_count == Some(0),
+            RpcKind::Vote | RpcKind::PreVote | RpcKind::Snapshot => false,
+        }
     }
 
     /// Whether this is InstallSnapshot for `server`.

@@ -1,12 +1,11 @@
 //! A snapshot of the data that the `record` crate collected during a test.
 
 use super::client_requests::{ClientRequest, match_client_requests};
-use super::decode::decode_rpcs;
-use super::naming_hints::NamingHints;
+use super::decode::{Gap, VoteReader, decode_rpcs};
+use super::incarnations::Incarnations;
 use super::raft_rpc::{RaftRpc, RpcKind};
 use record::actions::Steps;
-use record::{ClusterEvents, Focus, HistoryEntry, TestInfo};
-use std::ops::Range;
+use record::{ClusterEvents, Focus, HistoryEntry, RecordedRpcs, TestInfo};
 use std::time::Duration;
 
 /// Everything that was recorded during a test, with the RPCs decoded.
@@ -19,7 +18,11 @@ pub struct Recording {
     /// Whether `rpcs` has every RPC of the test, and the kind and term of each were recognized.
     /// Checkers that argue from the absence of a message require this.
     pub(crate) is_complete: bool,
-    pub(crate) naming: NamingHints,
+    /// What is unknown about the solution's RPCs.
+    pub(crate) gaps: Vec<Gap>,
+    /// Reads further requests for votes, if the format of RequestVote is known.
+    #[allow(dead_code, reason = "only the `judge` crate reads it")]
+    pub(crate) vote_reader: Option<VoteReader>,
     /// The clients' operations, in the order in which they were invoked.
     pub(crate) operations: Vec<HistoryEntry>,
     /// The clients' RPCs, in the order in which they were sent.
@@ -41,13 +44,9 @@ impl Recording {
     pub fn capture(end: Duration, focus: Option<Focus>) -> Recording {
         let servers = record::with_cluster_events(|events| events.clone());
         let operations = record::with_operations(|operations| operations.history());
-        let recording = record::with_rpcs(|recorded, _| {
-            let (rpcs, has_all_rpcs) = decode_rpcs(recorded, true);
-            Recording {
-                naming: NamingHints::new(recorded, &rpcs),
-                requests: match_client_requests(recorded, &operations),
-                ..Recording::new(servers, rpcs, has_all_rpcs)
-            }
+        let recording = record::with_rpcs(|recorded, _| Recording {
+            requests: match_client_requests(recorded, &operations),
+            ..Recording::from_recorded(servers, recorded, true)
         });
         Recording {
             operations,
@@ -67,11 +66,26 @@ impl Recording {
     /// they are taken out of the recorder and put back afterward.
     pub(crate) fn with_server_data<T>(f: impl FnOnce(&Recording) -> T) -> T {
         let servers = record::with_cluster_events(std::mem::take);
-        let (rpcs, has_all_rpcs) = record::with_rpcs(|recorded, _| decode_rpcs(recorded, false));
-        let recording = Recording::new(servers, rpcs, has_all_rpcs);
+        let recording =
+            record::with_rpcs(|recorded, _| Recording::from_recorded(servers, recorded, false));
         let result = f(&recording);
         record::with_cluster_events(|servers| *servers = recording.servers);
         result
+    }
+
+    /// Decodes the RPCs between servers. The commands of log entries are left empty unless
+    /// `with_commands` is set.
+    pub(crate) fn from_recorded(
+        servers: ClusterEvents,
+        recorded: &RecordedRpcs,
+        with_commands: bool,
+    ) -> Recording {
+        let decoded = decode_rpcs(recorded, &servers, with_commands);
+        Recording {
+            gaps: decoded.gaps,
+            vote_reader: decoded.vote_reader,
+            ..Recording::new(servers, decoded.rpcs, decoded.has_all_rpcs)
+        }
     }
 
     /// Creates a recording without client data, and fills in the incarnations of each RPC.
@@ -133,53 +147,5 @@ impl Recording {
     pub(crate) fn writes_focused_text(&self, operation: &HistoryEntry) -> bool {
         let text = self.test.sought.as_str();
         !text.is_empty() && operation.call.what.written_value() == Some(text)
-    }
-
-    /// Whether the method, the sender's term and the success flag of every RPC were recognized.
-    pub(crate) fn has_recognized_names(&self) -> bool {
-        self.rpcs.iter().all(|rpc| {
-            // An old request has no fields because its payload was discarded, whatever their names.
-            let has_no_fields = rpc.numeric_field_count == Some(0);
-            let is_reply_recognized =
-                rpc.is_granted.is_some() || !rpc.has_reply || rpc.kind == RpcKind::Snapshot;
-            let are_fields_recognized = rpc.term.is_some() && is_reply_recognized;
-            rpc.kind != RpcKind::Unknown && (has_no_fields || are_fields_recognized)
-        })
-    }
-}
-
-/// The periods during which each server was running. An incarnation lasts from a start to the next
-/// crash, and each server's incarnations are numbered from 0.
-#[derive(Clone, Default)]
-pub(crate) struct Incarnations(Vec<Vec<Range<Duration>>>);
-
-impl Incarnations {
-    fn new(servers: &ClusterEvents) -> Incarnations {
-        let mut by_server = vec![Vec::new(); servers.count];
-        for event in servers.lives.iter() {
-            let Some(periods) = by_server.get_mut(event.server) else {
-                continue;
-            };
-            if event.is_up {
-                periods.push(event.at..Duration::MAX);
-            } else if let Some(current) = periods.last_mut() {
-                current.end = event.at;
-            }
-        }
-        Incarnations(by_server)
-    }
-
-    /// Returns the incarnation of `server` that was running at `time`, or `None` if it was down.
-    pub(crate) fn running_at(&self, server: usize, time: Duration) -> Option<usize> {
-        let periods = self.0.get(server)?;
-        let incarnation = periods
-            .partition_point(|period| period.start <= time)
-            .checked_sub(1)?;
-        (time < periods[incarnation].end).then_some(incarnation)
-    }
-
-    /// Returns the time at which an incarnation of `server` started.
-    pub(crate) fn start_time(&self, server: usize, incarnation: usize) -> Duration {
-        self.0[server][incarnation].start
     }
 }

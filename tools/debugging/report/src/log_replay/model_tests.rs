@@ -5,13 +5,10 @@
 //! incomplete, but they must never show a wrong entry or claim that a log ends too early.
 
 use super::{EncodedCommands, ReplayedLogs, replay_logs};
-use crate::analysis::decode::decode_rpcs;
 use crate::analysis::inference::Analysis;
-use crate::analysis::naming_hints::NamingHints;
 use crate::analysis::recording::Recording;
-use crate::rpc_inference::infer_rpcs;
-use labgob::{Field, Scalar};
-use labrpc::{Contents, Failure, Fields, Step};
+use labgob::{Outline, Token};
+use labrpc::{Failure, Outlines, Step};
 use lines::ServerState;
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
@@ -99,48 +96,43 @@ struct AppendEntriesReply {
     success: bool,
 }
 
-fn new_field(name: &'static str, depth: usize, value: Scalar) -> Field {
-    Field { name, depth, value }
-}
-
-fn number_field(name: &'static str, depth: usize, value: u64) -> Field {
-    new_field(name, depth, Scalar::Number(value.into()))
-}
-
-/// Lists the fields of an encoded request under the current run's names.
-fn decode_args_fields(bytes: &[u8]) -> Vec<Field> {
+/// Outlines an encoded request under the current run's names.
+fn outline_args(bytes: &[u8]) -> Outline {
     let names = FIELD_NAMES.get();
-    let args: AppendEntriesArgs = labgob::decode(bytes).unwrap();
-    let mut fields = vec![
-        number_field(names.term, 1, args.term),
-        number_field(names.prev_log_index, 1, args.prev_log_index as u64),
-        number_field(names.prev_log_term, 1, args.prev_log_term),
-        new_field(names.entries, 1, Scalar::Length(args.entries.len())),
-    ];
-    for entry in args.entries {
-        fields.push(number_field(names.entry_term, 3, entry.term));
-        fields.push(new_field(
-            names.entry_command,
-            3,
-            Scalar::Text(entry.command),
-        ));
-    }
-    fields.push(number_field(
+    let mut outline = labgob::outline::<AppendEntriesArgs>(bytes);
+    let new_names = [
+        names.term,
+        names.prev_log_index,
+        names.prev_log_term,
+        names.entries,
         names.leader_commit,
-        1,
-        args.leader_commit as u64,
-    ));
-    fields
+    ];
+    rename_top_level(&mut outline, &new_names);
+    for field in outline.fields.iter_mut().filter(|field| field.depth > 1) {
+        field.name = match field.name {
+            "term" => names.entry_term,
+            _ => names.entry_command,
+        };
+    }
+    outline
 }
 
-/// Lists the fields of an encoded reply under the current run's names.
-fn decode_reply_fields(bytes: &[u8]) -> Vec<Field> {
+/// Outlines an encoded reply under the current run's names.
+fn outline_reply(bytes: &[u8]) -> Outline {
     let names = FIELD_NAMES.get();
-    let reply: AppendEntriesReply = labgob::decode(bytes).unwrap();
-    vec![
-        number_field(names.reply_term, 1, reply.term),
-        new_field(names.success, 1, Scalar::Bool(reply.success)),
-    ]
+    let mut outline = labgob::outline::<AppendEntriesReply>(bytes);
+    rename_top_level(&mut outline, &[names.reply_term, names.success]);
+    outline
+}
+
+fn rename_top_level(outline: &mut Outline, names: &[&'static str]) {
+    let fields = outline
+        .tokens
+        .iter_mut()
+        .filter(|token| matches!(token, Token::Enter(_)));
+    for (token, name) in fields.zip(names) {
+        *token = Token::Enter(Some(name));
+    }
 }
 
 /// A server that follows Figure 2.
@@ -199,7 +191,6 @@ struct LogCheckpoint {
 
 /// The result of a model cluster's run.
 struct ModelRun {
-    /// The recording, with the values that the report infers.
     recording: Recording,
     has_recognized_names: bool,
     checkpoints: Vec<LogCheckpoint>,
@@ -223,14 +214,11 @@ impl ModelCluster {
         let names = FieldNames::random(&mut rng);
         FIELD_NAMES.set(names);
         let mut rpcs = RecordedRpcs::default();
-        rpcs.method_mut(names.method).fields = Some(Fields {
-            args: decode_args_fields,
-            reply: decode_reply_fields,
-        });
-        rpcs.method_mut(names.method).contents = Some(Contents {
-            args: labgob::describe::<AppendEntriesArgs>,
-            reply: labgob::describe::<AppendEntriesReply>,
-        });
+        let outlines = Outlines {
+            args: outline_args,
+            reply: outline_reply,
+        };
+        rpcs.register_outlines(names.method, outlines);
         let mut events = ClusterEvents::default();
         events.count = SERVER_COUNT;
         let mut cluster = ModelCluster {
@@ -443,15 +431,17 @@ impl ModelCluster {
             }
         }
         self.poll_states();
-        let (decoded_rpcs, is_complete) = decode_rpcs(&self.rpcs, true);
-        let naming = NamingHints::new(&self.rpcs, &decoded_rpcs);
         let recording = Recording {
-            naming,
             end: self.now + Duration::from_secs(1),
-            ..Recording::new(self.events, decoded_rpcs, is_complete)
+            ..Recording::from_recorded(self.events, &self.rpcs, true)
         };
-        let has_recognized_names = recording.naming.hints.is_empty();
-        let recording = infer_rpcs(&recording, &self.rpcs).unwrap_or(recording);
+        let names = FIELD_NAMES.get();
+        let has_recognized_names = (
+            names.method,
+            names.term,
+            names.prev_log_index,
+            names.success,
+        ) == ("Raft.AppendEntries", "term", "prev_log_index", "success");
         ModelRun {
             recording,
             has_recognized_names,

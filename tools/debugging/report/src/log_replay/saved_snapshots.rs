@@ -3,7 +3,7 @@
 //! Only the student's code can decode the persisted state. But the state contains the bytes of each
 //! command that is still in the log, so a committed command that is missing from it was discarded.
 
-use crate::analysis::decode::entries::{leading_bytes, split_entries};
+use crate::analysis::decode::entries::{leading_bytes, split_entries, through_first_list};
 use crate::analysis::raft_rpc::{RaftRpc, RpcKind};
 use crate::analysis::recording::Recording;
 use labgob::Field;
@@ -27,8 +27,15 @@ impl EncodedCommands {
             if keys.iter().all(|key| commands.contains_key(key)) {
                 continue;
             }
-            let fields = recorded.args_fields(raw_rpcs[rpc.number]);
-            for (key, entry) in keys.into_iter().zip(split_entries(&fields)) {
+            let raw = raw_rpcs[rpc.number];
+            let Some((outlines, args)) = recorded.outlines(raw.method).zip(raw.raw_args()) else {
+                continue;
+            };
+            let outline = (outlines.args)(args);
+            for (key, entry) in keys
+                .into_iter()
+                .zip(split_entries(through_first_list(&outline)))
+            {
                 commands.insert(key, command_bytes(entry).unwrap_or_default());
             }
         }
@@ -82,6 +89,6 @@ pub(super) fn is_from_leader(save: &SnapshotSave, snapshot_rpcs: &[&RaftRpc]) ->
 /// Returns the RPCs that carry a snapshot, or that may do so.
 pub(super) fn possible_snapshot_rpcs(recording: &Recording) -> Vec<&RaftRpc> {
     let may_carry_snapshot =
-        |rpc: &&RaftRpc| rpc.kind != RpcKind::Append && recording.naming.may_carry_entries(rpc);
+        |rpc: &&RaftRpc| rpc.kind != RpcKind::Append && rpc.may_carry_entries();
     recording.rpcs.iter().filter(may_carry_snapshot).collect()
 }

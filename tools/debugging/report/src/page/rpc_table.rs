@@ -104,7 +104,7 @@ impl RpcTable {
                 },
                 failed: to.is_some() && rpc.failure.is_some(),
                 replied: rpc.has_reply,
-                heartbeat: decoded.is_some_and(|decoded| analysis.naming.is_heartbeat(decoded)),
+                heartbeat: decoded.is_some_and(|decoded| decoded.is_heartbeat()),
                 kind: decoded
                     .filter(|decoded| decoded.kind != RpcKind::Unknown)
                     .map(|decoded| decoded.kind.name()),

@@ -5,6 +5,8 @@
 
 use super::finding;
 use super::sample::{self, StallEnds};
+use crate::coverage::{Check, Coverage};
+use crate::restored_term::wait_for_restored_term;
 use cluster::{AnyCluster, DiskCopy, ThrowawayServer};
 use crossbeam_channel::{Sender, unbounded};
 use harness::record;
@@ -14,22 +16,18 @@ use std::sync::Arc;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
-/// The beginning of the warning about names that the audit cannot interpret.
-const NAMING_WARNING_PREFIX: &str = "the persistence audit is incomplete: ";
-
 /// The number of throwaway servers that run at the same time.
 const BATCH_SIZE: usize = 8;
 
 /// How long a throwaway server gets to start an election. If it does not, its log is not checked.
 const ELECTION_WAIT_TIMEOUT: Duration = Duration::from_millis(2500);
 
+/// How long a throwaway server gets to report the term that it restored. It must be less than an
+/// election timeout, so that the server has not started a new term.
+const PUBLICATION_TIMEOUT: Duration = Duration::from_millis(50);
+
 /// How long a throwaway server's RPCs take to fail.
 const RPC_FAILURE_DELAY: Duration = Duration::from_millis(100);
-
-/// Whether `warning` says that the audit cannot interpret a solution's names.
-pub(crate) fn is_naming_warning(warning: &str) -> bool {
-    warning.starts_with(NAMING_WARNING_PREFIX)
-}
 
 /// Fails the trial if a server that restarts from one of `copies` breaks a promise. Call this after
 /// the cluster's own servers have stopped.
@@ -38,17 +36,15 @@ pub(crate) fn audit_persistence(
     copies: &[DiskCopy],
     examination: &Examination,
     stalls: &StallEnds,
+    coverage: &mut Coverage,
 ) {
-    if let Some(problem) = &examination.naming_problem {
-        harness::warn(&format!("{NAMING_WARNING_PREFIX}{problem}"));
-    }
     let Some(vote_format) = &examination.vote_format else {
         return;
     };
     let promises = &examination.promises;
     for batch in sample::choose_copies(copies, promises, stalls).chunks(BATCH_SIZE) {
         let subjects = batch.iter().map(|&i| (&copies[i], &promises[i]));
-        audit_batch(cluster, vote_format, subjects);
+        audit_batch(cluster, vote_format, subjects, coverage);
     }
 }
 
@@ -56,6 +52,7 @@ fn audit_batch<'a>(
     cluster: &'a AnyCluster,
     vote_format: &VoteFormat,
     subjects: impl Iterator<Item = (&'a DiskCopy, &'a Promises)>,
+    coverage: &mut Coverage,
 ) {
     let (request_sender, requests) = unbounded();
     let mut waiting = Vec::new();
@@ -71,10 +68,14 @@ fn audit_batch<'a>(
             id,
             copy,
             promises,
-            initial_term: server.term(),
+            initial_term: wait_for_restored_term(PUBLICATION_TIMEOUT, || Some(server.term()))
+                .unwrap_or(0),
             server,
         };
-        probe.check_vote(vote_format);
+        probe.check_vote(vote_format, coverage);
+        if !probe.may_have_lost_term() {
+            coverage.count(Check::Terms);
+        }
         if promises.entry.is_some() || probe.may_have_lost_term() {
             waiting.push(probe);
         }
@@ -90,8 +91,8 @@ fn audit_batch<'a>(
             && let Some(candidacy) = vote_format.read_candidacy(&request.method, &request.args)
         {
             let probe = waiting.swap_remove(position);
-            probe.check_term(candidacy);
-            probe.check_log(candidacy);
+            probe.check_term(candidacy, coverage);
+            probe.check_log(candidacy, coverage);
         }
     }
 }
@@ -116,7 +117,7 @@ impl Probe<'_> {
     ///
     /// A server may publish its restored state late, so the initial term alone proves nothing. Its
     /// first election must confirm it.
-    fn check_term(&self, candidacy: Candidacy) {
+    fn check_term(&self, candidacy: Candidacy, coverage: &mut Coverage) {
         let Some(promise) = self.promises.term.filter(|_| self.may_have_lost_term()) else {
             return;
         };
@@ -127,10 +128,11 @@ impl Probe<'_> {
         if restored_term < promise.term {
             finding::lost_term(self.copy, promise, restored_term).fail();
         }
+        coverage.count(Check::Terms);
     }
 
     /// A correct solution passes, because it persists a vote before it replies.
-    fn check_vote(&self, vote_format: &VoteFormat) {
+    fn check_vote(&self, vote_format: &VoteFormat, coverage: &mut Coverage) {
         let vote = self.promises.vote;
         let Some(vote) = vote.filter(|vote| vote.term == self.initial_term) else {
             return;
@@ -145,11 +147,12 @@ impl Probe<'_> {
         if reply == Ok(request.granting_reply) {
             finding::lost_vote(self.copy, vote).fail();
         }
+        coverage.count(Check::Votes);
     }
 
     /// A correct solution passes, because it persists an entry before anything depends on that, and
     /// keeps it until a newer leader overwrites it.
-    fn check_log(&self, candidacy: Candidacy) {
+    fn check_log(&self, candidacy: Candidacy, coverage: &mut Coverage) {
         let (Some(entry), Some(last_index)) = (self.promises.entry, candidacy.last_log_index)
         else {
             return;
@@ -158,6 +161,7 @@ impl Probe<'_> {
         if last_index < entry.index || last_term.is_some_and(|term| term < entry.term) {
             finding::lost_entry(self.copy, entry, last_index, last_term).fail();
         }
+        coverage.count(Check::Entries);
     }
 }
 

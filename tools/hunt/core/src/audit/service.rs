@@ -11,6 +11,7 @@ use super::append::AcknowledgedAppend;
 use super::finding::{Finding, Restart};
 use super::sample::{self, CrashMoment, StallEnds};
 use super::throwaway_cluster::ThrowawayCluster;
+use crate::coverage::{Check, Coverage};
 use cluster::{AnyCluster, DiskCopy};
 use harness::record::{self, Rpc};
 use labrpc::ClientEnd;
@@ -36,42 +37,89 @@ pub struct ServiceAudit {
     pub put_elsewhere: fn(Vec<ClientEnd>),
 }
 
+/// An imagined crash of all servers.
+struct Crash<'a> {
+    at: Duration,
+    /// What each server had persisted by then.
+    states: Vec<&'a DiskCopy>,
+    /// The server whose state the audit would like to read.
+    preferred_leader: usize,
+    /// The appends that had returned by then.
+    acknowledged: &'a [AcknowledgedAppend],
+}
+
 impl ServiceAudit {
     /// Fails the trial if a restart loses or repeats an append. Call this after the cluster's own
     /// servers have stopped.
-    pub(crate) fn run(&self, cluster: &AnyCluster, copies: &[DiskCopy], stalls: &StallEnds) {
-        for moment in sample::choose_crash_moments(copies, stalls) {
-            self.audit_crash(cluster, copies, moment);
+    pub(crate) fn run(
+        &self,
+        cluster: &AnyCluster,
+        copies: &[DiskCopy],
+        stalls: &StallEnds,
+        coverage: &mut Coverage,
+    ) {
+        let moments = sample::choose_crash_moments(copies, stalls);
+        let crashes: Vec<Crash<'_>> = moments
+            .into_iter()
+            .filter_map(|moment| self.crash_at(cluster.n, copies, moment))
+            .collect();
+        for crash in &crashes {
+            let leader = crash.preferred_leader;
+            if let Some(throwaway) =
+                ThrowawayCluster::start_with_leader(cluster, &crash.states, leader)
+            {
+                self.audit_restart(&throwaway, crash, leader);
+                coverage.count(Check::Restarts);
+            }
+        }
+        if coverage.has_checked(Check::Restarts) {
+            return;
+        }
+        // Servers may ignore requests for votes just after they start, for example to honor a
+        // lease. An ordinary election takes longer, so it is only the fallback.
+        for crash in &crashes {
+            if let Some((throwaway, leader)) =
+                ThrowawayCluster::start_with_any_leader(cluster, &crash.states)
+            {
+                self.audit_restart(&throwaway, crash, leader);
+                coverage.count(Check::Restarts);
+            }
         }
     }
 
-    fn audit_crash(&self, cluster: &AnyCluster, copies: &[DiskCopy], moment: CrashMoment) {
+    /// Returns `None` if there is nothing to check after a crash at this moment.
+    fn crash_at<'a>(
+        &'a self,
+        server_count: usize,
+        copies: &'a [DiskCopy],
+        moment: CrashMoment,
+    ) -> Option<Crash<'a>> {
+        let at = copies[moment.next_copy].at;
         let earlier_copies = &copies[..moment.next_copy];
         let latest_copy = |server| earlier_copies.iter().rfind(|copy| copy.server == server);
-        let Some(states) = (0..cluster.n).map(latest_copy).collect::<Option<Vec<_>>>() else {
-            return;
-        };
-        let restart = Restart {
-            crashed_at: copies[moment.next_copy].at,
-            leader_state: states[moment.server],
-            key: self.key,
-        };
         let acknowledged_count = self
             .appends
-            .partition_point(|append| append.returned_at < restart.crashed_at);
-        let acknowledged = &self.appends[..acknowledged_count];
-        if acknowledged.is_empty() {
-            return;
-        }
-        let Some(throwaway) = ThrowawayCluster::start(cluster, &states, moment.server) else {
-            return;
-        };
+            .partition_point(|append| append.returned_at < at);
+        (acknowledged_count > 0).then_some(Crash {
+            at,
+            states: (0..server_count).map(latest_copy).collect::<Option<_>>()?,
+            preferred_leader: moment.server,
+            acknowledged: &self.appends[..acknowledged_count],
+        })
+    }
 
-        let value = self.read_key(&throwaway, restart);
+    fn audit_restart(&self, throwaway: &ThrowawayCluster<'_>, crash: &Crash<'_>, leader: usize) {
+        let acknowledged = crash.acknowledged;
+        let restart = Restart {
+            crashed_at: crash.at,
+            leader_state: crash.states[leader],
+            key: self.key,
+        };
+        let value = self.read_key(throwaway, restart);
         let counts = count_appends(&value);
         for append in acknowledged {
             match counts.get(append.value.as_str()) {
-                None => self.explain_missing(&throwaway, restart, append).fail(),
+                None => self.explain_missing(throwaway, restart, append).fail(),
                 Some(1) => {}
                 Some(_) => restart.repeated_append(append).fail(),
             }
@@ -79,9 +127,9 @@ impl ServiceAudit {
 
         let retries = choose_retries(acknowledged);
         for retry in &retries {
-            resend_request(&throwaway, moment.server, retry.append);
+            resend_request(throwaway, leader, retry.append);
         }
-        let value = self.read_key(&throwaway, restart);
+        let value = self.read_key(throwaway, restart);
         let counts = count_appends(&value);
         for Retry { append, is_latest } in retries {
             if counts.get(append.value.as_str()) > Some(&1) {

@@ -15,6 +15,11 @@ const CANDIDACY_TIMEOUT: Duration = Duration::from_millis(2500);
 /// How long the chosen server gets to win, once it has started an election.
 const VICTORY_TIMEOUT: Duration = Duration::from_millis(30);
 
+/// How long a cluster gets to elect any leader.
+const ELECTION_TIMEOUT: Duration = Duration::from_secs(5);
+
+const ELECTION_POLL_INTERVAL: Duration = Duration::from_millis(20);
+
 /// The time that every request takes to arrive.
 const REQUEST_LATENCY: Duration = Duration::from_millis(1);
 
@@ -29,21 +34,49 @@ pub(super) struct ThrowawayCluster<'a> {
 }
 
 impl<'a> ThrowawayCluster<'a> {
-    /// Starts server `i` from `copies[i]`, and has `leader` elected. Returns `None` if it does not
-    /// win at once, which is normal if its log is behind, or if a copy was discarded.
-    pub(super) fn start(
-        cluster: &'a AnyCluster,
-        copies: &[&DiskCopy],
-        leader: usize,
-    ) -> Option<ThrowawayCluster<'a>> {
-        let mut throwaway = ThrowawayCluster {
+    fn new(server_count: usize) -> ThrowawayCluster<'a> {
+        ThrowawayCluster {
             network: Arc::new(PrivateNetwork {
-                services: Mutex::new(vec![None; copies.len()]),
+                services: Mutex::new(vec![None; server_count]),
                 has_request: AtomicBool::new(false),
                 first_request: Signal::default(),
             }),
             servers: Vec::new(),
-        };
+        }
+    }
+
+    /// Starts server `i` from `copies[i]`, and returns the cluster with whichever leader it elects.
+    /// Returns `None` if it elects none, or if a copy was discarded.
+    pub(super) fn start_with_any_leader(
+        cluster: &'a AnyCluster,
+        copies: &[&DiskCopy],
+    ) -> Option<(ThrowawayCluster<'a>, usize)> {
+        let mut throwaway = ThrowawayCluster::new(copies.len());
+        for copy in copies {
+            throwaway.start_server(cluster, copy)?;
+        }
+        let deadline = Instant::now() + ELECTION_TIMEOUT;
+        while Instant::now() < deadline {
+            sleep(ELECTION_POLL_INTERVAL);
+            if let Some(leader) = throwaway
+                .servers
+                .iter()
+                .position(ThrowawayServer::is_leader)
+            {
+                return Some((throwaway, leader));
+            }
+        }
+        None
+    }
+
+    /// Starts server `i` from `copies[i]`, and has `leader` elected. Returns `None` if it does not
+    /// win at once, which is normal if its log is behind, or if a copy was discarded.
+    pub(super) fn start_with_leader(
+        cluster: &'a AnyCluster,
+        copies: &[&DiskCopy],
+        leader: usize,
+    ) -> Option<ThrowawayCluster<'a>> {
+        let mut throwaway = ThrowawayCluster::new(copies.len());
         // The other servers start only when the election begins, so they cannot time out first.
         throwaway.start_server(cluster, copies[leader])?;
         throwaway.network.first_request.wait(CANDIDACY_TIMEOUT);

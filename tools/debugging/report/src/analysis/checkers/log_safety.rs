@@ -36,43 +36,10 @@ const CONSISTENCY_CHECK_RULE: &str = "a follower accepts AppendEntries only if i
 /// Finds a server that campaigned or voted as if it lacked an entry that it must have.
 pub(super) fn find_lost_entry(input: &CheckerInput<'_, '_>) -> Option<Diagnosis> {
     let rpcs = input.complete_rpcs()?;
-    if !vote_indexes_match_append_indexes(rpcs) {
-        return None;
-    }
     let uses_pre_vote = rpcs.iter().any(|rpc| rpc.kind == RpcKind::PreVote);
     rpcs.iter()
         .filter(|rpc| rpc.kind == RpcKind::Vote)
         .find_map(|vote| check_logs_in_vote(input, vote, uses_pre_vote))
-}
-
-/// Whether RequestVote and AppendEntries seem to number the log entries in the same way.
-///
-/// If they do, the `prevLogIndex` of a new leader's first AppendEntries normally equals the
-/// `lastLogIndex` of its RequestVote. Without any evidence, the result is true.
-pub(crate) fn vote_indexes_match_append_indexes(rpcs: &[RaftRpc]) -> bool {
-    // The first RequestVote of each candidate and term, until the candidate sends something else.
-    let mut pending_votes: VecMap<(usize, Option<u64>), Option<&RaftRpc>> = VecMap::default();
-    let mut has_mismatch = false;
-    for rpc in rpcs {
-        if rpc.kind == RpcKind::Vote {
-            pending_votes.get_or_insert_with((rpc.from, rpc.term), || Some(rpc));
-            continue;
-        }
-        let Some(vote) = pending_votes
-            .get_mut(&(rpc.from, rpc.term))
-            .and_then(Option::take)
-        else {
-            continue;
-        };
-        if rpc.kind == RpcKind::Append {
-            if vote.index != rpc.index {
-                has_mismatch = true;
-            } else if vote.index > Some(0) {
-                return true;
-            }
-        }
-    }
-    !has_mismatch
 }
 
 /// Compares the last entry in a RequestVote RPC with the entries that the candidate must have, and

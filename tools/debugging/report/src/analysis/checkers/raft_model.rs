@@ -33,7 +33,7 @@ const LEADER_LEASE_MICROS: u64 = 90 * MICROS_PER_MILLI;
 
 /// A violation of Raft's rules that the model can build into [`BUGGY_SERVER`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum InjectedBug {
+pub(crate) enum InjectedBug {
     VotesTwice,
     DoesNotPersistVote,
     DoesNotPersistTerm,
@@ -47,7 +47,7 @@ pub(super) enum InjectedBug {
 }
 
 impl InjectedBug {
-    pub(super) const ALL: [InjectedBug; 10] = [
+    pub(crate) const ALL: [InjectedBug; 10] = [
         InjectedBug::VotesTwice,
         InjectedBug::DoesNotPersistVote,
         InjectedBug::DoesNotPersistTerm,
@@ -62,7 +62,7 @@ impl InjectedBug {
 }
 
 /// Runs a cluster of three or five servers for [`MODEL_RUN_TIME`], and returns the recording.
-pub(super) fn run_model(seed: u64, bug: Option<InjectedBug>) -> Recording {
+pub(crate) fn run_model(seed: u64, bug: Option<InjectedBug>) -> Recording {
     let mut rng = StdRng::seed_from_u64(seed);
     let server_count = if rng.random_ratio(3, 4) { 3 } else { 5 };
     let mut events = ClusterEvents::default();
@@ -194,7 +194,7 @@ fn millis_range(range: Range<u64>) -> Range<u64> {
 }
 
 /// Returns the command of the entry with this index and term.
-fn command_name(index: usize, term: u64) -> String {
+pub(crate) fn command_name(index: usize, term: u64) -> String {
     format!("{index} of term {term}")
 }
 

@@ -4,7 +4,7 @@ use super::log_evidence::CheckerInput;
 use super::raft_model::{BUGGY_SERVER, InjectedBug, run_model};
 use super::{LIVENESS_CHECKERS, first_safety_violation};
 use crate::analysis::inference::Analysis;
-use crate::analysis::raft_rpc::{RaftRpc, RpcKind, SentEntry};
+use crate::analysis::raft_rpc::{RpcKind, SentEntry};
 use crate::analysis::recording::Recording;
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
@@ -39,15 +39,9 @@ fn assert_no_wrong_diagnoses(wrong: &[String]) {
     );
 }
 
-/// Imitates a solution with unusual RPC types. Some fields become unrecognized, and the log indexes
-/// occasionally start at 0.
+/// Imitates a solution with unusual RPC types. Some fields become unknown.
 fn obscure_fields(seed: u64, mut recording: Recording) -> Recording {
     let mut rng = StdRng::seed_from_u64(seed);
-    let zero_based_kinds: &[RpcKind] = match rng.random_range(0..12) {
-        0 => &[RpcKind::Vote, RpcKind::Append, RpcKind::Snapshot],
-        1 => &[RpcKind::Vote],
-        _ => &[],
-    };
     for kind in [RpcKind::Vote, RpcKind::Append, RpcKind::Snapshot] {
         let mut is_hidden = || !rng.random_ratio(5, 6);
         let hidden_integers: [bool; 7] = std::array::from_fn(|_| is_hidden());
@@ -78,26 +72,11 @@ fn obscure_fields(seed: u64, mut recording: Recording) -> Recording {
                 };
                 rpc.entries = rpc.entries.iter().map(without_term).collect();
             }
-            if zero_based_kinds.contains(&kind) {
-                make_indexes_zero_based(rpc);
-            }
         }
     }
     Recording {
         end: recording.end,
         ..Recording::new(recording.servers, recording.rpcs, recording.is_complete)
-    }
-}
-
-/// Decrements each log index in `rpc`. An index of -1 becomes unknown, as it does in the decoder.
-fn make_indexes_zero_based(rpc: &mut RaftRpc) {
-    for index in [
-        &mut rpc.index,
-        &mut rpc.commit,
-        &mut rpc.reply_commit,
-        &mut rpc.accepted_up_to,
-    ] {
-        *index = index.and_then(|index| index.checked_sub(1));
     }
 }
 

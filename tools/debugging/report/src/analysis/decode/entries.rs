@@ -4,24 +4,30 @@
 //! so it is summarized by the strings found in its bytes, such as a key and a value.
 
 use crate::analysis::raft_rpc::SentEntry;
-use labgob::{Field, Scalar};
+use labgob::{Field, Outline, Scalar, Token};
 use std::mem::discriminant;
 
-/// Returns the name of a request's first top-level list, and the fields of its elements.
+/// Returns a request's fields up to the end of its first list.
+pub(crate) fn through_first_list(outline: &Outline) -> &[Field] {
+    let mut outside_lists = outline.tokens.iter().filter_map(|token| match token {
+        Token::Scalar(position) => Some(*position),
+        _ => None,
+    });
+    outside_lists.find(|position| matches!(outline.fields[*position].value, Scalar::Length(_)));
+    &outline.fields[..outside_lists.next().unwrap_or(outline.fields.len())]
+}
+
+/// Returns the name of a request's first list, and the fields of its elements. `fields` must come
+/// from [`through_first_list`].
 fn first_list(fields: &[Field]) -> (&'static str, &[Field]) {
-    let is_list = |field: &Field| field.depth == 1 && matches!(field.value, Scalar::Length(_));
+    let is_list = |field: &Field| matches!(field.value, Scalar::Length(_));
     let Some(position) = fields.iter().position(is_list) else {
         return ("", &[]);
     };
-    if fields[position].value == Scalar::Length(0) {
-        return ("", &[]);
-    }
-    let rest = &fields[position + 1..];
-    let field_count = rest.iter().take_while(|field| field.depth > 1).count();
-    (fields[position].name, &rest[..field_count])
+    (fields[position].name, &fields[position + 1..])
 }
 
-/// Iterates over the fields of each element of a request's first top-level list.
+/// Iterates over the fields of each element of a request's first list.
 pub(crate) fn split_entries(fields: &[Field]) -> impl Iterator<Item = &[Field]> {
     let (_, list_fields) = first_list(fields);
     // The fields are flattened. A new entry starts wherever the list's first field appears again.
@@ -29,7 +35,7 @@ pub(crate) fn split_entries(fields: &[Field]) -> impl Iterator<Item = &[Field]> 
     list_fields.chunk_by(move |_, next| signature(next) != signature(&list_fields[0]))
 }
 
-/// Decodes the first top-level list of a request as log entries. Their commands are left empty
+/// Decodes the first list of a request as log entries. Their commands are left empty
 /// unless `with_commands` is set.
 pub(crate) fn decode_entries(fields: &[Field], with_commands: bool) -> Vec<SentEntry> {
     let (list_name, _) = first_list(fields);
@@ -41,7 +47,7 @@ pub(crate) fn decode_entries(fields: &[Field], with_commands: bool) -> Vec<SentE
             } else {
                 String::new()
             },
-            digest: with_commands.then(|| digest_command(entry)).flatten(),
+            digest: digest_command(entry),
         })
         .collect()
 }
@@ -49,6 +55,20 @@ pub(crate) fn decode_entries(fields: &[Field], with_commands: bool) -> Vec<SentE
 /// Returns the nesting depth of an entry's direct fields.
 fn entry_depth(entry: &[Field]) -> Option<usize> {
     entry.iter().map(|field| field.depth).min()
+}
+
+/// Returns the integers that are direct fields of an entry.
+pub(super) fn direct_integers(entry: &[Field]) -> Vec<u64> {
+    let depth = entry_depth(entry);
+    entry
+        .iter()
+        .filter_map(|field| match field.value {
+            Scalar::Number(number) if Some(field.depth) == depth => {
+                Some(u64::try_from(number).unwrap_or(u64::MAX))
+            }
+            _ => None,
+        })
+        .collect()
 }
 
 /// Returns the term of an entry, which is an integer with "term" in its name or else the only
@@ -98,7 +118,14 @@ fn summarize_command(entry: &[Field]) -> String {
 
 /// Returns the digest of an entry's command, which is its first byte string.
 fn digest_command(entry: &[Field]) -> Option<u64> {
-    let bytes = (0..entry.len()).find_map(|start| leading_bytes(&entry[start..]))?;
+    (0..entry.len()).find_map(|start| match &entry[start].value {
+        Scalar::Bytes(bytes) => digest_encoded(bytes),
+        _ => digest_encoded(&leading_bytes(&entry[start..])?),
+    })
+}
+
+/// Returns the digest of an encoded value without its length prefix.
+pub(super) fn digest_encoded(bytes: &[u8]) -> Option<u64> {
     // The length prefix ends with the first byte whose highest bit is clear.
     let prefix_end = bytes.iter().position(|byte| *byte < 0x80)?;
     Some(record::digest(&bytes[prefix_end + 1..]))
@@ -177,7 +204,10 @@ mod tests {
             leader_commit: 1,
         };
         let bytes = labgob::encode(&args).unwrap();
-        decode_entries(&labgob::fields::<AppendArgs<E>>(&bytes), true)
+        decode_entries(
+            through_first_list(&labgob::outline::<AppendArgs<E>>(&bytes)),
+            true,
+        )
     }
 
     /// A test labels the commands that it starts with `to_string`. A different label for the same

@@ -1,6 +1,6 @@
-//! Recognizes Raft's RPCs by their method names.
+//! Proposes the kind of each RPC from the name of its method.
 
-use super::fields::{PRE_VOTE_KEYWORDS, contains_any, normalize_name};
+use super::names::{PRE_VOTE_KEYWORDS, contains_any, normalize_name};
 use crate::analysis::raft_rpc::RpcKind;
 use record::{RecordedRpcs, Rpc, Sender};
 

@@ -1,0 +1,412 @@
+//! Finds the arguments of AppendEntries, and measures how they number the log.
+//!
+//! Every log starts empty, so the lowest index in a run shows how a solution writes "no entry".
+//! That settles the numbering of a plain integer. It does not for an `Option`, whose first entry is
+//! located from the requests that follow one another, and from the results of `start`.
+
+use super::column::{Column, OFFSETS, Source, agreed};
+use super::message::{Schema, Value};
+use super::names::{is_commit_index_name, is_index_name, is_index_term_name};
+use super::observations::{Observations, command_identity};
+use super::request_type::{Request, RequestType};
+use crate::analysis::raft_rpc::{RaftRpc, RpcKind, SentEntry};
+use crate::analysis::vec_map::VecMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+/// The offsets that were measured in AppendEntries.
+#[derive(Clone, Copy)]
+pub(super) struct Numbering {
+    pub(super) index: Option<i64>,
+    pub(super) commit: Option<i64>,
+}
+
+impl Numbering {
+    pub(super) fn new(types: &[RequestType]) -> Numbering {
+        let appends = || types.iter().filter(|t| t.kind == RpcKind::Append);
+        Numbering {
+            index: appends().find_map(|t| t.columns.index.offset()),
+            commit: appends().find_map(|t| t.columns.commit.offset()),
+        }
+    }
+
+    /// Returns the column of a commit index that another message passes on.
+    pub(super) fn named_commit(self, schema: &Schema) -> Column {
+        Column::new(schema.find_named(is_commit_index_name), self.commit)
+    }
+}
+
+/// Sets the columns of a type that is AppendEntries, and the terms of its entries.
+pub(super) fn find_columns(
+    appends: &mut RequestType,
+    observations: &Observations<'_>,
+    rpcs: &[RaftRpc],
+) {
+    infer_entry_terms(appends);
+    let named_index = appends
+        .schema
+        .find_named(|name| is_index_name(RpcKind::Append, name));
+    let named_commit = appends.schema.find_named(is_commit_index_name);
+    appends.columns.index_term = Column::literal(appends.schema.find_named(is_index_term_name));
+    appends.columns.commit = Column::new(named_commit, None);
+
+    let slots = named_index.map_or_else(
+        || infer_index_slots(appends, observations),
+        |slot| vec![slot],
+    );
+    let sources = slots.into_iter().map(|slot| {
+        let mut offset = measure_index_offset(appends, slot, observations, rpcs);
+        // Without the start of the test, there may be nothing to measure. Such a recording is not
+        // complete, so it cannot fail a run of the hunt.
+        if named_index.is_some() && !observations.has_all_rpcs {
+            offset = offset.or(Some(0));
+        }
+        Source { slot, offset }
+    });
+    appends.columns.index = Column(sources.collect());
+    if appends.columns.index_term.0.is_empty() {
+        appends.columns.index_term = Column::literal(infer_index_term_slots(appends));
+    }
+
+    let sources = match named_commit {
+        Some(slot) => vec![commit_source(appends, slot, observations)],
+        None => infer_commit_sources(appends, observations),
+    };
+    appends.columns.commit = Column(sources);
+}
+
+/// Fills in the entries' terms if no name gave them. A term is between 1 and the leader's, and some
+/// entry has the leader's own.
+fn infer_entry_terms(appends: &mut RequestType) {
+    let mut entries = Vec::new();
+    for request in &appends.requests {
+        if let Some(term) = appends.term(request) {
+            entries.extend(
+                request
+                    .entry_integers
+                    .iter()
+                    .map(|integers| (term, integers)),
+            );
+        }
+    }
+    let count = entries.iter().map(|(_, integers)| integers.len()).min();
+    let mut positions: Vec<usize> = (0..count.unwrap_or(0)).collect();
+    positions.retain(|at| {
+        entries
+            .iter()
+            .all(|(term, integers)| (1..=*term).contains(&integers[*at]))
+            && entries
+                .iter()
+                .any(|(term, integers)| integers[*at] == *term)
+    });
+    for request in appends
+        .requests
+        .iter_mut()
+        .filter(|request| !request.entry_integers.is_empty())
+    {
+        let entries = Arc::make_mut(&mut request.entries);
+        for (entry, integers) in entries.iter_mut().zip(&request.entry_integers) {
+            let values = positions.iter().map(|at| integers.get(*at).copied());
+            entry.term = entry.term.or(agreed(values));
+        }
+    }
+}
+
+/// Returns the lowest value that a slot has in any request.
+fn lowest_value(appends: &RequestType, slot: usize) -> Option<Value> {
+    let requests = appends.requests.iter();
+    requests
+        .filter_map(|request| appends.value(request, slot))
+        .min()
+}
+
+/// Returns the slots that can be `prevLogIndex`. With such a slot, each leader has one command at
+/// each index.
+fn infer_index_slots(appends: &RequestType, observations: &Observations<'_>) -> Vec<usize> {
+    let mut slots = appends.free_slots();
+    slots.retain(|slot| {
+        let mut commands = BTreeMap::new();
+        let mut has_one_command_per_index = |request: &Request| {
+            let Some(value) = appends.value(request, *slot) else {
+                return true;
+            };
+            let term = appends.term(request);
+            // Until the offset is known, a number cannot be compared with `None`.
+            let first = match value {
+                Value::Nothing => i64::MIN,
+                Value::Number(number) => number,
+            };
+            (first..).zip(request.entries.iter()).all(|(index, entry)| {
+                let command = command_identity(entry);
+                *commands
+                    .entry((request.from, term, index))
+                    .or_insert(command)
+                    == command
+            })
+        };
+        let starts_empty =
+            !observations.has_all_rpcs || lowest_value(appends, *slot) <= Some(Value::Number(1));
+        starts_empty && appends.requests.iter().all(&mut has_one_command_per_index)
+    });
+    // A leader's `prevLogIndex` changes as its followers' logs grow.
+    let varies = |slot: &usize| {
+        let lowest = lowest_value(appends, *slot);
+        let mut requests = appends.requests.iter();
+        requests.any(|request| appends.value(request, *slot) > lowest)
+    };
+    if slots.iter().any(|slot| is_continued(appends, *slot)) {
+        slots.retain(varies);
+    }
+    let fits_commands =
+        |slot: &usize| offset_from_commands(appends, *slot, observations) >= Some(0);
+    if slots.len() > 1 && slots.iter().any(fits_commands) {
+        // Without a known command, a slot can be neither confirmed nor refuted.
+        slots.retain(|slot| {
+            fits_commands(slot) || command_offsets(appends, *slot, observations).is_empty()
+        });
+    }
+    appends
+        .schema
+        .prefer_named(&mut slots, |name| name.contains("prev"));
+    slots
+}
+
+/// Whether, if `slot` is `prevLogIndex`, some request starts where an earlier one ended.
+fn is_continued(appends: &RequestType, slot: usize) -> bool {
+    let mut ends = BTreeSet::new();
+    appends.requests.iter().any(|request| {
+        let number = appends.number(request, slot);
+        let term = appends.term(request);
+        let follows = number.is_some_and(|number| ends.contains(&(term, number)));
+        if let Some(count @ 1..) = request.message.list_len() {
+            ends.insert((term, number.unwrap_or(0) + count as i64));
+        }
+        follows
+    })
+}
+
+/// Measures the offset of a slot that holds `prevLogIndex`.
+fn measure_index_offset(
+    appends: &RequestType,
+    slot: usize,
+    observations: &Observations<'_>,
+    rpcs: &[RaftRpc],
+) -> Option<i64> {
+    let from_commands = || offset_from_commands(appends, slot, observations);
+    let lowest = lowest_value(appends, slot)?;
+    let from_succession = || offset_from_succession(appends, slot, lowest, rpcs);
+    let has_term_zero = |request: &Request| {
+        appends.value(request, slot) == Some(lowest)
+            && appends
+                .columns
+                .index_term
+                .read(&appends.schema, &request.message)
+                == Some(0)
+    };
+    let is_zero = |request: &Request| appends.number(request, slot) == Some(0);
+    // If the first leader never got to send its first entry, 0 may be that entry's index. But then
+    // its empty commit index shows how the solution writes "no entry".
+    let is_zero_empty = || {
+        let has_other_empty = |other| lowest_value(appends, other) < Some(Value::Number(0));
+        appends.requests.iter().any(has_term_zero)
+            || !appends.schema.integer_slots().any(has_other_empty)
+    };
+    match lowest {
+        Value::Number(..0) => Some(1),
+        Value::Nothing if appends.requests.iter().any(is_zero) => Some(1),
+        // A follower that accepted all entries but the last makes the succession suggest 1.
+        Value::Nothing => match (from_succession(), from_commands()) {
+            (Some(first), Some(second)) if first != second => None,
+            (Some(0), None) => Some(0),
+            (_, offset) => offset.filter(|offset| *offset >= 0),
+        },
+        // The number 0 could stand for both an empty log and the first entry.
+        Value::Number(0) if from_succession() == Some(1) => {
+            from_commands().filter(|offset| *offset == 0)
+        }
+        Value::Number(0) if observations.has_all_rpcs && is_zero_empty() => Some(0),
+        Value::Number(1)
+            if observations.has_all_rpcs && appends.requests.iter().any(has_term_zero) =>
+        {
+            Some(-1)
+        }
+        Value::Number(_) => from_commands(),
+    }
+}
+
+/// Returns the offset that puts every command at its known index. That is the index that `start`
+/// returned for it, or else its place in a request from the start of the log.
+fn offset_from_commands(
+    appends: &RequestType,
+    slot: usize,
+    observations: &Observations<'_>,
+) -> Option<i64> {
+    let offsets = command_offsets(appends, slot, observations);
+    agreed(offsets.into_iter().map(Some)).filter(|offset| OFFSETS.contains(offset))
+}
+
+/// Returns the offset that each command with a known index requires.
+fn command_offsets(
+    appends: &RequestType,
+    slot: usize,
+    observations: &Observations<'_>,
+) -> Vec<i64> {
+    let mut places = BTreeMap::new();
+    let mut offsets = Vec::new();
+    for request in &appends.requests {
+        let key = |entry: &SentEntry| Some((entry.term?, command_identity(entry)?));
+        match appends.value(request, slot) {
+            Some(Value::Nothing) => {
+                let keys = request.entries.iter().map(key);
+                places.extend(keys.zip(1..).filter(|(key, _)| key.is_some()));
+            }
+            Some(Value::Number(number)) => {
+                for (position, entry) in (number + 1..).zip(request.entries.iter()) {
+                    let place = || places.get(&key(entry)).copied();
+                    let index = observations.start_index(entry).or_else(place);
+                    offsets.extend(index.map(|index| index as i64 - position));
+                }
+            }
+            None => {}
+        }
+    }
+    offsets
+}
+
+/// Returns the offset with which each leader continues where its requests from the start of the log
+/// ended. Those requests have the value `empty`.
+fn offset_from_succession(
+    appends: &RequestType,
+    slot: usize,
+    empty: Value,
+    rpcs: &[RaftRpc],
+) -> Option<i64> {
+    let mut ends_by_follower: VecMap<_, Vec<i64>> = VecMap::default();
+    let mut offsets = Vec::new();
+    for call in &appends.calls {
+        let request = &appends.requests[call.request];
+        let Some(count @ 1..) = request.message.list_len() else {
+            continue;
+        };
+        let follower = (appends.term(request), rpcs[call.rpc].to);
+        if appends.value(request, slot) == Some(empty) {
+            ends_by_follower
+                .get_or_insert_with(follower, Vec::new)
+                .push(count as i64);
+        } else if let Some(number) = appends.number(request, slot)
+            && let Some(ends) = ends_by_follower.get_mut(&follower)
+        {
+            match (ends.contains(&number), ends.contains(&(number + 1))) {
+                (true, false) => offsets.push(Some(0)),
+                (false, true) => offsets.push(Some(1)),
+                _ => {}
+            }
+            ends.clear();
+        }
+    }
+    agreed(offsets)
+}
+
+/// Returns the slots that can be `prevLogTerm`. Such a slot is empty only at the start of the log,
+/// and otherwise has the term with which the leader sent that entry.
+fn infer_index_term_slots(appends: &RequestType) -> Vec<usize> {
+    let schema = &appends.schema;
+    let index = |request: &Request| appends.columns.index.read(schema, &request.message);
+    let mut sent_terms = BTreeMap::new();
+    for request in &appends.requests {
+        let indexes = index(request).into_iter().flat_map(|index| index + 1..);
+        for (index, entry) in indexes.zip(request.entries.iter()) {
+            sent_terms.insert((appends.term(request), index), entry.term);
+        }
+    }
+    let mut slots = appends.free_slots();
+    slots.retain(|slot| {
+        let column = Column::literal([*slot]);
+        let mut is_confirmed = false;
+        for request in &appends.requests {
+            let (Some(index), Some(term)) = (index(request), column.read(schema, &request.message))
+            else {
+                continue;
+            };
+            let leader_term = appends.term(request);
+            let sent = sent_terms.get(&(leader_term, index)).copied().flatten();
+            // A leader may send term 0 for an entry that is in its snapshot.
+            let is_possible = term == 0
+                || (index > 0 && Some(term) <= leader_term && sent.is_none_or(|sent| sent == term));
+            if !is_possible {
+                return false;
+            }
+            is_confirmed |= sent == Some(term) || sent_terms.is_empty();
+        }
+        is_confirmed
+    });
+    slots
+}
+
+/// Pairs each request's number in `slot` with the highest index that had been sent by then.
+fn with_sent_index(appends: &RequestType, slot: usize) -> impl Iterator<Item = (i64, i64)> {
+    let mut highest = 0;
+    appends.requests.iter().filter_map(move |request| {
+        let index = appends
+            .columns
+            .index
+            .read(&appends.schema, &request.message);
+        let count = request.message.list_len().unwrap_or(0) as u64;
+        highest = highest.max(index.map_or(0, |index| index + count) as i64);
+        Some((appends.number(request, slot)?, highest))
+    })
+}
+
+/// Measures the offset of a slot that holds `leaderCommit`. Nothing is committed at first.
+fn commit_source(appends: &RequestType, slot: usize, observations: &Observations<'_>) -> Source {
+    let index_offset = appends.columns.index.offset();
+    let reaches_end =
+        |offset: i64| with_sent_index(appends, slot).any(|(number, sent)| number + offset == sent);
+    let offset = match lowest_value(appends, slot) {
+        Some(Value::Number(..0)) => Some(1),
+        Some(Value::Nothing) if with_sent_index(appends, slot).any(|(number, _)| number == 0) => {
+            Some(1)
+        }
+        Some(Value::Nothing) => index_offset.filter(|offset| reaches_end(*offset)),
+        _ if !observations.has_all_rpcs => index_offset,
+        Some(Value::Number(0)) => Some(0),
+        Some(Value::Number(1)) => index_offset.filter(|offset| *offset == -1),
+        _ => None,
+    };
+    Source { slot, offset }
+}
+
+/// Returns the slots that can be `leaderCommit`. It reaches the end of what was sent, and never
+/// passes it.
+fn infer_commit_sources(appends: &RequestType, observations: &Observations<'_>) -> Vec<Source> {
+    let slots = appends.free_slots().into_iter();
+    let mut sources: Vec<Source> = slots
+        .map(|slot| commit_source(appends, slot, observations))
+        .collect();
+    let distances = |source: &Source| {
+        let offset = source.offset.unwrap_or(0);
+        with_sent_index(appends, source.slot)
+            .map(move |(number, sent)| (sent, sent - number - offset))
+    };
+    sources.retain(|source| distances(source).all(|(_, distance)| distance >= 0));
+    // The number of the only leader is no rival.
+    sources.retain(|source| {
+        let is_sender =
+            |request: &Request| appends.number(request, source.slot) == Some(request.from as i64);
+        !appends.requests.iter().all(is_sender)
+    });
+    let reaches_end =
+        |source: &Source| distances(source).any(|(sent, distance)| sent > 0 && distance == 0);
+    let has_index = |request: &Request| {
+        request.entries.is_empty()
+            || appends
+                .columns
+                .index
+                .read(&appends.schema, &request.message)
+                .is_some()
+    };
+    if !sources.iter().any(reaches_end) || !appends.requests.iter().all(has_index) {
+        sources.clear();
+    }
+    sources
+}

@@ -1,0 +1,164 @@
+//! Reports what the reader could not establish, and how the student can help it.
+
+use super::column::Column;
+use super::request_type::RequestType;
+use crate::analysis::raft_rpc::{RaftRpc, RpcKind};
+use record::Rpc;
+use std::fmt;
+
+/// Something about a solution's RPCs that is unknown, so that some checks cannot run.
+#[derive(Clone, Debug)]
+pub(crate) struct Gap {
+    problem: String,
+    /// What to change. It is `None` if this run merely had too little to go by.
+    pub(crate) fix: Option<String>,
+}
+
+impl fmt::Display for Gap {
+    /// Writes one or two sentences, without a final period.
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match &self.fix {
+            Some(fix) => write!(f, "{}. {fix}", self.problem),
+            None => f.write_str(&self.problem),
+        }
+    }
+}
+
+/// Returns every gap in the decoded `rpcs`, whose recorded forms are `raw_rpcs`.
+pub(super) fn find_gaps(types: &[RequestType], raw_rpcs: &[&Rpc], rpcs: &[RaftRpc]) -> Vec<Gap> {
+    let mut gaps = Vec::new();
+    for request_type in types
+        .iter()
+        .filter(|t| !t.is_forwarded && t.kind != RpcKind::PreVote)
+    {
+        // A truncated request lacks values whatever its format is.
+        let calls = request_type
+            .calls
+            .iter()
+            .filter(|call| raw_rpcs[call.rpc].has_all_args());
+        let calls: Vec<&RaftRpc> = calls.map(|call| &rpcs[call.rpc]).collect();
+        add_gaps(request_type, &calls, &mut gaps);
+    }
+    gaps
+}
+
+fn add_gaps(request_type: &RequestType, calls: &[&RaftRpc], gaps: &mut Vec<Gap>) {
+    let method = match request_type.variant {
+        Some(variant) => format!("{}({variant})", request_type.method_name),
+        None => request_type.method_name.clone(),
+    };
+    let any = |predicate: fn(&RaftRpc) -> bool| calls.iter().any(|rpc| predicate(rpc));
+    let mut add = |problem: String, fix: Option<String>| gaps.push(Gap { problem, fix });
+    let columns = &request_type.columns;
+    let (index_name, flag_name) = match request_type.kind {
+        RpcKind::Vote => ("last_log_index", "vote_granted"),
+        RpcKind::Append => ("prev_log_index", "success"),
+        RpcKind::Snapshot => ("last_included_index", ""),
+        RpcKind::PreVote | RpcKind::Unknown => {
+            let fix = "If it is one of the paper's RPCs, give it a method named RequestVote, \
+                       PreVote, AppendEntries or InstallSnapshot";
+            return add(
+                format!("The purpose of {method} is unknown"),
+                Some(fix.to_string()),
+            );
+        }
+    };
+    if any(|rpc| rpc.kind == RpcKind::Unknown) {
+        let fix =
+            "Name its fields as in Figure 2, and give any other kind of request its own method";
+        return add(
+            format!("{method} has a field that may change its meaning"),
+            Some(fix.to_string()),
+        );
+    }
+
+    let missing = |name: &str, column: &Column| {
+        let problem = format!("No field of {method} is known to be its `{name}`");
+        (problem, Some(naming_fix(request_type, name, column)))
+    };
+    let mut found = Vec::new();
+    if any(|rpc| rpc.term.is_none()) {
+        found.push(missing("term", &columns.term));
+    }
+    if request_type.kind == RpcKind::Vote && columns.sender.only_slot().is_none() {
+        found.push(missing("candidate_id", &columns.sender));
+    }
+    // A heartbeat may omit the index, and so may the RequestVote of Lab 2A.
+    if any(|rpc| {
+        rpc.index.is_none()
+            && !rpc.is_heartbeat()
+            && !matches!(rpc.numeric_field_count, Some(1 | 2))
+    }) {
+        let schema = &request_type.schema;
+        let is_log_position = columns.index.0.len() == 2 && request_type.kind == RpcKind::Vote;
+        found.push(match columns.index.only_slot() {
+            Some(slot) => {
+                let path = &schema.slot(slot).path;
+                (
+                    format!(
+                        "The run does not show whether `{path}` of {method} counts from 0 or from 1"
+                    ),
+                    None,
+                )
+            }
+            None if is_log_position => (
+                format!("The run does not show how {method} describes the candidate's log"),
+                None,
+            ),
+            None => missing(index_name, &columns.index),
+        });
+    }
+    if any(|rpc| {
+        rpc.kind == RpcKind::Append && rpc.may_carry_entries() && rpc.entry_count.is_none()
+    }) {
+        let fix = "Send them as a `Vec` of structs, instead of encoding them yourself";
+        found.push((
+            format!("The entries of {method} cannot be read"),
+            Some(fix.to_string()),
+        ));
+    }
+    if any(|rpc| rpc.entries.iter().any(|entry| entry.term.is_none())) {
+        let fix = "Give each entry a field named `term`";
+        found.push((
+            format!("The terms of the entries in {method} are unknown"),
+            Some(fix.to_string()),
+        ));
+    }
+    let replies = || {
+        calls
+            .iter()
+            .filter(|rpc| rpc.has_reply && rpc.kind != RpcKind::PreVote)
+    };
+    let is_mostly_unknown =
+        2 * replies().filter(|rpc| rpc.is_granted.is_none()).count() > replies().count();
+    if !flag_name.is_empty() && is_mostly_unknown {
+        let problem = format!("It is unknown which replies to {method} accept the request");
+        found.push((
+            problem,
+            Some(format!("Give the reply a `bool` named `{flag_name}`")),
+        ));
+    }
+    for (problem, fix) in found {
+        add(problem, fix);
+    }
+}
+
+/// Says which fields may hold the value that Figure 2 calls `name`.
+fn naming_fix(request_type: &RequestType, name: &str, column: &Column) -> String {
+    let mut slots: Vec<usize> = column.0.iter().map(|source| source.slot).collect();
+    if slots.is_empty() {
+        slots = request_type.free_slots();
+    }
+    let paths: Vec<&str> = slots
+        .iter()
+        .map(|slot| request_type.schema.slot(*slot).path.as_str())
+        .collect();
+    if paths.is_empty() {
+        format!("Add a field named `{name}`")
+    } else {
+        format!(
+            "If `{}` holds it, send it in a field named `{name}`",
+            paths.join("` or `")
+        )
+    }
+}

@@ -1,0 +1,78 @@
+//! The keywords by which the names of methods and fields propose a meaning.
+//!
+//! The predicates take names that [`normalize_name`] has normalized.
+
+use crate::analysis::raft_rpc::RpcKind;
+
+/// Keywords that mark a method or a flag as part of Pre-Vote rather than of a real election.
+pub(super) const PRE_VOTE_KEYWORDS: [&str; 7] = [
+    "prevote", "would", "probe", "trial", "poll", "dry", "canvass",
+];
+
+/// Lowercases a method or field name, and removes underscores and any service prefix. For example,
+/// `Raft.request_vote` becomes `requestvote`.
+pub(super) fn normalize_name(name: &str) -> String {
+    name.rsplit('.')
+        .next()
+        .unwrap_or_default()
+        .to_lowercase()
+        .replace('_', "")
+}
+
+/// Whether `name` contains at least one of `keywords`.
+pub(super) fn contains_any(name: &str, keywords: &[&str]) -> bool {
+    keywords.iter().any(|keyword| name.contains(keyword))
+}
+
+/// Whether a name denotes a commit index.
+pub(super) fn is_commit_index_name(name: &str) -> bool {
+    name.contains("commit") && !name.contains("term")
+}
+
+/// Whether a name denotes `lastLogIndex`, `prevLogIndex` or `lastIncludedIndex`.
+pub(super) fn is_index_name(kind: RpcKind, name: &str) -> bool {
+    let keyword = match kind {
+        RpcKind::Append => "prev",
+        RpcKind::Snapshot => "",
+        _ => "last",
+    };
+    let excluded = [
+        "term", "chunk", "part", "offset", "count", "len", "next", "first", "commit",
+    ];
+    name.contains(keyword)
+        && contains_any(name, &["index", "idx"])
+        && !contains_any(name, &excluded)
+}
+
+/// Whether a name denotes `lastLogTerm`, `prevLogTerm` or `lastIncludedTerm`.
+pub(super) fn is_index_term_name(name: &str) -> bool {
+    name.contains("term") && contains_any(name, &["last", "prev"])
+}
+
+/// Whether a name suggests the sender's term.
+pub(super) fn suggests_sender_term(name: &str) -> bool {
+    name.ends_with("term") && !is_index_term_name(name)
+}
+
+/// Whether a name suggests the sender's number.
+pub(super) fn suggests_sender(name: &str) -> bool {
+    let name = name.strip_suffix("id").unwrap_or(name);
+    let endings = [
+        "candidate",
+        "cand",
+        "from",
+        "leader",
+        "node",
+        "peer",
+        "sender",
+        "server",
+    ];
+    name.is_empty() || name == "me" || endings.iter().any(|ending| name.ends_with(ending))
+}
+
+/// Whether the name of a reply's flag suggests `success` or `voteGranted`.
+pub(super) fn suggests_success(name: &str) -> bool {
+    let positive = ["grant", "vote", "success", "accept", "ok", "yes", "agree"];
+    let negative = ["not", "den", "refus", "reject", "dis", "un", "already"];
+    contains_any(name, &positive) && !contains_any(name, &negative)
+}

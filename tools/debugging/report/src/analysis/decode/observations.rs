@@ -1,0 +1,139 @@
+//! What the test observed without reading any RPC: the results of `get_state()` and `start()`.
+
+use super::entries::digest_encoded;
+use crate::analysis::incarnations::Incarnations;
+use crate::analysis::raft_rpc::{RaftRpc, SentEntry};
+use record::{ClusterEvents, CommandStage, ObservedState};
+use std::cell::OnceCell;
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+/// The observations of one test, indexed for lookup.
+pub(super) struct Observations<'a> {
+    pub(super) events: &'a ClusterEvents,
+    /// Whether the RPCs go back to the start of the test, when all logs were empty.
+    pub(super) has_all_rpcs: bool,
+    /// The first observation of each term's leader.
+    pub(super) leaders: BTreeMap<u64, &'a ObservedState>,
+    /// The leaders that only their AppendEntries revealed, keyed by term.
+    unobserved_leaders: BTreeMap<u64, usize>,
+    incarnations: Incarnations,
+    /// Each server's states, in chronological order.
+    states: Vec<Vec<&'a ObservedState>>,
+    /// The indexes that `start` returned, keyed by the term and the command's identity.
+    starts: OnceCell<BTreeMap<(u64, u64), Vec<u64>>>,
+}
+
+impl<'a> Observations<'a> {
+    pub(super) fn new(events: &'a ClusterEvents, has_all_rpcs: bool) -> Observations<'a> {
+        let mut states = vec![Vec::new(); events.count];
+        let mut leaders = BTreeMap::new();
+        for state in events.states.iter() {
+            if let Some(states) = states.get_mut(state.server) {
+                states.push(state);
+            }
+            if state.is_leader {
+                leaders.entry(state.term).or_insert(state);
+            }
+        }
+        Observations {
+            events,
+            has_all_rpcs,
+            leaders,
+            unobserved_leaders: BTreeMap::new(),
+            incarnations: Incarnations::new(events),
+            states,
+            starts: OnceCell::new(),
+        }
+    }
+
+    /// Records that `server` sent AppendEntries in `term`.
+    pub(super) fn add_leader(&mut self, term: u64, server: usize) {
+        if !self.leaders.contains_key(&term) {
+            self.unobserved_leaders.entry(term).or_insert(server);
+        }
+    }
+
+    /// Returns the server that is known to be the leader of `term`.
+    pub(super) fn leader_of(&self, term: u64) -> Option<usize> {
+        let observed = self.leaders.get(&term).map(|state| state.server);
+        observed.or_else(|| self.unobserved_leaders.get(&term).copied())
+    }
+
+    /// Returns the newest term that any server is known to have reached.
+    pub(super) fn newest_term(&self) -> Option<u64> {
+        let observed = self.events.states.iter().map(|state| state.term);
+        observed
+            .chain(self.unobserved_leaders.keys().copied())
+            .max()
+    }
+
+    pub(super) fn states_of(&self, server: usize) -> &[&'a ObservedState] {
+        self.states.get(server).map_or(&[], Vec::as_slice)
+    }
+
+    /// Returns the last term that the incarnation running at `time` had reported by then.
+    pub(super) fn term_before(&self, server: usize, time: Duration) -> Option<u64> {
+        let states = self.states_of(server);
+        let state = states[..states.partition_point(|state| state.at <= time)].last()?;
+        let began = if state.asked.is_zero() {
+            state.at
+        } else {
+            state.asked
+        };
+        self.runs_between(server, began, time).then_some(state.term)
+    }
+
+    /// Returns the first term that the incarnation running at `time` reported afterward.
+    pub(super) fn term_after(&self, server: usize, time: Duration) -> Option<u64> {
+        let states = self.states_of(server);
+        let state = states.get(states.partition_point(|state| state.at <= time))?;
+        self.runs_between(server, time, state.at)
+            .then_some(state.term)
+    }
+
+    /// Whether one incarnation of `server` was running at both times.
+    pub(super) fn runs_between(&self, server: usize, first: Duration, second: Duration) -> bool {
+        let incarnation = self.incarnations.running_at(server, first);
+        incarnation.is_some() && incarnation == self.incarnations.running_at(server, second)
+    }
+
+    /// Whether the incarnation to which `rpc` was sent answered it. A killed one may reply anything.
+    pub(super) fn is_answered(&self, rpc: &RaftRpc) -> bool {
+        rpc.answered
+            .is_some_and(|answered| self.runs_between(rpc.to, rpc.sent, answered))
+    }
+
+    /// Returns the index that `start` returned for an entry's command, if it returned only one in
+    /// the entry's term.
+    pub(super) fn start_index(&self, entry: &SentEntry) -> Option<u64> {
+        let starts = self.starts.get_or_init(|| {
+            let mut starts: BTreeMap<_, Vec<u64>> = BTreeMap::new();
+            for event in self.events.marks.iter() {
+                if let CommandStage::Started(term) = event.step {
+                    let key = (term, label_identity(&event.command));
+                    starts.entry(key).or_default().push(event.index);
+                }
+            }
+            starts
+        });
+        match starts.get(&(entry.term?, command_identity(entry)?))?[..] {
+            [index] => Some(index),
+            _ => None,
+        }
+    }
+}
+
+/// Returns a number that is equal for equal commands, if the entry has a command.
+pub(super) fn command_identity(entry: &SentEntry) -> Option<u64> {
+    let of_text = || (!entry.command.is_empty()).then(|| record::digest(entry.command.as_bytes()));
+    entry.digest.or_else(of_text)
+}
+
+/// Returns the [`command_identity`] of the command that a test displays as `label`.
+fn label_identity(label: &str) -> u64 {
+    let integer: Option<i64> = label.parse().ok();
+    integer
+        .and_then(|integer| digest_encoded(&labgob::encode(&integer).ok()?))
+        .unwrap_or_else(|| record::digest(label.as_bytes()))
+}

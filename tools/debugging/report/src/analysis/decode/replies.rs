@@ -1,0 +1,230 @@
+//! Reads the replies: the receiver's term, its verdict, and the indexes that it reports.
+
+use super::appends::Numbering;
+use super::cache::RecentCache;
+use super::message::{Cell, Message, Schema, TOO_LARGE};
+use super::names::{contains_any, is_commit_index_name, suggests_success};
+use super::observations::Observations;
+use super::request_type::RequestType;
+use super::verdicts::{Form, Verdict, infer_verdicts};
+use crate::analysis::raft_rpc::{RaftRpc, RpcKind};
+use record::Rpc;
+use std::collections::BTreeSet;
+
+/// A slot without a telling name is the receiver's term once it has matched this many terms.
+const MIN_MATCHED_TERMS: usize = 3;
+
+/// The replies to one type of request.
+struct Replies {
+    schema: Schema,
+    /// The distinct replies.
+    messages: Vec<Message>,
+    /// The position of each RPC that has a reply, and of that reply in `messages`.
+    calls: Vec<(usize, usize)>,
+}
+
+/// The values in one reply.
+struct ReplyValues {
+    term: Option<u64>,
+    /// A value that is the receiver's term if it is newer than the request's. The term of a
+    /// conflicting entry cannot be.
+    possible_term: Option<u64>,
+    commit: Option<u64>,
+    accepted_up_to: Option<u64>,
+    /// The flag whose name suggests `success` or `voteGranted`.
+    named_flag: Option<bool>,
+}
+
+/// Fills in the replies of all RPCs. Their requests must have been read.
+pub(super) fn read_replies(
+    types: &[RequestType],
+    raw_rpcs: &[&Rpc],
+    observations: &Observations<'_>,
+    numbering: Numbering,
+    rpcs: &mut [RaftRpc],
+) {
+    let mut types: Vec<&RequestType> = types.iter().collect();
+    // InstallSnapshot often shares its reply with AppendEntries, which reveals more about it.
+    types.sort_by_key(|request_type| request_type.kind != RpcKind::Append);
+    let mut append_verdicts: Vec<(Form, Verdict)> = Vec::new();
+    for request_type in types {
+        let kind = request_type.kind;
+        let replies = Replies::new(request_type, raw_rpcs);
+        let term_slots = replies.find_term_slots(observations, rpcs);
+        let values = replies.read_values(&term_slots, numbering);
+        for &(position, reply) in &replies.calls {
+            let rpc = &mut rpcs[position];
+            let values = &values[reply];
+            rpc.reply_term = values
+                .term
+                .or(values.possible_term.filter(|term| Some(*term) > rpc.term));
+            rpc.reply_commit = values.commit;
+            rpc.accepted_up_to = values.accepted_up_to;
+            rpc.is_granted = values.named_flag;
+        }
+        if replies.has_figure_2_flag() || matches!(kind, RpcKind::PreVote | RpcKind::Unknown) {
+            continue;
+        }
+
+        let forms: Vec<Form> = replies
+            .messages
+            .iter()
+            .map(|message| Form::new(&replies.schema, message, &term_slots))
+            .collect();
+        let calls: Vec<(usize, &Form)> = replies
+            .calls
+            .iter()
+            .map(|&(rpc, reply)| (rpc, &forms[reply]))
+            .collect();
+        let verdicts = match kind {
+            RpcKind::Snapshot => append_verdicts.clone(),
+            _ => infer_verdicts(kind, &calls, observations, rpcs),
+        };
+        for (position, form) in calls {
+            if let Some((_, verdict)) = verdicts.iter().find(|(known, _)| known == form) {
+                verdict.apply_to(&mut rpcs[position], form);
+            }
+        }
+        if kind == RpcKind::Append {
+            append_verdicts.extend(verdicts);
+        }
+    }
+}
+
+impl Replies {
+    fn new(request_type: &RequestType, raw_rpcs: &[&Rpc]) -> Replies {
+        let mut replies = Replies {
+            schema: Schema::new(),
+            messages: Vec::new(),
+            calls: Vec::with_capacity(request_type.calls.len()),
+        };
+        // Most replies are identical.
+        let mut recent = RecentCache::new();
+        for call in &request_type.calls {
+            let Some((outlines, bytes)) = request_type.outlines.zip(raw_rpcs[call.rpc].raw_reply())
+            else {
+                continue;
+            };
+            let add_reply = || {
+                let message = replies.schema.flatten(&(outlines.reply)(bytes));
+                replies.messages.push(message);
+                (bytes, replies.messages.len() - 1)
+            };
+            let reply = *recent.find_or_insert(|known| *known == bytes, add_reply);
+            replies.calls.push((call.rpc, reply));
+        }
+        replies
+    }
+
+    /// Whether every reply has a flag with its name from Figure 2.
+    fn has_figure_2_flag(&self) -> bool {
+        self.messages.iter().all(|message| {
+            message.cells().any(|(slot, cell)| {
+                matches!(cell, Cell::Flag(_))
+                    && ["success", "votegranted"].contains(&self.schema.slot(slot).name.as_str())
+            })
+        })
+    }
+
+    /// Returns the slots that hold the receiver's term. Each variant of an enum may have its own.
+    fn find_term_slots(&self, observations: &Observations<'_>, rpcs: &[RaftRpc]) -> Vec<usize> {
+        let is_named = |slot: &usize| {
+            let slot = self.schema.slot(*slot);
+            !slot.is_positional && ["term", "currentterm"].contains(&slot.name.as_str())
+        };
+        // In a variant such as `Conflict { term, index }`, the name may mean an entry's term.
+        let is_top_level = |slot: &usize| !self.schema.slot(*slot).path.contains('.');
+        if let Some(slot) = self
+            .schema
+            .integer_slots()
+            .find(|slot| is_named(slot) && is_top_level(slot))
+        {
+            return vec![slot];
+        }
+        let slots = self.schema.integer_slots();
+        slots
+            .filter(|slot| self.matches_observed_terms(*slot, observations, rpcs))
+            .collect()
+    }
+
+    /// Whether a slot is always between the terms that its sender had before and after the reply.
+    fn matches_observed_terms(
+        &self,
+        slot: usize,
+        observations: &Observations<'_>,
+        rpcs: &[RaftRpc],
+    ) -> bool {
+        let mut matched = BTreeSet::new();
+        for &(position, reply) in &self.calls {
+            let rpc = &rpcs[position];
+            let (Cell::Number(number), Some(arrived), Some(answered)) =
+                (self.messages[reply].cell(slot), rpc.arrived, rpc.answered)
+            else {
+                continue;
+            };
+            if !observations.is_answered(rpc) {
+                continue;
+            }
+            let value = u64::try_from(number).ok();
+            let before = observations.term_before(rpc.to, arrived);
+            let after = observations.term_after(rpc.to, answered);
+            if value < before || after.is_some_and(|after| value > Some(after).max(rpc.term)) {
+                return false;
+            }
+            if value == before.max(rpc.term) {
+                matched.insert(number);
+            }
+        }
+        let is_named = contains_any(&self.schema.slot(slot).name, &["term", "epoch"]);
+        matched.len() >= if is_named { 1 } else { MIN_MATCHED_TERMS }
+    }
+
+    /// Returns the values in each of the distinct replies.
+    fn read_values(&self, term_slots: &[usize], numbering: Numbering) -> Vec<ReplyValues> {
+        let commit_slot = self.schema.find_named(is_commit_index_name);
+        let read = |message: &Message| {
+            let mut values = ReplyValues {
+                term: None,
+                possible_term: None,
+                commit: None,
+                accepted_up_to: None,
+                named_flag: None,
+            };
+            let mut flags = [false; 2];
+            for (slot, cell) in message.cells() {
+                let name = &self.schema.slot(slot).name;
+                match cell {
+                    Cell::Number(TOO_LARGE) => {}
+                    Cell::Flag(flag) if suggests_success(name) => flags[usize::from(flag)] = true,
+                    Cell::Number(number @ 0..) if Some(slot) == commit_slot => {
+                        // This only excuses a commit, so the higher reading is the safe one.
+                        values.commit = u64::try_from(number + numbering.commit.unwrap_or(1)).ok();
+                    }
+                    Cell::Number(number @ 1..) => {
+                        let number = number as u64;
+                        if term_slots.contains(&slot) {
+                            values.term = values.term.or(Some(number));
+                        } else if name.contains("term") {
+                            values.possible_term = values.possible_term.or(Some(number));
+                        } else {
+                            // This may be the last accepted index, the next one, or a length.
+                            let is_exact = contains_any(name, &["match", "last"])
+                                && numbering.index >= Some(0);
+                            let index = number - u64::from(!is_exact);
+                            values.accepted_up_to = Some(
+                                values
+                                    .accepted_up_to
+                                    .map_or(index, |other| other.min(index)),
+                            );
+                        }
+                    }
+                    _ => {}
+                }
+            }
+            let [has_false, has_true] = flags;
+            values.named_flag = (has_false != has_true).then_some(has_true);
+            values
+        };
+        self.messages.iter().map(read).collect()
+    }
+}

@@ -1,0 +1,331 @@
+//! Groups the requests by their type, and reads them once the type's columns are known.
+
+use super::cache::RecentCache;
+use super::column::Column;
+use super::entries::{decode_entries, direct_integers, split_entries, through_first_list};
+use super::message::{Cell, Message, Schema, Value};
+use super::methods::classify_methods;
+use super::names::{PRE_VOTE_KEYWORDS, contains_any, suggests_sender};
+use crate::analysis::raft_rpc::{RaftRpc, RpcKind, SentEntry};
+use labgob::{Outline, Token};
+use labrpc::Outlines;
+use record::{RecordedRpcs, Rpc, Sender};
+use std::sync::Arc;
+
+/// The number of arguments of RequestVote. A further integer could change the request's meaning.
+pub(super) const VOTE_ARGUMENT_COUNT: usize = 4;
+
+/// The requests of one method. If its argument is an enum, each variant is a type of its own.
+pub(super) struct RequestType {
+    pub(super) method: u8,
+    pub(super) method_name: String,
+    pub(super) variant: Option<&'static str>,
+    pub(super) outlines: Option<Outlines>,
+    pub(super) kind: RpcKind,
+    /// Whether the kind was inferred from the values, because the method's name did not give it.
+    pub(super) is_inferred: bool,
+    /// Whether clients call the method too.
+    pub(super) is_forwarded: bool,
+    pub(super) schema: Schema,
+    pub(super) columns: Columns,
+    /// The distinct requests, in the order in which they were first sent.
+    pub(super) requests: Vec<Request>,
+    /// The RPCs, in the order in which they were sent.
+    pub(super) calls: Vec<Call>,
+}
+
+/// Where a type of request has Figure 2's arguments. [`RaftRpc`] describes the fields.
+#[derive(Clone, Default)]
+pub(super) struct Columns {
+    pub(super) term: Column,
+    /// `candidateId` or `leaderId`.
+    pub(super) sender: Column,
+    pub(super) index: Column,
+    pub(super) index_term: Column,
+    pub(super) commit: Column,
+}
+
+/// A request that one server sent one or more times.
+pub(super) struct Request {
+    pub(super) from: usize,
+    /// The position of its first RPC among the decoded ones.
+    pub(super) first_rpc: usize,
+    pub(super) message: Message,
+    pub(super) entries: Arc<[SentEntry]>,
+    /// The integers in each entry, if no name showed which of them is the entry's term.
+    pub(super) entry_integers: Vec<Vec<u64>>,
+}
+
+/// One RPC, as positions among the decoded RPCs and among its type's requests.
+#[derive(Clone, Copy)]
+pub(super) struct Call {
+    pub(super) rpc: usize,
+    pub(super) request: usize,
+}
+
+/// Flattens the requests of `rpcs`, whose recorded forms are `raw_rpcs`. An RPC whose payload was
+/// evicted gets only the kind that its method's name gives.
+pub(super) fn group_requests(
+    recorded: &RecordedRpcs,
+    raw_rpcs: &[&Rpc],
+    rpcs: &mut [RaftRpc],
+    with_commands: bool,
+) -> Vec<RequestType> {
+    let method_kinds = classify_methods(recorded);
+    let mut types: Vec<RequestType> = Vec::new();
+    // A leader sends most requests several times, or to several servers.
+    let mut recent = RecentCache::new();
+    for (position, (raw, rpc)) in raw_rpcs.iter().zip(rpcs).enumerate() {
+        let named_kind = method_kinds[usize::from(raw.method)];
+        let Some(args) = raw.raw_args() else {
+            rpc.kind = named_kind;
+            continue;
+        };
+        let key = (raw.method, rpc.from, args);
+        let add_request = || {
+            let outlines = recorded.outlines(raw.method);
+            let outline = outlines.map_or_else(Outline::default, |outlines| (outlines.args)(args));
+            let variant = match outline.tokens.first() {
+                Some(Token::Variant(name)) => Some(*name),
+                _ => None,
+            };
+            let is_same =
+                |known: &RequestType| (known.method, known.variant) == (raw.method, variant);
+            let type_index = types.iter().position(is_same).unwrap_or_else(|| {
+                types.push(RequestType::new(recorded, raw.method, variant, named_kind));
+                types.len() - 1
+            });
+            let request_type = &mut types[type_index];
+            let message = request_type.schema.flatten(&outline);
+            let (entries, entry_integers) = match message.list_len() {
+                Some(1..) => read_entries(&outline, raw.has_all_args(), with_commands),
+                _ => Default::default(),
+            };
+            request_type.requests.push(Request {
+                from: rpc.from,
+                first_rpc: position,
+                message,
+                entries: entries.into(),
+                entry_integers,
+            });
+            (key, (type_index, request_type.requests.len() - 1))
+        };
+        let &(type_index, request) = recent.find_or_insert(|known| *known == key, add_request);
+        types[type_index].calls.push(Call {
+            rpc: position,
+            request,
+        });
+    }
+    for request_type in &mut types {
+        request_type.columns.sender = request_type.find_sender();
+    }
+    types
+}
+
+/// Returns a request's [`Request::entries`] and [`Request::entry_integers`].
+fn read_entries(
+    outline: &Outline,
+    is_complete: bool,
+    with_commands: bool,
+) -> (Vec<SentEntry>, Vec<Vec<u64>>) {
+    let fields = through_first_list(outline);
+    let mut entries = decode_entries(fields, with_commands);
+    if !is_complete {
+        // The request was truncated when it was recorded, possibly within its last entry.
+        entries.pop();
+    }
+    let mut integers = Vec::new();
+    if entries.iter().any(|entry| entry.term.is_none()) {
+        let entry_fields = split_entries(fields).take(entries.len());
+        integers.extend(entry_fields.map(direct_integers));
+    }
+    (entries, integers)
+}
+
+impl RequestType {
+    fn new(
+        recorded: &RecordedRpcs,
+        method: u8,
+        variant: Option<&'static str>,
+        named_kind: RpcKind,
+    ) -> RequestType {
+        let is_from_client =
+            |rpc: &Rpc| rpc.method == method && matches!(rpc.sender, Sender::Client(_));
+        // The method's name cannot describe each of several variants.
+        let kind = variant.map_or(named_kind, |_| RpcKind::Unknown);
+        RequestType {
+            method,
+            method_name: recorded.methods[usize::from(method)].name.clone(),
+            variant,
+            outlines: recorded.outlines(method),
+            kind,
+            is_inferred: kind == RpcKind::Unknown,
+            is_forwarded: kind == RpcKind::Unknown && recorded.iter().any(is_from_client),
+            schema: Schema::new(),
+            columns: Columns::default(),
+            requests: Vec::new(),
+            calls: Vec::new(),
+        }
+    }
+
+    /// Finds the slots that always have the sender's number. If there is only one sender, a term or
+    /// an index could have it by coincidence, so the name must fit too.
+    fn find_sender(&self) -> Column {
+        let has_several_senders = self
+            .requests
+            .iter()
+            .any(|request| request.from != self.requests[0].from);
+        let mut slots: Vec<usize> = self.schema.integer_slots().collect();
+        slots.retain(|slot| {
+            let is_sender = |request: &Request| {
+                let value = self.value(request, *slot);
+                value.is_none_or(|value| value == Value::Number(request.from as i64))
+            };
+            (has_several_senders || suggests_sender(&self.schema.slot(*slot).name))
+                && self.requests.iter().all(is_sender)
+        });
+        self.schema.prefer_named(&mut slots, suggests_sender);
+        Column::literal(slots)
+    }
+
+    pub(super) fn value(&self, request: &Request, slot: usize) -> Option<Value> {
+        self.schema.value(&request.message, slot)
+    }
+
+    /// Returns the integer in a slot, unless it is unknown or stands for nothing.
+    pub(super) fn number(&self, request: &Request, slot: usize) -> Option<i64> {
+        match self.value(request, slot)? {
+            Value::Number(number @ 0..) => Some(number),
+            _ => None,
+        }
+    }
+
+    pub(super) fn term(&self, request: &Request) -> Option<u64> {
+        self.columns.term.read(&self.schema, &request.message)
+    }
+
+    /// Whether any request has a cell that satisfies `is_match`.
+    pub(super) fn has_cell(&self, is_match: fn(Cell) -> bool) -> bool {
+        let mut cells = self
+            .requests
+            .iter()
+            .flat_map(|request| request.message.cells());
+        cells.any(|(_, cell)| is_match(cell))
+    }
+
+    /// Returns the integer slots that are not known to have another meaning.
+    pub(super) fn free_slots(&self) -> Vec<usize> {
+        let Columns {
+            term,
+            sender,
+            index,
+            index_term,
+            commit,
+        } = &self.columns;
+        let taken = [term, sender, index, index_term, commit].map(Column::only_slot);
+        let slots = self.schema.integer_slots();
+        slots.filter(|slot| !taken.contains(&Some(*slot))).collect()
+    }
+
+    /// Fills in the arguments of this type's RPCs.
+    pub(super) fn fill_in(&self, rpcs: &mut [RaftRpc]) {
+        let is_snapshot_chunk = self.kind == RpcKind::Snapshot && self.may_be_chunked();
+        for call in &self.calls {
+            let request = &self.requests[call.request];
+            let rpc = &mut rpcs[call.rpc];
+            self.columns
+                .read(self.kind, &self.schema, &request.message, rpc);
+            rpc.is_forwarded = self.is_forwarded;
+            rpc.is_snapshot_chunk = is_snapshot_chunk;
+            if self.kind == RpcKind::Append {
+                rpc.entries = request.entries.clone();
+            }
+        }
+    }
+
+    /// Whether InstallSnapshot has a field that suggests that it carries only one chunk.
+    fn may_be_chunked(&self) -> bool {
+        let keywords = ["offset", "chunk", "part", "done"];
+        self.requests[0].message.cells().any(|(slot, cell)| {
+            matches!(cell, Cell::Flag(_)) || contains_any(&self.schema.slot(slot).name, &keywords)
+        })
+    }
+}
+
+impl Columns {
+    /// Reads a request whose type has this kind into `rpc`.
+    pub(super) fn read(
+        &self,
+        kind: RpcKind,
+        schema: &Schema,
+        message: &Message,
+        rpc: &mut RaftRpc,
+    ) {
+        let mut integer_count = 0;
+        let mut has_only_integers = true;
+        let mut has_flag_set = false;
+        for (_, cell) in message.cells() {
+            match cell {
+                Cell::Number(_) | Cell::None => integer_count += 1,
+                Cell::Absent | Cell::Variant(_) => {}
+                Cell::Flag(_) | Cell::List(_) | Cell::Blob => has_only_integers = false,
+            }
+            has_flag_set |= cell == Cell::Flag(true);
+        }
+        rpc.numeric_field_count = has_only_integers.then_some(integer_count);
+        rpc.entry_count = message.list_len().map(|count| count as u64);
+        rpc.kind = match kind {
+            RpcKind::Vote => self.classify_vote(schema, message),
+            _ => kind,
+        };
+        rpc.term = self.term.read(schema, message);
+        rpc.index_term = self.index_term.read(schema, message);
+        rpc.commit = self.commit.read(schema, message);
+        // A flag such as `is_heartbeat` may tell the follower to skip the consistency check.
+        // Accepting the request then proves nothing about `prevLogIndex`.
+        if !(kind == RpcKind::Append && has_flag_set) {
+            // A leader may send term 0 for an entry that is in its snapshot.
+            let last_term = rpc.index_term.filter(|_| !rpc.is_from_leader());
+            rpc.index = self.index.read_index(schema, message, last_term);
+        }
+    }
+
+    /// Decides whether a call of RequestVote asks for a real vote. Any field that is not in
+    /// Figure 2 could turn it into something else, such as Pre-Vote.
+    fn classify_vote(&self, schema: &Schema, message: &Message) -> RpcKind {
+        let standard_keywords = [
+            "term",
+            "candidate",
+            "id",
+            "last",
+            "index",
+            "server",
+            "from",
+            "node",
+            "peer",
+            "commit",
+        ];
+        let columns = [&self.term, &self.sender, &self.index, &self.index_term];
+        let has_meaning = |slot: usize| {
+            let mut sources = columns.iter().flat_map(|column| &column.0);
+            sources.any(|source| source.slot == slot)
+                || contains_any(&schema.slot(slot).name, &standard_keywords)
+        };
+        let mut kind = RpcKind::Vote;
+        for (slot, cell) in message.cells() {
+            let name = &schema.slot(slot).name;
+            let is_pre_vote_flag =
+                || contains_any(name, &PRE_VOTE_KEYWORDS) || name.contains("pre");
+            match cell {
+                Cell::Flag(true) if is_pre_vote_flag() => return RpcKind::PreVote,
+                Cell::Flag(false) if is_pre_vote_flag() => {}
+                Cell::Number(_) if has_meaning(slot) => {}
+                Cell::None => {}
+                // The variant of the whole message is part of the request's type.
+                Cell::Variant(_) if slot == 0 => {}
+                _ => kind = RpcKind::Unknown,
+            }
+        }
+        kind
+    }
+}

@@ -1,0 +1,101 @@
+//! Finds the arguments of InstallSnapshot, and measures how `lastIncludedIndex` numbers the log.
+
+use super::appends::Numbering;
+use super::column::{Column, OFFSETS};
+use super::names::{is_index_name, is_index_term_name};
+use super::request_type::{Request, RequestType};
+use crate::analysis::raft_rpc::{RaftRpc, RpcKind};
+use std::collections::BTreeSet;
+
+/// Sets the columns of a type that seems to be InstallSnapshot. AppendEntries must have been read.
+/// If its name did not give its kind, it must name entries that leaders have sent.
+pub(super) fn find_columns(snapshots: &mut RequestType, numbering: Numbering, rpcs: &[RaftRpc]) {
+    let named_index = snapshots
+        .schema
+        .find_named(|name| is_index_name(RpcKind::Snapshot, name));
+    let named_term = snapshots.schema.find_named(is_index_term_name);
+    let (index_slots, term_slots) = match (named_index, named_term) {
+        (Some(index), Some(term)) => (vec![index], vec![term]),
+        _ => infer_slots(snapshots, named_index, numbering, rpcs),
+    };
+    if snapshots.is_inferred && index_slots.is_empty() {
+        snapshots.kind = RpcKind::Unknown;
+        return;
+    }
+    let index_slots = named_index.map_or(index_slots, |slot| vec![slot]);
+    let offset = index_slots
+        .first()
+        .and_then(|slot| measure_offset(snapshots, *slot, numbering, rpcs));
+    snapshots.columns.index = Column::new(index_slots, offset);
+    snapshots.columns.index_term = Column::literal(term_slots);
+}
+
+/// Returns the slots of the index and of the term that most often name an entry that was sent.
+fn infer_slots(
+    snapshots: &RequestType,
+    named_index: Option<usize>,
+    numbering: Numbering,
+    rpcs: &[RaftRpc],
+) -> (Vec<usize>, Vec<usize>) {
+    let appends = rpcs.iter().filter(|rpc| rpc.kind == RpcKind::Append);
+    let sent: BTreeSet<(u64, u64)> = appends.flat_map(RaftRpc::known_entries).collect();
+    let free_slots = snapshots.free_slots();
+    let mut best = (Vec::new(), Vec::new());
+    // More than half of the requests must name such an entry. Long requests hide the others.
+    let mut best_count = snapshots.requests.len() / 2 + 1;
+    for &index_slot in free_slots
+        .iter()
+        .filter(|slot| named_index.is_none_or(|named| named == **slot))
+    {
+        for &term_slot in free_slots.iter().filter(|slot| **slot != index_slot) {
+            let entry = |request: &Request| {
+                let index = snapshots.number(request, index_slot)? + numbering.index?;
+                Some((index as u64, snapshots.number(request, term_slot)? as u64))
+            };
+            let entries = snapshots.requests.iter().filter_map(entry);
+            let count = entries.filter(|entry| sent.contains(entry)).count();
+            if count > best_count {
+                best = (Vec::new(), Vec::new());
+                best_count = count;
+            }
+            if count == best_count {
+                best.0.push(index_slot);
+                best.1.push(term_slot);
+            }
+        }
+    }
+    best
+}
+
+/// Returns the offset with which leaders continue right after their snapshots. If no leader ever
+/// continued, nothing depends on the snapshot's exact end, and it is read like `prevLogIndex`.
+fn measure_offset(
+    snapshots: &RequestType,
+    slot: usize,
+    numbering: Numbering,
+    rpcs: &[RaftRpc],
+) -> Option<i64> {
+    let mut offsets = Vec::new();
+    for call in &snapshots.calls {
+        let request = &snapshots.requests[call.request];
+        let snapshot = &rpcs[call.rpc];
+        if !snapshot.has_reply {
+            continue;
+        }
+        let next = rpcs[call.rpc..].iter().find(|rpc| {
+            (rpc.from, rpc.to) == (snapshot.from, snapshot.to) && Some(rpc.sent) >= snapshot.ended
+        });
+        if let Some(next) =
+            next.filter(|next| next.kind == RpcKind::Append && next.term == snapshots.term(request))
+            && let Some((index, number)) = next.index.zip(snapshots.number(request, slot))
+        {
+            let offset = index as i64 - number;
+            if Some(offset) == numbering.index {
+                return numbering.index;
+            }
+            offsets.extend(OFFSETS.contains(&offset).then_some(offset));
+        }
+    }
+    // Another offset could be a convention, or a bug in nextIndex.
+    numbering.index.filter(|_| offsets.is_empty())
+}

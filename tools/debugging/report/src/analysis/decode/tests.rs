@@ -1,0 +1,299 @@
+//! Encodes random runs of a model of Raft in each wire format, and compares what the reader makes
+//! of them with the truth.
+
+use super::wire_formats::{Encoded, FORMATS, WireFormat};
+use super::{appended_entries, decode_rpcs};
+use crate::analysis::checkers::first_safety_violation;
+use crate::analysis::checkers::raft_model::{InjectedBug, run_model};
+use crate::analysis::inference::Analysis;
+use crate::analysis::raft_rpc::{RaftRpc, RpcKind};
+use crate::analysis::recording::Recording;
+use crate::analysis::test_fixtures::recording_from_script;
+use labrpc::{Outlines, Step};
+use record::{RecordedRpcs, Sender};
+use serde::{Deserialize, Serialize};
+
+const SEED_COUNT: u64 = 300;
+
+/// Records the RPCs of `truth` as they would cross the network in this format.
+fn record(truth: &Recording, format: impl Fn(&RaftRpc) -> Encoded) -> RecordedRpcs {
+    let mut recorded = RecordedRpcs::default();
+    for rpc in &truth.rpcs {
+        let Encoded {
+            method,
+            outlines,
+            args,
+            reply,
+        } = format(rpc);
+        recorded.register_outlines(method, outlines);
+        let sender = match rpc.sender_incarnation {
+            Some(_) => Sender::Server(rpc.from),
+            None => Sender::Crashed(rpc.from),
+        };
+        recorded.register_endpoint("end", sender);
+        let id = recorded.record_request(rpc.sent, "end", Some(rpc.to), method, &args, None);
+        let steps = [
+            (rpc.arrived, Step::Arrives),
+            (rpc.answered, Step::Answers(&reply)),
+            (rpc.ended, Step::Ends(rpc.has_reply)),
+        ];
+        for (time, step) in steps {
+            if let Some(time) = time {
+                recorded.record_progress(time, id, step);
+            }
+        }
+    }
+    recorded
+}
+
+fn read_back(truth: &Recording, format: impl Fn(&RaftRpc) -> Encoded) -> Recording {
+    Recording::from_recorded(truth.servers.clone(), &record(truth, format), true)
+}
+
+/// Returns the values that checkers rely on.
+fn values(rpc: &RaftRpc) -> [(&'static str, Option<u64>); 7] {
+    let is_append = rpc.kind == RpcKind::Append;
+    let verdict = rpc
+        .is_granted
+        .filter(|_| rpc.receiver_incarnation.is_some());
+    [
+        (
+            "kind",
+            (rpc.kind != RpcKind::Unknown).then_some(rpc.kind as u64),
+        ),
+        ("term", rpc.term),
+        ("index", rpc.index),
+        ("index's term", rpc.index_term),
+        ("commit", rpc.commit.filter(|_| is_append)),
+        (
+            "last entry's term",
+            rpc.entries.last().and_then(|entry| entry.term),
+        ),
+        ("verdict", verdict.map(u64::from)),
+    ]
+}
+
+#[test]
+fn every_value_in_every_format_is_read_correctly_or_unknown() {
+    let runs: Vec<Recording> = (0..SEED_COUNT).map(|seed| run_model(seed, None)).collect();
+    let mut problems = Vec::new();
+    for (name, format) in FORMATS {
+        let mut known = 0;
+        let mut total = 0;
+        for (seed, truth) in runs.iter().enumerate() {
+            let read = read_back(truth, format);
+            let pairs = truth.rpcs.iter().zip(&read.rpcs);
+            let pairs = pairs.filter(|(truth, _)| truth.kind != RpcKind::PreVote);
+            for ((field, expected), (_, actual)) in
+                pairs.flat_map(|(truth, read)| values(truth).into_iter().zip(values(read)))
+            {
+                total += usize::from(expected.is_some());
+                known += usize::from(actual.is_some());
+                if actual.is_some() && actual != expected {
+                    problems.push(format!(
+                        "{name}, seed {seed}: {field} is {actual:?}, not {expected:?}"
+                    ));
+                    break;
+                }
+            }
+        }
+        // Reading everything as unknown would pass the check above.
+        println!("{name}: {known} of {total} values are known");
+        // The model's `get_state()` lags and misses many terms, so little can be inferred from it.
+        let min_percent = if ["own names", "one method"].contains(&name) {
+            50
+        } else {
+            90
+        };
+        if 100 * known < min_percent * total {
+            problems.push(format!("{name}: only {known} of {total} values are known"));
+        }
+    }
+    assert!(problems.is_empty(), "{problems:#?}");
+}
+
+fn checker_for(recording: &Recording) -> Option<&'static str> {
+    Some(first_safety_violation(&Analysis::new(recording))?.checker_name)
+}
+
+#[test]
+fn each_bug_is_diagnosed_in_every_format() {
+    for bug in InjectedBug::ALL {
+        let runs = (0..3000).map(|seed| run_model(seed, Some(bug)));
+        let mut missing: Vec<(&str, WireFormat)> = FORMATS.to_vec();
+        for truth in runs {
+            if let Some(expected) = checker_for(&truth) {
+                missing.retain(|(_, format)| {
+                    checker_for(&read_back(&truth, format)) != Some(expected)
+                });
+            }
+            if missing.is_empty() {
+                break;
+            }
+        }
+        let names: Vec<&str> = missing.iter().map(|(name, _)| *name).collect();
+        assert_eq!(names, [""; 0], "{bug:?} was not diagnosed");
+    }
+}
+
+/// A run in which server 0 leads term 2, and then server 1 leads term 3.
+const TWO_TERMS: &str = "1 0>1 vote 2 0/0 yes; 5 0>1 append 2 0/0 [2:a,2:b] yes; \
+    10 0>1 append 2 2/2 [2:c] c2 yes; 20 1>2 vote 3 3/2 yes";
+
+#[test]
+fn vote_index_is_unknown_until_an_election_shows_its_base() {
+    let (_, format) = FORMATS[2];
+    let early = read_back(&recording_from_script(TWO_TERMS), format);
+    assert_eq!((early.rpcs[0].index, early.rpcs[3].index), (Some(0), None));
+    assert_eq!(
+        early.gaps[0].to_string(),
+        "The run does not show whether `last_log_index` of Raft.RequestVote counts from 0 or from 1"
+    );
+    // The new leader starts its nextIndex one lower than usual, which changes nothing.
+    let script = format!("{TWO_TERMS}; 30 1>2 append 3 2/2 [2:c,3:d] yes");
+    let later = read_back(&recording_from_script(&script), format);
+    assert_eq!(later.rpcs[3].index, Some(3));
+    assert!(later.gaps.is_empty(), "{:?}", later.gaps);
+}
+
+/// Encodes every RPC as this request to `method`, with an empty reply.
+fn constant<A: Serialize + Deserialize<'static>>(
+    method: &'static str,
+    args: &A,
+) -> impl Fn(&RaftRpc) -> Encoded {
+    move |_| Encoded {
+        method,
+        outlines: Outlines {
+            args: labgob::outline::<A>,
+            reply: labgob::outline::<()>,
+        },
+        args: labgob::encode(args).unwrap(),
+        reply: labgob::encode(&()).unwrap(),
+    }
+}
+
+/// Reads a run with one request from server 0, whose arguments are these fields.
+macro_rules! read_request {
+    ($method:literal, $($name:ident: $type:ty = $value:expr,)*) => {{
+        #[derive(Serialize, Deserialize)]
+        struct Args { $($name: $type),* }
+        let truth = recording_from_script("1 0>1 vote 3 0/0 yes");
+        read_back(&truth, constant($method, &Args { $($name: $value),* }))
+    }};
+}
+
+#[test]
+fn advice_names_the_field_and_following_it_restores_the_value() {
+    let before = read_request!("Raft.RequestVote", era: u64 = 3, candidate_id: u64 = 0,);
+    let advice: Vec<String> = before.gaps.iter().map(ToString::to_string).collect();
+    assert_eq!(
+        advice,
+        [
+            "Raft.RequestVote has a field that may change its meaning. Name its fields as in \
+             Figure 2, and give any other kind of request its own method"
+        ]
+    );
+    let before = read_request!("Raft.AppendEntries", era: u64 = 3, leader_id: u64 = 0,);
+    assert_eq!(
+        before.gaps[0].to_string(),
+        "No field of Raft.AppendEntries is known to be its `term`. If `era` holds it, send it in \
+         a field named `term`"
+    );
+    assert!(
+        before.gaps[1]
+            .to_string()
+            .ends_with("a `bool` named `success`")
+    );
+    let after = read_request!("Raft.AppendEntries", term: u64 = 3, leader_id: u64 = 0,);
+    assert_eq!((after.rpcs[0].term, after.gaps.len()), (Some(3), 1));
+}
+
+#[test]
+fn entries_encoded_as_bytes_are_not_read_as_terms() {
+    let read = read_request!("Raft.AppendEntries", term: u64 = 3, prev_log_index: u64 = 0, entries: Vec<u8> = vec![9, 8, 7],);
+    assert_eq!(
+        (read.rpcs[0].index, read.rpcs[0].last_index()),
+        (Some(0), None)
+    );
+    assert!(read.rpcs[0].entries.is_empty());
+}
+
+#[test]
+fn request_with_a_heartbeat_flag_has_no_known_index() {
+    let read = read_request!("Raft.AppendEntries", term: u64 = 3, prev_log_index: u64 = 0, is_heartbeat: bool = true,);
+    assert_eq!((read.rpcs[0].term, read.rpcs[0].index), (Some(3), None));
+}
+
+#[test]
+fn vote_request_with_an_unexplained_field_has_unknown_kind() {
+    let read = read_request!("Raft.RequestVote", term: u64 = 3, last_log_index: u64 = 7, message_type: u64 = 1,);
+    assert_eq!(read.rpcs[0].kind, RpcKind::Unknown);
+}
+
+#[test]
+fn vote_stays_unknown_if_a_pre_vote_looks_the_same() {
+    let (_, own_names) = FORMATS[6];
+    let truth = run_model(2, None);
+    assert!(
+        read_back(&truth, own_names)
+            .rpcs
+            .iter()
+            .any(|rpc| rpc.kind == RpcKind::Vote)
+    );
+    let with_unnamed_pre_vote = |rpc: &RaftRpc| match own_names(rpc) {
+        encoded if rpc.kind == RpcKind::Vote && rpc.number.is_multiple_of(2) => Encoded {
+            method: "Raft.Ask",
+            ..encoded
+        },
+        encoded => encoded,
+    };
+    let read = read_back(&truth, with_unnamed_pre_vote);
+    assert!(read.rpcs.iter().all(|rpc| rpc.kind != RpcKind::Vote));
+}
+
+#[test]
+fn vote_with_own_names_can_be_forged_for_a_rival() {
+    let truth = run_model(1, None);
+    let recorded = record(&truth, FORMATS[6].1);
+    let decoded = decode_rpcs(&recorded, &truth.servers, false);
+    let vote = decoded
+        .rpcs
+        .iter()
+        .rfind(|rpc| rpc.kind == RpcKind::Vote)
+        .unwrap();
+    let original = recorded
+        .iter()
+        .nth(vote.number)
+        .unwrap()
+        .raw_args()
+        .unwrap();
+    let rival = (vote.from + 1) % 3;
+    let forged = decoded
+        .vote_reader
+        .unwrap()
+        .replace_candidate(&recorded, original, rival);
+    let expected = RaftRpc {
+        from: rival,
+        ..truth.rpcs[vote.number].clone()
+    };
+    assert_eq!(forged, Some(FORMATS[6].1(&expected).args));
+}
+
+#[test]
+fn appended_entries_goes_by_names() {
+    #[derive(Serialize, Deserialize)]
+    struct Args {
+        prev_log_index: u64,
+        entries: Vec<(u64, String)>,
+    }
+    let args = Args {
+        prev_log_index: 7,
+        entries: vec![(3, "x".to_string())],
+    };
+    let fields = labgob::fields::<Args>(&labgob::encode(&args).unwrap());
+    assert_eq!(
+        appended_entries("Raft.AppendEntries", fields.clone()),
+        (1, 8)
+    );
+    assert_eq!(appended_entries("KVServer.PutAppend", fields), (0, 0));
+}

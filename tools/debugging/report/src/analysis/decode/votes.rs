@@ -1,0 +1,258 @@
+//! Finds the arguments of RequestVote, and measures how `lastLogIndex` numbers the log.
+//!
+//! A leader puts the first entry of its term right after the log with which it was elected. That
+//! shows what its RequestVote meant, wherever its nextIndex starts.
+
+use super::column::{Column, OFFSETS, Source};
+use super::message::{Cell, Message, Schema, Value};
+use super::names::{is_index_name, is_index_term_name};
+use super::observations::Observations;
+use super::request_type::{Columns, Request, RequestType, VOTE_ARGUMENT_COUNT};
+use crate::analysis::raft_rpc::{RaftRpc, RpcKind};
+use crate::analysis::vec_map::VecMap;
+use record::RecordedRpcs;
+
+/// A RequestVote with which a server was elected, and the true end of its non-empty log.
+struct Election<'a> {
+    request: &'a Request,
+    last_index: u64,
+    last_term: u64,
+}
+
+/// Sets the columns of a type that is RequestVote. AppendEntries must have been read.
+pub(super) fn find_columns(
+    votes: &mut RequestType,
+    observations: &Observations<'_>,
+    rpcs: &[RaftRpc],
+) {
+    let named_index = votes
+        .schema
+        .find_named(|name| is_index_name(RpcKind::Vote, name));
+    let named_term = votes.schema.find_named(is_index_term_name);
+    let elections = find_elections(votes, rpcs);
+    let mut free_slots = votes.free_slots();
+    free_slots.retain(|slot| ![named_index, named_term].contains(&Some(*slot)));
+    // Only Figure 2's four arguments leave no doubt that the remaining slots describe the log.
+    let has_empty_log = free_slots
+        .iter()
+        .all(|slot| lowest_value(votes, *slot) == Some(Value::Nothing));
+    let is_figure_2 = votes.schema.integer_slots().count() == VOTE_ARGUMENT_COUNT;
+    if elections.is_empty() && !is_figure_2 && !has_empty_log {
+        free_slots.clear();
+    }
+
+    let mut term_slots = free_slots.clone();
+    term_slots.retain(|slot| {
+        let has_last_term = |election: &Election<'_>| {
+            votes.number(election.request, *slot) == Some(election.last_term as i64)
+        };
+        elections.iter().all(has_last_term)
+    });
+    let index_term = Column::literal(named_term.map_or(term_slots, |slot| vec![slot]));
+
+    let mut sources = Vec::new();
+    if let Some(slot) = named_index {
+        let offset = offset_from_elections(votes, slot, &elections)
+            .or_else(|| offset_from_bounds(votes, slot, &index_term, observations, rpcs));
+        sources.push(Source { slot, offset });
+    } else {
+        for slot in free_slots {
+            let is_term = !elections.is_empty() && index_term.only_slot() == Some(slot);
+            let offset = offset_from_elections(votes, slot, &elections);
+            if !is_term && !index_term.0.is_empty() && (offset.is_some() || elections.is_empty()) {
+                sources.push(Source { slot, offset });
+            }
+        }
+    }
+    votes.columns.index = Column(sources);
+    votes.columns.index_term = index_term;
+}
+
+fn lowest_value(votes: &RequestType, slot: usize) -> Option<Value> {
+    votes
+        .requests
+        .iter()
+        .filter_map(|request| votes.value(request, slot))
+        .min()
+}
+
+/// Returns the elections whose winners revealed where the entries of their own terms begin.
+fn find_elections<'a>(votes: &'a RequestType, rpcs: &[RaftRpc]) -> Vec<Election<'a>> {
+    let mut log_ends = VecMap::default();
+    for rpc in rpcs.iter().filter(|rpc| rpc.kind == RpcKind::Append) {
+        // Only a request that spans two terms can show the boundary.
+        if rpc.index_term == rpc.term || rpc.entries.is_empty() {
+            continue;
+        }
+        let mut previous = None;
+        for (index, term) in rpc.known_entries() {
+            if Some(term) == rpc.term {
+                if let Some(end) = previous {
+                    log_ends.get_or_insert_with((rpc.from, rpc.term), || end);
+                }
+                break;
+            }
+            previous = Some((index, term));
+        }
+    }
+    let to_election = |request: &'a Request| {
+        let &(last_index, last_term) = log_ends.get(&(request.from, votes.term(request)))?;
+        Some(Election {
+            request,
+            last_index,
+            last_term,
+        })
+    };
+    votes.requests.iter().filter_map(to_election).collect()
+}
+
+/// Returns the offset that explains most elections. A stalled thread may have read the log late.
+fn offset_from_elections(
+    votes: &RequestType,
+    slot: usize,
+    elections: &[Election<'_>],
+) -> Option<i64> {
+    OFFSETS.into_iter().find(|offset| {
+        let is_explained = |election: &&Election<'_>| {
+            votes.number(election.request, slot) == Some(election.last_index as i64 - offset)
+        };
+        2 * elections.iter().filter(is_explained).count() > elections.len()
+    })
+}
+
+/// Measures the offset without an election that shows it.
+///
+/// A solution that writes -1 for an empty log counts from 0. One that writes 0 or `None` counts
+/// from 1 if a follower campaigned with the highest index that any leader had sent.
+fn offset_from_bounds(
+    votes: &RequestType,
+    slot: usize,
+    index_term: &Column,
+    observations: &Observations<'_>,
+    rpcs: &[RaftRpc],
+) -> Option<i64> {
+    match lowest_value(votes, slot)? {
+        Value::Number(..0) => return Some(1),
+        Value::Nothing | Value::Number(0) if observations.has_all_rpcs => {}
+        _ => return None,
+    }
+    let mut highest_sent = 0;
+    let mut examined = 0;
+    for request in &votes.requests {
+        for rpc in &rpcs[examined..request.first_rpc] {
+            if rpc.kind == RpcKind::Append && !rpc.is_heartbeat() {
+                highest_sent = highest_sent.max(rpc.last_index()?);
+            }
+        }
+        examined = request.first_rpc;
+        let last_term = index_term.read(&votes.schema, &request.message);
+        let creator = last_term.and_then(|term| observations.leader_of(term));
+        if creator.is_some_and(|creator| creator != request.from)
+            && highest_sent > 0
+            && votes.number(request, slot) == Some(highest_sent as i64)
+        {
+            return Some(0);
+        }
+    }
+    None
+}
+
+/// Reads and alters requests for votes that were not recorded, for the hunt's persistence audit.
+#[derive(Clone)]
+pub(crate) struct VoteReader {
+    method: String,
+    variant: Option<&'static str>,
+    pre_vote_methods: Vec<String>,
+    schema: Schema,
+    columns: Columns,
+}
+
+#[allow(dead_code, reason = "only the `judge` crate reads further requests")]
+impl VoteReader {
+    /// Returns `None` if none of `types` is RequestVote.
+    pub(super) fn new(types: &[RequestType]) -> Option<VoteReader> {
+        let votes = types.iter().find(|t| t.kind == RpcKind::Vote)?;
+        let pre_votes = types.iter().filter(|t| t.kind == RpcKind::PreVote);
+        Some(VoteReader {
+            method: votes.method_name.clone(),
+            variant: votes.variant,
+            pre_vote_methods: pre_votes.map(|t| t.method_name.clone()).collect(),
+            schema: votes.schema.clone(),
+            columns: votes.columns.clone(),
+        })
+    }
+
+    /// Returns the names of the service and the method.
+    pub(crate) fn method(&self) -> &str {
+        &self.method
+    }
+
+    /// Reads a request for a vote, or one for a Pre-Vote as far as it has the same fields.
+    pub(crate) fn read(
+        &self,
+        recorded: &RecordedRpcs,
+        method: &str,
+        args: &[u8],
+    ) -> Option<RaftRpc> {
+        let kind = if method == self.method {
+            RpcKind::Vote
+        } else if self.pre_vote_methods.iter().any(|known| known == method) {
+            RpcKind::PreVote
+        } else {
+            return None;
+        };
+        let mut schema = self.schema.clone();
+        let message = flatten_request(&mut schema, recorded, method, args)?;
+        if let Cell::Variant(variant) = message.cell(0)
+            && Some(schema.slot(variant).path.as_str()) != self.variant
+        {
+            return None;
+        }
+        let mut rpc = RaftRpc::default();
+        self.columns.read(kind, &schema, &message, &mut rpc);
+        (rpc.kind != RpcKind::Unknown).then_some(rpc)
+    }
+
+    /// Returns the encoded RequestVote `args` with `rival` as its candidate.
+    pub(crate) fn replace_candidate(
+        &self,
+        recorded: &RecordedRpcs,
+        args: &[u8],
+        rival: usize,
+    ) -> Option<Vec<u8>> {
+        let slot = self.columns.sender.only_slot()?;
+        let mut schema = self.schema.clone();
+        let mut expected = flatten_request(&mut schema, recorded, &self.method, args)?;
+        let Cell::Number(candidate) = expected.cell(slot) else {
+            return None;
+        };
+        expected.set(slot, Cell::Number(rival as i64));
+        // A server's number takes one byte, which is twice the number if its type is signed.
+        for factor in [1, 2] {
+            for position in (0..args.len()).filter(|at| i64::from(args[*at]) == factor * candidate)
+            {
+                let mut forged = args.to_vec();
+                forged[position] = u8::try_from(factor * rival as i64).ok()?;
+                let message = flatten_request(&mut schema, recorded, &self.method, &forged)?;
+                if message.cells().eq(expected.cells()) {
+                    return Some(forged);
+                }
+            }
+        }
+        None
+    }
+}
+
+fn flatten_request(
+    schema: &mut Schema,
+    recorded: &RecordedRpcs,
+    method: &str,
+    args: &[u8],
+) -> Option<Message> {
+    let method = recorded
+        .methods
+        .iter()
+        .position(|known| known.name == method)?;
+    let outlines = recorded.outlines(u8::try_from(method).ok()?)?;
+    Some(schema.flatten(&(outlines.args)(args)))
+}

@@ -1,0 +1,254 @@
+//! Wire formats that students might choose, for testing the reader.
+//!
+//! Each format encodes the same RPCs, so the true value of every field is known.
+
+use crate::analysis::checkers::raft_model::command_name;
+use crate::analysis::raft_rpc::{RaftRpc, RpcKind};
+use labgob::Bytes;
+use labrpc::Outlines;
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+
+/// An RPC as it crosses the network.
+pub(super) struct Encoded {
+    pub(super) method: &'static str,
+    pub(super) outlines: Outlines,
+    pub(super) args: Vec<u8>,
+    pub(super) reply: Vec<u8>,
+}
+
+/// Encodes an RPC in which every field is known.
+pub(super) type WireFormat = fn(&RaftRpc) -> Encoded;
+
+/// The formats, each with its name.
+pub(super) const FORMATS: [(&str, WireFormat); 8] = [
+    ("Figure 2", |rpc| {
+        figure_2(rpc, |index| index, |index| index)
+    }),
+    ("-1 for none", |rpc| figure_2(rpc, minus_one, minus_one)),
+    ("only votes count from 0", |rpc| {
+        figure_2(rpc, |index| index.saturating_sub(1), |index| index)
+    }),
+    ("next index", |rpc| {
+        figure_2(rpc, |index| index + 1, |index| index + 1)
+    }),
+    ("Option from 0", |rpc| {
+        figure_2(rpc, option_from_0, option_from_0)
+    }),
+    ("Option from 1", |rpc| {
+        figure_2(rpc, option_from_1, option_from_1)
+    }),
+    ("own names", own_names),
+    ("one method", one_method),
+];
+
+fn minus_one(index: u64) -> i64 {
+    index as i64 - 1
+}
+
+fn option_from_0(index: u64) -> Option<u64> {
+    index.checked_sub(1)
+}
+
+fn option_from_1(index: u64) -> Option<u64> {
+    (index > 0).then_some(index)
+}
+
+fn encode<A, R>(method: &'static str, args: &A, reply: &R) -> Encoded
+where
+    A: Serialize + DeserializeOwned,
+    R: Serialize + DeserializeOwned,
+{
+    Encoded {
+        method,
+        outlines: Outlines {
+            args: labgob::outline::<A>,
+            reply: labgob::outline::<R>,
+        },
+        args: labgob::encode(args).unwrap(),
+        reply: labgob::encode(reply).unwrap(),
+    }
+}
+
+/// Defines a message type with the given fields, and creates an instance. `Index` is the type of a
+/// log index.
+macro_rules! message {
+    (<$index:ty> $($name:ident: $type:ty = $value:expr,)*) => {{
+        #[derive(Serialize, Deserialize)]
+        struct Message<Index> { $($name: $type),* }
+        Message::<$index> { $($name: $value),* }
+    }};
+    ($($name:ident: $type:ty = $value:expr,)*) => {{
+        #[derive(Serialize, Deserialize)]
+        struct Message { $($name: $type),* }
+        Message { $($name: $value),* }
+    }};
+}
+
+#[derive(Serialize, Deserialize)]
+struct Entry {
+    term: u64,
+    command: String,
+}
+
+/// Returns the term and the command of each entry.
+fn entries(rpc: &RaftRpc) -> impl Iterator<Item = (u64, String)> {
+    rpc.indexed_entries().map(|(index, entry)| {
+        let term = entry.term.unwrap();
+        (term, command_name(index as usize, term))
+    })
+}
+
+/// Uses Figure 2's names, and numbers the log with `vote_index` in RequestVote and with
+/// `leader_index` elsewhere.
+fn figure_2<I: Serialize + DeserializeOwned>(
+    rpc: &RaftRpc,
+    vote_index: fn(u64) -> I,
+    leader_index: fn(u64) -> I,
+) -> Encoded {
+    let term = rpc.term.unwrap();
+    let index = rpc.index.unwrap();
+    let index_term = rpc.index_term.unwrap();
+    let reply = message! {
+        term: u64 = rpc.reply_term.unwrap_or(0),
+        success: bool = rpc.is_granted == Some(true),
+    };
+    match rpc.kind {
+        RpcKind::Append => {
+            let args = message! { <I>
+                term: u64 = term,
+                prev_log_index: Index = leader_index(index),
+                prev_log_term: u64 = index_term,
+                entries: Vec<Entry> = entries(rpc).map(|(term, command)| Entry { term, command }).collect(),
+                leader_commit: Index = leader_index(rpc.commit.unwrap()),
+            };
+            encode("Raft.AppendEntries", &args, &reply)
+        }
+        RpcKind::Snapshot => {
+            let args = message! { <I>
+                term: u64 = term,
+                last_included_index: Index = leader_index(index),
+                last_included_term: u64 = index_term,
+                data: Bytes = Bytes::default(),
+            };
+            encode("Raft.InstallSnapshot", &args, &reply)
+        }
+        kind => {
+            let args = message! { <I>
+                term: u64 = term,
+                candidate_id: usize = rpc.from,
+                last_log_index: Index = vote_index(index),
+                last_log_term: u64 = index_term,
+            };
+            let is_real = kind == RpcKind::Vote;
+            encode(
+                if is_real {
+                    "Raft.RequestVote"
+                } else {
+                    "Raft.PreVote"
+                },
+                &args,
+                &reply,
+            )
+        }
+    }
+}
+
+/// The index of an entry, counting from 0, and its term.
+type Position = Option<(u64, u64)>;
+
+#[derive(Serialize, Deserialize)]
+struct Plea {
+    era: u64,
+    who: usize,
+    tail: Position,
+}
+
+#[derive(Serialize, Deserialize)]
+struct Parcel {
+    era: u64,
+    anchor: Position,
+    goods: Vec<Good>,
+    safe: Option<u64>,
+}
+
+#[derive(Serialize, Deserialize)]
+struct Good {
+    era: u64,
+    label: String,
+}
+
+#[derive(Serialize, Deserialize)]
+struct Image {
+    era: u64,
+    end: Position,
+    bytes: Bytes,
+}
+
+#[derive(Serialize, Deserialize)]
+enum Request {
+    Plea(Plea),
+    Parcel(Parcel),
+    Image(Image),
+}
+
+#[derive(Serialize, Deserialize)]
+enum Answer {
+    Fine,
+    Late(u64),
+    Nope,
+}
+
+fn to_request(rpc: &RaftRpc) -> Request {
+    let era = rpc.term.unwrap();
+    let position = option_from_0(rpc.index.unwrap()).zip(rpc.index_term);
+    match rpc.kind {
+        RpcKind::Append => Request::Parcel(Parcel {
+            era,
+            anchor: position,
+            goods: entries(rpc)
+                .map(|(era, label)| Good { era, label })
+                .collect(),
+            safe: option_from_0(rpc.commit.unwrap()),
+        }),
+        RpcKind::Snapshot => Request::Image(Image {
+            era,
+            end: position,
+            bytes: Bytes::default(),
+        }),
+        _ => Request::Plea(Plea {
+            era,
+            who: rpc.from,
+            tail: position,
+        }),
+    }
+}
+
+fn to_answer(rpc: &RaftRpc) -> Answer {
+    match rpc.reply_term {
+        _ if rpc.is_granted == Some(true) => Answer::Fine,
+        Some(term) if rpc.reply_term > rpc.term => Answer::Late(term),
+        _ => Answer::Nope,
+    }
+}
+
+/// Uses no name from Figure 2. Indexes are optional tuples that count from 0, and replies are enums.
+fn own_names(rpc: &RaftRpc) -> Encoded {
+    let answer = to_answer(rpc);
+    match to_request(rpc) {
+        Request::Plea(args) if rpc.kind == RpcKind::PreVote => {
+            encode("Raft.WouldVote", &args, &answer)
+        }
+        Request::Plea(args) => encode("Raft.Beg", &args, &answer),
+        Request::Parcel(args) => encode("Raft.Ship", &args, &answer),
+        Request::Image(args) => encode("Raft.Restore", &args, &answer),
+    }
+}
+
+/// Like [`own_names`], but one method takes an enum of the paper's three requests.
+fn one_method(rpc: &RaftRpc) -> Encoded {
+    match rpc.kind {
+        RpcKind::PreVote => own_names(rpc),
+        _ => encode("Raft.Handle", &to_request(rpc), &to_answer(rpc)),
+    }
+}

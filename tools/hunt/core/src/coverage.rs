@@ -1,0 +1,205 @@
+//! Counts what the rules and the audits checked, so that a hunt that passes can say what it could
+//! not check.
+//!
+//! One trial may have too little to go by, so only the totals of a hunt are reported.
+
+use harness::TestPass;
+use judge::Examination;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+
+/// A check is reported as blind if it ran in fewer than one of this many trials.
+const MAX_TRIALS_PER_CHECK: u64 = 5;
+
+/// A gap in the reading of the RPCs is reported if more than one of this many trials had it.
+const MAX_TRIALS_PER_GAP: u64 = 2;
+
+/// A check that cannot run in every trial or for every solution.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(crate) enum Check {
+    Rules,
+    Terms,
+    Votes,
+    Entries,
+    Restarts,
+}
+
+impl Check {
+    /// Returns a plural noun for what the check counts.
+    fn unit(self) -> &'static str {
+        match self {
+            Check::Rules => "runs' RPCs",
+            Check::Terms => "persisted terms",
+            Check::Votes => "persisted votes",
+            Check::Entries => "persisted logs",
+            Check::Restarts => "restarts of the service",
+        }
+    }
+
+    /// Says what the check needs.
+    fn requirement(self) -> &'static str {
+        match self {
+            Check::Rules => "`Rules of Raft` needs the purpose and the term of every RPC",
+            Check::Terms => "the audit needs a server that has accepted a request, or led a term",
+            Check::Votes => "the audit needs a granted vote, and the candidate in RequestVote",
+            Check::Entries => {
+                "the audit needs an acknowledged entry, and a restarted server that requests votes \
+                 with its last index"
+            }
+            Check::Restarts => {
+                "the audit needs an acknowledged Append, and a leader within 5 s of a restart"
+            }
+        }
+    }
+}
+
+/// What one trial checked.
+#[derive(Clone, Default, Serialize, Deserialize)]
+pub(crate) struct Coverage {
+    /// How often each check that applies to the trial ran.
+    counts: BTreeMap<Check, u64>,
+    /// What was unknown about the RPCs.
+    gaps: Vec<String>,
+}
+
+impl Coverage {
+    pub(crate) fn new(examination: &Examination, has_service: bool) -> Coverage {
+        let raft_checks = [Check::Rules, Check::Terms, Check::Votes, Check::Entries];
+        let checks = raft_checks
+            .into_iter()
+            .chain(has_service.then_some(Check::Restarts));
+        let gaps = examination
+            .naming_problem
+            .iter()
+            .flat_map(|text| text.lines());
+        Coverage {
+            counts: checks.map(|check| (check, 0)).collect(),
+            gaps: gaps.map(str::to_string).collect(),
+        }
+    }
+
+    /// Returns what a trial passed to [`Coverage::send_to_parent`].
+    pub(crate) fn from_pass(pass: &TestPass) -> Option<Coverage> {
+        serde_json::from_str(pass.figures.as_ref()?).ok()
+    }
+
+    pub(crate) fn send_to_parent(&self) {
+        harness::send_metrics(serde_json::to_string(self).expect("the keys are strings"));
+    }
+
+    pub(crate) fn count(&mut self, check: Check) {
+        *self.counts.entry(check).or_default() += 1;
+    }
+
+    pub(crate) fn has_checked(&self, check: Check) -> bool {
+        self.counts.get(&check) > Some(&0)
+    }
+}
+
+/// How often one check ran in a hunt.
+#[derive(Default)]
+struct CheckTotal {
+    count: u64,
+    /// The number of trials in which it ran at all.
+    trials: u64,
+}
+
+/// What the trials of a hunt checked.
+#[derive(Default)]
+pub(crate) struct CoverageTotals {
+    trials: u64,
+    checks: BTreeMap<Check, CheckTotal>,
+    /// The number of trials that had each gap.
+    gaps: BTreeMap<String, u64>,
+}
+
+impl CoverageTotals {
+    pub(crate) fn add(&mut self, coverage: Coverage) {
+        self.trials += 1;
+        for (check, count) in coverage.counts {
+            let total = self.checks.entry(check).or_default();
+            total.count += count;
+            total.trials += u64::from(count > 0);
+        }
+        for gap in coverage.gaps {
+            *self.gaps.entry(gap).or_default() += 1;
+        }
+    }
+
+    /// Returns a warning if the hunt was blind to anything, and then a line with the counts.
+    pub(crate) fn describe(&self) -> Vec<String> {
+        let trials = self.trials;
+        let mut problems = String::new();
+        let mut counts = Vec::new();
+        for (check, total) in &self.checks {
+            counts.push(format!("{} {}", total.count, check.unit()));
+            if total.trials * MAX_TRIALS_PER_CHECK < trials {
+                problems += &format!(
+                    "\n  it checked {} in {} of {trials} runs; {}",
+                    check.unit(),
+                    total.trials,
+                    check.requirement()
+                );
+            }
+        }
+        for (gap, count) in &self.gaps {
+            if count * MAX_TRIALS_PER_GAP > trials {
+                problems += &format!("\n  in {count} of {trials} runs: {gap}");
+            }
+        }
+        let mut paragraphs = Vec::new();
+        if !problems.is_empty() {
+            paragraphs.push(format!(
+                "warning: the hunt could not check everything{problems}"
+            ));
+        }
+        if !counts.is_empty() {
+            paragraphs.push(format!("checked: {}", counts.join(", ")));
+        }
+        paragraphs
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Describes ten trials, of which the first `blind_count` have a gap and check no log.
+    fn describe(blind_count: usize) -> Vec<String> {
+        let mut totals = CoverageTotals::default();
+        for trial in 0..10 {
+            let is_blind = trial < blind_count;
+            let examination = Examination {
+                naming_problem: is_blind.then(|| "a gap".to_string()),
+                ..Examination::default()
+            };
+            let mut coverage = Coverage::new(&examination, false);
+            for check in [Check::Rules, Check::Terms, Check::Terms, Check::Votes] {
+                coverage.count(check);
+            }
+            if !is_blind {
+                coverage.count(Check::Entries);
+            }
+            totals.add(coverage);
+        }
+        totals.describe()
+    }
+
+    #[test]
+    fn a_few_blind_trials_cause_no_warning() {
+        let counts =
+            "checked: 10 runs' RPCs, 20 persisted terms, 10 persisted votes, 7 persisted logs";
+        assert_eq!(describe(3), [counts]);
+    }
+
+    #[test]
+    fn a_blind_check_is_reported_with_the_gaps() {
+        let warning = &describe(10)[0];
+        assert!(
+            warning.contains("checked persisted logs in 0 of 10 runs"),
+            "{warning}"
+        );
+        assert!(warning.ends_with("in 10 of 10 runs: a gap"), "{warning}");
+        assert!(!warning.contains("votes in"), "{warning}");
+    }
+}
