@@ -87,6 +87,8 @@ const HEURISTIC_CHECKERS: &[Checker] = checkers! {
         "A follower replies with success to entries from an older term.",
     terms::find_decreasing_term:
         "A running server's term decreases, for example on InstallSnapshot.",
+    terms::find_ignored_leader_term:
+        "A server handles a request from a newer leader, but stays in its old term.",
     terms::find_start_without_election:
         "`start` accepts a command on a server that is not the leader.",
     applies::find_out_of_order_apply:
@@ -103,6 +105,8 @@ const HEURISTIC_CHECKERS: &[Checker] = checkers! {
 const KEY_VALUE_CHECKERS: &[Checker] = checkers! {
     applied_order::find_diverging_logs:
         "Two key/value servers apply different commands at one index.",
+    applied_order::find_rollback_to_old_snapshot:
+        "A write is lost because Raft gives the service a snapshot that is older than its state.",
     applied_order::find_skipped_or_repeated_entry:
         "A key/value server skips or repeats entries, for example after a snapshot.",
     clerks::find_reused_request_id:
@@ -168,6 +172,8 @@ const LIVENESS_CHECKERS: &[Checker] = checkers! {
         "A leader keeps sending the same AppendEntries, and the follower keeps rejecting it.",
     replication::find_slow_log_backtracking:
         "A leader backs up by only one entry per rejection.",
+    catch_up::find_rejection_moving_forward:
+        "A leader keeps moving prevLogIndex forward after rejections.",
     catch_up::find_stuck_follower:
         "A follower never catches up, and the RPCs do not show which side is wrong.",
     // This is correct in Lab 2A, so it is reported only if nothing else explains the failure.

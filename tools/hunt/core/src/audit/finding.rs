@@ -285,6 +285,7 @@ impl Restart<'_> {
         .help_if(self.has_snapshot(), CONSISTENT_SNAPSHOT_HELP)
         .help("reply to a PutAppend only after its own entry is applied")
         .help("check that Raft commits an entry only when a majority has persisted it")
+        .help("after a restart, Raft must apply every entry after the snapshot again")
     }
 
     /// The first value that was read after the restart lacks `append`, but a later one has it.
@@ -298,6 +299,7 @@ impl Restart<'_> {
              Get returned the Append",
         )
         .help("send Gets through the log, and reply only when the Get's own entry is applied")
+        .help("an entry that is replayed after a restart must not answer a new request")
         .help("a new leader knows what is committed only once it has committed an entry of its own")
     }
 

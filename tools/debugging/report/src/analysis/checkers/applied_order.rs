@@ -1,7 +1,7 @@
 //! Checkers for the order in which the key/value servers applied commands and snapshots.
 
 use super::diagnosis::{Diagnosis, Layer};
-use crate::analysis::applied_logs::{Divergence, Jump, Origin};
+use crate::analysis::applied_logs::{Divergence, Jump, Origin, find_snapshot_source};
 use crate::analysis::event::Event;
 use crate::analysis::inference::Analysis;
 use record::ServiceEvent;
@@ -56,6 +56,74 @@ pub(super) fn find_skipped_or_repeated_entry(analysis: &Analysis<'_>) -> Option<
     })
 }
 
+/// Finds a key/value server that lost the write that the test missed, because it restored a
+/// snapshot from before that write.
+///
+/// A service may decode an old snapshot and then ignore it, so this is reported only for a write
+/// that is really missing.
+pub(super) fn find_rollback_to_old_snapshot(analysis: &Analysis<'_>) -> Option<Diagnosis> {
+    if analysis.test.is_repeated {
+        return None;
+    }
+    let write = analysis
+        .operations
+        .iter()
+        .rfind(|write| analysis.writes_focused_text(write))?;
+    let commands = analysis.commands_of_write(write);
+    let logs = analysis.applied_logs();
+    let applies = |server| {
+        logs.commands_of(server)
+            .filter(|apply| commands.contains(&apply.digest))
+    };
+    let incarnation =
+        |event: &ServiceEvent| analysis.incarnations.running_at(event.server, event.at);
+    let find_rollback = |restored: &ServiceEvent| {
+        let taken = find_snapshot_source(analysis, restored)?;
+        let is_before_write = applies(taken.server)
+            .find(|apply| incarnation(apply) == incarnation(taken))
+            .is_some_and(|apply| apply.at > taken.at);
+        // If Raft applies the write again after the snapshot, nothing is lost.
+        let applied = applies(restored.server)
+            .filter(|apply| {
+                apply.thread == restored.thread && incarnation(apply) == incarnation(restored)
+            })
+            .last()
+            .filter(|apply| apply.at < restored.at)?;
+        let next = logs
+            .commands_of(restored.server)
+            .find(|command| command.thread == restored.thread && command.at > restored.at)?;
+        is_before_write.then_some((applied, taken, next))
+    };
+    let (restored, (applied, taken, next)) = (0..analysis.servers.count)
+        .flat_map(|server| logs.restores_of(server, Duration::ZERO, analysis.end))
+        .filter(|restored| analysis.is_before_shutdown(restored.at))
+        .filter_map(|restored| Some((restored, find_rollback(restored)?)))
+        .min_by_key(|(restored, _)| restored.at)?;
+    let summary = format!(
+        "old snapshot. Raft gave server {} a snapshot that was older than its state.",
+        restored.server
+    );
+    let rule = "a server's state machine never goes back to an earlier index (Figure 2, State)";
+    let diagnosis = Diagnosis::new(summary, rule)
+        .cause(Event::for_service(restored, "decoded that snapshot"))
+        .evidence(Event::for_service(
+            taken,
+            "encoded a snapshot, before it applied the write",
+        ))
+        .evidence(Event::for_service(
+            applied,
+            &format!("applied {}", write.call.what),
+        ))
+        .context(Some(Event::for_service(
+            next,
+            "went on without applying the write again",
+        )))
+        .help("in InstallSnapshot, ignore a snapshot that ends at or before commitIndex")
+        .help("send snapshots and entries on the apply channel from one thread, in index order")
+        .help("if your service is meant to ignore old snapshots, check that it does");
+    Some(diagnosis)
+}
+
 /// Explains that a server began in the middle of the log, without a snapshot.
 fn diagnose_jump_at_start(analysis: &Analysis<'_>, jump: Jump<'_>) -> Diagnosis {
     let Jump { command, index, .. } = jump;
@@ -71,8 +139,8 @@ fn diagnose_jump_at_start(analysis: &Analysis<'_>, jump: Jump<'_>) -> Diagnosis 
             "the service must receive and restore the snapshot before any later entry",
         )
         .help_if(
-            !has_snapshots,
-            "start lastApplied at 0, and do not persist it",
+            !has_snapshots || restart.is_some(),
+            "start lastApplied at 0, and do not persist it or take it from a persisted commitIndex",
         )
         .context(restart);
     if has_snapshots {

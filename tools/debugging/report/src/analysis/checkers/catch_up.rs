@@ -330,6 +330,51 @@ pub(super) fn find_repeated_snapshot(analysis: &Analysis<'_>) -> Option<Diagnosi
     })
 }
 
+/// Finds a leader whose `prevLogIndex` keeps moving forward after rejections, so that it never
+/// reaches an entry that the follower accepts.
+pub(super) fn find_rejection_moving_forward(analysis: &Analysis<'_>) -> Option<Diagnosis> {
+    answered_requests(analysis).iter().find_map(|requests| {
+        let rejections = final_rejections(analysis, requests)?;
+        // A leader rightly continues after a snapshot, so the two requests must be consecutive.
+        let is_forward = |pair: &&[&RaftRpc]| {
+            pair.iter()
+                .all(|rpc| rpc.kind == RpcKind::Append && rpc.sent >= rejections[0].sent)
+                && pair[0].ended <= Some(pair[1].sent)
+                && pair[0].index.is_some()
+                && pair[0].index < pair[1].index
+        };
+        let moves: Vec<&[&RaftRpc]> = requests.windows(2).filter(is_forward).collect();
+        let &&[rejected, next] = moves
+            .last()
+            .filter(|_| moves.len() >= MIN_REPEATED_ROUNDS)?
+        else {
+            return None;
+        };
+        let &RaftRpc { from, to, .. } = next;
+        let summary = format!(
+            "stuck follower. Leader {from} moved prevLogIndex forward when server {to} rejected it."
+        );
+        let rule =
+            "after a rejection, a leader decrements nextIndex and retries (Figure 2, Leaders)";
+        let index = next.index?;
+        let cause = format!("leader {from} then sent it prevLogIndex {index}");
+        let diagnosis = Diagnosis::new(summary, rule)
+            .cause(next.request_event(cause).with_index(index))
+            .evidence(rejected.rejection_event()?)
+            .note(format!(
+                "this happened {} times, and the follower accepted nothing",
+                moves.len()
+            ))
+            .help("check the index that a rejection reports, and how the leader uses it")
+            .help_if(
+                analysis.servers.has_snapshots,
+                "a prevLogIndex inside the follower's snapshot matches, so do not reject it as if \
+                 the log were too short",
+            );
+        Some(diagnosis)
+    })
+}
+
 /// Finds a follower that rejects everything from its leader, without blaming either of them.
 pub(super) fn find_stuck_follower(analysis: &Analysis<'_>) -> Option<Diagnosis> {
     answered_requests(analysis).iter().find_map(|requests| {

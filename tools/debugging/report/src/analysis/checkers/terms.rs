@@ -219,6 +219,51 @@ pub(super) fn find_accepted_stale_append(analysis: &Analysis<'_>) -> Option<Diag
     })
 }
 
+/// Finds a server that handled a request from the leader of a newer term, but stayed in its own.
+///
+/// A reply with the old term is not enough, because a handler may fill in its reply first.
+pub(super) fn find_ignored_leader_term(analysis: &Analysis<'_>) -> Option<Diagnosis> {
+    let mut suspects = analysis.rpcs.iter().filter(|rpc| {
+        rpc.is_from_leader() && rpc.reply_term.is_some() && rpc.reply_term < rpc.term
+    });
+    suspects.find_map(|rpc| {
+        let &RaftRpc { from, to, .. } = rpc;
+        let term = rpc.term?;
+        let answered = rpc.answered.filter(|at| analysis.is_before_shutdown(*at))?;
+        // A request may have been prepared earlier, but not with an entry that its sender got only
+        // from the newer leader.
+        let is_later = |fact: &Fact<'_>| {
+            let names_newer_entry = |sent: &RaftRpc| {
+                sent.from == to && sent.is_from_leader() && sent.index_term > sent.term
+            };
+            fact.earliest > answered
+                || (fact.latest > answered && fact.source.is_some_and(names_newer_entry))
+        };
+        let later = analysis.facts.iter().find(|fact| {
+            (fact.server, Some(fact.incarnation)) == (to, rpc.receiver_incarnation)
+                && fact.is_certain
+                && (1..term).contains(&fact.term)
+                && analysis.is_before_shutdown(fact.latest)
+                && is_later(fact)
+        })?;
+        let request = rpc.kind.name();
+        let summary =
+            format!("ignored term. Server {to} stayed in its term after {request} from a newer one.");
+        let rule = "a server that sees a newer term adopts it and becomes a follower (Figure 2, All \
+                    Servers)";
+        let cause = format!(
+            "server {to} answered {request} from leader {from} (term {term}) with term {}",
+            rpc.reply_term?
+        );
+        let still_behind = format!("server {to} was still in term {}", later.term);
+        let diagnosis = Diagnosis::new(summary, rule)
+            .cause(rpc.reply_event(cause))
+            .context(Some(later.source_event(still_behind)))
+            .help("compare the terms at the start of every handler, before anything else");
+        Some(diagnosis)
+    })
+}
+
 /// For each server and term in which it was the leader, returns the first fact that proves it.
 fn first_leader_facts<'f, 'a>(analysis: &'f Analysis<'a>) -> impl Iterator<Item = &'f Fact<'a>> {
     let mut seen = VecSet::default();
@@ -251,6 +296,17 @@ fn possible_voters(analysis: &Analysis<'_>, leader: &Fact<'_>) -> Vec<usize> {
         }
     }
     voters.iter().map(|(voter, ())| *voter).collect()
+}
+
+/// Returns how many other servers had answered a leader's RequestVote before it acted as the leader.
+fn count_repliers(analysis: &Analysis<'_>, leader: &Fact<'_>) -> usize {
+    let mut repliers = VecSet::default();
+    for rpc in vote_requests(analysis, leader) {
+        if rpc.to != rpc.from && rpc.has_reply && rpc.ended <= Some(leader.latest) {
+            repliers.insert(rpc.to);
+        }
+    }
+    repliers.iter().len()
 }
 
 /// A vote that a server provably cast.
@@ -414,6 +470,11 @@ pub(super) fn find_leader_without_majority(analysis: &Analysis<'_>) -> Option<Di
         let diagnosis = Diagnosis::new(summary, rule)
             .cause(leader.source_event(cause))
             .note(votes)
+            .help_if(
+                analysis.is_majority(count_repliers(analysis, leader) + 1),
+                "enough servers had replied, but some refused, so count a reply only if \
+                 `vote_granted` is true",
+            )
             .help_if(
                 has_campaigned,
                 "clear the votes for each election, and count only votes from the current term, \
