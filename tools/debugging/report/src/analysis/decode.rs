@@ -89,7 +89,7 @@ pub(crate) fn decode_rpcs(
     for other in types.iter_mut().filter(|t| t.kind != RpcKind::Append) {
         match other.kind {
             RpcKind::Vote => votes::find_columns(other, &observations, &rpcs),
-            RpcKind::Snapshot => snapshots::find_columns(other, numbering, &rpcs),
+            RpcKind::Snapshot => snapshots::find_columns(other, &observations, numbering, &rpcs),
             _ => {}
         }
         other.columns.commit = numbering.named_commit(&other.schema);

@@ -3,13 +3,22 @@
 use super::appends::Numbering;
 use super::column::{Column, OFFSETS};
 use super::names::{is_index_name, is_index_term_name};
+use super::observations::Observations;
 use super::request_type::{Request, RequestType};
 use crate::analysis::raft_rpc::{RaftRpc, RpcKind};
 use std::collections::BTreeSet;
 
 /// Sets the columns of a type that seems to be InstallSnapshot. AppendEntries must have been read.
 /// If its name did not give its kind, it must name entries that leaders have sent.
-pub(super) fn find_columns(snapshots: &mut RequestType, numbering: Numbering, rpcs: &[RaftRpc]) {
+pub(super) fn find_columns(
+    snapshots: &mut RequestType,
+    observations: &Observations<'_>,
+    numbering: Numbering,
+    rpcs: &[RaftRpc],
+) {
+    if snapshots.columns.term.0.len() > 1 {
+        narrow_term(snapshots, observations);
+    }
     let named_index = snapshots
         .schema
         .find_named(|name| is_index_name(RpcKind::Snapshot, name));
@@ -30,6 +39,32 @@ pub(super) fn find_columns(snapshots: &mut RequestType, numbering: Numbering, rp
     snapshots.columns.index_term = Column::literal(term_slots);
 }
 
+/// Keeps only the candidates for the term in which each sender is known to have led. A leader sends
+/// AppendEntries too, so its term is known even if the polls missed it.
+fn narrow_term(snapshots: &mut RequestType, observations: &Observations<'_>) {
+    let is_led = |request: &Request, slot: usize| {
+        let term = snapshots.number(request, slot);
+        term.is_none_or(|term| observations.leader_of(term as u64) == Some(request.from))
+    };
+    let mut slots: Vec<usize> = snapshots
+        .columns
+        .term
+        .0
+        .iter()
+        .map(|source| source.slot)
+        .collect();
+    slots.retain(|slot| {
+        snapshots
+            .requests
+            .iter()
+            .all(|request| is_led(request, *slot))
+    });
+    // The term of the snapshot's last entry must not be the only one left.
+    if slots.len() > 1 {
+        snapshots.columns.term = Column::literal(slots);
+    }
+}
+
 /// Returns the slots of the index and of the term that most often name an entry that was sent.
 fn infer_slots(
     snapshots: &RequestType,
@@ -48,6 +83,13 @@ fn infer_slots(
         .filter(|slot| named_index.is_none_or(|named| named == **slot))
     {
         for &term_slot in free_slots.iter().filter(|slot| **slot != index_slot) {
+            let mut term_sources = snapshots.columns.term.0.iter();
+            if term_sources.len() > 0
+                && term_sources.all(|source| [index_slot, term_slot].contains(&source.slot))
+            {
+                // No slot would be left for the sender's term.
+                continue;
+            }
             let entry = |request: &Request| {
                 let index = snapshots.number(request, index_slot)? + numbering.index?;
                 Some((index as u64, snapshots.number(request, term_slot)? as u64))
