@@ -1,12 +1,14 @@
 //! Checkers for Raft's rules about terms and votes.
 
 use super::diagnosis::Diagnosis;
+use super::elections::find_leader_ignoring_newer_term;
 use crate::analysis::event::{Anchor, Event};
 use crate::analysis::facts::{Fact, Role};
 use crate::analysis::inference::Analysis;
 use crate::analysis::raft_rpc::{RaftRpc, RpcKind};
 use crate::analysis::vec_map::{VecMap, VecSet};
 use record::{CommandStage, ObservedState};
+use std::cell::LazyCell;
 use std::time::Duration;
 
 const REJECT_STALE_TERM_RULE: &str = "a server rejects every RPC from an older term (section 5.1)";
@@ -223,11 +225,16 @@ pub(super) fn find_accepted_stale_append(analysis: &Analysis<'_>) -> Option<Diag
 ///
 /// A reply with the old term is not enough, because a handler may fill in its reply first.
 pub(super) fn find_ignored_leader_term(analysis: &Analysis<'_>) -> Option<Diagnosis> {
+    // A leader that ignores AppendEntries too has a diagnosis of its own.
+    let has_stubborn_leader = LazyCell::new(|| find_leader_ignoring_newer_term(analysis).is_some());
     let mut suspects = analysis.rpcs.iter().filter(|rpc| {
         rpc.is_from_leader() && rpc.reply_term.is_some() && rpc.reply_term < rpc.term
     });
     suspects.find_map(|rpc| {
         let &RaftRpc { from, to, .. } = rpc;
+        if rpc.kind == RpcKind::Append && *has_stubborn_leader {
+            return None;
+        }
         let term = rpc.term?;
         let answered = rpc.answered.filter(|at| analysis.is_before_shutdown(*at))?;
         // A request may have been prepared earlier, but not with an entry that its sender got only
@@ -247,10 +254,11 @@ pub(super) fn find_ignored_leader_term(analysis: &Analysis<'_>) -> Option<Diagno
                 && is_later(fact)
         })?;
         let request = rpc.kind.name();
-        let summary =
-            format!("ignored term. Server {to} stayed in its term after {request} from a newer one.");
-        let rule = "a server that sees a newer term adopts it and becomes a follower (Figure 2, All \
-                    Servers)";
+        let summary = format!(
+            "ignored term. Server {to} stayed in its term after {request} from a newer one."
+        );
+        let rule = "a server that sees a newer term adopts it and becomes a follower (Figure 2, \
+                    All Servers)";
         let cause = format!(
             "server {to} answered {request} from leader {from} (term {term}) with term {}",
             rpc.reply_term?
@@ -298,7 +306,7 @@ fn possible_voters(analysis: &Analysis<'_>, leader: &Fact<'_>) -> Vec<usize> {
     voters.iter().map(|(voter, ())| *voter).collect()
 }
 
-/// Returns how many other servers had answered a leader's RequestVote before it acted as the leader.
+/// Counts the other servers that had answered a leader's RequestVote before it acted as one.
 fn count_repliers(analysis: &Analysis<'_>, leader: &Fact<'_>) -> usize {
     let mut repliers = VecSet::default();
     for rpc in vote_requests(analysis, leader) {

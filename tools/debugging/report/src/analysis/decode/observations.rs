@@ -98,7 +98,7 @@ impl<'a> Observations<'a> {
         incarnation.is_some() && incarnation == self.incarnations.running_at(server, second)
     }
 
-    /// Whether the incarnation to which `rpc` was sent answered it. A killed one may reply anything.
+    /// Whether the incarnation to which `rpc` was sent answered it. A killed one may say anything.
     pub(super) fn is_answered(&self, rpc: &RaftRpc) -> bool {
         rpc.answered
             .is_some_and(|answered| self.runs_between(rpc.to, rpc.sent, answered))

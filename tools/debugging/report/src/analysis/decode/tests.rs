@@ -210,7 +210,12 @@ fn advice_names_the_field_and_following_it_restores_the_value() {
 
 #[test]
 fn entries_encoded_as_bytes_are_not_read_as_terms() {
-    let read = read_request!("Raft.AppendEntries", term: u64 = 3, prev_log_index: u64 = 0, entries: Vec<u8> = vec![9, 8, 7],);
+    let read = read_request! {
+        "Raft.AppendEntries",
+        term: u64 = 3,
+        prev_log_index: u64 = 0,
+        entries: Vec<u8> = vec![9, 8, 7],
+    };
     assert_eq!(
         (read.rpcs[0].index, read.rpcs[0].last_index()),
         (Some(0), None)
@@ -220,13 +225,23 @@ fn entries_encoded_as_bytes_are_not_read_as_terms() {
 
 #[test]
 fn request_with_a_heartbeat_flag_has_no_known_index() {
-    let read = read_request!("Raft.AppendEntries", term: u64 = 3, prev_log_index: u64 = 0, is_heartbeat: bool = true,);
+    let read = read_request! {
+        "Raft.AppendEntries",
+        term: u64 = 3,
+        prev_log_index: u64 = 0,
+        is_heartbeat: bool = true,
+    };
     assert_eq!((read.rpcs[0].term, read.rpcs[0].index), (Some(3), None));
 }
 
 #[test]
 fn vote_request_with_an_unexplained_field_has_unknown_kind() {
-    let read = read_request!("Raft.RequestVote", term: u64 = 3, last_log_index: u64 = 7, message_type: u64 = 1,);
+    let read = read_request! {
+        "Raft.RequestVote",
+        term: u64 = 3,
+        last_log_index: u64 = 7,
+        message_type: u64 = 1,
+    };
     assert_eq!(read.rpcs[0].kind, RpcKind::Unknown);
 }
 

@@ -149,7 +149,7 @@ pub(super) fn infer_verdicts(
         let is_same_term = counts.stale == 0 && counts.must_reject + counts.backed_up > 0;
         // A flag has only two values, so one of them settles the other.
         let is_opposite = !form.is_enum
-            && matches!(&form.parts[..], [flag] if flag.ends_with(": true") || flag.ends_with(": false"))
+            && matches!(&form.parts[..], [part] if !part.ends_with(": None"))
             && accepting.is_some_and(|other| other.parts.len() == 1 && other.parts != form.parts);
         let verdict = if accepting == Some(form) {
             Verdict::Accept
@@ -305,7 +305,7 @@ fn count_appends<'a>(
             if previous.entry_count > Some(0) && previous.last_index() == Some(index) && is_current
             {
                 counts.advanced += 1;
-                // Without the start of the test, a leader's progress is the best evidence that there is.
+                // Without the start of the test, a leader's progress is the best evidence.
                 counts.must_accept += usize::from(!observations.has_all_rpcs);
             } else if previous.index > Some(index) {
                 counts.backed_up += 1;

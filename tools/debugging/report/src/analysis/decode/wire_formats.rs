@@ -115,11 +115,12 @@ fn figure_2<I: Serialize + DeserializeOwned>(
     };
     match rpc.kind {
         RpcKind::Append => {
+            let entries = entries(rpc).map(|(term, command)| Entry { term, command });
             let args = message! { <I>
                 term: u64 = term,
                 prev_log_index: Index = leader_index(index),
                 prev_log_term: u64 = index_term,
-                entries: Vec<Entry> = entries(rpc).map(|(term, command)| Entry { term, command }).collect(),
+                entries: Vec<Entry> = entries.collect(),
                 leader_commit: Index = leader_index(rpc.commit.unwrap()),
             };
             encode("Raft.AppendEntries", &args, &reply)
@@ -232,7 +233,7 @@ fn to_answer(rpc: &RaftRpc) -> Answer {
     }
 }
 
-/// Uses no name from Figure 2. Indexes are optional tuples that count from 0, and replies are enums.
+/// Uses its own names. Indexes are optional tuples that count from 0, and replies are enums.
 fn own_names(rpc: &RaftRpc) -> Encoded {
     let answer = to_answer(rpc);
     match to_request(rpc) {
