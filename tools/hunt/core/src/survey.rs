@@ -31,8 +31,11 @@ pub(crate) fn run_survey(
             scope.spawn(worker);
         }
     });
-    for paragraph in runner.describe_coverage() {
-        eprintln!("{paragraph}");
+    // One trial says nothing about what a hunt is blind to.
+    if seeds.end - seeds.start > 1 {
+        for paragraph in runner.describe_coverage() {
+            eprintln!("{paragraph}");
+        }
     }
 }
 
