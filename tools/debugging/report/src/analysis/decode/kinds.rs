@@ -2,7 +2,7 @@
 
 use super::column::Column;
 use super::message::Cell;
-use super::names::{normalize_name, suggests_sender_term};
+use super::names::{normalize_name, suggests_sender, suggests_sender_term};
 use super::observations::Observations;
 use super::request_type::{Request, RequestType, VOTE_ARGUMENT_COUNT};
 use crate::analysis::raft_rpc::{RaftRpc, RpcKind};
@@ -156,11 +156,12 @@ fn observed_term_slots(
         }
         Some(score)
     };
-    let scores: Vec<TermScore> = request_type
-        .free_slots()
-        .into_iter()
-        .filter_map(score)
-        .collect();
+    // Server 1 may lead term 1 and server 2 term 2, so only its name rules out the sender's slot.
+    let mut candidates = request_type.free_slots();
+    let sender = request_type.columns.sender.only_slot();
+    candidates
+        .extend(sender.filter(|slot| !suggests_sender(&request_type.schema.slot(*slot).name)));
+    let scores: Vec<TermScore> = candidates.into_iter().filter_map(score).collect();
     if !scores
         .iter()
         .any(|score| score.is_plausible(requests.len()))

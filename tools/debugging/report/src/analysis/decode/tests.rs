@@ -8,8 +8,9 @@ use crate::analysis::checkers::raft_model::{InjectedBug, run_model};
 use crate::analysis::inference::Analysis;
 use crate::analysis::raft_rpc::{RaftRpc, RpcKind};
 use crate::analysis::recording::Recording;
-use crate::analysis::test_fixtures::recording_from_script;
+use crate::analysis::test_fixtures::{MILLISECOND, recording_from_script};
 use labrpc::{Outlines, Step};
+use lines::ServerState;
 use record::{RecordedRpcs, Sender};
 use serde::{Deserialize, Serialize};
 
@@ -311,4 +312,22 @@ fn appended_entries_goes_by_names() {
         (1, 8)
     );
     assert_eq!(appended_entries("KVServer.PutAppend", fields), (0, 0));
+}
+
+#[test]
+fn term_that_always_equals_the_senders_number_is_still_found() {
+    let mut truth = recording_from_script("5 1>0 append 1 0/0 yes; 15 2>0 append 2 0/0 yes");
+    for (millis, server) in [(4, 1), (14, 2)] {
+        let at = millis * MILLISECOND;
+        let state = ServerState {
+            term: server as u64,
+            is_leader: true,
+        };
+        truth.servers.record_state(at, at, server, state);
+    }
+    let read = read_back(&truth, FORMATS[6].1);
+    assert_eq!(
+        (read.rpcs[1].kind, read.rpcs[1].term),
+        (RpcKind::Append, Some(2))
+    );
 }
