@@ -20,6 +20,7 @@ mod job;
 mod late_policy;
 mod machine_failure;
 mod options;
+mod pause_monitor;
 mod plan;
 mod procfs;
 mod reaper;

@@ -14,6 +14,9 @@ const THREADS_EXHAUSTED: &str = "other processes were using up the thread limit"
 /// nested panic.
 const ABORT_MESSAGES: [&str; 3] = ["memory allocation of", "overflowed its stack", "panic"];
 
+/// The signals with which a damaged program crashes. Safe Rust does not cause them.
+const CRASH_SIGNALS: [Signal; 3] = [Signal::SEGV, Signal::BUS, Signal::ILL];
+
 /// The messages with which labrpc and `std::thread::spawn` report that a thread could not start.
 const SPAWN_FAILURE_MESSAGES: [&str; 2] = ["cannot start a thread", "failed to spawn thread"];
 
@@ -66,7 +69,9 @@ fn describe_exit_status(status: ExitStatus, output: &str) -> Option<String> {
     if signal == Signal::ABORT.as_raw() && contains_any(output, &ABORT_MESSAGES) {
         None
     } else if signal == Signal::KILL.as_raw() {
-        Some("the machine was probably out of memory (SIGKILL)".to_string())
+        Some("the system was killing it, for example for lack of memory".to_string())
+    } else if CRASH_SIGNALS.iter().any(|crash| crash.as_raw() == signal) {
+        Some("its program may have been damaged, so delete the cache if this repeats".to_string())
     } else {
         Some("something outside the test was sending signals".to_string())
     }

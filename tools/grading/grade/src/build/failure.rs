@@ -24,7 +24,7 @@ const MACHINE_FAILURES: [(&str, &str); 8] = [
     ("Too many open files", "too many files are open"),
     (
         "SIGKILL",
-        "the compiler was killed, probably because the machine ran out of memory",
+        "the compiler was killed, for example for lack of memory or by `ulimit -t`",
     ),
     ("linking with", "the linker failed"),
     ("(signal: ", "a signal ended the compiler"),

@@ -4,6 +4,7 @@ use super::{GradingJob, MIN_TIME_TO_START_SIMULATION};
 use crate::console::{ensure_output_was_written, print_line, print_text};
 use crate::cpu_contention::ContentionMonitor;
 use crate::options::Clock;
+use crate::pause_monitor::PauseMonitor;
 use crate::plan::{Inconclusive, NextAction, PlannedRun, RunPurpose, RunResult, next_action};
 use crate::report::reproduce;
 use crate::results::{PassedRun, Reason};
@@ -298,7 +299,9 @@ fn run_in_real_time(
         }));
     }
     let monitor = ContentionMonitor::start();
+    let pause_monitor = PauseMonitor::start()?;
     let TestOutput { result, output } = runner.run_test(test.function, timeout, None)?;
+    let pause = pause_monitor.finish();
     let failure = match result {
         Ok(pass) => {
             let seconds = pass.stats.map_or(0.0, |stats| stats.seconds);
@@ -310,6 +313,7 @@ fn run_in_real_time(
     };
     let machine_problem = runner
         .describe_machine_cause(&failure, &output, Clock::Real)
+        .or(pause)
         .or_else(|| monitor.describe_contention());
     let reason = failure_reason_with_test_output(&failure, &output);
     print_line("FAILED");
