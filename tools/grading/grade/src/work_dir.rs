@@ -35,8 +35,17 @@ const OTHERS_READ_EXECUTE_MODE: u32 = 0o005;
 pub struct WorkDir {
     root: PathBuf,
     temp_dir: Option<TempDir>,
-    /// The open `--work` directory, whose lock keeps other graders out.
-    _lock: Option<File>,
+    _lock: Option<DirLock>,
+}
+
+/// A lock on the `--work` directory, which keeps other graders out.
+struct DirLock(File);
+
+impl Drop for DirLock {
+    fn drop(&mut self) {
+        // Closing the file is not enough while a child that is just starting has a copy of it.
+        let _ = flock(&self.0, FlockOperation::Unlock);
+    }
 }
 
 impl WorkDir {
@@ -150,8 +159,8 @@ fn create_temp_dir() -> Result<TempDir> {
         .context("cannot create a temporary work folder (set TMPDIR or use --work)")
 }
 
-/// Creates `dir` if necessary, and locks it until the returned file is closed.
-fn create_and_lock_dir(dir: &Path) -> Result<File> {
+/// Creates `dir` if necessary, and locks it.
+fn create_and_lock_dir(dir: &Path) -> Result<DirLock> {
     let context = || format!("cannot use {} as the work folder (--work)", dir.display());
     fs::create_dir_all(dir).with_context(context)?;
     let file = File::open(dir).with_context(context)?;
@@ -161,7 +170,7 @@ fn create_and_lock_dir(dir: &Path) -> Result<File> {
         "--work {}: another grader is using this folder. Give each grader its own.",
         dir.display()
     );
-    Ok(file)
+    Ok(DirLock(file))
 }
 
 /// Empties the directory `dir`, and leaves in it only the file that marks it as the
