@@ -1,6 +1,8 @@
 //! Examines the recording of a trial once, for both the safety checkers and the persistence audit.
 
 use crate::analysis::checkers::first_safety_violation;
+use crate::analysis::checkers::log_evidence::CheckerInput;
+use crate::analysis::checkers::rule_counts::{RuleCounts, count_checks};
 use crate::analysis::inference::Analysis;
 use crate::analysis::recording::Recording;
 use crate::promises::{Promises, Save, promises_per_save};
@@ -23,22 +25,30 @@ pub struct Examination {
 ///
 /// No other thread may run during this call.
 pub fn examine_recording(saves: &[Save]) -> Examination {
+    examine_and_count(saves).0
+}
+
+/// Like [`examine_recording`], but also returns how much the safety checkers checked.
+pub fn examine_and_count(saves: &[Save]) -> (Examination, RuleCounts) {
     Recording::with_server_data(|recording| {
         let vote_format = recording.vote_reader.clone().map(VoteFormat::new);
         let gaps: Vec<String> = recording.gaps.iter().map(ToString::to_string).collect();
         let naming_problem = (!gaps.is_empty()).then(|| gaps.join("\n"));
         if !recording.is_complete {
-            return Examination {
+            let examination = Examination {
                 naming_problem,
                 ..Examination::default()
             };
+            return (examination, RuleCounts::default());
         }
         let analysis = Analysis::new(recording);
-        Examination {
-            has_safety_violation: first_safety_violation(&analysis).is_some(),
-            promises: promises_per_save(&analysis, saves),
+        let input = CheckerInput::new(&analysis);
+        let examination = Examination {
+            has_safety_violation: first_safety_violation(&input).is_some(),
+            promises: promises_per_save(&input, saves),
             vote_format,
             naming_problem,
-        }
+        };
+        (examination, count_checks(&analysis))
     })
 }

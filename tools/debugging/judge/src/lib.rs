@@ -22,7 +22,8 @@ mod promises;
 mod votes;
 
 pub use analysis::checkers::has_safety_violation;
+pub use analysis::checkers::rule_counts::RuleCounts;
 pub use compat::*;
-pub use examination::{Examination, examine_recording};
+pub use examination::{Examination, examine_and_count, examine_recording};
 pub use promises::{Circumstances, EntryPromise, Promises, Save, TermPromise, VotePromise};
 pub use votes::{Candidacy, RivalRequest, VoteFormat};

@@ -3,11 +3,12 @@
 //! The hunt's persistence audit compares these promises with the persisted state. Only the `judge`
 //! crate uses this module. `report` compiles it just to run its tests.
 
-use crate::analysis::inference::Analysis;
+use crate::analysis::checkers::log_evidence::{CheckerInput, PrefixProofKind, RequiredEntry};
 use crate::analysis::raft_rpc::{RaftRpc, RpcKind};
 use crate::analysis::server_events::{ServerEvent, ServerEventKind};
-use record::CommandStage;
+use std::iter::Peekable;
 use std::time::Duration;
+use std::vec;
 
 /// A handler that takes longer than this was probably stalled.
 const SLOW_HANDLER_THRESHOLD: Duration = Duration::from_millis(25);
@@ -100,11 +101,10 @@ impl Circumstances {
 
 /// Returns the promises for each of `saves`, which must be in chronological order. The recording
 /// must be complete.
-pub(crate) fn promises_per_save(analysis: &Analysis<'_>, saves: &[Save]) -> Vec<Promises> {
+pub(crate) fn promises_per_save(analysis: &CheckerInput<'_, '_>, saves: &[Save]) -> Vec<Promises> {
     let server_count = analysis.servers.count;
-    let indexes_match_tests = analysis.indexes_match_tests();
     let mut trackers: Vec<PromiseTracker<'_, '_>> = (0..server_count)
-        .map(|server| PromiseTracker::new(analysis, server, indexes_match_tests))
+        .map(|server| PromiseTracker::new(analysis, server))
         .collect();
     let mut latest_saves: Vec<Option<usize>> = vec![None; server_count];
     let mut result: Vec<Promises> = Vec::with_capacity(saves.len());
@@ -129,51 +129,32 @@ pub(crate) fn promises_per_save(analysis: &Analysis<'_>, saves: &[Save]) -> Vec<
     result
 }
 
-/// A leader and the term in which it was elected.
-#[derive(Clone, Copy, PartialEq, Eq)]
-struct Leader {
-    term: u64,
-    server: usize,
-}
-
 /// Follows the events of one server, and keeps its promises up to date.
 struct PromiseTracker<'a, 'rpc> {
-    analysis: &'a Analysis<'rpc>,
+    analysis: &'a CheckerInput<'a, 'rpc>,
     server: usize,
-    /// Whether the log indexes in RPCs can be compared with those of applied commands.
-    indexes_match_tests: bool,
     term: Option<TermPromise>,
     vote: Option<VotePromise>,
     entry: Option<EntryPromise>,
-    /// The newest term whose leader is known to have `entry`. Older leaders cannot overwrite it.
-    entry_confirmed_in: u64,
+    /// When a newer leader may first have overwritten `entry`.
+    entry_lapses_at: Option<Duration>,
+    /// The entries that the server has yet to promise, in chronological order.
+    future_entries: Peekable<vec::IntoIter<RequiredEntry<'rpc>>>,
     /// The circumstances of the latest event.
     circumstances: Circumstances,
-    /// The leaders from which the server has received a request.
-    known_leaders: Vec<Leader>,
-    /// An upper bound for the commit index that the server has learned from others.
-    learned_commit_index: u64,
-    /// The newest term in which the server was the leader.
-    leader_term: u64,
-    /// For each follower, an upper bound for its `matchIndex` in `leader_term`.
-    match_indexes: Vec<u64>,
 }
 
 impl<'a, 'rpc> PromiseTracker<'a, 'rpc> {
-    fn new(analysis: &'a Analysis<'rpc>, server: usize, indexes_match_tests: bool) -> Self {
+    fn new(analysis: &'a CheckerInput<'a, 'rpc>, server: usize) -> Self {
         PromiseTracker {
             analysis,
             server,
-            indexes_match_tests,
             term: None,
             vote: None,
             entry: None,
-            entry_confirmed_in: 0,
+            entry_lapses_at: None,
+            future_entries: analysis.persisted_entries(server).into_iter().peekable(),
             circumstances: Circumstances::default(),
-            known_leaders: Vec::new(),
-            learned_commit_index: 0,
-            leader_term: 0,
-            match_indexes: vec![0; analysis.servers.count],
         }
     }
 
@@ -197,112 +178,29 @@ impl<'a, 'rpc> PromiseTracker<'a, 'rpc> {
 
     fn observe(&mut self, event: &ServerEvent<'_>, saved_at: Option<Duration>) {
         self.circumstances = Circumstances::default();
-        match event.kind {
-            ServerEventKind::ReceivedRequest(rpc) if rpc.is_from_leader() => {
-                self.observe_leader_contact(rpc);
-            }
-            ServerEventKind::SentRequest(rpc) if rpc.is_from_leader() => {
-                self.observe_own_leadership(rpc);
-            }
-            ServerEventKind::Command(command)
-                if matches!(command.step, CommandStage::Applied) && self.indexes_match_tests =>
-            {
-                self.observe_commit(command.index, event.at);
-            }
-            ServerEventKind::ReceivedReply(rpc) => self.observe_received_reply(rpc),
-            ServerEventKind::SentReply(rpc) => self.observe_sent_reply(rpc, event.at, saved_at),
-            _ => {}
-        }
-    }
-
-    /// A newer leader may overwrite the promised entry, unless it is known to have that entry too.
-    fn observe_leader_contact(&mut self, rpc: &RaftRpc) {
-        let commit_index = match rpc.kind {
-            RpcKind::Snapshot => rpc.index.map(|index| index.max(rpc.commit.unwrap_or(0))),
-            _ => rpc.commit,
-        };
-        self.learn_commit_index(commit_index.unwrap_or(u64::MAX));
-
-        let leader = Leader {
-            term: rpc.term.unwrap_or(u64::MAX),
-            server: rpc.from,
-        };
-        if !self
-            .known_leaders
-            .iter()
-            .rev()
-            .any(|known| *known == leader)
-        {
-            self.known_leaders.push(leader);
-        }
-        if let Some(entry) = self.entry
-            && self.may_overwrite(leader, entry, self.entry_confirmed_in)
-        {
+        if self.entry_lapses_at.is_some_and(|lapse| lapse <= event.at) {
             self.entry = None;
         }
-    }
-
-    fn learn_commit_index(&mut self, index: u64) {
-        self.learned_commit_index = self.learned_commit_index.max(index);
-    }
-
-    /// Whether `leader` may overwrite an entry that was in the log of the leader of `confirmed_in`.
-    fn may_overwrite(&self, leader: Leader, entry: EntryPromise, confirmed_in: u64) -> bool {
-        if leader.term <= confirmed_in {
-            return false;
+        // Only these events make promises. Others may have the same time.
+        if matches!(
+            event.kind,
+            ServerEventKind::SentRequest(_)
+                | ServerEventKind::SentReply(_)
+                | ServerEventKind::Command(_)
+        ) {
+            let is_due = |entry: &RequiredEntry<'_>| entry.proof.at <= event.at;
+            while let Some(entry) = self.future_entries.next_if(is_due) {
+                self.promise_entry(&entry);
+            }
         }
-        // All entries of a term come from one leader, so a log with a later one has this one too.
-        let log = self.analysis.leader_logs.get(&(leader.term, leader.server));
-        let next_known = log.and_then(|log| log.range(entry.index..).next());
-        next_known.is_none_or(|(_, known)| known.term != entry.term)
-    }
-
-    fn observe_own_leadership(&mut self, rpc: &RaftRpc) {
-        let Some(term) = rpc.term else { return };
-        self.promise_term(term, rpc.sent);
-        if term > self.leader_term {
-            self.leader_term = term;
-            self.match_indexes.fill(0);
-        }
-        if let Some(commit_index) = rpc.commit
-            && term == self.leader_term
-        {
-            self.observe_commit(commit_index, rpc.sent);
-        }
-    }
-
-    /// If a leader commits an entry of its term that too few followers have acknowledged, it must
-    /// have counted itself. Until then, it may replicate entries that it has not persisted.
-    fn observe_commit(&mut self, index: u64, at: Duration) {
-        let term = self.leader_term;
-        let own_log = self.analysis.leader_logs.get(&(term, self.server));
-        let is_from_own_term = own_log
-            .and_then(|log| log.get(&index))
-            .is_some_and(|entry| entry.term == term);
-        let replicas = self.match_indexes.iter().filter(|last| **last >= index);
-        if is_from_own_term
-            && self.learned_commit_index < index
-            && !self.analysis.is_majority(replicas.count())
-        {
-            let entry = EntryPromise {
-                index,
-                term,
-                is_as_leader: true,
-                at,
-            };
-            self.promise_entry(entry, term);
-        }
-    }
-
-    fn observe_received_reply(&mut self, rpc: &RaftRpc) {
-        self.learn_commit_index(rpc.reply_commit.unwrap_or(0));
-        if rpc.is_from_leader() && rpc.term == Some(self.leader_term) && rpc.to != self.server {
-            // A number in the reply may acknowledge more than the request contained.
-            let acknowledged = match (rpc.accepted_up_to, rpc.last_index()) {
-                (None, Some(last_index)) => last_index,
-                _ => u64::MAX,
-            };
-            self.match_indexes[rpc.to] = self.match_indexes[rpc.to].max(acknowledged);
+        match event.kind {
+            ServerEventKind::SentRequest(rpc) if rpc.is_from_leader() => {
+                if let Some(term) = rpc.term {
+                    self.promise_term(term, rpc.sent);
+                }
+            }
+            ServerEventKind::SentReply(rpc) => self.observe_sent_reply(rpc, event.at, saved_at),
+            _ => {}
         }
     }
 
@@ -319,30 +217,12 @@ impl<'a, 'rpc> PromiseTracker<'a, 'rpc> {
                 self.promise_term(term, at);
                 self.promise_vote(rpc, term, at);
             }
-            RpcKind::Append => {
-                self.promise_term(term, at);
-                if let Some(entry) = self.acknowledged_entry(rpc, term, at) {
-                    self.promise_entry(entry, term);
-                }
-            }
+            RpcKind::Append => self.promise_term(term, at),
             RpcKind::PreVote | RpcKind::Snapshot | RpcKind::Unknown => {}
         }
         if !has_saved && self.circumstances != Circumstances::default() {
             self.circumstances.insert(Circumstance::PromisedWithoutSave);
         }
-    }
-
-    /// Returns the last entry with a known term that the reply to `rpc` acknowledges.
-    fn acknowledged_entry(&self, rpc: &RaftRpc, term: u64, at: Duration) -> Option<EntryPromise> {
-        let last_index = rpc.confirmed_index()?;
-        let log = self.analysis.leader_logs.get(&(term, rpc.from))?;
-        let (index, entry) = log.range(..=last_index).next_back()?;
-        Some(EntryPromise {
-            index: *index,
-            term: entry.term,
-            is_as_leader: false,
-            at,
-        })
     }
 
     fn note_unusual_handler(&mut self, rpc: &RaftRpc, answered: Duration) {
@@ -402,33 +282,39 @@ impl<'a, 'rpc> PromiseTracker<'a, 'rpc> {
         self.circumstances.insert(Circumstance::NewVote);
     }
 
-    /// Records that the server vouched for `entry` to the leader of `confirmed_in`.
-    fn promise_entry(&mut self, entry: EntryPromise, confirmed_in: u64) {
-        let is_later_entry = self.entry.is_none_or(|promise| promise.index < entry.index);
-        let is_news = is_later_entry || self.entry_confirmed_in < confirmed_in;
-        if !is_news {
+    /// Records that others rely on the server to have `entry`, unless it promised a later one.
+    fn promise_entry(&mut self, entry: &RequiredEntry<'_>) {
+        if self
+            .entry
+            .is_some_and(|promise| promise.index >= entry.index)
+        {
             return;
         }
         // A stalled handler may reply after a newer leader has already overwritten the entry.
-        let mut leaders = self.known_leaders.iter();
-        if leaders.any(|leader| self.may_overwrite(*leader, entry, confirmed_in)) {
+        let lapses_at = self.analysis.earliest_overwrite(self.server, entry);
+        if lapses_at.is_some_and(|lapse| lapse <= entry.proof.at) {
             return;
         }
-        self.entry_confirmed_in = confirmed_in;
-        if is_later_entry {
-            self.entry = Some(entry);
-            self.circumstances.insert(if entry.is_as_leader {
-                Circumstance::CountedItself
-            } else {
-                Circumstance::AcknowledgedEntry
-            });
-        }
+        let is_as_leader = entry.proof.kind != PrefixProofKind::Confirmed;
+        self.entry_lapses_at = lapses_at;
+        self.entry = Some(EntryPromise {
+            index: entry.index,
+            term: entry.term,
+            is_as_leader,
+            at: entry.proof.at,
+        });
+        self.circumstances.insert(if is_as_leader {
+            Circumstance::CountedItself
+        } else {
+            Circumstance::AcknowledgedEntry
+        });
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::analysis::inference::Analysis;
     use crate::analysis::test_fixtures::{MILLISECOND, recording_from_script};
 
     /// Returns the promises that apply to a save that `server` makes at `millis`, and never
@@ -436,7 +322,8 @@ mod tests {
     fn promises_at(script: &str, server: usize, millis: u32) -> Promises {
         let recording = recording_from_script(script);
         let at = millis * MILLISECOND;
-        promises_per_save(&Analysis::new(&recording), &[Save { server, at }])[0]
+        let analysis = Analysis::new(&recording);
+        promises_per_save(&CheckerInput::new(&analysis), &[Save { server, at }])[0]
     }
 
     fn promised_entry(script: &str, server: usize, millis: u32) -> Option<(u64, u64)> {
@@ -469,7 +356,10 @@ mod tests {
         assert_eq!(promised_entry(acknowledged, 1, 30), Some((2, 1)));
         let with_entry = format!("{acknowledged}; 20 2>1 append 2 2/1 yes");
         assert_eq!(promised_entry(&with_entry, 1, 30), Some((2, 1)));
-        let without_entry = format!("{acknowledged}; 20 2>1 append 2 1/1 yes");
+        // An accepted heartbeat replaces nothing.
+        let heartbeat = format!("{acknowledged}; 20 2>1 append 2 1/1 yes");
+        assert_eq!(promised_entry(&heartbeat, 1, 30), Some((2, 1)));
+        let without_entry = format!("{acknowledged}; 20 2>1 append 2 2/2 no");
         assert_eq!(promised_entry(&without_entry, 1, 30), None);
         // Until the newer leader's request arrived, the promise applied.
         assert_eq!(promised_entry(&without_entry, 1, 0), Some((2, 1)));

@@ -4,7 +4,7 @@
 //! One trial may have too little to go by, so only the totals of a hunt are reported.
 
 use harness::TestPass;
-use judge::Examination;
+use judge::{Examination, RuleCounts};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -17,7 +17,10 @@ const MAX_TRIALS_PER_GAP: u64 = 2;
 /// A check that cannot run in every trial or for every solution.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) enum Check {
-    Rules,
+    GrantedVotes,
+    CandidateLogs,
+    ConsistencyChecks,
+    CommitIndexes,
     Terms,
     Votes,
     Entries,
@@ -28,7 +31,10 @@ impl Check {
     /// Returns a plural noun for what the check counts.
     fn unit(self) -> &'static str {
         match self {
-            Check::Rules => "runs' RPCs",
+            Check::GrantedVotes => "granted votes",
+            Check::CandidateLogs => "candidates' logs",
+            Check::ConsistencyChecks => "accepted AppendEntries",
+            Check::CommitIndexes => "commit indexes",
             Check::Terms => "persisted terms",
             Check::Votes => "persisted votes",
             Check::Entries => "persisted logs",
@@ -39,7 +45,17 @@ impl Check {
     /// Says what the check needs.
     fn requirement(self) -> &'static str {
         match self {
-            Check::Rules => "`Rules of Raft` needs the purpose and the term of every RPC",
+            Check::GrantedVotes => {
+                "the rule needs the purpose and the term of every RPC, and `vote_granted`"
+            }
+            Check::CandidateLogs => {
+                "the rule needs a vote for a server with entries, `last_log_index` and \
+                 `last_log_term`"
+            }
+            Check::ConsistencyChecks => {
+                "the rule needs `prev_log_index`, `prev_log_term`, the entries and `success`"
+            }
+            Check::CommitIndexes => "the rule needs `leader_commit`, and the index of every entry",
             Check::Terms => "the audit needs a server that has accepted a request, or led a term",
             Check::Votes => "the audit needs a granted vote, and the candidate in RequestVote",
             Check::Entries => {
@@ -63,17 +79,27 @@ pub(crate) struct Coverage {
 }
 
 impl Coverage {
-    pub(crate) fn new(examination: &Examination, has_service: bool) -> Coverage {
-        let raft_checks = [Check::Rules, Check::Terms, Check::Votes, Check::Entries];
-        let checks = raft_checks
-            .into_iter()
-            .chain(has_service.then_some(Check::Restarts));
+    pub(crate) fn new(
+        examination: &Examination,
+        rules: &RuleCounts,
+        has_service: bool,
+    ) -> Coverage {
+        let mut counts = BTreeMap::from([
+            (Check::GrantedVotes, rules.votes),
+            (Check::CandidateLogs, rules.candidate_logs),
+            (Check::ConsistencyChecks, rules.consistency_checks),
+            (Check::CommitIndexes, rules.commit_indexes),
+            (Check::Terms, 0),
+            (Check::Votes, 0),
+            (Check::Entries, 0),
+        ]);
+        counts.extend(has_service.then_some((Check::Restarts, 0)));
         let gaps = examination
             .naming_problem
             .iter()
             .flat_map(|text| text.lines());
         Coverage {
-            counts: checks.map(|check| (check, 0)).collect(),
+            counts,
             gaps: gaps.map(str::to_string).collect(),
         }
     }
@@ -173,8 +199,13 @@ mod tests {
                 naming_problem: is_blind.then(|| "a gap".to_string()),
                 ..Examination::default()
             };
-            let mut coverage = Coverage::new(&examination, false);
-            for check in [Check::Rules, Check::Terms, Check::Terms, Check::Votes] {
+            let mut rules = RuleCounts::default();
+            rules.votes = 1;
+            rules.candidate_logs = 1;
+            rules.consistency_checks = 3;
+            rules.commit_indexes = 4;
+            let mut coverage = Coverage::new(&examination, &rules, false);
+            for check in [Check::Terms, Check::Terms, Check::Votes] {
                 coverage.count(check);
             }
             if !is_blind {
@@ -187,8 +218,8 @@ mod tests {
 
     #[test]
     fn a_few_blind_trials_cause_no_warning() {
-        let counts =
-            "checked: 10 runs' RPCs, 20 persisted terms, 10 persisted votes, 7 persisted logs";
+        let counts = "checked: 10 granted votes, 10 candidates' logs, 30 accepted AppendEntries, 40 \
+                      commit indexes, 20 persisted terms, 10 persisted votes, 7 persisted logs";
         assert_eq!(describe(3), [counts]);
     }
 

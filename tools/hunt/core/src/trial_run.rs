@@ -335,20 +335,15 @@ impl TrialRun {
                     at: copy.at,
                 })
                 .collect();
-            examination
-                .insert(judge::examine_recording(&saves))
-                .has_safety_violation
+            let (examination, _) = examination.insert(judge::examine_and_count(&saves));
+            examination.has_safety_violation
         });
         self.leader_monitor.stop();
         self.cluster.cleanup();
-        if let Some(examination) = &examination {
+        if let Some((examination, rule_counts)) = &examination {
             record::add_history_note("the audit restarted servers from their persisted states");
             let stalls = StallEnds::from_steps(&harness::unsimulated(record::recorded_steps));
-            let mut coverage = Coverage::new(examination, service_audit.is_some());
-            // There are promises only if the RPCs were understood well enough for the checkers.
-            if !examination.promises.is_empty() {
-                coverage.count(Check::Rules);
-            }
+            let mut coverage = Coverage::new(examination, rule_counts, service_audit.is_some());
             audit_persistence(&self.cluster, &copies, examination, &stalls, &mut coverage);
             if let Some(service_audit) = service_audit {
                 service_audit.run(&self.cluster, &copies, &stalls, &mut coverage);

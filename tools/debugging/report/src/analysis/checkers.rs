@@ -10,8 +10,9 @@ mod applies;
 mod catch_up;
 mod clerks;
 pub(crate) mod diagnosis;
+mod election_pace;
 mod elections;
-mod log_evidence;
+pub(crate) mod log_evidence;
 mod log_matching;
 mod log_safety;
 mod operation_queries;
@@ -20,6 +21,8 @@ mod queries;
 pub(super) mod raft_model;
 mod replication;
 mod request_ids;
+#[allow(dead_code, reason = "only the `judge` crate reports what was checked")]
+pub(crate) mod rule_counts;
 mod service_evidence;
 #[cfg(test)]
 mod soundness_tests;
@@ -140,6 +143,8 @@ const KEY_VALUE_CHECKERS: &[Checker] = checkers! {
 const LIVENESS_CHECKERS: &[Checker] = checkers! {
     elections::find_leader_ignoring_newer_term:
         "A leader does not step down after it sees a newer term.",
+    election_pace::find_hasty_elections:
+        "A server starts one election after another without waiting for a timeout.",
     elections::find_missing_timer_reset:
         "Followers start elections although heartbeats reach them.",
     replication::find_wrong_start_index:
@@ -233,13 +238,14 @@ pub(crate) fn diagnose_failure(
 /// Returns false if any RPC could not be recognized as one from the Raft paper.
 pub fn has_safety_violation() -> bool {
     Recording::with_server_data(|recording| {
-        recording.is_complete && first_safety_violation(&Analysis::new(recording)).is_some()
+        recording.is_complete
+            && first_safety_violation(&CheckerInput::new(&Analysis::new(recording))).is_some()
     })
 }
 
 /// Returns the earliest provable violation of a safety rule.
-pub(crate) fn first_safety_violation(analysis: &Analysis<'_>) -> Option<CheckerResult> {
-    earliest_result(&CheckerInput::new(analysis), SAFETY_CHECKERS.iter())
+pub(crate) fn first_safety_violation(input: &CheckerInput<'_, '_>) -> Option<CheckerResult> {
+    earliest_result(input, SAFETY_CHECKERS.iter())
 }
 
 /// Runs all of `checkers`, and returns the result whose evidence was complete first.

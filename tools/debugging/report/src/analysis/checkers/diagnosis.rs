@@ -97,9 +97,11 @@ impl Diagnosis {
         self
     }
 
-    /// Adds something to check.
+    /// Adds something to check, unless the diagnosis already has it.
     pub fn help(mut self, text: &'static str) -> Diagnosis {
-        self.help.push(text);
+        if !self.help.contains(&text) {
+            self.help.push(text);
+        }
         self
     }
 

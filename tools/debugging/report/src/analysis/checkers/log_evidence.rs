@@ -2,6 +2,7 @@
 //!
 //! The failure report also reconstructs the logs from [`Analysis::server_events`], but it shows the
 //! most likely log of each server. A checker may rely only on bounds that hold under any schedule.
+//! So may the hunt's persistence audit, which gets its promises from here.
 
 use super::diagnosis::Diagnosis;
 use crate::analysis::event::{Anchor, Event};
@@ -9,7 +10,7 @@ use crate::analysis::inference::{AdvertisedLog, Analysis};
 use crate::analysis::raft_rpc::{RaftRpc, RpcKind};
 use crate::analysis::server_events::{ServerEvent, ServerEventKind};
 use crate::analysis::vec_map::VecMap;
-use record::Focus;
+use record::{CommandEvent, Focus};
 use std::cell::OnceCell;
 use std::cmp::Reverse;
 use std::ops::Deref;
@@ -23,7 +24,7 @@ const COMMIT_INDEX_AT_STARTUP_HELP: &str =
 
 /// An [`Analysis`] plus its lazily computed [`LogEvidence`], which is expensive and which several
 /// checkers need.
-pub(super) struct CheckerInput<'r, 'a> {
+pub(crate) struct CheckerInput<'r, 'a> {
     analysis: &'r Analysis<'a>,
     log_evidence: OnceCell<LogEvidence<'a>>,
 }
@@ -37,7 +38,7 @@ impl<'a> Deref for CheckerInput<'_, 'a> {
 }
 
 impl<'r, 'a> CheckerInput<'r, 'a> {
-    pub(super) fn new(analysis: &'r Analysis<'a>) -> CheckerInput<'r, 'a> {
+    pub(crate) fn new(analysis: &'r Analysis<'a>) -> CheckerInput<'r, 'a> {
         CheckerInput {
             analysis,
             log_evidence: OnceCell::new(),
@@ -65,27 +66,17 @@ impl<'r, 'a> CheckerInput<'r, 'a> {
             .log_evidence()
             .matched
             .range((server, 0)..=(server, max_term));
-        for &((_, leader_term), ref prefixes) in matched_by_term.rev().take(MAX_TERMS_SEARCHED) {
+        for (_, prefixes) in matched_by_term.rev().take(MAX_TERMS_SEARCHED) {
             for &proof in prefixes.iter().rev() {
                 let survives_restarts = proof.incarnation == incarnation
                     || (proof.incarnation < incarnation && proof.kind.is_persisted());
-                if !survives_restarts || proof.at >= proved_before {
-                    continue;
-                }
-                // Long requests are truncated when recorded, so the term of the prefix's last entry
-                // may be unknown. Use the last entry whose term is known.
-                let leader_log = self.leader_logs.get(&(leader_term, proof.rpc.from));
-                let last_known =
-                    leader_log.and_then(|log| log.range(..=proof.last_index).next_back());
-                let Some(&(index, advertised)) = last_known else {
-                    continue;
-                };
-                let entry = RequiredEntry {
-                    index,
-                    term: advertised.term,
-                    proof,
-                };
-                if !self.may_be_overwritten(server, &entry, leader_term, until) {
+                if survives_restarts
+                    && proof.at < proved_before
+                    && let Some(entry) = self.entry_proved_by(proof)
+                    && self
+                        .earliest_overwrite(server, &entry)
+                        .is_none_or(|overwritten| until < overwritten)
+                {
                     return Some(entry);
                 }
             }
@@ -93,62 +84,90 @@ impl<'r, 'a> CheckerInput<'r, 'a> {
         None
     }
 
-    /// Whether the leader of a term after `after_term` may have replaced `entry` in the log of
-    /// `server` by time `until`.
-    fn may_be_overwritten(
+    /// Returns the entries that `server` must have persisted, in the order of their proofs.
+    #[allow(dead_code, reason = "only the `judge` crate audits persisted states")]
+    pub(crate) fn persisted_entries(&self, server: usize) -> Vec<RequiredEntry<'a>> {
+        let matched = &self.log_evidence().matched;
+        let mut entries: Vec<RequiredEntry<'a>> = matched
+            .range((server, 0)..=(server, u64::MAX))
+            .flat_map(|(_, prefixes)| prefixes)
+            .filter(|proof| proof.kind.is_persisted())
+            .filter_map(|proof| self.entry_proved_by(*proof))
+            .collect();
+        entries.sort_by_key(|entry| entry.proof.at);
+        entries
+    }
+
+    /// Returns the last entry of a prefix whose term is known. Long requests are truncated when
+    /// they are recorded, so that may not be the prefix's last entry.
+    fn entry_proved_by(&self, proof: MatchedPrefix<'a>) -> Option<RequiredEntry<'a>> {
+        let leader_log = self.sender_log(proof.rpc)?;
+        let &(index, advertised) = leader_log.range(..=proof.last_index).next_back()?;
+        Some(RequiredEntry {
+            index,
+            term: advertised.term,
+            proof,
+        })
+    }
+
+    /// Returns the earliest time at which a newer leader may have replaced `entry` in the log of
+    /// `server`.
+    pub(crate) fn earliest_overwrite(
         &self,
         server: usize,
         entry: &RequiredEntry<'_>,
-        after_term: u64,
-        until: Duration,
-    ) -> bool {
+    ) -> Option<Duration> {
+        // All entries of a term come from one leader, so a log with a later one has this one too.
         let has_same_entry = |log: &AdvertisedLog<'_>| {
-            log.get(&entry.index)
-                .is_some_and(|advertised| advertised.term == entry.term)
+            let next_known = log.range(entry.index..).next();
+            next_known.is_some_and(|(_, advertised)| advertised.term == entry.term)
         };
-        let later_terms = (server, after_term + 1)..=(server, u64::MAX);
+        let later_terms = (server, entry.proof.rpc.term? + 1)..=(server, u64::MAX);
         self.log_evidence()
             .overwrites
             .range(later_terms)
-            .any(|&((_, term), overwrite)| {
+            .filter(|&&((_, term), overwrite)| {
                 let mut leader_logs = self.leader_logs.range((term, 0)..=(term, usize::MAX));
-                overwrite.since <= until
-                    && overwrite.first_index <= entry.index
+                overwrite.first_index <= entry.index
                     && !leader_logs.any(|(_, log)| has_same_entry(log))
             })
+            .map(|(_, overwrite)| overwrite.since)
+            .min()
     }
 }
 
 /// An entry that a server must have in its log.
 #[derive(Clone, Copy)]
-pub(super) struct RequiredEntry<'a> {
-    pub(super) index: u64,
-    pub(super) term: u64,
-    pub(super) proof: MatchedPrefix<'a>,
+pub(crate) struct RequiredEntry<'a> {
+    pub(crate) index: u64,
+    pub(crate) term: u64,
+    pub(crate) proof: MatchedPrefix<'a>,
 }
 
 /// Proof that a server's log matched a leader's log at least up to `last_index`.
 #[derive(Clone, Copy)]
-pub(super) struct MatchedPrefix<'a> {
+pub(crate) struct MatchedPrefix<'a> {
     last_index: u64,
-    /// The leader's RPC, whose request or reply is the proof.
+    /// The leader's RPC. Its request or its reply is the proof, unless that is an applied entry.
     pub(super) rpc: &'a RaftRpc,
-    /// When the server sent that request or reply.
-    pub(super) at: Duration,
+    /// When the server sent that request or reply, or applied the entry.
+    pub(crate) at: Duration,
     /// The server's incarnation at that time.
     pub(super) incarnation: usize,
-    pub(super) kind: PrefixProofKind,
+    pub(crate) kind: PrefixProofKind,
 }
 
 /// The ways in which a server can reveal that it has a prefix of a leader's log.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum PrefixProofKind {
+pub(crate) enum PrefixProofKind {
     /// As the leader, the server sent these entries.
     Sent,
     /// As a follower, the server accepted these entries.
     Confirmed,
     /// As the leader, the server committed these entries, and needed its own copy for a majority.
     CountedSelf,
+    /// Like `CountedSelf`, but the server showed it by applying the last of the entries.
+    AppliedAsLeader,
 }
 
 impl PrefixProofKind {
@@ -181,6 +200,10 @@ pub(super) struct LogEvidence<'a> {
     max_committed: VecMap<u64, u64>,
     /// For each server, the highest commit index that it has received.
     received_commit: Vec<u64>,
+    /// The servers that have received a leader's request whose commit index is unknown.
+    has_unknown_commit: Vec<bool>,
+    /// For each server, its latest request as the leader of its newest term.
+    last_leader_request: Vec<Option<&'a RaftRpc>>,
     /// For each server, the newest term in which it may have been the leader.
     max_leader_term: Vec<u64>,
     /// The first time that a server committed an entry that could not be committed yet, or applied
@@ -203,9 +226,12 @@ impl<'a> LogEvidence<'a> {
     fn new(analysis: &Analysis<'a>) -> LogEvidence<'a> {
         let mut evidence = LogEvidence {
             received_commit: vec![0; analysis.servers.count],
+            has_unknown_commit: vec![false; analysis.servers.count],
+            last_leader_request: vec![None; analysis.servers.count],
             max_leader_term: vec![0; analysis.servers.count],
             ..LogEvidence::default()
         };
+        let indexes_match_tests = analysis.indexes_match_tests();
         for event in analysis.server_events() {
             match event.kind {
                 ServerEventKind::SentRequest(rpc) => evidence.on_sent_request(analysis, rpc),
@@ -214,6 +240,11 @@ impl<'a> LogEvidence<'a> {
                 }
                 ServerEventKind::SentReply(rpc) => evidence.on_sent_reply(rpc, event.at),
                 ServerEventKind::ReceivedReply(rpc) => evidence.on_received_reply(analysis, rpc),
+                ServerEventKind::Command(command)
+                    if command.is_applied() && indexes_match_tests =>
+                {
+                    evidence.on_applied(analysis, command);
+                }
                 ServerEventKind::Started
                 | ServerEventKind::Crashed
                 | ServerEventKind::Command(_) => {}
@@ -245,15 +276,44 @@ impl<'a> LogEvidence<'a> {
         if let Some(last_index) = rpc.last_index() {
             self.add_matched_prefix(leader, term, prefix(last_index, PrefixProofKind::Sent));
         }
-        // The leader must have counted itself if it committed an entry of its own term that too few
-        // followers had confirmed, unless another server gave it that commit index.
+        if self.last_leader_request[leader].is_none_or(|last| last.term <= rpc.term) {
+            self.last_leader_request[leader] = Some(rpc);
+        }
         if let Some(commit) = rpc.commit
-            && self.received_commit[leader] < commit
-            && !analysis.is_majority(self.max_confirmations(term, commit))
-            && analysis.sender_entry_term(rpc, commit) == Some(term)
+            && self.has_counted_itself(analysis, rpc, commit)
         {
             self.add_matched_prefix(leader, term, prefix(commit, PrefixProofKind::CountedSelf));
         }
+    }
+
+    /// Records that a leader has an entry that it applied, if it must have counted itself.
+    fn on_applied(&mut self, analysis: &Analysis<'a>, apply: &CommandEvent) {
+        if let Some(rpc) = self.last_leader_request[apply.server]
+            && let Some(term) = rpc.term
+            && let Some(incarnation) = analysis.incarnations.running_at(apply.server, apply.at)
+            && self.has_counted_itself(analysis, rpc, apply.index)
+        {
+            let prefix = MatchedPrefix {
+                last_index: apply.index,
+                rpc,
+                at: apply.at,
+                incarnation,
+                kind: PrefixProofKind::AppliedAsLeader,
+            };
+            self.add_matched_prefix(apply.server, term, prefix);
+        }
+    }
+
+    /// Whether the leader that sent `rpc` needed its own copy to commit entry `index`. It did if
+    /// the entry is from its term, too few followers had confirmed it, and no other server gave
+    /// the leader that commit index.
+    fn has_counted_itself(&self, analysis: &Analysis<'a>, rpc: &RaftRpc, index: u64) -> bool {
+        rpc.term.is_some_and(|term| {
+            self.received_commit[rpc.from] < index
+                && !self.has_unknown_commit[rpc.from]
+                && !analysis.is_majority(self.max_confirmations(term, index))
+                && analysis.sender_entry_term(rpc, index) == Some(term)
+        })
     }
 
     /// Returns how many followers may have confirmed entry `index` to the leader of `term`.
@@ -273,6 +333,13 @@ impl<'a> LogEvidence<'a> {
         if !rpc.is_from_leader() || rpc.from == rpc.to {
             return;
         }
+        // A snapshot has only committed entries.
+        let commit = match rpc.kind {
+            RpcKind::Snapshot => rpc.index,
+            _ => rpc.commit,
+        };
+        update_max(&mut self.received_commit[rpc.to], commit);
+        self.has_unknown_commit[rpc.to] |= commit.is_none();
         // An accepted heartbeat replaces nothing. Any other request may, even if its reply has a
         // newer term, because the term could have changed just before the reply was sent.
         let is_accepted_heartbeat = rpc.is_accepted() && rpc.entry_count == Some(0);
@@ -351,29 +418,23 @@ impl<'a> LogEvidence<'a> {
             return;
         };
         update_max(&mut self.received_commit[rpc.from], rpc.reply_commit);
-        if rpc.is_granted == Some(false) {
-            return;
-        }
+        let is_rejected = rpc.is_granted == Some(false);
         if rpc.is_from_leader() && rpc.from != rpc.to {
-            let match_index = if rpc.accepted_up_to.is_some() {
-                // A number in the reply may also cover entries from other requests.
-                let replicated = self
-                    .max_replicated
-                    .get(&term)
-                    .map(|indexes| indexes[rpc.to]);
-                replicated.filter(|index| *index > 0)
-            } else {
-                rpc.last_index()
+            let replicated = self.max_replicated.get(&term);
+            let replicated = replicated.map_or(0, |indexes| indexes[rpc.to]);
+            // A number in the reply may also cover entries from other requests.
+            let match_index = match rpc.accepted_up_to {
+                Some(_) if is_rejected || replicated > 0 => replicated,
+                Some(_) => u64::MAX,
+                None if is_rejected => 0,
+                None => rpc.last_index().unwrap_or(u64::MAX),
             };
             let match_indexes = self
                 .max_match_index
                 .get_or_insert_with(term, || vec![0; analysis.servers.count]);
-            update_max(
-                &mut match_indexes[rpc.to],
-                Some(match_index.unwrap_or(u64::MAX)),
-            );
+            update_max(&mut match_indexes[rpc.to], Some(match_index));
         }
-        if rpc.kind == RpcKind::Vote {
+        if rpc.kind == RpcKind::Vote && !is_rejected {
             update_max(&mut self.max_leader_term[rpc.from], Some(term));
         }
     }

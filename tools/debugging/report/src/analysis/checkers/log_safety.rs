@@ -3,7 +3,7 @@
 use super::catch_up::diagnose_wrong_rejection;
 use super::diagnosis::Diagnosis;
 use super::log_evidence::{CheckerInput, PrefixProofKind, RequiredEntry, update_max};
-use crate::analysis::event::Event;
+use crate::analysis::event::{Anchor, Event};
 use crate::analysis::inference::{Analysis, distinct_leader_requests};
 use crate::analysis::raft_rpc::{RaftRpc, RpcKind};
 use crate::analysis::server_events::{ServerEvent, ServerEventKind};
@@ -165,16 +165,27 @@ fn diagnose_voter_log(
         "server {voter} voted for server {candidate} (lastLogIndex {index}, lastLogTerm \
          {index_term})"
     ));
-    let summary = format!(
-        "vote for an outdated log. Server {voter} voted for a candidate that \
-                           was behind it."
-    );
+    let answered = vote.answered?;
+    let may_have_lost_entry = analysis
+        .last_restart(voter, entry.proof.at, answered)
+        .is_some();
+    let summary = if may_have_lost_entry {
+        format!(
+            "vote for an outdated log. Server {voter} lost entry {} in a restart, or misjudged the \
+             logs.",
+            entry.index
+        )
+    } else {
+        format!(
+            "vote for an outdated log. Server {voter} voted for a candidate that was behind it."
+        )
+    };
     let rule = "a server votes only for a candidate whose log is at least as up-to-date as its \
                 own (section 5.4.1)";
     let diagnosis = Diagnosis::new(summary, rule)
         .cause(cause.with_index(entry.index))
         .evidence(required_entry_event(voter, entry));
-    let diagnosis = add_loss_causes(diagnosis, analysis, voter, entry, vote.answered?)
+    let diagnosis = add_loss_causes(diagnosis, analysis, voter, entry, answered)
         .help(
             "in RequestVote, compare the last terms first, and the last indexes only if those \
                are equal",
@@ -195,6 +206,11 @@ fn required_entry_event(server: usize, entry: RequiredEntry<'_>) -> Event {
         PrefixProofKind::CountedSelf => proof
             .rpc
             .request_event(describe("counted its own copy to commit")),
+        PrefixProofKind::AppliedAsLeader => Event::new(
+            proof.at,
+            Anchor::Message(server),
+            describe("counted its own copy to apply"),
+        ),
     };
     event.with_index(index)
 }
@@ -224,7 +240,7 @@ fn diagnose_lost_entry(
         .help_if(!has_restarted, TRUNCATION_HELP)
 }
 
-/// Adds each restart or snapshot in which `server` may have lost `entry` before time `end`.
+/// Adds each restart, snapshot or late AppendEntries in which `server` may have lost `entry` before time `end`.
 fn add_loss_causes(
     diagnosis: Diagnosis,
     analysis: &Analysis<'_>,
@@ -236,8 +252,11 @@ fn add_loss_causes(
     let snapshot = analysis
         .last_installed_snapshot(server, end)
         .filter(|snapshot| snapshot.answered > Some(entry.proof.at));
+    let late_append = find_late_append(analysis, server, entry, end);
     diagnosis
         .help_if(restart.is_some(), PERSIST_ENTRIES_HELP)
+        .help_if(late_append.is_some(), TRUNCATION_HELP)
+        .context(late_append)
         .help_if(
             restart.is_some() && analysis.servers.has_snapshots,
             "with a snapshot, persist the current log and state in the same call",
@@ -249,6 +268,27 @@ fn add_loss_causes(
         )
         .context(restart)
         .context(snapshot.map(RaftRpc::snapshot_event))
+}
+
+/// Returns the event for the last AppendEntries that `server` accepted by time `end`, if it came
+/// after the proof of `entry` but ended before that entry.
+fn find_late_append(
+    analysis: &Analysis<'_>,
+    server: usize,
+    entry: RequiredEntry<'_>,
+    end: Duration,
+) -> Option<Event> {
+    let accepted = analysis
+        .rpcs
+        .iter()
+        .filter(|rpc| rpc.kind == RpcKind::Append && rpc.to == server && rpc.is_accepted());
+    let last = accepted
+        .filter(|rpc| rpc.answered > Some(entry.proof.at) && rpc.answered <= Some(end))
+        .max_by_key(|rpc| rpc.answered)?;
+    let last_index = last.last_index().filter(|index| *index < entry.index)?;
+    Some(last.reply_event(format!(
+        "server {server} accepted AppendEntries that ended at entry {last_index}"
+    )))
 }
 
 /// Finds a follower that rejected AppendEntries although it must have the entry at `prevLogIndex`.
@@ -285,6 +325,12 @@ pub(super) fn find_rejected_matching_append(input: &CheckerInput<'_, '_>) -> Opt
             let diagnosis = diagnose_lost_entry(input, follower, rpc.rejection_event()?, entry);
             return Some(
                 diagnosis.help("if the entry was persisted, check why the handler replies false"),
+            );
+        }
+        if find_late_append(input, follower, entry, answered).is_some() {
+            let diagnosis = diagnose_lost_entry(input, follower, rpc.rejection_event()?, entry);
+            return Some(
+                diagnosis.help("if the entry was kept, check why the handler replies false"),
             );
         }
         let mut diagnosis =
@@ -526,7 +572,13 @@ pub(super) fn find_entry_from_future_term(analysis: &Analysis<'_>) -> Option<Dia
 /// Finds a server that committed an entry before a majority had it, or that applied an entry
 /// without having matched it against a leader's log.
 pub(super) fn find_premature_commit(input: &CheckerInput<'_, '_>) -> Option<Diagnosis> {
-    let rpcs = input.complete_rpcs()?;
+    let diagnosis = input.log_evidence().premature_commit.as_ref()?;
+    can_bound_commits(input).then(|| diagnosis.clone())
+}
+
+/// Whether enough is known about the RPCs to say how far a commit index may have advanced.
+pub(super) fn can_bound_commits(input: &Analysis<'_>) -> bool {
+    let rpcs = input.complete_rpcs().unwrap_or_default();
     let mut leader_requests = rpcs.iter().filter(|rpc| rpc.is_from_leader()).peekable();
     // The bounds hold only if every request was fully decoded. A commit index beyond the end of the
     // leader's log suggests that the solution defines it differently from the paper.
@@ -541,13 +593,9 @@ pub(super) fn find_premature_commit(input: &CheckerInput<'_, '_>) -> Option<Diag
             && rpc.term.is_some()
             && (rpc.sender_incarnation.is_none() || is_commit_within_log)
     };
-    if leader_requests.peek().is_none()
-        || !leader_requests.all(is_understood)
-        || !input.indexes_match_tests()
-    {
-        return None;
-    }
-    input.log_evidence().premature_commit.clone()
+    leader_requests.peek().is_some()
+        && leader_requests.all(is_understood)
+        && input.indexes_match_tests()
 }
 
 /// Finds a follower that accepted AppendEntries, but then applied an old entry that conflicts with

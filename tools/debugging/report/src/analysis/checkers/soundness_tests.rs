@@ -17,7 +17,7 @@ const MAX_PRINTED_DIAGNOSES: usize = 9;
 fn diagnose_recording(recording: &Recording) -> Option<String> {
     let analysis = Analysis::new(recording);
     let input = CheckerInput::new(&analysis);
-    let result = first_safety_violation(&analysis).or_else(|| {
+    let result = first_safety_violation(&input).or_else(|| {
         LIVENESS_CHECKERS
             .iter()
             .find_map(|checker| checker.run(&input))

@@ -4,6 +4,7 @@
 use super::wire_formats::{Encoded, FORMATS, WireFormat};
 use super::{appended_entries, decode_rpcs};
 use crate::analysis::checkers::first_safety_violation;
+use crate::analysis::checkers::log_evidence::CheckerInput;
 use crate::analysis::checkers::raft_model::{InjectedBug, run_model};
 use crate::analysis::inference::Analysis;
 use crate::analysis::raft_rpc::{RaftRpc, RpcKind};
@@ -101,11 +102,12 @@ fn every_value_in_every_format_is_read_correctly_or_unknown() {
         // Reading everything as unknown would pass the check above.
         println!("{name}: {known} of {total} values are known");
         // The model's `get_state()` lags and misses many terms, so little can be inferred from it.
-        let min_percent = if ["own names", "one method"].contains(&name) {
-            50
-        } else {
-            90
-        };
+        let min_percent =
+            if ["own names", "one method", "envelope", "flag and hint"].contains(&name) {
+                50
+            } else {
+                90
+            };
         if 100 * known < min_percent * total {
             problems.push(format!("{name}: only {known} of {total} values are known"));
         }
@@ -114,7 +116,8 @@ fn every_value_in_every_format_is_read_correctly_or_unknown() {
 }
 
 fn checker_for(recording: &Recording) -> Option<&'static str> {
-    Some(first_safety_violation(&Analysis::new(recording))?.checker_name)
+    let analysis = Analysis::new(recording);
+    Some(first_safety_violation(&CheckerInput::new(&analysis))?.checker_name)
 }
 
 #[test]
@@ -190,8 +193,9 @@ fn advice_names_the_field_and_following_it_restores_the_value() {
     assert_eq!(
         advice,
         [
-            "Raft.RequestVote has a field that may change its meaning. Name its fields as in \
-             Figure 2, and give any other kind of request its own method"
+            "Raft.RequestVote has a field that may change its meaning. Use Figure 2's names for \
+             `era`, `candidate_id` and for the fields of its reply, and give any other kind of \
+             request its own method"
         ]
     );
     let before = read_request!("Raft.AppendEntries", era: u64 = 3, leader_id: u64 = 0,);

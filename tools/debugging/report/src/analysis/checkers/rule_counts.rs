@@ -1,0 +1,66 @@
+//! Counts the messages that the safety checkers were able to check, for each of Raft's rules.
+
+use super::log_safety::can_bound_commits;
+use crate::analysis::inference::Analysis;
+use crate::analysis::raft_rpc::RpcKind;
+
+/// How many messages of one run were checked against each rule.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct RuleCounts {
+    /// Granted votes. A server votes once per term, and a leader needs a majority.
+    pub votes: u64,
+    /// Granted votes for a candidate with entries. The candidate's log must be up to date.
+    pub candidate_logs: u64,
+    /// Accepted AppendEntries that had to pass the consistency check.
+    pub consistency_checks: u64,
+    /// Commit indexes that leaders sent. A majority must have those entries.
+    pub commit_indexes: u64,
+}
+
+/// Counts what the safety checkers check in a complete recording.
+pub(crate) fn count_checks(analysis: &Analysis<'_>) -> RuleCounts {
+    let indexes_match_tests = analysis.indexes_match_tests();
+    let can_bound_commits = can_bound_commits(analysis);
+    let mut counts = RuleCounts::default();
+    for rpc in analysis.complete_rpcs().unwrap_or_default() {
+        let names_entry = rpc.index > Some(0) && rpc.index_term.is_some();
+        let is_vote = rpc.kind == RpcKind::Vote && rpc.is_accepted();
+        let is_confirmed = indexes_match_tests && rpc.confirmed_index() > rpc.index;
+        counts.votes += u64::from(is_vote);
+        counts.candidate_logs += u64::from(is_vote && names_entry);
+        counts.consistency_checks += u64::from(is_confirmed && names_entry);
+        counts.commit_indexes +=
+            u64::from(can_bound_commits && rpc.is_from_leader() && rpc.commit > Some(0));
+    }
+    counts
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::analysis::test_fixtures::recording_from_script;
+
+    #[test]
+    fn a_rule_counts_only_messages_whose_values_are_known() {
+        let mut recording = recording_from_script(
+            "1 0>1 vote 2 0/0 yes; 5 0>1 append 2 0/0 [2] yes; 10 0>1 append 2 1/2 [2] c1 yes; \
+             20 1>2 vote 3 2/2 yes; 21 1>0 vote 3 2/2 no",
+        );
+        let all = RuleCounts {
+            votes: 2,
+            candidate_logs: 1,
+            consistency_checks: 1,
+            commit_indexes: 1,
+        };
+        assert_eq!(count_checks(&Analysis::new(&recording)), all);
+        for rpc in &mut recording.rpcs {
+            rpc.index = None;
+        }
+        let only_votes = RuleCounts {
+            votes: 2,
+            ..RuleCounts::default()
+        };
+        assert_eq!(count_checks(&Analysis::new(&recording)), only_votes);
+    }
+}
