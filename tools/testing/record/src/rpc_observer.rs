@@ -2,6 +2,7 @@
 
 use crate::call_sites;
 use crate::recording::with_rpcs;
+use crate::rpcs::Method;
 use labrpc::{Contents, Fields, Observer, Outlines, Request, Step, TaskName};
 use std::time::Duration;
 
@@ -55,12 +56,22 @@ fn current_client_name() -> Option<String> {
         .map(String::from)
 }
 
-/// Returns a line to append to a "no leader" failure message. It says how many RequestVote RPCs the
-/// servers have sent since `at`, and is empty if RPCs are not being recorded.
+/// Returns a line to append to a "no leader" failure message. It says how often the servers have
+/// called each method since `at`, and is empty if RPCs are not being recorded.
 pub fn describe_vote_requests_since(at: Duration) -> String {
-    match with_rpcs(|rpcs, _| rpcs.count_requests_since("Raft.RequestVote", at)) {
-        None => String::new(),
-        Some(0) => "\n  no server sent Raft.RequestVote in that time".to_string(),
-        Some(count) => format!("\n  the servers sent Raft.RequestVote {count} times in that time"),
-    }
+    with_rpcs(|rpcs, _| {
+        // A solution may give RequestVote any name.
+        let describe = |method: &Method| match rpcs.count_requests_since(&method.name, at)? {
+            0 => None,
+            count => Some(format!(
+                "\n  the servers sent {} {count} times in that time",
+                method.name
+            )),
+        };
+        let lines: String = rpcs.methods.iter().filter_map(describe).collect();
+        if lines.is_empty() && !rpcs.methods.is_empty() {
+            return "\n  no server sent an RPC in that time".to_string();
+        }
+        lines
+    })
 }

@@ -6,7 +6,7 @@
 
 use super::column::{Column, OFFSETS, Source, agreed};
 use super::message::{Schema, Value};
-use super::names::{is_commit_index_name, is_index_name, is_index_term_name};
+use super::names::{is_commit_index_name, is_index_name};
 use super::observations::{Observations, command_identity};
 use super::request_type::{Request, RequestType};
 use crate::analysis::raft_rpc::{RaftRpc, RpcKind, SentEntry};
@@ -47,7 +47,7 @@ pub(super) fn find_columns(
         .schema
         .find_named(|name| is_index_name(RpcKind::Append, name));
     let named_commit = appends.schema.find_named(is_commit_index_name);
-    appends.columns.index_term = Column::literal(appends.schema.find_named(is_index_term_name));
+    appends.columns.index_term = Column::literal(appends.find_named_index_term());
     appends.columns.commit = Column::new(named_commit, None);
 
     let slots = named_index.map_or_else(
@@ -168,6 +168,7 @@ fn infer_index_slots(appends: &RequestType, observations: &Observations<'_>) -> 
     appends
         .schema
         .prefer_named(&mut slots, |name| name.contains("prev"));
+    appends.prefer_entry_slots(&mut slots);
     slots
 }
 
@@ -211,13 +212,22 @@ fn measure_index_offset(
         appends.requests.iter().any(has_term_zero)
             || !appends.schema.integer_slots().any(has_other_empty)
     };
+    let continues_without_repeating = || {
+        let continues = |request: &Request| {
+            appends.number(request, slot).is_some() && !request.entries.is_empty()
+        };
+        appends.requests.iter().any(continues)
+            && command_offsets(appends, slot, observations).is_empty()
+    };
     match lowest {
         Value::Number(..0) => Some(1),
         Value::Nothing if appends.requests.iter().any(is_zero) => Some(1),
-        // A follower that accepted all entries but the last makes the succession suggest 1.
+        // A follower that accepted all entries but the last makes the succession suggest 1. But
+        // then the leader would have sent that entry again.
         Value::Nothing => match (from_succession(), from_commands()) {
             (Some(first), Some(second)) if first != second => None,
             (Some(0), None) => Some(0),
+            (Some(1), None) if continues_without_repeating() => Some(1),
             (_, offset) => offset.filter(|offset| *offset >= 0),
         },
         // The number 0 could stand for both an empty log and the first entry.
@@ -405,7 +415,17 @@ fn infer_commit_sources(appends: &RequestType, observations: &Observations<'_>) 
                 .read(&appends.schema, &request.message)
                 .is_some()
     };
-    if !sources.iter().any(reaches_end) || !appends.requests.iter().all(has_index) {
+    // If the other arguments are known and a single slot is left, only its offset needs proof.
+    let is_last_argument = appends.free_slots().len() == 1
+        && appends.columns.index.only_slot().is_some()
+        && appends.columns.index_term.only_slot().is_some()
+        && appends.columns.index.offset() == Some(0)
+        && sources.iter().any(|source| {
+            source.offset == Some(0) && with_sent_index(appends, source.slot).any(|(n, _)| n > 0)
+        });
+    if !(is_last_argument || sources.iter().any(reaches_end))
+        || !appends.requests.iter().all(has_index)
+    {
         sources.clear();
     }
     sources

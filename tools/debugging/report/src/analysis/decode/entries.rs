@@ -52,33 +52,35 @@ pub(crate) fn decode_entries(fields: &[Field], with_commands: bool) -> Vec<SentE
         .collect()
 }
 
-/// Returns the nesting depth of an entry's direct fields.
-fn entry_depth(entry: &[Field]) -> Option<usize> {
-    entry.iter().map(|field| field.depth).min()
+/// Pairs each field of an entry with whether it is inside a list, as the bytes of a command are.
+fn mark_list_elements(entry: &[Field]) -> impl Iterator<Item = (&Field, bool)> + Clone {
+    entry.iter().scan(None, |list_depth, field| {
+        let is_in_list = list_depth.is_some_and(|depth| depth < field.depth);
+        if !is_in_list {
+            *list_depth = matches!(field.value, Scalar::Length(_)).then_some(field.depth);
+        }
+        Some((field, is_in_list))
+    })
 }
 
-/// Returns the integers that are direct fields of an entry.
+/// Iterates over the integers of an entry that are not inside a list, each with its field's name.
+fn named_integers(entry: &[Field]) -> impl Iterator<Item = (&'static str, u128)> + Clone {
+    mark_list_elements(entry).filter_map(|(field, is_in_list)| match field.value {
+        Scalar::Number(number) if !is_in_list => Some((field.name, number)),
+        _ => None,
+    })
+}
+
+/// Returns the integers of an entry that are not inside a list.
 pub(super) fn direct_integers(entry: &[Field]) -> Vec<u64> {
-    let depth = entry_depth(entry);
-    entry
-        .iter()
-        .filter_map(|field| match field.value {
-            Scalar::Number(number) if Some(field.depth) == depth => {
-                Some(u64::try_from(number).unwrap_or(u64::MAX))
-            }
-            _ => None,
-        })
-        .collect()
+    let to_u64 = |(_, number)| u64::try_from(number).unwrap_or(u64::MAX);
+    named_integers(entry).map(to_u64).collect()
 }
 
 /// Returns the term of an entry, which is an integer with "term" in its name or else the only
 /// integer of a tuple. Tuple fields have no names, so they are reported under `list_name`.
 fn find_entry_term(entry: &[Field], list_name: &str) -> Option<u64> {
-    let depth = entry_depth(entry);
-    let mut integers = entry.iter().filter_map(|field| match field.value {
-        Scalar::Number(number) if Some(field.depth) == depth => Some((field.name, number)),
-        _ => None,
-    });
+    let mut integers = named_integers(entry);
     let mentions_term = |name: &str| {
         name.as_bytes()
             .windows(4)
@@ -99,13 +101,12 @@ fn summarize_command(entry: &[Field]) -> String {
     if let Some(integer) = byte_strings.find_map(|bytes| decode_integer(&bytes)) {
         return integer.to_string();
     }
-    let depth = entry_depth(entry);
     let mut strings = Vec::new();
     // A command of type `Vec<u8>` appears as one nested integer per byte.
     let mut loose_bytes = Vec::new();
-    for field in entry {
+    for (field, is_in_list) in mark_list_elements(entry) {
         match &field.value {
-            Scalar::Number(_) if Some(field.depth) == depth => {}
+            Scalar::Number(_) if !is_in_list => {}
             Scalar::Number(number) => loose_bytes.extend(u8::try_from(*number)),
             Scalar::Text(text) => strings.push(text.clone()),
             Scalar::Bytes(bytes) => strings.extend(extract_strings(bytes)),
@@ -273,6 +274,18 @@ mod tests {
         });
         assert_decodes(|term, command| (term, labgob::Bytes::from(command)));
         assert_decodes(|term, command| (command, term));
+
+        #[derive(Serialize, Deserialize)]
+        struct Term(u64);
+        #[derive(Serialize, Deserialize)]
+        struct TypedEntry {
+            term: Term,
+            command: Vec<u8>,
+        }
+        assert_decodes(|term, command| TypedEntry {
+            term: Term(term),
+            command,
+        });
     }
 
     #[test]

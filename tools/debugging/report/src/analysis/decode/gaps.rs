@@ -55,20 +55,24 @@ fn add_gaps(request_type: &RequestType, calls: &[&RaftRpc], gaps: &mut Vec<Gap>)
         RpcKind::Append => ("prev_log_index", "success"),
         RpcKind::Snapshot => ("last_included_index", ""),
         RpcKind::PreVote | RpcKind::Unknown => {
-            let fix = "If it is one of the paper's RPCs, give it a method named RequestVote, \
-                       PreVote, AppendEntries or InstallSnapshot";
-            return add(
-                format!("The purpose of {method} is unknown"),
-                Some(fix.to_string()),
+            let fix = format!(
+                "If it is one of the paper's RPCs, give it a method named RequestVote, PreVote, \
+                 AppendEntries or InstallSnapshot, and use Figure 2's names for {} and for the \
+                 fields of its reply",
+                list_fields(request_type)
             );
+            return add(format!("The purpose of {method} is unknown"), Some(fix));
         }
     };
     if any(|rpc| rpc.kind == RpcKind::Unknown) {
-        let fix =
-            "Name its fields as in Figure 2, and give any other kind of request its own method";
+        let fix = format!(
+            "Use Figure 2's names for {} and for the fields of its reply, and give any other kind \
+             of request its own method",
+            list_fields(request_type)
+        );
         return add(
             format!("{method} has a field that may change its meaning"),
-            Some(fix.to_string()),
+            Some(fix),
         );
     }
 
@@ -108,6 +112,16 @@ fn add_gaps(request_type: &RequestType, calls: &[&RaftRpc], gaps: &mut Vec<Gap>)
             None => missing(index_name, &columns.index),
         });
     }
+    // A run without entries, or without commits, has nothing to show these two.
+    if any(|rpc| rpc.index > Some(0) && rpc.index_term.is_none()) {
+        let name = index_name.replace("index", "term");
+        found.push(missing(&name, &columns.index_term));
+    }
+    let has_several_entries =
+        request_type.kind == RpcKind::Append && any(|rpc| rpc.index > Some(1));
+    if has_several_entries && columns.commit.0.is_empty() {
+        found.push(missing("leader_commit", &columns.commit));
+    }
     if any(|rpc| {
         rpc.kind == RpcKind::Append && rpc.may_carry_entries() && rpc.entry_count.is_none()
     }) {
@@ -140,6 +154,18 @@ fn add_gaps(request_type: &RequestType, calls: &[&RaftRpc], gaps: &mut Vec<Gap>)
     }
     for (problem, fix) in found {
         add(problem, fix);
+    }
+}
+
+/// Lists the integer fields of a request, as in "`era`, `who`".
+fn list_fields(request_type: &RequestType) -> String {
+    let schema = &request_type.schema;
+    let quote = |slot| format!("`{}`", schema.slot(slot).path);
+    let fields: Vec<String> = schema.integer_slots().map(quote).collect();
+    if fields.is_empty() {
+        "its fields".to_string()
+    } else {
+        fields.join(", ")
     }
 }
 

@@ -6,6 +6,7 @@ use super::names::{normalize_name, suggests_sender, suggests_sender_term};
 use super::observations::Observations;
 use super::request_type::{Request, RequestType, VOTE_ARGUMENT_COUNT};
 use crate::analysis::raft_rpc::{RaftRpc, RpcKind};
+use std::collections::BTreeSet;
 
 /// A slot can be the term if `get_state()` contradicts it in at most one of this many requests. The
 /// polls may lag, and a stalled thread may send a request from an old one.
@@ -13,6 +14,10 @@ const REQUESTS_PER_CONTRADICTION: usize = 2;
 
 /// How many more confirmations make one slot a better candidate for the term than another.
 const MIN_CONFIRMATION_LEAD: usize = 3;
+
+/// A request asks for votes if servers that were not the leader sent it in this many terms, and no
+/// other request can have started those terms.
+const MIN_FAILED_ELECTIONS: usize = 3;
 
 /// How many terms may have begun since the polls last saw one.
 const MAX_UNOBSERVED_TERMS: u64 = 3;
@@ -181,10 +186,14 @@ fn observed_term_slots(
 /// Finds the type that is RequestVote. Pre-Vote looks the same, so nothing is inferred if two types
 /// qualify.
 fn infer_vote(types: &mut [RequestType], observations: &Observations<'_>, rpcs: &[RaftRpc]) {
+    let has_only_integers = |request_type: &&RequestType| {
+        !request_type.has_cell(|cell| matches!(cell, Cell::List(_) | Cell::Blob))
+    };
+    let is_only_candidate = types.iter().filter(has_only_integers).count() == 1;
     let mut candidates = Vec::new();
     for (position, unnamed) in types.iter().enumerate() {
         if !is_unclassified(unnamed)
-            || unnamed.has_cell(|cell| matches!(cell, Cell::List(_) | Cell::Blob))
+            || !has_only_integers(&unnamed)
             || unnamed.schema.integer_slots().count() > VOTE_ARGUMENT_COUNT
         {
             continue;
@@ -200,7 +209,17 @@ fn infer_vote(types: &mut [RequestType], observations: &Observations<'_>, rpcs: 
         };
         let name = normalize_name(unnamed.variant.unwrap_or(&unnamed.method_name));
         let is_named_vote = name.contains("vote") && !term.0.is_empty();
-        if is_named_vote || unnamed.requests.iter().any(precedes_victory) {
+        let starts_terms = || {
+            let terms = unnamed.requests.iter().filter_map(|request| {
+                let term = term.read(&unnamed.schema, &request.message)?;
+                let mut states = observations.states_of(request.from).iter();
+                let is_failed = observations.leader_of(term).is_none()
+                    && states.any(|state| state.term == term);
+                is_failed.then_some(term)
+            });
+            is_only_candidate && terms.collect::<BTreeSet<u64>>().len() >= MIN_FAILED_ELECTIONS
+        };
+        if is_named_vote || unnamed.requests.iter().any(precedes_victory) || starts_terms() {
             candidates.push((position, term));
         }
     }

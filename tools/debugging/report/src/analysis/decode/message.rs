@@ -77,6 +77,14 @@ impl Message {
         self.0[slot] = cell;
     }
 
+    /// Returns the slot of the first enum, and the slot of its variant.
+    pub(super) fn first_variant(&self) -> Option<(usize, usize)> {
+        self.cells().find_map(|(slot, cell)| match cell {
+            Cell::Variant(variant) => Some((slot, variant)),
+            _ => None,
+        })
+    }
+
     /// Returns the length of the first list.
     pub(super) fn list_len(&self) -> Option<usize> {
         self.cells().find_map(|(_, cell)| match cell {
@@ -214,6 +222,45 @@ impl Schema {
             slots.retain(|slot| is_match(&self.0[*slot].name));
         }
     }
+}
+
+/// Returns the variant that says which request a message is, if it has one.
+///
+/// That is the variant of the whole message. In a method that may carry several kinds of request,
+/// it is also that of an enum that is the body of the message, and so holds any list or bytes.
+pub(super) fn request_variant(outline: &Outline, may_have_body: bool) -> Option<&'static str> {
+    if let Some(Token::Variant(name)) = outline.tokens.first() {
+        return Some(name);
+    }
+    if !may_have_body {
+        return None;
+    }
+    let mut depth = 0;
+    let mut variant = None;
+    let mut body_depth = None;
+    for token in &outline.tokens {
+        match *token {
+            Token::Enter(_) => depth += 1,
+            Token::Leave => {
+                depth -= 1;
+                body_depth = body_depth.filter(|body_depth| *body_depth <= depth);
+            }
+            Token::Variant(name) if variant.is_none() => {
+                variant = Some(name);
+                body_depth = Some(depth);
+            }
+            Token::Scalar(field) if body_depth.is_none() => {
+                if matches!(
+                    to_cell(&outline.fields[field..]),
+                    Cell::List(_) | Cell::Blob
+                ) {
+                    return None;
+                }
+            }
+            Token::Variant(_) | Token::Scalar(_) | Token::None => {}
+        }
+    }
+    variant
 }
 
 /// Converts the first of `fields`.

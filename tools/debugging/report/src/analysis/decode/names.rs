@@ -19,6 +19,11 @@ pub(super) fn normalize_name(name: &str) -> String {
         .replace('_', "")
 }
 
+/// Splits the path of a slot into words. For example, `prev.log_term` has three.
+pub(super) fn path_words(path: &str) -> impl DoubleEndedIterator<Item = &str> {
+    path.split(['.', '_'])
+}
+
 /// Whether `name` contains at least one of `keywords`.
 pub(super) fn contains_any(name: &str, keywords: &[&str]) -> bool {
     keywords.iter().any(|keyword| name.contains(keyword))
@@ -68,6 +73,12 @@ pub(super) fn suggests_sender(name: &str) -> bool {
         "server",
     ];
     name.is_empty() || name == "me" || endings.iter().any(|ending| name.ends_with(ending))
+}
+
+/// Whether the name of a flag that [suggests success](suggests_success) could also mean only that
+/// the request was handled.
+pub(super) fn is_vague_success(name: &str) -> bool {
+    !contains_any(name, &["grant", "vote", "success", "accept"])
 }
 
 /// Whether the name of a reply's flag suggests `success` or `voteGranted`.

@@ -3,16 +3,19 @@
 use super::appends::Numbering;
 use super::cache::RecentCache;
 use super::message::{Cell, Message, Schema, TOO_LARGE};
-use super::names::{contains_any, is_commit_index_name, suggests_success};
+use super::names::{contains_any, is_commit_index_name, is_vague_success, suggests_success};
 use super::observations::Observations;
 use super::request_type::RequestType;
-use super::verdicts::{Form, Verdict, infer_verdicts};
+use super::verdicts::{Form, Verdict, infer_verdicts, reported_distance};
 use crate::analysis::raft_rpc::{RaftRpc, RpcKind};
 use record::Rpc;
 use std::collections::BTreeSet;
 
 /// A slot without a telling name is the receiver's term once it has matched this many terms.
 const MIN_MATCHED_TERMS: usize = 3;
+
+/// The replies to this many heartbeats show how a reply numbers the entries that it accepts.
+const MIN_MEASURED_HEARTBEATS: usize = 3;
 
 /// The replies to one type of request.
 struct Replies {
@@ -66,11 +69,7 @@ pub(super) fn read_replies(
             continue;
         }
 
-        let forms: Vec<Form> = replies
-            .messages
-            .iter()
-            .map(|message| Form::new(&replies.schema, message, &term_slots))
-            .collect();
+        let forms = Form::of_replies(&replies.schema, &replies.messages, &term_slots);
         let calls: Vec<(usize, &Form)> = replies
             .calls
             .iter()
@@ -80,14 +79,43 @@ pub(super) fn read_replies(
             RpcKind::Snapshot => append_verdicts.clone(),
             _ => infer_verdicts(kind, &calls, observations, rpcs),
         };
+        let has_vague_flag = replies.has_vague_flag();
         for (position, form) in calls {
+            let rpc = &mut rpcs[position];
             if let Some((_, verdict)) = verdicts.iter().find(|(known, _)| known == form) {
-                verdict.apply_to(&mut rpcs[position], form);
+                verdict.apply_to(rpc, form);
+            } else if has_vague_flag && form.has_other_integer() {
+                // The flag's name is not enough, because the integer could be the real verdict.
+                rpc.is_granted = rpc.is_granted.filter(|is_granted| !is_granted);
             }
         }
         if kind == RpcKind::Append {
             append_verdicts.extend(verdicts);
         }
+    }
+    measure_accepted_indexes(rpcs);
+}
+
+/// Raises each `accepted_up_to` if accepted heartbeats show that the replies count differently.
+///
+/// A follower that accepts a heartbeat has everything up to its `prevLogIndex`, so the highest
+/// distance that any reply has must stand for the whole request.
+fn measure_accepted_indexes(rpcs: &mut [RaftRpc]) {
+    let reports_index = |rpc: &RaftRpc| {
+        rpc.kind == RpcKind::Append && rpc.is_granted == Some(true) && rpc.accepted_up_to.is_some()
+    };
+    let accepted = || rpcs.iter().filter(|rpc| reports_index(rpc));
+    let Some(distance @ -2..0) = accepted().filter_map(reported_distance).max() else {
+        return;
+    };
+    let is_proof = |rpc: &&RaftRpc| rpc.is_heartbeat() && reported_distance(rpc) == Some(distance);
+    if accepted().filter(is_proof).count() < MIN_MEASURED_HEARTBEATS {
+        return;
+    }
+    for rpc in rpcs.iter_mut().filter(|rpc| reports_index(rpc)) {
+        rpc.accepted_up_to = rpc
+            .accepted_up_to
+            .map(|index| index + distance.unsigned_abs());
     }
 }
 
@@ -123,6 +151,15 @@ impl Replies {
                 matches!(cell, Cell::Flag(_))
                     && ["success", "votegranted"].contains(&self.schema.slot(slot).name.as_str())
             })
+        })
+    }
+
+    /// Whether a reply has a flag with a name such as `ok`.
+    fn has_vague_flag(&self) -> bool {
+        let mut cells = self.messages.iter().flat_map(Message::cells);
+        cells.any(|(slot, cell)| {
+            let name = &self.schema.slot(slot).name;
+            matches!(cell, Cell::Flag(_)) && suggests_success(name) && is_vague_success(name)
         })
     }
 

@@ -3,11 +3,13 @@
 use super::cache::RecentCache;
 use super::column::Column;
 use super::entries::{decode_entries, direct_integers, split_entries, through_first_list};
-use super::message::{Cell, Message, Schema, Value};
+use super::message::{Cell, Message, Schema, Value, request_variant};
 use super::methods::classify_methods;
-use super::names::{PRE_VOTE_KEYWORDS, contains_any, suggests_sender};
+use super::names::{
+    PRE_VOTE_KEYWORDS, contains_any, is_index_term_name, path_words, suggests_sender,
+};
 use crate::analysis::raft_rpc::{RaftRpc, RpcKind, SentEntry};
-use labgob::{Outline, Token};
+use labgob::Outline;
 use labrpc::Outlines;
 use record::{RecordedRpcs, Rpc, Sender};
 use std::sync::Arc;
@@ -15,7 +17,8 @@ use std::sync::Arc;
 /// The number of arguments of RequestVote. A further integer could change the request's meaning.
 pub(super) const VOTE_ARGUMENT_COUNT: usize = 4;
 
-/// The requests of one method. If its argument is an enum, each variant is a type of its own.
+/// The requests of one method. If its argument is an enum, or has one as its body, each variant is
+/// a type of its own.
 pub(super) struct RequestType {
     pub(super) method: u8,
     pub(super) method_name: String,
@@ -43,6 +46,8 @@ pub(super) struct Columns {
     pub(super) index: Column,
     pub(super) index_term: Column,
     pub(super) commit: Column,
+    /// Whether the first enum in a request only says which type of request it is.
+    pub(super) has_variant: bool,
 }
 
 /// A request that one server sent one or more times.
@@ -85,10 +90,7 @@ pub(super) fn group_requests(
         let add_request = || {
             let outlines = recorded.outlines(raw.method);
             let outline = outlines.map_or_else(Outline::default, |outlines| (outlines.args)(args));
-            let variant = match outline.tokens.first() {
-                Some(Token::Variant(name)) => Some(*name),
-                _ => None,
-            };
+            let variant = request_variant(&outline, named_kind == RpcKind::Unknown);
             let is_same =
                 |known: &RequestType| (known.method, known.variant) == (raw.method, variant);
             let type_index = types.iter().position(is_same).unwrap_or_else(|| {
@@ -162,7 +164,10 @@ impl RequestType {
             is_inferred: kind == RpcKind::Unknown,
             is_forwarded: kind == RpcKind::Unknown && recorded.iter().any(is_from_client),
             schema: Schema::new(),
-            columns: Columns::default(),
+            columns: Columns {
+                has_variant: variant.is_some(),
+                ..Columns::default()
+            },
             requests: Vec::new(),
             calls: Vec::new(),
         }
@@ -221,10 +226,61 @@ impl RequestType {
             index,
             index_term,
             commit,
+            has_variant: _,
         } = &self.columns;
         let taken = [term, sender, index, index_term, commit].map(Column::only_slot);
         let slots = self.schema.integer_slots();
         slots.filter(|slot| !taken.contains(&Some(*slot))).collect()
+    }
+
+    /// Returns the slot whose name says that it is the term of an entry.
+    ///
+    /// Besides Figure 2's names, that is the only other name with the solution's own word for a
+    /// term. For example, `tip.epoch` qualifies if `epoch` was found to be the sender's term.
+    pub(super) fn find_named_index_term(&self) -> Option<usize> {
+        if let Some(slot) = self.schema.find_named(is_index_term_name) {
+            return Some(slot);
+        }
+        let words = |slot: usize| path_words(&self.schema.slot(slot).path);
+        let own_word = words(self.columns.term.only_slot()?).next_back()?;
+        let mut slots = self.free_slots();
+        slots.retain(|slot| {
+            let is_possible = |request: &Request| {
+                self.number(request, *slot).map(|term| term as u64) <= self.term(request)
+            };
+            !self.schema.slot(*slot).is_positional
+                && words(*slot).any(|word| word == own_word || word == "term")
+                && self.requests.iter().all(is_possible)
+        });
+        Column::literal(slots).only_slot()
+    }
+
+    /// Keeps only the `slots` that seem to describe an entry, unless there are none. Such a slot
+    /// has a name that begins like that of the entry's term, as `tip.slot` and `tip.epoch` do. If
+    /// that term has no known slot yet, it is one of a pair.
+    pub(super) fn prefer_entry_slots(&self, slots: &mut Vec<usize>) {
+        let path = |slot: usize| self.schema.slot(slot).path.as_str();
+        let affinity = |slot: usize, other: usize| {
+            let pairs = path_words(path(slot)).zip(path_words(path(other)));
+            pairs.take_while(|(word, other)| word == other).count()
+        };
+        let partners = match self.columns.index_term.only_slot() {
+            Some(slot) => vec![slot],
+            None => {
+                let mut slots = self.free_slots();
+                slots.retain(|slot| self.schema.slot(*slot).is_positional);
+                slots
+            }
+        };
+        let score = |slot: usize| {
+            let others = partners.iter().filter(|partner| **partner != slot);
+            others
+                .map(|other| affinity(slot, *other))
+                .max()
+                .unwrap_or(0)
+        };
+        let best = slots.iter().map(|slot| score(*slot)).max();
+        slots.retain(|slot| Some(score(*slot)) == best);
     }
 
     /// Fills in the arguments of this type's RPCs.
@@ -321,8 +377,8 @@ impl Columns {
                 Cell::Flag(false) if is_pre_vote_flag() => {}
                 Cell::Number(_) if has_meaning(slot) => {}
                 Cell::None => {}
-                // The variant of the whole message is part of the request's type.
-                Cell::Variant(_) if slot == 0 => {}
+                Cell::Variant(variant)
+                    if self.has_variant && message.first_variant() == Some((slot, variant)) => {}
                 _ => kind = RpcKind::Unknown,
             }
         }

@@ -2,7 +2,7 @@
 
 use super::appends::Numbering;
 use super::column::{Column, OFFSETS};
-use super::names::{is_index_name, is_index_term_name};
+use super::names::is_index_name;
 use super::observations::Observations;
 use super::request_type::{Request, RequestType};
 use crate::analysis::raft_rpc::{RaftRpc, RpcKind};
@@ -22,7 +22,11 @@ pub(super) fn find_columns(
     let named_index = snapshots
         .schema
         .find_named(|name| is_index_name(RpcKind::Snapshot, name));
-    let named_term = snapshots.schema.find_named(is_index_term_name);
+    let named_term = snapshots.find_named_index_term();
+    // If the last entry's term is known, an integer that is left over can only be its index.
+    let mut left_over = snapshots.free_slots();
+    left_over.retain(|slot| Some(*slot) != named_term);
+    let named_index = named_index.or(named_term.and(Column::literal(left_over).only_slot()));
     let (index_slots, term_slots) = match (named_index, named_term) {
         (Some(index), Some(term)) => (vec![index], vec![term]),
         _ => infer_slots(snapshots, named_index, numbering, rpcs),

@@ -20,19 +20,42 @@ const MIN_RIVAL_EVIDENCE: usize = 2;
 pub(super) struct Form {
     /// The variants, the flags and the empty `Option`s.
     parts: Vec<String>,
+    /// The values of the flags.
+    flags: Vec<bool>,
     is_enum: bool,
     has_term: bool,
     /// Whether the reply has an integer besides the term, which could be its verdict.
     has_other_integer: bool,
+    /// Whether such an integer is not 0 in any reply of this form.
+    has_nonzero_integer: bool,
 }
 
 impl Form {
-    pub(super) fn new(schema: &Schema, message: &Message, term_slots: &[usize]) -> Form {
+    /// Returns the form of each of the `replies` to one type of request.
+    pub(super) fn of_replies(schema: &Schema, replies: &[Message], terms: &[usize]) -> Vec<Form> {
+        let to_form = |reply| Form::new(schema, reply, terms);
+        let mut forms: Vec<Form> = replies.iter().map(to_form).collect();
+        let nonzero_forms = forms.iter().filter(|form| form.has_nonzero_integer);
+        let nonzero: BTreeSet<&Vec<String>> = nonzero_forms.map(|form| &form.parts).collect();
+        let nonzero: Vec<Vec<String>> = nonzero.into_iter().cloned().collect();
+        for form in &mut forms {
+            form.has_nonzero_integer = nonzero.contains(&form.parts);
+        }
+        forms
+    }
+
+    pub(super) fn has_other_integer(&self) -> bool {
+        self.has_other_integer
+    }
+
+    fn new(schema: &Schema, message: &Message, term_slots: &[usize]) -> Form {
         let mut form = Form {
             parts: Vec::new(),
+            flags: Vec::new(),
             is_enum: false,
             has_term: false,
             has_other_integer: false,
+            has_nonzero_integer: false,
         };
         for (slot, cell) in message.cells() {
             let path = &schema.slot(slot).path;
@@ -41,10 +64,16 @@ impl Form {
                     form.is_enum = true;
                     form.parts.push(schema.slot(variant).path.clone());
                 }
-                Cell::Flag(flag) => form.parts.push(format!("{path}: {flag}")),
+                Cell::Flag(flag) => {
+                    form.flags.push(flag);
+                    form.parts.push(format!("{path}: {flag}"));
+                }
                 Cell::None => form.parts.push(format!("{path}: None")),
                 Cell::Number(_) if term_slots.contains(&slot) => form.has_term = true,
-                Cell::Number(_) => form.has_other_integer = true,
+                Cell::Number(number) => {
+                    form.has_other_integer = true;
+                    form.has_nonzero_integer |= number != 0;
+                }
                 Cell::Absent | Cell::List(_) | Cell::Blob => {}
             }
         }
@@ -86,6 +115,8 @@ struct Evidence {
     must_reject: usize,
     /// Requests after which the leader backed up.
     backed_up: usize,
+    /// The lowest and the highest distance from a request's last index to the reply's integer.
+    distances: Option<(i64, i64)>,
     /// What the name of the form's flag suggests.
     named_flag: Option<bool>,
 }
@@ -119,6 +150,10 @@ pub(super) fn infer_verdicts(
         }
         let counts = evidence.entry(form).or_default();
         counts.named_flag = rpc.is_granted;
+        if let Some(distance) = reported_distance(rpc) {
+            let (low, high) = counts.distances.unwrap_or((distance, distance));
+            counts.distances = Some((low.min(distance), high.max(distance)));
+        }
         let receiver_term = rpc
             .arrived
             .and_then(|at| observations.term_before(rpc.to, at));
@@ -149,8 +184,7 @@ pub(super) fn infer_verdicts(
         let is_same_term = counts.stale == 0 && counts.must_reject + counts.backed_up > 0;
         // A flag has only two values, so one of them settles the other.
         let is_opposite = !form.is_enum
-            && matches!(&form.parts[..], [part] if !part.ends_with(": None"))
-            && accepting.is_some_and(|other| other.parts.len() == 1 && other.parts != form.parts);
+            && matches!(form.flags[..], [flag] if accepting.is_some_and(|other| other.flags == [!flag]));
         let verdict = if accepting == Some(form) {
             Verdict::Accept
         } else if counts.named_flag == Some(true) {
@@ -176,13 +210,24 @@ fn is_accepting(kind: RpcKind, form: &Form, evidence: &EvidenceByForm<'_>) -> bo
     let counts = evidence[form];
     let others = || evidence.iter().filter(|(other, _)| **other != form);
     let is_never_rejecting = counts.for_rejecting() == 0;
-    let is_distinct = if form.has_other_integer && !form.is_enum {
-        is_never_rejecting && others().any(|(_, other)| other.must_reject > 0)
-    } else if form.has_other_integer {
-        // An enum with one variant in use could still have its verdict in an integer.
-        is_never_rejecting && others().next().is_some()
+    // An integer that is 0 even after new entries were accepted says nothing about them.
+    // Neither does one that always follows from the request in the same way.
+    let is_predictable =
+        !form.has_nonzero_integer || counts.distances.is_some_and(|(low, high)| low == high);
+    let may_have_verdict_in_integer =
+        form.has_other_integer && !(is_predictable && counts.advanced > 0);
+    let is_distinct = if may_have_verdict_in_integer {
+        // The integer is not the verdict if another form rejects a request of the current term.
+        // An enum has its verdict in the variant, unless only one variant is in use.
+        let rejects = |(_, other): (_, &Evidence)| {
+            form.is_enum || other.must_reject > 0 || other.backed_up > other.for_accepting()
+        };
+        (is_never_rejecting && others().any(rejects))
+            || (form.is_enum && others().any(|(_, other)| other.for_rejecting() > 0))
     } else {
-        is_never_rejecting || others().any(|(_, other)| other.for_rejecting() > 0)
+        // A reply that reports the end of the request acknowledges it, even if it was stale.
+        let reports_end = form.has_nonzero_integer && counts.must_reject == 0;
+        is_never_rejecting || reports_end || others().any(|(_, other)| other.for_rejecting() > 0)
     };
     let runner_up = others().map(|(_, other)| other.for_accepting()).max();
     let is_clear = kind == RpcKind::Vote
@@ -312,6 +357,14 @@ fn count_appends<'a>(
             }
         }
     }
+}
+
+/// Returns the distance from the last index of a request to the index that its reply reports, unless
+/// the log is so short that the reply may have no positive number for it.
+pub(super) fn reported_distance(rpc: &RaftRpc) -> Option<i64> {
+    let last_index = rpc.last_index().filter(|index| *index > 0)?;
+    let reported = rpc.accepted_up_to.or((last_index > 1).then_some(0))?;
+    Some(reported as i64 - last_index as i64)
 }
 
 /// Raises the highest index that the receiver of `rpc` may have received.

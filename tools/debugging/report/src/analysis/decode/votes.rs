@@ -5,7 +5,7 @@
 
 use super::column::{Column, OFFSETS, Source};
 use super::message::{Cell, Message, Schema, Value};
-use super::names::{is_index_name, is_index_term_name};
+use super::names::is_index_name;
 use super::observations::Observations;
 use super::request_type::{Columns, Request, RequestType, VOTE_ARGUMENT_COUNT};
 use crate::analysis::raft_rpc::{RaftRpc, RpcKind};
@@ -25,13 +25,16 @@ pub(super) fn find_columns(
     observations: &Observations<'_>,
     rpcs: &[RaftRpc],
 ) {
+    let named_term = votes.find_named_index_term();
+    votes.columns.index_term = Column::literal(named_term);
+    let mut free_slots = votes.free_slots();
     let named_index = votes
         .schema
-        .find_named(|name| is_index_name(RpcKind::Vote, name));
-    let named_term = votes.schema.find_named(is_index_term_name);
+        .find_named(|name| is_index_name(RpcKind::Vote, name))
+        // If the last entry's term is known, an integer that is left over can only be its index.
+        .or_else(|| named_term.and(Column::literal(free_slots.clone()).only_slot()));
+    free_slots.retain(|slot| Some(*slot) != named_index);
     let elections = find_elections(votes, rpcs);
-    let mut free_slots = votes.free_slots();
-    free_slots.retain(|slot| ![named_index, named_term].contains(&Some(*slot)));
     // Only Figure 2's four arguments leave no doubt that the remaining slots describe the log.
     let has_empty_log = free_slots
         .iter()
@@ -123,7 +126,7 @@ fn offset_from_elections(
 /// Measures the offset without an election that shows it.
 ///
 /// A solution that writes -1 for an empty log counts from 0. One that writes 0 or `None` counts
-/// from 1 if a follower campaigned with the highest index that any leader had sent.
+/// from 1 if a follower campaigned with the highest index that its last entry could have.
 fn offset_from_bounds(
     votes: &RequestType,
     slot: usize,
@@ -136,20 +139,42 @@ fn offset_from_bounds(
         Value::Nothing | Value::Number(0) if observations.has_all_rpcs => {}
         _ => return None,
     }
-    let mut highest_sent = 0;
+    // The highest index that each server was sent in each term of an entry.
+    let mut highest_sent: VecMap<(usize, u64), u64> = VecMap::default();
+    // The highest index of an entry with an unknown term that any server was sent.
+    let mut highest_unknown = 0;
     let mut examined = 0;
     for request in &votes.requests {
         for rpc in &rpcs[examined..request.first_rpc] {
-            if rpc.kind == RpcKind::Append && !rpc.is_heartbeat() {
-                highest_sent = highest_sent.max(rpc.last_index()?);
+            if !rpc.may_carry_entries() || rpc.kind == RpcKind::Snapshot {
+                continue;
+            }
+            let mut last_known = None;
+            for (index, term) in rpc.known_entries() {
+                let highest = highest_sent.get_or_insert_with((rpc.to, term), || 0);
+                *highest = index.max(*highest);
+                last_known = Some(index);
+            }
+            if last_known < rpc.last_index() || rpc.index.is_none() {
+                highest_unknown = highest_unknown.max(rpc.last_index()?);
             }
         }
         examined = request.first_rpc;
-        let last_term = index_term.read(&votes.schema, &request.message);
-        let creator = last_term.and_then(|term| observations.leader_of(term));
+        let Some(last_term) = index_term.read(&votes.schema, &request.message) else {
+            continue;
+        };
+        let creator = observations.leader_of(last_term);
+        // A snapshot, whose index is not known yet, may have carried any entry that was sent.
+        let receivers = if observations.events.has_snapshots {
+            0..observations.events.count
+        } else {
+            request.from..request.from + 1
+        };
+        let sent = receivers.filter_map(|server| highest_sent.get(&(server, last_term)));
+        let highest = sent.fold(highest_unknown, |highest, index| highest.max(*index));
         if creator.is_some_and(|creator| creator != request.from)
-            && highest_sent > 0
-            && votes.number(request, slot) == Some(highest_sent as i64)
+            && highest > 0
+            && votes.number(request, slot) == Some(highest as i64)
         {
             return Some(0);
         }
@@ -203,8 +228,8 @@ impl VoteReader {
         };
         let mut schema = self.schema.clone();
         let message = flatten_request(&mut schema, recorded, method, args)?;
-        if let Cell::Variant(variant) = message.cell(0)
-            && Some(schema.slot(variant).path.as_str()) != self.variant
+        if let Some((_, variant)) = message.first_variant()
+            && schema.slot(variant).path.rsplit('.').next() != self.variant
         {
             return None;
         }

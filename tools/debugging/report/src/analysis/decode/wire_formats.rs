@@ -21,7 +21,7 @@ pub(super) struct Encoded {
 pub(super) type WireFormat = fn(&RaftRpc) -> Encoded;
 
 /// The formats, each with its name.
-pub(super) const FORMATS: [(&str, WireFormat); 8] = [
+pub(super) const FORMATS: [(&str, WireFormat); 10] = [
     ("Figure 2", |rpc| {
         figure_2(rpc, |index| index, |index| index)
     }),
@@ -40,6 +40,8 @@ pub(super) const FORMATS: [(&str, WireFormat); 8] = [
     }),
     ("own names", own_names),
     ("one method", one_method),
+    ("envelope", envelope),
+    ("flag and hint", flag_and_hint),
 ];
 
 fn minus_one(index: u64) -> i64 {
@@ -251,5 +253,30 @@ fn one_method(rpc: &RaftRpc) -> Encoded {
     match rpc.kind {
         RpcKind::PreVote => own_names(rpc),
         _ => encode("Raft.Handle", &to_request(rpc), &to_answer(rpc)),
+    }
+}
+
+/// Like [`one_method`], but the enum is a field of a struct.
+fn envelope(rpc: &RaftRpc) -> Encoded {
+    if rpc.kind == RpcKind::PreVote {
+        return own_names(rpc);
+    }
+    let args = message! {
+        body: Request = to_request(rpc),
+    };
+    encode("Raft.Handle", &args, &to_answer(rpc))
+}
+
+/// Like [`own_names`], but a reply has a flag, and a hint that only rejections fill in.
+fn flag_and_hint(rpc: &RaftRpc) -> Encoded {
+    let fits = rpc.is_granted == Some(true);
+    let reply = message! {
+        fits: bool = fits,
+        resume_at: u64 = if fits { 0 } else { rpc.index.unwrap() },
+        era: u64 = rpc.reply_term.unwrap_or(0),
+    };
+    match to_request(rpc) {
+        Request::Parcel(args) => encode("Raft.Ship", &args, &reply),
+        _ => own_names(rpc),
     }
 }
