@@ -35,6 +35,12 @@ work=$root/target/scratch
 log_file=$work/log
 seeds=${SEEDS:-}
 
+# The values of WIRE_FORMAT that the adapters in course/formats accept.
+# shellcheck disable=SC2034
+wire_formats=(
+  figure-2 own-names lengths zero-based minus-one option enum-replies one-raft-rpc one-service-rpc
+)
+
 # --- Errors and assertions ---
 
 # die MESSAGE: reports a usage or setup error, and exits with code 2.
@@ -126,6 +132,12 @@ supports_snapshots() {
   [[ " $(patch_header Skip "$1") " != *" 3b "* ]]
 }
 
+# apply_diff SOLUTION: applies only the solution's own diff in the current folder.
+apply_diff() {
+  # The ceiling stops git from treating this folder as part of an enclosing repository.
+  GIT_CEILING_DIRECTORIES=${PWD%/*} git apply "$course/$1.patch"
+}
+
 # apply_solution SOLUTION: applies the solution to the workspace in the current folder.
 apply_solution() {
   local solution=$1
@@ -138,8 +150,7 @@ apply_solution() {
     cp -r "$course/$solution"/*raft .
   fi
   if grep -q '^--- ' "$course/$solution.patch"; then
-    # The ceiling stops git from treating this folder as part of an enclosing repository.
-    GIT_CEILING_DIRECTORIES=${PWD%/*} git apply "$course/$solution.patch"
+    apply_diff "$solution"
   fi
   eval "$(patch_header Do "$solution")"
 }
@@ -204,6 +215,12 @@ unpack_handout() {
   done < <(find . -type f)
 }
 
+# The tests must catch a bug without the reference solution's own assertions, because a student's
+# solution does not have them.
+disable_own_assertions() {
+  printf '[profile.dev.package.%s]\ndebug-assertions = false\n' raft kvraft >.cargo/config.toml
+}
+
 # enter_solution_copy SOLUTION: makes a fresh copy of the workspace, applies the solution, and
 # changes into the copy. Every copy has the same path, so that build artifacts do not pile up.
 enter_solution_copy() {
@@ -224,9 +241,7 @@ enter_solution_copy() {
   ln -s "$CARGO_TARGET_DIR" target
   apply_solution "$solution"
   if [[ $solution = mutants/* ]]; then
-    # The tests must catch the bug without the reference solution's own assertions, because a
-    # student's solution does not have them.
-    printf '[profile.dev.package.%s]\ndebug-assertions = false\n' raft kvraft >.cargo/config.toml
+    disable_own_assertions
   fi
   touch_solution_sources
 }

@@ -53,13 +53,12 @@ hunt_mutant() {
   fi
 }
 
-# save_failure_message MUTANT FILE: makes the mutant fail in one of its tests, or else in a hunt.
-# The file is empty if it does not fail.
+# save_failure_message MUTANT FILE: makes the mutant in the copy fail in one of its tests, or else
+# in a hunt. The file is empty if it does not fail.
 save_failure_message() {
   local mutant=$1
   local file=$2
   local package
-  enter_solution_copy "$mutant"
   package=$(patch_header Hunt "$mutant")
   : >"$file"
   if [ -z "$package" ]; then
@@ -107,6 +106,7 @@ print_diagnosis_row() {
   local mutant=$1
   local file=$messages_folder/${mutant#*/}.txt
   local verdict diagnosis
+  enter_solution_copy "$mutant"
   save_failure_message "$mutant" "$file"
   verdict=$(judge_message "$mutant" "$file")
   diagnosis=$(sed -n '/^Why: /{s///p;q}' "$file")
