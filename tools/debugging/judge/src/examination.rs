@@ -32,7 +32,8 @@ pub fn examine_recording(saves: &[Save]) -> Examination {
 pub fn examine_and_count(saves: &[Save]) -> (Examination, RuleCounts) {
     Recording::with_server_data(|recording| {
         let vote_format = recording.vote_reader.clone().map(VoteFormat::new);
-        let gaps: Vec<String> = recording.gaps.iter().map(ToString::to_string).collect();
+        let major_gaps = recording.gaps.iter().filter(|gap| !gap.is_minor);
+        let gaps: Vec<String> = major_gaps.map(ToString::to_string).collect();
         let naming_problem = (!gaps.is_empty()).then(|| gaps.join("\n"));
         if !recording.is_complete {
             let examination = Examination {

@@ -147,6 +147,8 @@ const LIVENESS_CHECKERS: &[Checker] = checkers! {
         "A server starts one election after another without waiting for a timeout.",
     elections::find_missing_timer_reset:
         "Followers start elections although heartbeats reach them.",
+    election_pace::find_silent_leaders:
+        "Leaders send no regular heartbeats, so their followers time out.",
     replication::find_wrong_start_index:
         "A command is applied at a different index than `start` returned.",
     replication::find_missing_commit:

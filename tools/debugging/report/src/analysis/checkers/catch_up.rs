@@ -52,11 +52,23 @@ fn final_rejections<'a>(
     is_stuck.then_some(rejections)
 }
 
-/// Whether the follower that rejected `rejected` had the entry at its `prevLogIndex` at some point.
+/// Whether the follower that rejected `rejected` may have had the entry at its `prevLogIndex` at
+/// some point.
 pub(super) fn may_have_prev_entry(analysis: &Analysis<'_>, rejected: &RaftRpc) -> bool {
+    // Whatever is unknown about a snapshot may be what delivered the entry.
+    let may_deliver_entry = |rpc: &RaftRpc| {
+        rpc.is_snapshot_for(rejected.to)
+            && rpc.receiver_incarnation.is_some()
+            && rpc.is_granted != Some(false)
+            && rpc.reply_term <= rpc.term
+            && rpc.index.is_none_or(|index| Some(index) == rejected.index)
+            && rpc
+                .index_term
+                .is_none_or(|term| Some(term) == rejected.index_term)
+    };
     rejected.index == Some(0)
         || find_prev_entry(analysis, rejected).is_some()
-        || find_prev_entry_in_snapshot(analysis, rejected).is_some()
+        || analysis.rpcs.iter().any(may_deliver_entry)
 }
 
 /// Returns the first snapshot that the receiver of `rejected` acknowledged, and that ends with the

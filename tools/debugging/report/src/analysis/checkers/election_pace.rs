@@ -1,13 +1,17 @@
-//! A checker for a server that starts one election after another without waiting for a timeout.
+//! Checkers for elections that come too soon, or for heartbeats that come too late.
 
 use super::diagnosis::Diagnosis;
-use super::thresholds::MIN_REPEATED_RPCS;
+use super::thresholds::{MAX_HEARTBEAT_INTERVAL, MIN_REPEATED_RPCS};
 use crate::analysis::inference::Analysis;
 use crate::analysis::raft_rpc::{RaftRpc, RpcKind};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 /// No election timeout that works with ten heartbeats a second is this short.
 const MAX_HASTY_INTERVAL: Duration = Duration::from_millis(50);
+
+/// This many leaders that fell silent until they were replaced are not a coincidence.
+const MIN_SILENT_LEADERS: usize = 2;
 
 /// Finds a server that starts many elections in a row, each right after the previous one.
 pub(super) fn find_hasty_elections(analysis: &Analysis<'_>) -> Option<Diagnosis> {
@@ -47,4 +51,60 @@ pub(super) fn find_hasty_elections(analysis: &Analysis<'_>) -> Option<Diagnosis>
             .help("make the election timeout several times as long as the heartbeat interval");
         Some(diagnosis)
     })
+}
+
+/// Finds leaders that lose their term because they send no regular heartbeats.
+///
+/// A stalled thread can silence any leader, so this reports nothing if some leader did send them.
+pub(super) fn find_silent_leaders(analysis: &Analysis<'_>) -> Option<Diagnosis> {
+    let mut last_requests: BTreeMap<(Option<u64>, usize), &RaftRpc> = BTreeMap::new();
+    // For each term, the leader's last request to the follower that ended it, and its RequestVote.
+    let mut silences = BTreeMap::new();
+    for rpc in analysis.complete_rpcs()? {
+        if rpc.is_from_leader() {
+            let previous = last_requests.insert((rpc.term, rpc.to), rpc);
+            let is_regular = |previous: &RaftRpc| {
+                let interval = rpc.sent - previous.sent;
+                (MAX_HASTY_INTERVAL / 2..=MAX_HEARTBEAT_INTERVAL).contains(&interval)
+                    && (previous.last_index(), previous.commit) == (rpc.last_index(), rpc.commit)
+            };
+            if previous.is_some_and(is_regular) {
+                return None;
+            }
+        } else if rpc.kind == RpcKind::Vote
+            && let Some(old_term) = rpc.term.and_then(|term| term.checked_sub(1))
+            && let Some(&last) = last_requests.get(&(Some(old_term), rpc.from))
+            && rpc.to == last.from
+            && rpc.receiver_incarnation.is_some()
+            && rpc.receiver_incarnation == last.sender_incarnation
+            && last
+                .ended
+                .is_some_and(|ended| ended + MAX_HEARTBEAT_INTERVAL < rpc.sent)
+        {
+            silences.entry(old_term).or_insert((last, rpc));
+        }
+    }
+    let (term, &(last, vote)) = silences.first_key_value()?;
+    if silences.len() < MIN_SILENT_LEADERS {
+        return None;
+    }
+    let &RaftRpc { from, to, .. } = last;
+    let summary =
+        format!("missing heartbeats. Leader {from} was silent until server {to} timed out.");
+    let rule = "an idle leader keeps sending heartbeats, to prevent elections (Figure 2, Leaders)";
+    let cause = format!("leader {from} sent server {to} its last request of term {term}");
+    let evidence = format!(
+        "server {to} sent RequestVote, {} ms later",
+        (vote.sent - last.sent).as_millis()
+    );
+    let diagnosis = Diagnosis::new(summary, rule)
+        .cause(last.request_event(cause))
+        .evidence(vote.request_event(evidence))
+        .note(format!(
+            "{} terms ended this way, and no leader sent regular heartbeats",
+            silences.len()
+        ))
+        .help("send AppendEntries to every follower about every 100 ms, even without entries")
+        .help("make the election timeout several times as long as the heartbeat interval");
+    Some(diagnosis)
 }

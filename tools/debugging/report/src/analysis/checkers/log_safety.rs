@@ -12,6 +12,9 @@ use record::{CommandEvent, CommandStage};
 use std::cmp::Reverse;
 use std::time::Duration;
 
+/// How long a handler that is not stalled takes to return after it has woken the applier.
+const MAX_RETURN_TIME: Duration = Duration::from_millis(1);
+
 const PERSIST_ENTRIES_RULE: &str =
     "a server persists its log before it acknowledges or commits entries (Figure 2, State)";
 
@@ -656,8 +659,10 @@ fn check_applied_entry(
         .max_by_key(|rpc| (rpc.term, Reverse(rpc.answered)))?;
     let leader_entry_term = analysis.sender_entry_term(append, index)?;
     // If the handler was still running, the server may have applied the entry before it saw the
-    // request.
-    if append.answered > Some(at) || leader_entry_term == applied_term {
+    // request. But a handler that was about to return had already advanced commitIndex.
+    let is_handled = append.answered <= Some(at)
+        || (append.commit >= Some(index) && append.answered <= Some(at + MAX_RETURN_TIME));
+    if !is_handled || leader_entry_term == applied_term {
         return None;
     }
     // An entry from a later term was created after the request.

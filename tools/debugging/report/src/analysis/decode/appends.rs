@@ -169,6 +169,14 @@ fn infer_index_slots(appends: &RequestType, observations: &Observations<'_>) -> 
         .schema
         .prefer_named(&mut slots, |name| name.contains("prev"));
     appends.prefer_entry_slots(&mut slots);
+    // One element of a pair is the entry's term, which cannot exceed the leader's.
+    let is_pair = slots.len() == 2
+        && slots
+            .iter()
+            .all(|slot| appends.schema.slot(*slot).is_positional);
+    if is_pair && slots.iter().any(|slot| !appends.may_be_entry_term(*slot)) {
+        slots.retain(|slot| !appends.may_be_entry_term(*slot));
+    }
     slots
 }
 

@@ -12,6 +12,10 @@ pub(crate) struct Gap {
     problem: String,
     /// What to change. It is `None` if this run merely had too little to go by.
     pub(crate) fix: Option<String>,
+    /// Whether the gap is about details of a few replies. They may be what a diagnosis needs, but
+    /// they do not make a check blind.
+    #[allow(dead_code, reason = "only the `judge` crate reads it")]
+    pub(crate) is_minor: bool,
 }
 
 impl fmt::Display for Gap {
@@ -48,7 +52,13 @@ fn add_gaps(request_type: &RequestType, calls: &[&RaftRpc], gaps: &mut Vec<Gap>)
         None => request_type.method_name.clone(),
     };
     let any = |predicate: fn(&RaftRpc) -> bool| calls.iter().any(|rpc| predicate(rpc));
-    let mut add = |problem: String, fix: Option<String>| gaps.push(Gap { problem, fix });
+    let mut add = |problem: String, fix: Option<String>| {
+        gaps.push(Gap {
+            problem,
+            fix,
+            is_minor: false,
+        });
+    };
     let columns = &request_type.columns;
     let (index_name, flag_name) = match request_type.kind {
         RpcKind::Vote => ("last_log_index", "vote_granted"),
@@ -88,11 +98,14 @@ fn add_gaps(request_type: &RequestType, calls: &[&RaftRpc], gaps: &mut Vec<Gap>)
         found.push(missing("candidate_id", &columns.sender));
     }
     // A heartbeat may omit the index, and so may the RequestVote of Lab 2A.
-    if any(|rpc| {
-        rpc.index.is_none()
-            && !rpc.is_heartbeat()
-            && !matches!(rpc.numeric_field_count, Some(1 | 2))
-    }) {
+    let is_ambiguous = columns.index.0.len() > 1 && any(|rpc| rpc.index.is_none());
+    if is_ambiguous
+        || any(|rpc| {
+            rpc.index.is_none()
+                && !rpc.is_heartbeat()
+                && !matches!(rpc.numeric_field_count, Some(1 | 2))
+        })
+    {
         let schema = &request_type.schema;
         let is_log_position = columns.index.0.len() == 2 && request_type.kind == RpcKind::Vote;
         found.push(match columns.index.only_slot() {
@@ -119,7 +132,7 @@ fn add_gaps(request_type: &RequestType, calls: &[&RaftRpc], gaps: &mut Vec<Gap>)
     }
     let has_several_entries =
         request_type.kind == RpcKind::Append && any(|rpc| rpc.index > Some(1));
-    if has_several_entries && columns.commit.0.is_empty() {
+    if has_several_entries && any(|rpc| rpc.commit.is_none() && rpc.index.is_some()) {
         found.push(missing("leader_commit", &columns.commit));
     }
     if any(|rpc| {
@@ -138,22 +151,34 @@ fn add_gaps(request_type: &RequestType, calls: &[&RaftRpc], gaps: &mut Vec<Gap>)
             Some(fix.to_string()),
         ));
     }
-    let replies = || {
-        calls
-            .iter()
-            .filter(|rpc| rpc.has_reply && rpc.kind != RpcKind::PreVote)
-    };
-    let is_mostly_unknown =
-        2 * replies().filter(|rpc| rpc.is_granted.is_none()).count() > replies().count();
-    if !flag_name.is_empty() && is_mostly_unknown {
-        let problem = format!("It is unknown which replies to {method} accept the request");
-        found.push((
-            problem,
-            Some(format!("Give the reply a `bool` named `{flag_name}`")),
-        ));
-    }
     for (problem, fix) in found {
         add(problem, fix);
+    }
+    if !flag_name.is_empty() {
+        add_reply_gaps(&method, flag_name, calls, gaps);
+    }
+}
+
+/// Adds the gaps in the replies to `method`, whose verdict Figure 2 calls `flag_name`.
+fn add_reply_gaps(method: &str, flag_name: &str, calls: &[&RaftRpc], gaps: &mut Vec<Gap>) {
+    let replies = || {
+        let answered = calls.iter().filter(|rpc| rpc.answered.is_some());
+        answered.filter(|rpc| rpc.kind != RpcKind::PreVote)
+    };
+    let unknown_count = replies().filter(|rpc| rpc.is_granted.is_none()).count();
+    if unknown_count > 0 {
+        gaps.push(Gap {
+            problem: format!("It is unknown which replies to {method} accept the request"),
+            fix: Some(format!("Give the reply a `bool` named `{flag_name}`")),
+            is_minor: 2 * unknown_count <= replies().count(),
+        });
+    }
+    if replies().next().is_some() && replies().all(|rpc| rpc.reply_term.is_none()) {
+        gaps.push(Gap {
+            problem: format!("No field of the reply to {method} is known to be its `term`"),
+            fix: Some("Send the receiver's term in a field of the reply named `term`".to_string()),
+            is_minor: true,
+        });
     }
 }
 

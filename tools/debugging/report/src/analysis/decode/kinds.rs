@@ -177,6 +177,13 @@ fn observed_term_slots(
         .iter()
         .filter(|score| !scores.iter().any(|other| other.beats(score)));
     let mut slots: Vec<usize> = unbeaten.map(|score| score.slot).collect();
+    let is_always_sender = |slot: usize| {
+        let is_sender = |request: &Request| term_in(request, slot) == Some(request.from as u64);
+        requests.iter().all(is_sender)
+    };
+    if !slots.iter().all(|slot| is_always_sender(*slot)) {
+        slots.retain(|slot| !is_always_sender(*slot));
+    }
     request_type
         .schema
         .prefer_named(&mut slots, suggests_sender_term);

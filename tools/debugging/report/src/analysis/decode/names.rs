@@ -87,3 +87,18 @@ pub(super) fn suggests_success(name: &str) -> bool {
     let negative = ["not", "den", "refus", "reject", "dis", "un", "already"];
     contains_any(name, &positive) && !contains_any(name, &negative)
 }
+
+/// Returns whether the name of a reply's variant suggests that it accepts the request, or `None` if
+/// the name suggests nothing.
+pub(super) fn variant_suggestion(name: &str) -> Option<bool> {
+    let rejecting = [
+        "reject", "refus", "denied", "declin", "fail", "conflict", "clash", "mismatch", "stale",
+        "outdated", "behind", "short", "missing", "retry", "rewind",
+    ];
+    let accepting = ["ok", "yes", "granted", "accepted", "success"];
+    if contains_any(name, &rejecting) && !name.starts_with("no") {
+        Some(false)
+    } else {
+        accepting.contains(&name).then_some(true)
+    }
+}

@@ -3,7 +3,10 @@
 use super::appends::Numbering;
 use super::cache::RecentCache;
 use super::message::{Cell, Message, Schema, TOO_LARGE};
-use super::names::{contains_any, is_commit_index_name, is_vague_success, suggests_success};
+use super::names::{
+    contains_any, is_commit_index_name, is_vague_success, normalize_name, suggests_success,
+    variant_suggestion,
+};
 use super::observations::Observations;
 use super::request_type::RequestType;
 use super::verdicts::{Form, Verdict, infer_verdicts, reported_distance};
@@ -34,7 +37,7 @@ struct ReplyValues {
     possible_term: Option<u64>,
     commit: Option<u64>,
     accepted_up_to: Option<u64>,
-    /// The flag whose name suggests `success` or `voteGranted`.
+    /// The flag whose name suggests `success` or `voteGranted`, or what the variant's name suggests.
     named_flag: Option<bool>,
 }
 
@@ -154,13 +157,34 @@ impl Replies {
         })
     }
 
-    /// Whether a reply has a flag with a name such as `ok`.
+    /// Whether a reply has a flag or a variant with a name such as `ok`.
     fn has_vague_flag(&self) -> bool {
         let mut cells = self.messages.iter().flat_map(Message::cells);
-        cells.any(|(slot, cell)| {
-            let name = &self.schema.slot(slot).name;
-            matches!(cell, Cell::Flag(_)) && suggests_success(name) && is_vague_success(name)
+        cells.any(|(slot, cell)| match cell {
+            Cell::Flag(_) => {
+                let name = &self.schema.slot(slot).name;
+                suggests_success(name) && is_vague_success(name)
+            }
+            Cell::Variant(variant) => self.variant_name(variant) == "ok",
+            _ => false,
         })
+    }
+
+    fn variant_name(&self, variant: usize) -> String {
+        normalize_name(&self.schema.slot(variant).path)
+    }
+
+    /// Returns what the name of the innermost variant suggests, unless the reply has a flag too.
+    fn suggestion_of_variant(&self, message: &Message) -> Option<bool> {
+        let mut innermost = None;
+        for (_, cell) in message.cells() {
+            match cell {
+                Cell::Flag(_) | Cell::None => return None,
+                Cell::Variant(variant) => innermost = Some(variant),
+                _ => {}
+            }
+        }
+        variant_suggestion(&self.variant_name(innermost?))
     }
 
     /// Returns the slots that hold the receiver's term. Each variant of an enum may have its own.
@@ -185,6 +209,9 @@ impl Replies {
     }
 
     /// Whether a slot is always between the terms that its sender had before and after the reply.
+    ///
+    /// It must also have matched several terms, unless it matched in every reply. Reading it as the
+    /// term then gives the true term, whatever the slot means.
     fn matches_observed_terms(
         &self,
         slot: usize,
@@ -192,6 +219,7 @@ impl Replies {
         rpcs: &[RaftRpc],
     ) -> bool {
         let mut matched = BTreeSet::new();
+        let mut has_always_matched = true;
         for &(position, reply) in &self.calls {
             let rpc = &rpcs[position];
             let (Cell::Number(number), Some(arrived), Some(answered)) =
@@ -210,10 +238,13 @@ impl Replies {
             }
             if value == before.max(rpc.term) {
                 matched.insert(number);
+            } else if value != after || value < rpc.term {
+                has_always_matched = false;
             }
         }
         let is_named = contains_any(&self.schema.slot(slot).name, &["term", "epoch"]);
-        matched.len() >= if is_named { 1 } else { MIN_MATCHED_TERMS }
+        matched.len() >= MIN_MATCHED_TERMS
+            || (!matched.is_empty() && (is_named || has_always_matched))
     }
 
     /// Returns the values in each of the distinct replies.
@@ -259,7 +290,9 @@ impl Replies {
                 }
             }
             let [has_false, has_true] = flags;
-            values.named_flag = (has_false != has_true).then_some(has_true);
+            values.named_flag = (has_false != has_true)
+                .then_some(has_true)
+                .or_else(|| self.suggestion_of_variant(message));
             values
         };
         self.messages.iter().map(read).collect()

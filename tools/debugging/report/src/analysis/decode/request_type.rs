@@ -233,6 +233,13 @@ impl RequestType {
         slots.filter(|slot| !taken.contains(&Some(*slot))).collect()
     }
 
+    /// Whether a slot never exceeds the sender's term.
+    pub(super) fn may_be_entry_term(&self, slot: usize) -> bool {
+        self.requests
+            .iter()
+            .all(|request| self.number(request, slot).map(|term| term as u64) <= self.term(request))
+    }
+
     /// Returns the slot whose name says that it is the term of an entry.
     ///
     /// Besides Figure 2's names, that is the only other name with the solution's own word for a
@@ -245,12 +252,9 @@ impl RequestType {
         let own_word = words(self.columns.term.only_slot()?).next_back()?;
         let mut slots = self.free_slots();
         slots.retain(|slot| {
-            let is_possible = |request: &Request| {
-                self.number(request, *slot).map(|term| term as u64) <= self.term(request)
-            };
             !self.schema.slot(*slot).is_positional
                 && words(*slot).any(|word| word == own_word || word == "term")
-                && self.requests.iter().all(is_possible)
+                && self.may_be_entry_term(*slot)
         });
         Column::literal(slots).only_slot()
     }

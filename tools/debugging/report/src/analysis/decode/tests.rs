@@ -1,7 +1,7 @@
 //! Encodes random runs of a model of Raft in each wire format, and compares what the reader makes
 //! of them with the truth.
 
-use super::wire_formats::{Encoded, FORMATS, WireFormat};
+use super::wire_formats::{DISGUISE, DISGUISED_FIELD, Encoded, FORMATS, WireFormat};
 use super::{appended_entries, decode_rpcs};
 use crate::analysis::checkers::first_safety_violation;
 use crate::analysis::checkers::log_evidence::CheckerInput;
@@ -140,6 +140,52 @@ fn each_bug_is_diagnosed_in_every_format() {
     }
 }
 
+#[test]
+fn a_renamed_field_that_costs_a_diagnosis_is_named_in_the_advice() {
+    let fields = [
+        "term",
+        "last_log_index",
+        "last_log_term",
+        "prev_log_index",
+        "prev_log_term",
+        "leader_commit",
+        "last_included_index",
+        "last_included_term",
+        "success",
+    ];
+    let (_, figure_2) = FORMATS[0];
+    let mut problems = Vec::new();
+    let mut advice_count = 0;
+    for (seed, bug) in (0..600).zip(InjectedBug::ALL.into_iter().cycle()) {
+        let truth = run_model(seed, Some(bug));
+        // Following the advice leads back to this format.
+        if checker_for(&read_back(&truth, figure_2)).is_none() {
+            continue;
+        }
+        for field in fields {
+            DISGUISED_FIELD.set(Some(field));
+            let read = read_back(&truth, figure_2);
+            DISGUISED_FIELD.set(None);
+            if checker_for(&read).is_some() {
+                continue;
+            }
+            let mut fixes = read.gaps.iter().filter_map(|gap| gap.fix.as_deref());
+            let names_field = |fix: &str| {
+                let is_flag = field == "success" && fix.contains("`bool`");
+                let asks_for_name = fix.contains(field) || fix.contains("Figure 2's names");
+                is_flag || (asks_for_name && (fix.contains(DISGUISE) || fix.contains("reply")))
+            };
+            if fixes.any(names_field) {
+                advice_count += 1;
+            } else {
+                problems.push(format!("seed {seed}, {bug:?}, {field}: {:?}", read.gaps));
+            }
+        }
+    }
+    assert!(problems.is_empty(), "{problems:#?}");
+    assert!(advice_count > 0, "no renamed field cost a diagnosis");
+}
+
 /// A run in which server 0 leads term 2, and then server 1 leads term 3.
 const TWO_TERMS: &str = "1 0>1 vote 2 0/0 yes; 5 0>1 append 2 0/0 [2:a,2:b] yes; \
     10 0>1 append 2 2/2 [2:c] c2 yes; 20 1>2 vote 3 3/2 yes";
@@ -210,7 +256,7 @@ fn advice_names_the_field_and_following_it_restores_the_value() {
             .ends_with("a `bool` named `success`")
     );
     let after = read_request!("Raft.AppendEntries", term: u64 = 3, leader_id: u64 = 0,);
-    assert_eq!((after.rpcs[0].term, after.gaps.len()), (Some(3), 1));
+    assert_eq!((after.rpcs[0].term, after.gaps.len()), (Some(3), 2));
 }
 
 #[test]

@@ -89,7 +89,7 @@ pub(super) enum Verdict {
     Reject,
     /// The request is rejected although its term is current.
     RejectInSameTerm,
-    /// The facts contradict what the name of the reply's flag suggests.
+    /// The facts contradict what the name of the reply's flag or variant suggests.
     Unknown,
 }
 
@@ -191,6 +191,8 @@ pub(super) fn infer_verdicts(
             if counts.for_accepting() > 0 || !is_rejecting {
                 continue;
             }
+            Verdict::Unknown
+        } else if form.is_enum && counts.named_flag == Some(false) && counts.must_accept > 0 {
             Verdict::Unknown
         } else if is_rejecting && is_same_term {
             Verdict::RejectInSameTerm

@@ -4,10 +4,19 @@
 
 use crate::analysis::checkers::raft_model::command_name;
 use crate::analysis::raft_rpc::{RaftRpc, RpcKind};
-use labgob::Bytes;
+use labgob::{Bytes, Outline, Token};
 use labrpc::Outlines;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
+use std::cell::Cell;
+
+/// The name that the field in [`DISGUISED_FIELD`] gets.
+pub(super) const DISGUISE: &str = "thing";
+
+thread_local! {
+    /// A field whose name the reader does not get to see.
+    pub(super) static DISGUISED_FIELD: Cell<Option<&'static str>> = const { Cell::new(None) };
+}
 
 /// An RPC as it crosses the network.
 pub(super) struct Encoded {
@@ -56,6 +65,22 @@ fn option_from_1(index: u64) -> Option<u64> {
     (index > 0).then_some(index)
 }
 
+fn disguised_outline<T: DeserializeOwned>(bytes: &[u8]) -> Outline {
+    let mut outline = labgob::outline::<T>(bytes);
+    let disguised = DISGUISED_FIELD.get();
+    for token in &mut outline.tokens {
+        if disguised.is_some() && *token == Token::Enter(disguised) {
+            *token = Token::Enter(Some(DISGUISE));
+        }
+    }
+    for field in &mut outline.fields {
+        if Some(field.name) == disguised {
+            field.name = DISGUISE;
+        }
+    }
+    outline
+}
+
 fn encode<A, R>(method: &'static str, args: &A, reply: &R) -> Encoded
 where
     A: Serialize + DeserializeOwned,
@@ -64,8 +89,8 @@ where
     Encoded {
         method,
         outlines: Outlines {
-            args: labgob::outline::<A>,
-            reply: labgob::outline::<R>,
+            args: disguised_outline::<A>,
+            reply: disguised_outline::<R>,
         },
         args: labgob::encode(args).unwrap(),
         reply: labgob::encode(reply).unwrap(),
