@@ -111,7 +111,7 @@ impl<'a> Analysis<'a> {
     }
 
     /// Whether the log indexes in RPCs are consistent with those that `start` returned to the test.
-    /// They are not if, for example, a solution numbers its entries from 0 internally.
+    /// They are not if, for example, a solution hides its blank entries from the service.
     pub(crate) fn indexes_match_tests(&self) -> bool {
         self.servers.marks.iter().all(|event| match event.step {
             CommandStage::Started(term) => self

@@ -249,7 +249,10 @@ impl<'a> LogEvidence<'a> {
                 | ServerEventKind::Crashed
                 | ServerEventKind::Command(_) => {}
             }
-            if evidence.premature_commit.is_none() {
+            // A solution that hides its blank entries applies commands at other indexes.
+            let is_comparable =
+                indexes_match_tests || !matches!(event.kind, ServerEventKind::Command(_));
+            if is_comparable && evidence.premature_commit.is_none() {
                 evidence.premature_commit = evidence.check_commit(analysis, event);
             }
         }

@@ -397,7 +397,7 @@ impl PossibleEntries {
 
 /// Finds a follower that accepted entries although it cannot have the entry at `prevLogIndex`.
 pub(super) fn find_skipped_consistency_check(analysis: &Analysis<'_>) -> Option<Diagnosis> {
-    if !analysis.is_complete || !analysis.indexes_match_tests() {
+    if !analysis.is_complete {
         return None;
     }
     let mut possible_entries = vec![PossibleEntries::default(); analysis.servers.count];
@@ -596,9 +596,7 @@ pub(super) fn can_bound_commits(input: &Analysis<'_>) -> bool {
             && rpc.term.is_some()
             && (rpc.sender_incarnation.is_none() || is_commit_within_log)
     };
-    leader_requests.peek().is_some()
-        && leader_requests.all(is_understood)
-        && input.indexes_match_tests()
+    leader_requests.peek().is_some() && leader_requests.all(is_understood)
 }
 
 /// Finds a follower that accepted AppendEntries, but then applied an old entry that conflicts with

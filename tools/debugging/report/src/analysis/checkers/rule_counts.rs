@@ -20,13 +20,12 @@ pub struct RuleCounts {
 
 /// Counts what the safety checkers check in a complete recording.
 pub(crate) fn count_checks(analysis: &Analysis<'_>) -> RuleCounts {
-    let indexes_match_tests = analysis.indexes_match_tests();
     let can_bound_commits = can_bound_commits(analysis);
     let mut counts = RuleCounts::default();
     for rpc in analysis.complete_rpcs().unwrap_or_default() {
         let names_entry = rpc.index > Some(0) && rpc.index_term.is_some();
         let is_vote = rpc.kind == RpcKind::Vote && rpc.is_accepted();
-        let is_confirmed = indexes_match_tests && rpc.confirmed_index() > rpc.index;
+        let is_confirmed = rpc.confirmed_index() > rpc.index;
         counts.votes += u64::from(is_vote);
         counts.candidate_logs += u64::from(is_vote && names_entry);
         counts.consistency_checks += u64::from(is_confirmed && names_entry);
