@@ -25,12 +25,15 @@ pub(crate) struct BatchResult {
 
 /// A trial and the message with which it failed.
 pub(crate) struct FailedTrial {
+    /// The trial's position in its batch.
+    pub(crate) number: u64,
     pub(crate) trial: Trial,
     pub(crate) message: String,
 }
 
 impl TrialBatch<'_> {
-    /// Runs trials until one fails or a limit is reached.
+    /// Runs trials until one fails or a limit is reached. If several fail, the result has the one
+    /// with the lowest number, so it does not depend on which ended first.
     ///
     /// `make_trial` gets consecutive numbers from 0. `run_trial` returns a message if the trial
     /// fails. `on_pass` gets the number of trials that have passed so far.
@@ -42,7 +45,7 @@ impl TrialBatch<'_> {
     ) -> BatchResult {
         let next_number = AtomicU64::new(0);
         let passed_count = AtomicU64::new(0);
-        let failure = Mutex::new(None);
+        let failure = Mutex::new(None::<FailedTrial>);
         let worker = || {
             while failure.lock().is_none() && (self.clock)() < self.deadline {
                 let number = next_number.fetch_add(1, Ordering::SeqCst);
@@ -53,7 +56,14 @@ impl TrialBatch<'_> {
                 match run_trial(&trial) {
                     None => on_pass(passed_count.fetch_add(1, Ordering::SeqCst) + 1),
                     Some(message) => {
-                        failure.lock().get_or_insert(FailedTrial { trial, message });
+                        let mut failure = failure.lock();
+                        if failure.as_ref().is_none_or(|other| number < other.number) {
+                            *failure = Some(FailedTrial {
+                                number,
+                                trial,
+                                message,
+                            });
+                        }
                     }
                 }
             }

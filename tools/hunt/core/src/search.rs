@@ -7,9 +7,13 @@ use crate::shrink::{Failure, Shrinker};
 use crate::signature::FailureSignature;
 use crate::trial::{Trial, TrialOutcome};
 use parking_lot::Mutex;
+use std::cell::Cell;
 use std::collections::BTreeMap;
 use std::sync::atomic::AtomicU64;
 use std::time::{Duration, Instant};
+
+/// On a busy machine, a student's hunt may shrink for this many times as long as on an idle one.
+const MAX_SHRINKING_SLOWDOWN: u32 = 10;
 
 /// The settings of a search for a failing trial.
 #[derive(Clone, Debug)]
@@ -18,7 +22,8 @@ pub struct Search {
     pub first_seed: u64,
     /// How long to search for a failing trial.
     pub time: Duration,
-    /// How long to spend shrinking a failure, in addition to `time`.
+    /// How long to spend shrinking a failure, in addition to `time`. It is converted to a number of
+    /// trials, which can take longer on a busy machine, except in [`Search::run_for_grading`].
     pub shrinking: Duration,
     /// The number of trials to run in parallel.
     pub workers: usize,
@@ -70,7 +75,14 @@ impl Search {
     ) -> SearchResult {
         let clock = &Instant::now;
         let result = self.find_failure(Scenario::generate_for_grading, run_trial, &|_| (), clock);
-        self.shrink_failure(result, run_trial, &|_| (), &|_| Vec::new(), clock)
+        self.shrink_failure(
+            result,
+            run_trial,
+            &|_| (),
+            &|_| Vec::new(),
+            clock,
+            self.shrinking,
+        )
     }
 
     /// Like [`Search::run`], but shrinking has a second stage if there is time left for it.
@@ -85,10 +97,18 @@ impl Search {
         clock: Clock<'_>,
     ) -> SearchResult {
         let result = self.find_failure(Scenario::generate, run_trial, on_progress, clock);
-        self.shrink_failure(result, run_trial, on_progress, to_scripts, clock)
+        let time_limit = self.shrinking * MAX_SHRINKING_SLOWDOWN;
+        self.shrink_failure(
+            result,
+            run_trial,
+            on_progress,
+            to_scripts,
+            clock,
+            time_limit,
+        )
     }
 
-    /// Shrinks the failure in `result`, if there is one.
+    /// Shrinks the failure in `result`, if there is one, and gives up after `time_limit`.
     fn shrink_failure(
         &self,
         mut result: SearchResult,
@@ -96,6 +116,7 @@ impl Search {
         on_progress: &(dyn Fn(SearchProgress) + Sync),
         to_scripts: &dyn Fn(&Trial) -> Vec<Scenario>,
         clock: Clock<'_>,
+        time_limit: Duration,
     ) -> SearchResult {
         let Some(failure) = &mut result.failure else {
             return result;
@@ -103,7 +124,8 @@ impl Search {
         let mut shrinker = Shrinker {
             workers: self.workers,
             // The first stage must leave time for the second.
-            deadline: clock() + self.shrinking / 2,
+            deadline: clock() + time_limit / 2,
+            work_left: Cell::new(0),
             clock,
             run_trial,
             on_progress: &|runs| {
@@ -114,9 +136,11 @@ impl Search {
             },
             trial_count: AtomicU64::new(0),
         };
+        shrinker.extend(self.shrinking / 2);
         shrinker.cut_off_tail(failure);
         shrinker.shrink(failure);
-        shrinker.deadline += self.shrinking / 2;
+        shrinker.deadline += time_limit / 2;
+        shrinker.extend(self.shrinking / 2);
         if shrinker.has_time_left() {
             let scripts = to_scripts(&failure.smallest);
             shrinker.try_scripts(failure, &scripts);
@@ -172,7 +196,7 @@ impl Search {
             warning: (!warnings.is_empty()).then(|| warnings.join("\nwarning: ")),
             failure: result
                 .failure
-                .map(|FailedTrial { trial, message }| Failure {
+                .map(|FailedTrial { trial, message, .. }| Failure {
                     first: trial.clone(),
                     smallest: trial,
                     message,
@@ -271,7 +295,7 @@ mod tests {
             }
         };
         let search = Search {
-            shrinking: Duration::from_secs(100),
+            shrinking: Duration::from_secs(100) / MAX_SHRINKING_SLOWDOWN,
             workers: 1,
             scenario: Some("500 ms: crash".parse().unwrap()),
             ..search_for(Duration::from_secs(60))
@@ -281,6 +305,41 @@ mod tests {
         let result = search.run_with_scripting(&run_trial, &|_| (), &to_scripts, &clock);
         assert!(result.failure.is_some());
         assert_eq!(*trial_count.lock(), 1 + 100);
+    }
+
+    #[test]
+    fn shrinking_gives_the_same_result_on_a_busy_machine() {
+        // Failures are rare, so shrinking runs out of trials before it is done.
+        let shrink = |time_per_trial: Duration, workers| {
+            let trial_count = Mutex::new(0);
+            let epoch = Instant::now();
+            let clock = || epoch + *trial_count.lock() * time_per_trial;
+            let run_trial = |trial: &Trial| {
+                *trial_count.lock() += 1;
+                let text = trial.scenario.to_string();
+                let fails = (trial.seed + text.len() as u64).is_multiple_of(40);
+                TrialOutcome {
+                    failure: fails.then(|| "Election Safety".to_string()),
+                    ..TrialOutcome::default()
+                }
+            };
+            let search = Search {
+                shrinking: Duration::from_secs(2),
+                workers,
+                scenario: Some("7 servers, 16000 ms: crash, partition".parse().unwrap()),
+                ..search_for(Duration::from_secs(60))
+            };
+            let result = search.run_with_scripting(&run_trial, &|_| (), &|_| Vec::new(), &clock);
+            let Failure {
+                first, smallest, ..
+            } = result.failure.unwrap();
+            assert_ne!(smallest.scenario, first.scenario);
+            (smallest.seed, smallest.scenario)
+        };
+        assert_eq!(
+            shrink(Duration::from_millis(1), 4),
+            shrink(Duration::from_millis(100), 1)
+        );
     }
 
     #[test]

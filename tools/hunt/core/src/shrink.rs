@@ -6,6 +6,7 @@ use crate::signature::FailureSignature;
 use crate::trial::{Trial, TrialOutcome};
 use cluster::Steps;
 use harness::Strategy;
+use std::cell::Cell;
 use std::mem::discriminant;
 use std::slice::from_ref;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -22,6 +23,12 @@ const SEEDS_PER_SCRIPT: u64 = 1000;
 /// Shrinking never makes the fault phase shorter than this.
 const MIN_SHRUNK_DURATION_MS: u64 = 500;
 
+/// The simulated work that counts as one second of shrinking, in the unit of [`Scenario::work`].
+const WORK_PER_SECOND: u64 = 3_000_000;
+
+/// The simulated time that a trial needs in addition to its fault phase.
+const TRIAL_OVERHEAD_MS: u64 = 4000;
+
 /// A failure that a search found, before and after shrinking.
 #[derive(Clone, Debug)]
 pub struct Failure {
@@ -33,9 +40,14 @@ pub struct Failure {
     pub message: String,
 }
 
-/// Looks for simpler versions of a failure. All of its work shares one deadline.
+/// Looks for simpler versions of a failure.
+///
+/// It is limited by the simulated work of its trials, so a busy machine gets the same result.
 pub(crate) struct Shrinker<'a> {
     pub(crate) workers: usize,
+    /// The work that trials may still do. See [`Shrinker::extend`].
+    pub(crate) work_left: Cell<u64>,
+    /// Ends shrinking even if work is left.
     pub(crate) deadline: Instant,
     pub(crate) clock: Clock<'a>,
     pub(crate) run_trial: &'a (dyn Fn(&Trial) -> TrialOutcome + Sync),
@@ -45,9 +57,16 @@ pub(crate) struct Shrinker<'a> {
 }
 
 impl Shrinker<'_> {
-    /// Whether the deadline has not passed yet.
+    /// Allows as much more work as an idle machine does in about `time`.
+    pub(crate) fn extend(&self, time: Duration) {
+        let work = (time.as_secs_f64() * WORK_PER_SECOND as f64) as u64;
+        self.work_left
+            .set(self.work_left.get().saturating_add(work));
+    }
+
+    /// Whether work is left, and the deadline has not passed yet.
     pub(crate) fn has_time_left(&self) -> bool {
-        (self.clock)() < self.deadline
+        self.work_left.get() > 0 && (self.clock)() < self.deadline
     }
 
     /// Ends the fault phase as early as possible without changing the seed.
@@ -106,7 +125,7 @@ impl Shrinker<'_> {
         seed_count: u64,
     ) -> bool {
         let reproduction = self.reproduce(failure, candidates, seed_count);
-        let Some(FailedTrial { trial, message }) = reproduction else {
+        let Some(FailedTrial { trial, message, .. }) = reproduction else {
             return false;
         };
         failure.smallest = trial;
@@ -123,9 +142,11 @@ impl Shrinker<'_> {
         seed_count: u64,
     ) -> Option<FailedTrial> {
         let candidate_count = candidates.len() as u64;
+        let work_per_trial = candidates.iter().map(Scenario::work).max()?;
+        let affordable_trials = self.work_left.get().div_ceil(work_per_trial);
         let batch = TrialBatch {
             workers: self.workers,
-            max_trials: seed_count * candidate_count,
+            max_trials: affordable_trials.min(seed_count * candidate_count),
             deadline: self.deadline,
             clock: self.clock,
         };
@@ -135,19 +156,38 @@ impl Shrinker<'_> {
             scenario: candidates[(number % candidate_count) as usize].clone(),
         };
         let signature = FailureSignature::from_message(&failure.message);
+        let Shrinker {
+            run_trial,
+            on_progress,
+            trial_count,
+            ..
+        } = self;
         let run_trial = |trial: &Trial| {
-            let message = (self.run_trial)(trial).failure;
-            self.trial_count.fetch_add(1, Ordering::Relaxed);
+            let message = run_trial(trial).failure;
+            trial_count.fetch_add(1, Ordering::Relaxed);
             message.filter(|message| FailureSignature::from_message(message) == signature)
         };
-        let on_pass = |_| (self.on_progress)(self.trial_count.load(Ordering::Relaxed));
-        batch
+        let on_pass = |_| on_progress(trial_count.load(Ordering::Relaxed));
+        let failed = batch
             .run_until_failure(&make_trial, &run_trial, &on_pass)
-            .failure
+            .failure;
+        // Trials after the failed one do not count, because their number depends on timing.
+        let counted_trials = failed
+            .as_ref()
+            .map_or(batch.max_trials, |failed| failed.number + 1);
+        let work = counted_trials * work_per_trial;
+        self.work_left
+            .set(self.work_left.get().saturating_sub(work));
+        failed
     }
 }
 
 impl Scenario {
+    /// Estimates the work of a trial, as the simulated milliseconds of all servers together.
+    fn work(&self) -> u64 {
+        (self.millis + TRIAL_OVERHEAD_MS) * self.servers.max(1) as u64
+    }
+
     /// Returns this scenario with a shorter fault phase, and without the steps that follow it.
     fn shortened_to(&self, millis: u64) -> Scenario {
         let end = Duration::from_millis(millis);
