@@ -41,7 +41,7 @@ pub fn fault(value: &str, counts: &[usize]) -> Option<String> {
         if client >= counts.len() || seq >= counts[client] {
             return Some(format!(
                 "unexpected element {append:?} in Append result\n  \
-                 it is at byte {offset} of the value, but no client appended it"
+                 it is at byte {offset} of the value, but no client appended it since the last put"
             ));
         }
         if seq < next[client] {

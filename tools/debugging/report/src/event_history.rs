@@ -1,6 +1,7 @@
 //! Selects the events that led to a failure, and combines them with the diagnosis.
 
 mod call_sites;
+mod exchanges;
 mod faults;
 mod focus;
 mod leadership;
@@ -12,12 +13,16 @@ use crate::analysis::client_requests::return_time;
 use crate::analysis::event::{Anchor, Event, format_seconds, format_time};
 use crate::analysis::inference::Analysis;
 use call_sites::CallSiteFormatter;
+use record::Focus;
 use serde::{Deserialize, Serialize};
 use std::collections::HashSet;
 use std::time::Duration;
 
 /// Background events are omitted, oldest first, to keep the history at about this length.
 const MAX_HISTORY_EVENTS: usize = 14;
+
+/// The number of background events that are shown for a hang. They give the state of the cluster.
+const MAX_HANG_BACKGROUND_EVENTS: usize = 4;
 
 /// How far back the history reaches if no event marks the beginning of the failure. This covers a
 /// few elections.
@@ -47,6 +52,8 @@ pub struct EventHistory {
     pub(crate) needs_naming_hints: bool,
     /// Whether a get returned a wrong result although the RPCs between servers show no bug.
     pub(crate) suspects_service: bool,
+    /// For a hang without a diagnosis, the most telling exchange between the servers.
+    pub(crate) stuck_exchange: Option<String>,
 }
 
 impl EventHistory {
@@ -87,6 +94,7 @@ pub fn event_history(analysis: &Analysis<'_>, server_thread_failed: bool) -> Eve
     let mut history = EventHistory::default();
     let mut key_events = focus::focus_events(analysis);
     let mut involved_servers = Vec::new();
+    let mut stalled_since = None;
     match diagnose_failure(analysis, server_thread_failed) {
         Some(CheckerResult {
             checker_name,
@@ -111,6 +119,16 @@ pub fn event_history(analysis: &Analysis<'_>, server_thread_failed: bool) -> Eve
                 && analysis.gaps.is_empty()
                 && !analysis.rpcs.is_empty()
                 && (!analysis.servers.findings.is_empty() || !analysis.test.sought.is_empty());
+            if let (true, Some(Focus::Server(server))) = (server_thread_failed, analysis.focus) {
+                key_events.extend(exchanges::last_received_events(analysis, server));
+            } else if !focus::has_wrong_result(analysis)
+                && let Some(stall) = exchanges::find_stall(analysis)
+            {
+                let first = stall.exchanges.first();
+                history.stuck_exchange = first.map(|event| event.description.clone());
+                stalled_since = Some(stall.since);
+                key_events.extend(stall.exchanges);
+            }
         }
     }
 
@@ -118,7 +136,26 @@ pub fn event_history(analysis: &Analysis<'_>, server_thread_failed: bool) -> Eve
     let end = focus::focused_operation(analysis)
         .and_then(|position| return_time(&analysis.operations[position]))
         .unwrap_or(analysis.end);
-    select_events(&mut history, analysis, key_events, &involved_servers, end);
+    let window = match stalled_since {
+        Some(since) => Window {
+            begin: since,
+            end,
+            capacity: MAX_HANG_BACKGROUND_EVENTS,
+        },
+        // The last messages of a server that panicked span too little time to show its past.
+        None if server_thread_failed && history.diagnosis.is_none() => Window {
+            begin: end.saturating_sub(DEFAULT_HISTORY_WINDOW),
+            ..Window::around(&key_events, end)
+        },
+        None => Window::around(&key_events, end),
+    };
+    select_events(
+        &mut history,
+        analysis,
+        key_events,
+        &involved_servers,
+        window,
+    );
     history
 }
 
@@ -134,22 +171,50 @@ fn history_from_evidence(analysis: &Analysis<'_>) -> EventHistory {
         end = end.max(*at);
     }
     let mut history = EventHistory::default();
-    select_events(&mut history, analysis, key_events, &involved_servers, end);
+    let window = Window::around(&key_events, end);
+    select_events(
+        &mut history,
+        analysis,
+        key_events,
+        &involved_servers,
+        window,
+    );
     history
 }
 
-/// Fills `history` with `key_events`, and with the background events that overlap the time from
-/// the first of them to `end`.
+/// The time that the background events of a history must overlap, and their maximum number.
+#[derive(Clone, Copy)]
+struct Window {
+    begin: Duration,
+    end: Duration,
+    capacity: usize,
+}
+
+impl Window {
+    /// Returns the window from the first of `key_events` to `end`.
+    fn around(key_events: &[Event], end: Duration) -> Window {
+        let first_key_event = key_events.iter().map(|event| event.at).min();
+        Window {
+            begin: first_key_event.unwrap_or(end.saturating_sub(DEFAULT_HISTORY_WINDOW)),
+            end,
+            capacity: MAX_HISTORY_EVENTS.saturating_sub(key_events.len()),
+        }
+    }
+}
+
+/// Fills `history` with `key_events`, and with the latest background events in `window`.
 fn select_events(
     history: &mut EventHistory,
     analysis: &Analysis<'_>,
     mut key_events: Vec<Event>,
     involved_servers: &[usize],
-    end: Duration,
+    window: Window,
 ) {
-    let first_key_event = key_events.iter().map(|event| event.at).min();
-    let begin = first_key_event.unwrap_or(end.saturating_sub(DEFAULT_HISTORY_WINDOW));
-
+    let Window {
+        begin,
+        end,
+        capacity,
+    } = window;
     let mut events = background_events(analysis, involved_servers, end);
     let total_count = events.len();
     events.retain(|event| event.until >= begin);
@@ -158,7 +223,6 @@ fn select_events(
     events.retain(|event| !key_events.iter().any(|key| is_same_message(key, event)));
     events.sort_by_key(|event| event.at);
     let mut events = fold_network_changes(events, &key_events);
-    let capacity = MAX_HISTORY_EVENTS.saturating_sub(key_events.len());
     history.omitted_events = drop_oldest_events(&mut events, capacity, expired_count) as u64;
 
     events.append(&mut key_events);

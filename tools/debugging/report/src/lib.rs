@@ -40,5 +40,5 @@ pub use report_input::ReportInput;
 pub use simulated_run::{DebuggerStop, SimulatedRun, package_name, replay_command};
 pub use terminal::{
     DETAILS_HEADING, TIMEOUT_MESSAGE_PREFIX, failure_summary, format_event_history,
-    format_operations, with_diagnosis,
+    format_operations, format_progress, with_diagnosis,
 };

@@ -1,10 +1,12 @@
 //! Formats the parts of a failure message that are printed in the terminal.
 
 use crate::analysis::checkers::diagnosis::DIAGNOSIS_PREFIX;
+use crate::analysis::client_requests::return_time;
 use crate::analysis::event::{format_seconds, wrap_line};
 use crate::analysis::inference::Analysis;
 use crate::event_history::EventHistory;
 use record::Invocation;
+use std::time::Duration;
 
 /// Separates a diagnosis from indented lines after it, which would seem to be part of it.
 pub const DETAILS_HEADING: &str = "Details of the failure:";
@@ -15,6 +17,9 @@ pub const TIMEOUT_MESSAGE_PREFIX: &str = "test took longer than";
 /// Takes the place of a diagnosis if a Get returned a wrong result, and no checker found the cause.
 const SUSPECTED_SERVICE_HINT: &str = "  note: the RPCs between the servers show no bug in Raft
   help: look in kvraft first, and then at the messages that Raft sends on the apply channel";
+
+/// A test that completes no operation for longer than this is stuck, and not merely slow.
+const MAX_IDLE_TIME_OF_SLOW_TEST: Duration = Duration::from_secs(10);
 
 /// The number of pending operations that are listed individually.
 const MAX_LISTED_PENDING_OPERATIONS: usize = 12;
@@ -50,16 +55,49 @@ pub fn format_operations() -> String {
     })
 }
 
+/// Returns a line with the numbers of operations and RPCs of a test that timed out, or nothing if
+/// no RPC was recorded.
+pub fn format_progress() -> String {
+    let rpcs = record::with_rpcs(|rpcs, _| rpcs.dropped() + rpcs.iter().count() as u64);
+    let (operations, last_return) = record::with_operations(|operations| {
+        let last = operations.recently_ended().last();
+        (operations.ended_count(), last.and_then(return_time))
+    });
+    if rpcs == 0 {
+        return String::new();
+    }
+    let idle_time = record::elapsed().saturating_sub(last_return.unwrap_or_default());
+    format!(
+        "  {operations} operations completed using {rpcs} RPCs; {}\n",
+        progress_advice(idle_time)
+    )
+}
+
+/// Suggests `make cost` only if the test is slow, because it does not help with one that is stuck.
+fn progress_advice(idle_time: Duration) -> String {
+    if idle_time <= MAX_IDLE_TIME_OF_SLOW_TEST {
+        "run `make cost` to compare with correct solutions".to_string()
+    } else {
+        format!(
+            "none completed in the last {:.1} s",
+            idle_time.as_secs_f64()
+        )
+    }
+}
+
 /// Inserts the diagnosis from `history` after the first line of a failure message, unless its
-/// second line already is one. If there is no diagnosis, says which layer to look in if that is
-/// known.
+/// second line already is one. If there is no diagnosis, says which layer to look in or what the
+/// stuck servers were doing, if that is known.
 pub fn with_diagnosis(message: &str, history: &EventHistory) -> String {
     let (first_line, rest) = message.split_at(message.find('\n').unwrap_or(message.len()));
     let explanation = match &history.diagnosis {
         _ if rest.starts_with(&format!("\n{DIAGNOSIS_PREFIX}")) => return message.to_string(),
         Some(diagnosis) => diagnosis.to_string(),
         None if history.suspects_service => SUSPECTED_SERVICE_HINT.to_string(),
-        None => return message.to_string(),
+        None => match &history.stuck_exchange {
+            Some(exchange) => wrap_line("  note: ", exchange),
+            None => return message.to_string(),
+        },
     };
     if rest.starts_with("\n ") {
         format!("{first_line}\n{explanation}\n{DETAILS_HEADING}{rest}")
@@ -139,6 +177,27 @@ mod tests {
         assert_eq!(
             with_diagnosis("wrong value\n  a fact", &history),
             format!("wrong value\n{SUSPECTED_SERVICE_HINT}\n{DETAILS_HEADING}\n  a fact")
+        );
+    }
+
+    #[test]
+    fn stuck_exchange_comes_before_the_threads() {
+        let history = EventHistory {
+            stuck_exchange: Some("an exchange".to_string()),
+            ..EventHistory::default()
+        };
+        assert_eq!(
+            with_diagnosis("timeout\n  1 thread", &history),
+            format!("timeout\n  note: an exchange\n{DETAILS_HEADING}\n  1 thread")
+        );
+    }
+
+    #[test]
+    fn make_cost_is_suggested_only_while_operations_complete() {
+        assert!(progress_advice(Duration::from_secs(1)).contains("make cost"));
+        assert_eq!(
+            progress_advice(Duration::from_secs(117)),
+            "none completed in the last 117.0 s"
         );
     }
 

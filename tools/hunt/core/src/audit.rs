@@ -8,6 +8,7 @@
 mod append;
 mod finding;
 mod persistence;
+mod replay;
 mod sample;
 mod service;
 mod throwaway_cluster;

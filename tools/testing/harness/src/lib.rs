@@ -57,9 +57,10 @@ mod thread_limit;
 
 pub use child::{
     LockMonitor, SolutionLocation, StallGuard, Task, WaitReason, begin_test, busy_thread_count,
-    check_raft_rules, fail, has_brief_failures, is_graded, latency, mark_passed, pause_server,
-    prepare_to_fork, resume_server, running_server, scenario, send_metrics, set_brief_failures,
-    set_step_handler, solution_location, spawn, spawn_client, steps, time_left, warn,
+    check_raft_rules, fail, has_brief_failures, is_graded, latency, locate_handler, mark_passed,
+    pause_server, prepare_to_fork, resume_server, running_server, scenario, send_metrics,
+    set_brief_failures, set_step_handler, solution_location, spawn, spawn_client, steps, time_left,
+    warn,
 };
 pub use compat::*;
 pub use entry_points::{is_child, run, run_with_simulated, run_with_time_limit};

@@ -12,6 +12,7 @@ mod steps;
 
 pub(crate) use comparison::{Divergence, Jump, Origin};
 
+use super::raft_rpc::{RaftRpc, RpcKind};
 use super::recording::Recording;
 use comparison::Comparison;
 use record::ServiceEvent;
@@ -30,6 +31,9 @@ pub(crate) struct AppliedLogs<'a> {
     pub(crate) first_jump: Option<Jump<'a>>,
     /// The first index at which two servers applied different commands.
     pub(crate) first_divergence: Option<Divergence<'a>>,
+    /// Whether the servers encode their snapshots with labgob, or have taken none.
+    pub(crate) shows_snapshots: bool,
+    sent: SentLog,
     /// Whether the place of every command could be checked.
     is_verified: bool,
 }
@@ -49,20 +53,26 @@ impl<'a> AppliedLogs<'a> {
         let (commands, restores): (Vec<_>, Vec<_>) =
             decoded().partition(|event| command_types.contains(event.type_name));
 
-        let comparison = Comparison::new(steps::collect_steps(recording, &command_types), sent);
+        let comparison = Comparison::new(steps::collect_steps(recording, &command_types), &sent);
         let doubtful_steps: Vec<usize> = comparison.doubtful_steps().collect();
         // A service may use another format than labgob for its snapshots.
-        let may_have_unseen_snapshots =
-            recording.servers.has_snapshots && !events.iter().any(|event| event.is_encoding);
+        let is_snapshot_encoding =
+            |event: &ServiceEvent| event.is_encoding && !command_types.contains(event.type_name);
+        let shows_snapshots =
+            !has_snapshot_by(recording, Duration::MAX) || events.iter().any(is_snapshot_encoding);
         let first_jump = doubtful_steps
             .iter()
             .find_map(|step| comparison.prove_jump(*step));
+        let first_divergence = comparison.find_divergence();
         AppliedLogs {
             is_verified: !commands.is_empty() && doubtful_steps.is_empty(),
             commands,
             restores,
-            first_jump: first_jump.filter(|_| !may_have_unseen_snapshots),
-            first_divergence: comparison.find_divergence(),
+            shows_snapshots,
+            first_jump: first_jump
+                .filter(|jump| shows_snapshots || !has_snapshot_by(recording, jump.command.at)),
+            first_divergence,
+            sent,
         }
     }
 
@@ -70,6 +80,16 @@ impl<'a> AppliedLogs<'a> {
     /// entry after each snapshot. The result is false if that is unknown.
     pub(crate) fn are_same(&self) -> bool {
         self.is_verified && self.first_divergence.is_none()
+    }
+
+    /// Returns when `command` was first sent, unless no recorded AppendEntries has it.
+    pub(crate) fn first_sent(&self, command: &ServiceEvent) -> Option<Duration> {
+        self.sent.first_sent(command.digest)
+    }
+
+    /// Returns the highest index at which `command` was sent.
+    pub(crate) fn highest_index(&self, command: &ServiceEvent) -> Option<u64> {
+        self.sent.indexes_of(command.digest).pop()
     }
 
     /// Iterates over the commands that `server` applied.
@@ -88,6 +108,18 @@ impl<'a> AppliedLogs<'a> {
         let restores = self.restores.iter().copied();
         restores.filter(move |event| event.server == server && (begin..=end).contains(&event.at))
     }
+}
+
+/// Whether any server may have had a snapshot by `time`.
+pub(crate) fn has_snapshot_by(recording: &Recording, time: Duration) -> bool {
+    let servers = &recording.servers;
+    let is_sent = |rpc: &RaftRpc| rpc.kind == RpcKind::Snapshot && rpc.sent <= time;
+    let is_encoded = |event: &ServiceEvent| event.is_encoding && event.at <= time;
+    servers.has_snapshots
+        && (servers.snapshot_saves.dropped() > 0
+            || servers.snapshot_saves.iter().any(|save| save.at <= time)
+            || servers.service_events.iter().any(is_encoded)
+            || recording.rpcs.iter().any(is_sent))
 }
 
 /// Returns the last event before `restored` in which a server encoded the same snapshot.

@@ -11,6 +11,7 @@ mod catch_up;
 mod clerks;
 pub(crate) mod diagnosis;
 mod elections;
+mod heartbeats;
 mod log_evidence;
 mod log_matching;
 mod log_safety;
@@ -19,7 +20,9 @@ mod queries;
 #[cfg(test)]
 pub(super) mod raft_model;
 mod replication;
+mod replies;
 mod request_ids;
+mod restores;
 mod service_evidence;
 #[cfg(test)]
 mod soundness_tests;
@@ -27,6 +30,7 @@ mod terms;
 #[cfg(test)]
 mod tests;
 mod thresholds;
+mod write_effects;
 
 use super::inference::Analysis;
 use super::recording::Recording;
@@ -107,6 +111,8 @@ const KEY_VALUE_CHECKERS: &[Checker] = checkers! {
         "Two key/value servers apply different commands at one index.",
     applied_order::find_rollback_to_old_snapshot:
         "A write is lost because Raft gives the service a snapshot that is older than its state.",
+    restores::find_skipped_snapshot:
+        "A key/value server skips a snapshot that its Raft server acknowledged.",
     applied_order::find_skipped_or_repeated_entry:
         "A key/value server skips or repeats entries, for example after a snapshot.",
     clerks::find_reused_request_id:
@@ -115,6 +121,10 @@ const KEY_VALUE_CHECKERS: &[Checker] = checkers! {
         "A clerk returns before any server has reported success.",
     clerks::find_acknowledged_uncommitted_write:
         "A server acknowledges a write that is not committed.",
+    replies::find_reply_before_own_entry:
+        "A handler replies before its own entry is applied, and a Get returns a wrong value.",
+    write_effects::find_write_without_effect:
+        "A server applies an acknowledged write, but the write has no effect.",
     clerks::find_write_applied_twice:
         "A retried write is applied twice, because its ID changed or the server did not detect it.",
     clerks::find_stale_read:
@@ -131,6 +141,8 @@ const KEY_VALUE_CHECKERS: &[Checker] = checkers! {
         "A leader keeps rejecting a request without adding it to its log.",
     applied_state::find_unanswered_applied_request:
         "A handler keeps waiting after its server has applied the request.",
+    restores::find_stall_after_snapshot:
+        "A key/value server applies nothing after its Raft server acknowledged a snapshot.",
     clerks::find_stuck_handler:
         "A handler keeps waiting after its entry was committed or lost.",
 };
@@ -154,6 +166,8 @@ const LIVENESS_CHECKERS: &[Checker] = checkers! {
         "A server waits for one reply before it sends the next request.",
     elections::find_servers_without_parallel_rpcs:
         "No server ever has two RPCs in flight, so one slow call blocks it.",
+    heartbeats::find_heartbeats_behind_slow_call:
+        "A leader sends a follower no heartbeats while one slow call to it is in flight.",
     elections::find_winner_not_becoming_leader:
         "Candidates keep winning elections, but none acts as leader.",
     elections::find_wrongly_denied_votes:

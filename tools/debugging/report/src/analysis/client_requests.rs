@@ -3,18 +3,22 @@
 //! Students design the protocol between clerk and server, so its meaning has to be inferred from
 //! the values in the messages and from how the clerks react to them.
 
-use labgob::{Field, Scalar};
+mod own_commands;
+mod replies;
+#[cfg(test)]
+mod tests;
+
+pub(crate) use own_commands::link_own_commands;
+
+use labgob::{Field, Outline, Scalar, Token};
 use record::{HistoryEntry, OpKind, RecordedRpcs, Sender};
-use std::collections::{BTreeMap, HashMap, HashSet};
+use replies::{Reply, classify_replies};
+use std::collections::{BTreeMap, HashMap};
 use std::time::Duration;
 
 /// How many of a client's most recent operations a request may belong to. A leftover thread may
 /// keep retrying an operation that has already returned.
 const MAX_OPERATION_LOOKBACK: usize = 8;
-
-/// A reply is classified if clerks react to it in one way more than this many times as often as in
-/// the other. They occasionally give up after a rejection, or retry because a success came late.
-const REPLY_DOMINANCE_RATIO: usize = 20;
 
 /// Smaller integers are taken for client IDs only if the name of their field suggests it.
 const MIN_RANDOM_CLIENT_ID: u128 = 1000;
@@ -46,11 +50,14 @@ pub(crate) struct ClientRequest {
     pub(crate) is_matched_by_value: bool,
     /// The fields that may identify the request, or `None` if it was not recorded in full.
     pub(crate) id_fields: Option<IdFields>,
+    /// The digest of the command that a server added to its log for this request. It is known only
+    /// for some gets.
+    pub(crate) own_command: Option<u64>,
 }
 
 /// The names and values of the request fields other than the operation's kind, key and value. They
 /// are typically a client ID and a sequence number.
-pub(crate) type IdFields = Vec<(&'static str, Scalar)>;
+pub(crate) type IdFields = Vec<(String, Scalar)>;
 
 /// Returns the time at which an operation returned, or `None` if it is still pending.
 pub(crate) fn return_time(operation: &HistoryEntry) -> Option<Duration> {
@@ -79,10 +86,11 @@ pub(crate) fn match_client_requests(
         let Some(client_operations) = operations_by_client.get(&**client) else {
             continue;
         };
-        let fields = if rpc.has_all_args() {
-            recorded.args_fields(rpc)
-        } else {
-            Vec::new()
+        let outlines = recorded.outlines(rpc.method);
+        let bytes = rpc.raw_args().unwrap_or_default();
+        let args = Arguments {
+            bytes,
+            outline: outlines.map_or_else(Outline::default, |outlines| (outlines.args)(bytes)),
         };
 
         // A client runs one operation at a time, so a request normally belongs to the last one that
@@ -95,13 +103,17 @@ pub(crate) fn match_client_requests(
             .iter()
             .rev()
             .take(MAX_OPERATION_LOOKBACK)
-            .find(|position| contains_written_value(&fields, &operations[**position].call.what));
+            .find(|position| args.has_written_value(&operations[**position].call.what));
         let Some(&operation) = matched_by_value.or(begun.last()) else {
             continue;
         };
 
-        let id_fields = select_id_fields(&fields, &operations[operation].call.what);
-        replies.push(recorded.describe_reply(rpc));
+        let what = &operations[operation].call.what;
+        // Any other request has an unknown purpose, such as opening a session.
+        let is_for_operation = !rpc.has_all_args() || args.has_key(what);
+        let reply = outlines.zip(rpc.raw_reply()).filter(|_| is_for_operation);
+        replies
+            .push(reply.map(|(outlines, bytes)| Reply::new(rpc.method, &(outlines.reply)(bytes))));
         requests.push(ClientRequest {
             number,
             client: client.to_string(),
@@ -114,135 +126,87 @@ pub(crate) fn match_client_requests(
             has_reply: rpc.has_reply,
             is_success: None,
             is_matched_by_value: matched_by_value.is_some(),
-            id_fields: rpc.has_all_args().then_some(id_fields),
+            id_fields: (rpc.has_all_args() && is_for_operation).then(|| args.id_fields(what)),
+            own_command: None,
         });
     }
     classify_replies(&mut requests, &replies, operations);
     requests
 }
 
-/// Whether `operation` writes a non-empty value that equals one of a request's `fields`.
-fn contains_written_value(fields: &[Field], operation: &OpKind) -> bool {
-    let Some(value) = operation.written_value() else {
-        return false;
-    };
-    let is_value = |field: &Field| matches!(&field.value, Scalar::Text(text) if text == value);
-    !value.is_empty() && fields.iter().any(is_value)
+/// The arguments of a client's request.
+struct Arguments<'a> {
+    bytes: &'a [u8],
+    outline: Outline,
 }
 
-/// Returns the fields of a request that do not merely describe `operation`.
-fn select_id_fields(fields: &[Field], operation: &OpKind) -> IdFields {
-    let describes_operation = |value: &Scalar| match value {
-        Scalar::Text(text) => {
-            ["get", "put", "append"]
-                .iter()
-                .any(|kind| text.eq_ignore_ascii_case(kind))
-                || operation.key() == Some(text)
-                || operation.written_value() == Some(text)
-        }
-        Scalar::Bool(_) | Scalar::Length(_) => true,
-        Scalar::Number(_) | Scalar::Bytes(_) => false,
-    };
-    fields
-        .iter()
-        .filter(|field| !describes_operation(&field.value))
-        .map(|field| (field.name, field.value.clone()))
-        .collect()
-}
-
-/// How often clerks reacted to a particular reply by retrying, and how often by returning.
-#[derive(Default)]
-struct ReactionCounts {
-    retried: usize,
-    returned: usize,
-}
-
-/// Sets `is_success` on each request whose reply can be classified. `replies` has the formatted
-/// reply to each request.
-///
-/// A clerk retries a write after a rejection and returns after a success, so its reactions show
-/// which field values mean which.
-fn classify_replies(
-    requests: &mut [ClientRequest],
-    replies: &[Option<String>],
-    operations: &[HistoryEntry],
-) {
-    let mut seen_in_rejections = HashSet::new();
-    let mut seen_in_successes = HashSet::new();
-    for (reply, counts) in count_reactions(requests, replies, operations) {
-        if counts.retried > REPLY_DOMINANCE_RATIO * counts.returned {
-            seen_in_rejections.extend(status_fields(reply));
-        }
-        if counts.returned > REPLY_DOMINANCE_RATIO * counts.retried {
-            seen_in_successes.extend(status_fields(reply));
-        }
-    }
-    let rejection_markers = &seen_in_rejections - &seen_in_successes;
-    let success_markers = &seen_in_successes - &seen_in_rejections;
-    // A clerk that never retries may be treating every reply as a success.
-    if rejection_markers.is_empty() || success_markers.is_empty() {
-        return;
-    }
-    for (request, reply) in requests.iter_mut().zip(replies) {
-        let Some(reply) = reply else {
-            continue;
-        };
-        if status_fields(reply).any(|field| rejection_markers.contains(field)) {
-            request.is_success = Some(false);
-        } else if status_fields(reply).any(|field| success_markers.contains(field)) {
-            request.is_success = Some(true);
-        }
-    }
-}
-
-/// Counts the clerks' reactions to each distinct reply to a write. Gets are ignored, because a
-/// buggy clerk may mistake a rejected get for a missing key.
-fn count_reactions<'a>(
-    requests: &[ClientRequest],
-    replies: &'a [Option<String>],
-    operations: &[HistoryEntry],
-) -> HashMap<&'a str, ReactionCounts> {
-    let mut attempts_by_operation: BTreeMap<usize, Vec<usize>> = BTreeMap::new();
-    for (position, request) in requests.iter().enumerate() {
-        attempts_by_operation
-            .entry(request.operation)
-            .or_default()
-            .push(position);
-    }
-    let mut counts: HashMap<&str, ReactionCounts> = HashMap::new();
-    for (operation, attempts) in attempts_by_operation {
-        let operation = &operations[operation];
-        // If a clerk asks several servers at once, the order of its requests reveals nothing.
-        let is_sequential = attempts.windows(2).all(|pair| {
-            requests[pair[0]]
-                .ended
-                .is_some_and(|ended| ended <= requests[pair[1]].sent)
-        });
-        if operation.call.what.written_value().is_none() || !is_sequential {
-            continue;
-        }
-        for &attempt in &attempts {
-            let request = &requests[attempt];
-            let (true, Some(reply)) = (request.has_reply, &replies[attempt]) else {
-                continue;
-            };
-            if attempts.last() != Some(&attempt) {
-                counts.entry(reply).or_default().retried += 1;
-            } else if return_time(operation).is_some_and(|time| request.ended <= Some(time)) {
-                counts.entry(reply).or_default().returned += 1;
+impl Arguments<'_> {
+    /// Whether `text` is one of the request's strings, even if the clerk encoded it into bytes.
+    fn has_text(&self, text: &str) -> bool {
+        let mut is_opaque = false;
+        for field in &self.outline.fields {
+            match &field.value {
+                Scalar::Text(other) if other == text => return true,
+                Scalar::Bytes(_) | Scalar::Length(_) => is_opaque = true,
+                _ => {}
             }
         }
+        is_opaque && contains_bytes(self.bytes, &without_prefix(labgob::encode(text)))
     }
-    counts
+
+    fn has_key(&self, operation: &OpKind) -> bool {
+        operation.key().is_none_or(|key| self.has_text(key))
+    }
+
+    /// Whether the request has the key and the non-empty value that `operation` writes.
+    fn has_written_value(&self, operation: &OpKind) -> bool {
+        let value = operation.written_value().unwrap_or_default();
+        !value.is_empty() && self.has_text(value) && self.has_key(operation)
+    }
+
+    /// Returns the numbers and strings outside any list that do not merely describe `operation`.
+    /// The elements of a tuple are named by their positions, as in `id.0`.
+    fn id_fields(&self, operation: &OpKind) -> IdFields {
+        let is_id = |field: &&Field| match &field.value {
+            Scalar::Text(text) => {
+                let mut kinds = ["get", "put", "append"].iter();
+                !kinds.any(|kind| text.eq_ignore_ascii_case(kind))
+                    && operation.key() != Some(text)
+                    && operation.written_value() != Some(text)
+            }
+            Scalar::Number(_) => true,
+            Scalar::Bool(_) | Scalar::Length(_) | Scalar::Bytes(_) => false,
+        };
+        let outside_lists = self.outline.tokens.iter().filter_map(|token| match token {
+            Token::Scalar(position) => Some(&self.outline.fields[*position]),
+            _ => None,
+        });
+        let fields: Vec<&Field> = outside_lists.filter(is_id).collect();
+        let mut named = IdFields::new();
+        for (position, field) in fields.iter().enumerate() {
+            let count_in =
+                |fields: &[&Field]| fields.iter().filter(|f| f.name == field.name).count();
+            let name = match (field.name, count_in(&fields)) {
+                ("", _) => format!("field.{}", count_in(&fields[..position])),
+                (name, 1) => name.to_string(),
+                (name, _) => format!("{name}.{}", count_in(&fields[..position])),
+            };
+            named.push((name, field.value.clone()));
+        }
+        named
+    }
 }
 
-/// Splits a formatted reply into the variants and `name: value` parts that could signal success or
-/// rejection. Parts that contain a digit or are `None` are skipped.
-fn status_fields(reply: &str) -> impl Iterator<Item = &str> {
-    reply
-        .split(['{', '}', '(', ')', ','])
-        .map(str::trim)
-        .filter(|field| !field.contains(|c: char| c.is_ascii_digit()) && !field.ends_with("None"))
+/// Returns the bytes that stand for an `encoded` value inside a larger one.
+fn without_prefix(encoded: Result<Vec<u8>, labgob::Error>) -> Vec<u8> {
+    let mut bytes = encoded.unwrap_or_default();
+    // The length prefix ends with the first byte whose highest bit is clear.
+    let prefix_end = bytes.iter().position(|byte| *byte < 0x80);
+    bytes.split_off(prefix_end.map_or(0, |end| end + 1))
+}
+
+fn contains_bytes(bytes: &[u8], part: &[u8]) -> bool {
+    !part.is_empty() && bytes.windows(part.len()).any(|window| window == part)
 }
 
 /// Returns the request whose reply completed an operation that returned at `returned_at`. This is
@@ -279,10 +243,12 @@ pub(crate) fn client_ids(requests: &[ClientRequest]) -> Vec<(u128, &str)> {
             let Scalar::Number(number) = value else {
                 continue;
             };
-            let usage = usages.entry((name, *number)).or_insert(ValueUsage {
-                sole_client: Some(client),
-                request_count: 0,
-            });
+            let usage = usages
+                .entry((name.as_str(), *number))
+                .or_insert(ValueUsage {
+                    sole_client: Some(client),
+                    request_count: 0,
+                });
             if usage.sole_client != Some(client) {
                 usage.sole_client = None;
             }
@@ -305,50 +271,4 @@ pub(crate) fn client_ids(requests: &[ClientRequest]) -> Vec<(u128, &str)> {
         }
     }
     ids
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use record::Invocation;
-
-    #[test]
-    fn replies_are_classified_by_how_clerks_usually_react() {
-        let put = OpKind::Put("k".to_string(), "v".to_string());
-        let get = OpKind::Get("k".to_string());
-        let operations = [put.clone(), put, get].map(|what| HistoryEntry {
-            id: 0,
-            call: Invocation {
-                who: String::new(),
-                what,
-                at: Duration::ZERO,
-            },
-            ret: Some((String::new(), Duration::ZERO)),
-        });
-        let rejection = "{ wrong: true }";
-        let success = "{ wrong: false }";
-        // The second put gives up, and the get mistakes a rejection for a result.
-        let replies_by_operation = [
-            vec![rejection, success],
-            vec![rejection; 30],
-            vec!["{ wrong: true, value: \"\" }"],
-        ];
-        let mut requests = Vec::new();
-        let mut replies = Vec::new();
-        for (operation, operation_replies) in replies_by_operation.iter().enumerate() {
-            for reply in operation_replies {
-                requests.push(ClientRequest {
-                    operation,
-                    ended: Some(Duration::ZERO),
-                    has_reply: true,
-                    ..ClientRequest::default()
-                });
-                replies.push(Some(reply.to_string()));
-            }
-        }
-        classify_replies(&mut requests, &replies, &operations);
-        assert_eq!(requests[1].is_success, Some(true));
-        assert_eq!(requests[31].is_success, Some(false));
-        assert_eq!(requests[32].is_success, Some(false));
-    }
 }

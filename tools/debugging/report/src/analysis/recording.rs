@@ -1,6 +1,6 @@
 //! A snapshot of the data that the `record` crate collected during a test.
 
-use super::client_requests::{ClientRequest, match_client_requests};
+use super::client_requests::{ClientRequest, link_own_commands, match_client_requests};
 use super::decode::{Gap, VoteReader, decode_rpcs};
 use super::incarnations::Incarnations;
 use super::raft_rpc::{RaftRpc, RpcKind};
@@ -48,7 +48,7 @@ impl Recording {
             requests: match_client_requests(recorded, &operations),
             ..Recording::from_recorded(servers, recorded, true)
         });
-        Recording {
+        let mut recording = Recording {
             operations,
             steps: record::recorded_steps(),
             test: record::test_info(),
@@ -56,7 +56,9 @@ impl Recording {
             end,
             unresponsive: record::unresponsive_server(),
             ..recording
-        }
+        };
+        record::with_rpcs(|recorded, _| link_own_commands(&mut recording, recorded));
+        recording
     }
 
     /// Calls `f` with a recording that has only the data for the safety checkers, which is the

@@ -14,6 +14,16 @@ const MAX_PERSIST_CALLERS: usize = 3;
 /// Formats a call site with at most the given number of callers, if its place is known.
 pub type CallSiteFormatter = fn(&CallSite, usize) -> Option<String>;
 
+impl Diagnosis {
+    /// Sets the place in the student's code of the event that was added last.
+    pub fn with_source_location(mut self, location: Option<String>) -> Diagnosis {
+        if let Some(event) = self.events.last_mut() {
+            event.source_location = location;
+        }
+        self
+    }
+}
+
 /// Adds the call that sent each request or applied each entry that `diagnosis` mentions. For each
 /// restart, adds an event for the last persist before the crash.
 pub(super) fn add_call_sites(diagnosis: &mut Diagnosis, describe: CallSiteFormatter) {

@@ -19,6 +19,14 @@ pub(super) fn focused_operation(analysis: &Analysis<'_>) -> Option<usize> {
     analysis.operations.iter().position(is_focus)
 }
 
+/// Whether the failure concerns the result of a key/value operation that returned.
+pub(super) fn has_wrong_result(analysis: &Analysis<'_>) -> bool {
+    focused_operation(analysis).is_some_and(|position| {
+        let operation = &analysis.operations[position];
+        operation.call.what.key().is_some() && operation.ret.is_some()
+    })
+}
+
 /// Returns the events that show the failure itself. They are never omitted from the history.
 pub(super) fn focus_events(analysis: &Analysis<'_>) -> Vec<Event> {
     if let Some(Focus::Mark(id)) = analysis.focus {

@@ -1,6 +1,7 @@
 //! Turns the audits' findings into failure messages.
 
 use super::append::AcknowledgedAppend;
+use super::replay::Replay;
 use cluster::DiskCopy;
 use harness::{Diagnosis, record};
 use judge::{EntryPromise, TermPromise, VotePromise};
@@ -28,6 +29,14 @@ impl Finding {
         record::add_failure_evidence(at, self.server, description.clone());
         self.diagnosis = self.diagnosis.event(at, self.server, description);
         self
+    }
+
+    /// Like [`event`](Self::event), but also shows the handler if the event is a reply.
+    fn reply_event(self, at: Duration, description: String) -> Finding {
+        let mut finding = self.event(at, description);
+        let handler = harness::locate_handler(finding.server, at);
+        finding.diagnosis = finding.diagnosis.with_source_location(handler);
+        finding
     }
 
     fn note(mut self, text: String) -> Finding {
@@ -82,7 +91,7 @@ impl BrokenPromise {
             "last persisted its state, or started"
         };
         Finding::new(headline, server, self.summary, self.rule)
-            .event(
+            .reply_event(
                 self.promised_at,
                 format!("server {server} {}", self.promise),
             )
@@ -227,12 +236,14 @@ pub(super) struct Restart<'a> {
     pub(super) crashed_at: Duration,
     /// The persisted state of the server that was elected after the restart.
     pub(super) leader_state: &'a DiskCopy,
+    /// When the audit began to restart the servers.
+    pub(super) started_at: Duration,
     /// The key that the audit read.
     pub(super) key: &'a str,
 }
 
 impl Restart<'_> {
-    fn has_snapshot(&self) -> bool {
+    pub(super) fn has_snapshot(&self) -> bool {
         self.leader_state.size.snapshot > 0
     }
 
@@ -274,32 +285,94 @@ impl Restart<'_> {
     }
 
     /// The value that was read after the restart lacks `append`.
-    pub(super) fn lost_append(&self, append: &AcknowledgedAppend) -> Finding {
-        self.finding(
-            "lose an Append",
-            "lost write. An acknowledged Append is missing after a restart.".to_string(),
-            "an acknowledged write survives any crash (sections 7 and 8)",
-            append,
-            "A Get then returned a value without that Append",
-        )
-        .help_if(self.has_snapshot(), CONSISTENT_SNAPSHOT_HELP)
-        .help("reply to a PutAppend only after its own entry is applied")
-        .help("check that Raft commits an entry only when a majority has persisted it")
-        .help("after a restart, Raft must apply every entry after the snapshot again")
+    pub(super) fn lost_append(&self, append: &AcknowledgedAppend, replay: Replay) -> Finding {
+        let server = self.leader_state.server;
+        let finding = |summary: String, rule| {
+            let observation = "A Get then returned a value without that Append";
+            self.finding("lose an Append", summary, rule, append, observation)
+        };
+        match replay {
+            Replay::SkippedFirstEntries => finding(
+                format!(
+                    "skipped entries. After a restart, server {server} never applied the first \
+                     entries."
+                ),
+                REPLAY_RULE,
+            )
+            .note("it had no snapshot, but its service did not get the log's first command".into())
+            .help(
+                "start lastApplied at 0, and do not persist it or take it from a persisted \
+                 commitIndex",
+            )
+            .help("check that Raft persists and restores its whole log"),
+            Replay::SkippedSnapshot => finding(
+                format!(
+                    "snapshot not restored. After a restart, server {server} never decoded its \
+                     snapshot."
+                ),
+                REPLAY_RULE,
+            )
+            .note(EITHER_LAYER_NOTE.into())
+            .help("after a restart, the service must restore the snapshot before any later entry")
+            .help("do not persist lastApplied, or take it from a persisted commitIndex"),
+            Replay::SkippedEntriesAfterSnapshot => finding(
+                format!(
+                    "snapshot gap. After a restart, server {server} skipped the entries after its \
+                     snapshot."
+                ),
+                REPLAY_RULE,
+            )
+            .note(EITHER_LAYER_NOTE.into())
+            .help(
+                "after a restart, set lastApplied to the snapshot's index, and not to a persisted \
+                 commitIndex",
+            )
+            .help(CONSISTENT_SNAPSHOT_HELP)
+            .help("persist the snapshot and the trimmed log in one call"),
+            Replay::BeganCorrectly | Replay::Unknown => finding(
+                "lost write. An acknowledged Append is missing after a restart.".to_string(),
+                "an acknowledged write survives any crash (sections 7 and 8)",
+            )
+            .note(EITHER_LAYER_NOTE.into())
+            .help_if(self.has_snapshot(), CONSISTENT_SNAPSHOT_HELP)
+            .help("reply to a PutAppend only after its own entry is applied")
+            .help("check that the write is not mistaken for a duplicate")
+            .help("check that Raft commits an entry only when a majority has persisted it")
+            .help_if(
+                replay == Replay::Unknown,
+                "after a restart, Raft must apply every entry after the snapshot again",
+            ),
+        }
     }
 
     /// The first value that was read after the restart lacks `append`, but a later one has it.
-    pub(super) fn stale_read(&self, append: &AcknowledgedAppend) -> Finding {
-        self.finding(
-            "let a Get return an old value",
-            "stale read. The first Get after a restart missed an acknowledged Append.".to_string(),
+    /// `has_own_entry` is whether the service sends gets through the log.
+    pub(super) fn stale_read(&self, append: &AcknowledgedAppend, has_own_entry: bool) -> Finding {
+        let finding = |summary: &str, rule| {
+            let observation = "A Get then returned a value without that Append. After a Put to \
+                               another key, a second Get returned the Append";
+            let consequence = "let a Get return an old value";
+            self.finding(consequence, summary.to_string(), rule, append, observation)
+        };
+        if has_own_entry {
+            return finding(
+                "early reply. After a restart, a Get got its result before its own entry was \
+                 applied.",
+                "a Get returns the value that its key has at the Get's own entry (sections 5.3 and \
+                 8)",
+            )
+            .note("this service adds Gets to the log, so the Get's entry follows the Append".into())
+            .help("an entry that is applied again after a restart must not answer a new request")
+            .help(
+                "read the value when the Get's own entry is applied, not when the request arrives",
+            );
+        }
+        finding(
+            "stale read. The first Get after a restart missed an acknowledged Append.",
             "a Get reflects every write that completed before it was called (section 8)",
-            append,
-            "A Get then returned a value without that Append. After a Put to another key, a second \
-             Get returned the Append",
         )
+        .note(EITHER_LAYER_NOTE.into())
         .help("send Gets through the log, and reply only when the Get's own entry is applied")
-        .help("an entry that is replayed after a restart must not answer a new request")
         .help("a new leader knows what is committed only once it has committed an entry of its own")
     }
 
@@ -312,6 +385,7 @@ impl Restart<'_> {
             append,
             "A Get then returned a value that contains that Append twice",
         )
+        .note(EITHER_LAYER_NOTE.into())
         .help_if(self.has_snapshot(), CONSISTENT_SNAPSHOT_HELP)
         .help(CHECK_WHEN_APPLYING_HELP)
     }
@@ -361,9 +435,15 @@ impl Restart<'_> {
              {server}. A Get did not return within {} s",
             timeout.as_secs()
         ))
+        .note(EITHER_LAYER_NOTE.into())
         .help("check how a restarted server restores its state, and how it catches up")
     }
 }
+
+const EITHER_LAYER_NOTE: &str = "either Raft or the key/value service may be at fault";
+
+const REPLAY_RULE: &str = "a restarted server restores its snapshot and applies every later \
+                           entry again (Figure 2, State)";
 
 const EXACTLY_ONCE_RULE: &str = "each request takes effect once, even if it is retried (section 8)";
 

@@ -9,6 +9,7 @@
 
 use super::append::AcknowledgedAppend;
 use super::finding::{Finding, Restart};
+use super::replay::{self, Replay};
 use super::sample::{self, CrashMoment, StallEnds};
 use super::throwaway_cluster::ThrowawayCluster;
 use crate::coverage::{Check, Coverage};
@@ -17,6 +18,7 @@ use harness::record::{self, Rpc};
 use labrpc::ClientEnd;
 use rand::seq::IndexedRandom;
 use std::collections::BTreeMap;
+use std::thread::sleep;
 use std::time::Duration;
 
 /// How long an operation may take. It is twice the time that the assignment allows for an election.
@@ -24,6 +26,9 @@ const OPERATION_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// How long the audit waits for the reply to a request that it has resent.
 const RESEND_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// How long a cluster gets to apply the entries of operations that have returned.
+const SETTLING_TIME: Duration = Duration::from_millis(20);
 
 /// What the service audit needs to know about a trial.
 pub struct ServiceAudit {
@@ -65,10 +70,11 @@ impl ServiceAudit {
             .collect();
         for crash in &crashes {
             let leader = crash.preferred_leader;
+            let started_at = harness::elapsed();
             if let Some(throwaway) =
                 ThrowawayCluster::start_with_leader(cluster, &crash.states, leader)
             {
-                self.audit_restart(&throwaway, crash, leader);
+                self.audit_restart(&throwaway, crash, leader, started_at);
                 coverage.count(Check::Restarts);
             }
         }
@@ -78,10 +84,11 @@ impl ServiceAudit {
         // Servers may ignore requests for votes just after they start, for example to honor a
         // lease. An ordinary election takes longer, so it is only the fallback.
         for crash in &crashes {
+            let started_at = harness::elapsed();
             if let Some((throwaway, leader)) =
                 ThrowawayCluster::start_with_any_leader(cluster, &crash.states)
             {
-                self.audit_restart(&throwaway, crash, leader);
+                self.audit_restart(&throwaway, crash, leader, started_at);
                 coverage.count(Check::Restarts);
             }
         }
@@ -108,11 +115,18 @@ impl ServiceAudit {
         })
     }
 
-    fn audit_restart(&self, throwaway: &ThrowawayCluster<'_>, crash: &Crash<'_>, leader: usize) {
+    fn audit_restart(
+        &self,
+        throwaway: &ThrowawayCluster<'_>,
+        crash: &Crash<'_>,
+        leader: usize,
+        started_at: Duration,
+    ) {
         let acknowledged = crash.acknowledged;
         let restart = Restart {
             crashed_at: crash.at,
             leader_state: crash.states[leader],
+            started_at,
             key: self.key,
         };
         let value = self.read_key(throwaway, restart);
@@ -149,13 +163,23 @@ impl ServiceAudit {
         let endpoints = throwaway.endpoints();
         let ServiceAudit { put_elsewhere, .. } = *self;
         let put = harness::spawn("service audit", move || put_elsewhere(endpoints));
-        if put.result().recv_timeout(OPERATION_TIMEOUT).is_ok() {
-            let value = self.read_key(throwaway, restart);
-            if count_appends(&value).contains_key(append.value.as_str()) {
-                return restart.stale_read(append);
-            }
+        if put.result().recv_timeout(OPERATION_TIMEOUT).is_err() {
+            return restart.lost_append(append, Replay::Unknown);
         }
-        restart.lost_append(append)
+        sleep(SETTLING_TIME);
+        let leader = restart.leader_state.server;
+        let read_at = harness::elapsed();
+        let value = self.read_key(throwaway, restart);
+        if count_appends(&value).contains_key(append.value.as_str()) {
+            let has_own_entry = !replay::decoded_since(leader, read_at).is_empty();
+            return restart.stale_read(append, has_own_entry);
+        }
+        let replay = replay::check_replay(
+            &replay::events_until(restart.crashed_at),
+            &replay::decoded_since(leader, restart.started_at),
+            restart.has_snapshot(),
+        );
+        restart.lost_append(append, replay)
     }
 
     fn read_key(&self, throwaway: &ThrowawayCluster<'_>, restart: Restart<'_>) -> String {

@@ -141,8 +141,9 @@ fn format_panic_frames(frames: &[sim::Frame], location: Option<SourceLine>) -> S
     let mut text = String::new();
     let mut shown_functions = Vec::new();
     for line in lines {
-        // A function and its closures have several frames, of which the innermost one is enough.
-        let function = (line.file.clone(), line.enclosing_function());
+        // A function and its closures have several frames. In a test, the innermost one is enough.
+        let own_line = source_files::is_solution_file(&line.file).then_some(line.line);
+        let function = (line.file.clone(), line.enclosing_function(), own_line);
         if function.1.is_some() && shown_functions.contains(&function) {
             continue;
         }
@@ -152,6 +153,10 @@ fn format_panic_frames(frames: &[sim::Frame], location: Option<SourceLine>) -> S
             .as_ref()
             .is_some_and(|name| name.starts_with("test_"));
         if !text.is_empty() && source_files::is_lab_test_file(&line.file) && !is_test {
+            continue;
+        }
+        // Every handler is called by labrpc.
+        if !text.is_empty() && line.file.starts_with("labrpc/src/") {
             continue;
         }
         let label = if text.is_empty() { "at" } else { "called from" };
@@ -178,6 +183,18 @@ fn format_source_lines(lines: &[SourceLine]) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn panic_backtrace_has_every_line_of_the_solution() {
+        let frames = [7, 8, 8, 9].map(|line| sim::Frame {
+            file: source_files::workspace_dir()
+                .unwrap()
+                .join("raft/src/raft.rs"),
+            line,
+            function: "get".to_string(),
+        });
+        assert_eq!(format_panic_frames(&frames, None).lines().count(), 3);
+    }
 
     #[test]
     fn panic_backtrace_omits_shared_test_helpers() {

@@ -4,6 +4,7 @@ use super::backtraces::SourceLine;
 use super::source_files;
 use super::thread_status::ThreadStatus;
 use record::CallSite;
+use std::time::Duration;
 
 /// The room for a place or its callers on a line of the diagnosis, which is indented.
 const MAX_LINE_CHARS: usize = 84;
@@ -19,6 +20,20 @@ pub(super) fn describe_call_site(site: &CallSite, max_callers: usize) -> Option<
         .filter_map(|addresses| describe_backtrace(addresses, max_callers));
     let first = descriptions.next()?;
     descriptions.all(|other| other == first).then_some(first)
+}
+
+/// Returns the place of the handler with which `server` replied to another server at `time`, as in
+/// "raft/src/raft.rs:412 in request_vote".
+pub fn locate_handler(server: usize, time: Duration) -> Option<String> {
+    let path = record::with_rpcs(|rpcs, _| {
+        let position = rpcs.iter().position(|rpc| {
+            rpc.server.map(usize::from) == Some(server)
+                && rpc.answered() == Some(time)
+                && rpc.sender.client_name().is_none()
+        })?;
+        rpcs.handler_path(position)
+    })?;
+    sim::unsimulated(|| source_files::locate_function(path))
 }
 
 fn describe_backtrace(addresses: &[usize], max_callers: usize) -> Option<String> {

@@ -38,6 +38,8 @@ enum ThreadDumpPriority {
     /// A thread of the test that has called the code under test.
     Client,
     Other,
+    /// A key/value handler or a clerk that waits for a result. It does so whenever Raft is stuck.
+    AwaitingResult,
     /// A server's threads that wait for an RPC reply. They come last, because their RPCs are
     /// usually just addressed to disconnected servers.
     ServerAwaitingReply,
@@ -107,6 +109,12 @@ fn is_in_code_under_test(group: &ThreadGroup) -> bool {
     status.is_some_and(|status| source_files::is_code_under_test(&status.current_line.file))
 }
 
+fn is_awaiting_result(group: &ThreadGroup) -> bool {
+    let status = group.status.as_ref();
+    (group.is_handler || group.servers.is_empty())
+        && status.is_some_and(|status| status.current_line.file.starts_with("kvraft/src/"))
+}
+
 fn may_be_involved_in_hang(group: &ThreadGroup) -> bool {
     matches!(
         wait_reason(group),
@@ -127,6 +135,7 @@ fn dump_priority(group: &ThreadGroup, held_locks: &[HeldLock]) -> ThreadDumpPrio
     }
     match wait_reason(group) {
         Some(WaitReason::Lock | WaitReason::ChannelSend) => ThreadDumpPriority::BlockedOnLockOrSend,
+        _ if is_awaiting_result(group) => ThreadDumpPriority::AwaitingResult,
         _ if group.is_handler => ThreadDumpPriority::Handler,
         _ if group.servers.is_empty() && is_in_code_under_test(group) => ThreadDumpPriority::Client,
         Some(WaitReason::RpcReply) => ThreadDumpPriority::ServerAwaitingReply,

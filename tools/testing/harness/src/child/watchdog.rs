@@ -198,26 +198,13 @@ fn fail_with_timeout(limit: Duration) -> ! {
         diagnosis,
         thread_dump,
     } = hang::analyze_hang();
-    let throughput = describe_operation_and_rpc_counts();
+    let throughput = report::format_progress();
     // The diagnosis comes first, because some readers see only the first lines of a failure.
     fail(&format!(
         "{} {} seconds\n{diagnosis}{throughput}{thread_dump}{operations}",
         report::TIMEOUT_MESSAGE_PREFIX,
         limit.as_secs()
     ))
-}
-
-/// Returns a line with the numbers of operations and RPCs, or nothing if no RPC was recorded.
-fn describe_operation_and_rpc_counts() -> String {
-    let operations = record::with_operations(|operations| operations.ended_count());
-    let rpcs = record::with_rpcs(|rpcs, _| rpcs.dropped() + rpcs.iter().count() as u64);
-    if rpcs == 0 {
-        return String::new();
-    }
-    format!(
-        "  {operations} operations completed using {rpcs} RPCs; run `make cost` to compare with \
-         correct solutions\n"
-    )
 }
 
 /// Applies the [`LeakPolicy`] after the test function has returned.

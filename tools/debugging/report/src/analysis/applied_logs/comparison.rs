@@ -41,9 +41,9 @@ pub(crate) struct Divergence<'a> {
 
 /// The steps of all servers, and the evidence against which they are checked. Its methods refer to
 /// a step by its position.
-pub(super) struct Comparison<'a> {
+pub(super) struct Comparison<'a, 's> {
     steps: Vec<Step<'a>>,
-    sent: SentLog,
+    sent: &'s SentLog,
     /// The possible log indexes of each step, in ascending order.
     indexes: Vec<Vec<u64>>,
     /// All commands that some server applied.
@@ -52,8 +52,8 @@ pub(super) struct Comparison<'a> {
     successors: HashMap<u64, Vec<usize>>,
 }
 
-impl<'a> Comparison<'a> {
-    pub(super) fn new(steps: Vec<Step<'a>>, sent: SentLog) -> Comparison<'a> {
+impl<'a, 's> Comparison<'a, 's> {
+    pub(super) fn new(steps: Vec<Step<'a>>, sent: &'s SentLog) -> Comparison<'a, 's> {
         let digests = || steps.iter().map(|step| step.command.digest);
         let mut comparison = Comparison {
             indexes: digests().map(|digest| sent.indexes_of(digest)).collect(),

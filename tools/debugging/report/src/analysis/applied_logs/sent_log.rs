@@ -48,6 +48,11 @@ impl SentLog {
             .is_some_and(|sent| *sent > time)
     }
 
+    /// Returns when `command` was first sent.
+    pub(super) fn first_sent(&self, command: u64) -> Option<Duration> {
+        self.first_sent.get(&command).copied()
+    }
+
     /// Whether any entry at `index` was recorded.
     pub(super) fn has_index(&self, index: u64) -> bool {
         self.commands.contains_key(&index)

@@ -1,7 +1,9 @@
 //! Checkers for the order in which the key/value servers applied commands and snapshots.
 
 use super::diagnosis::{Diagnosis, Layer};
-use crate::analysis::applied_logs::{Divergence, Jump, Origin, find_snapshot_source};
+use crate::analysis::applied_logs::{
+    Divergence, Jump, Origin, find_snapshot_source, has_snapshot_by,
+};
 use crate::analysis::event::Event;
 use crate::analysis::inference::Analysis;
 use record::ServiceEvent;
@@ -27,6 +29,15 @@ pub(super) fn find_diverging_logs(analysis: &Analysis<'_>) -> Option<Diagnosis> 
         first,
         second,
     } = analysis.applied_logs().first_divergence?;
+    // A server that skipped a snapshot may have applied a later copy of its command.
+    let may_be_later_copy = |command: &ServiceEvent| {
+        let snapshot = analysis.last_installed_snapshot(command.server, command.at);
+        analysis.applied_logs().highest_index(command) > Some(index)
+            && snapshot.is_some_and(|snapshot| snapshot.index >= Some(index))
+    };
+    if may_be_later_copy(first) || may_be_later_copy(second) {
+        return None;
+    }
     let summary =
         format!("diverging logs. Raft delivered two different commands as entry {index}.");
     let rule = "no two servers apply different entries at one index (State Machine Safety, Figure \
@@ -128,9 +139,14 @@ pub(super) fn find_rollback_to_old_snapshot(analysis: &Analysis<'_>) -> Option<D
 fn diagnose_jump_at_start(analysis: &Analysis<'_>, jump: Jump<'_>) -> Diagnosis {
     let Jump { command, index, .. } = jump;
     let server = command.server;
-    let has_snapshots = analysis.servers.has_snapshots;
+    let has_snapshots = has_snapshot_by(analysis, command.at);
     let restart = analysis.restart_event(server, Duration::ZERO, command.at);
-    let summary = format!("skipped entries. Server {server} began with entry {index}.");
+    let occasion = if restart.is_some() {
+        " after a restart"
+    } else {
+        ""
+    };
+    let summary = format!("skipped entries. Server {server} began with entry {index}{occasion}.");
     let diagnosis = Diagnosis::new(summary, APPLY_IN_ORDER_RULE)
         .cause(apply_event(command, index))
         .help_if(has_snapshots && restart.is_some(), ATOMIC_SAVE_HELP)
@@ -227,6 +243,11 @@ fn diagnose_jump_after_snapshot(
              the same lock as the state",
         )
         .help_if(restart.is_some(), ATOMIC_SAVE_HELP)
+        .help_if(
+            restart.is_some(),
+            "after a restart, set lastApplied to the snapshot's index, and not to a persisted \
+             commitIndex",
+        )
         .help("check that Raft keeps each snapshot together with its own index")
         .help("check that Raft sends a snapshot to the service before the entries that follow it")
         .context(restart)

@@ -1,18 +1,17 @@
 //! Checkers that compare a key/value server's replies with the commands that it applied.
 
 use super::diagnosis::{Diagnosis, Layer};
+use super::restores::diagnose_skipped_write;
 use super::service_evidence::{
-    FRESH_READ_RULE, READ_THROUGH_LOG_HELP, SNAPSHOT_CONTENTS_HELP, arrival_event,
-    completion_event, is_stuck_since, server_reply_event, snapshot_events, successful_handler,
+    FRESH_READ_RULE, READ_THROUGH_LOG_HELP, REPLAYED_ENTRY_HELP, SNAPSHOT_CONTENTS_HELP,
+    STATE_MACHINE_RULE, arrival_event, completion_event, is_stuck_since, server_reply_event,
+    snapshot_events, successful_handler,
 };
 use crate::analysis::event::{Event, format_time};
 use crate::analysis::handling::HandlerRun;
 use crate::analysis::inference::Analysis;
 use record::{HistoryEntry, OpKind, ServiceEvent};
 use std::time::Duration;
-
-const STATE_MACHINE_RULE: &str =
-    "a server's state is the result of applying each committed entry once, in order (section 5.3)";
 
 const READ_AT_OWN_ENTRY_HELP: &str =
     "read the value when the Get's own entry is applied, not when the request arrives";
@@ -30,17 +29,10 @@ struct MissedWrite<'a> {
 
 /// Finds a get that lacks a completed write, and explains where its server lost that write.
 pub(super) fn find_get_missing_write(analysis: &Analysis<'_>) -> Option<Diagnosis> {
-    if analysis.test.is_repeated {
-        return None;
-    }
     analysis.wrong_gets().find_map(|related| {
         let get = related.operation;
         let handler = successful_handler(&related)?;
-        let write = analysis.operations.iter().rfind(|write| {
-            analysis.writes_focused_text(write)
-                && write.call.what.key() == get.call.what.key()
-                && write.ends_before(get.call.at)
-        })?;
+        let write = analysis.missed_write(get)?;
         let commands = analysis.commands_of_write(write);
         let logs = analysis.applied_logs();
         if commands.is_empty() || logs.commands_of(handler.server).count() == 0 {
@@ -77,6 +69,17 @@ impl MissedWrite<'_> {
             let mut commands = analysis.applied_logs().commands_of(server);
             commands.any(|command| (time..=answered).contains(&command.at))
         };
+        let newer_command = self.find_newer_command(analysis);
+        if let (None, Some(next)) = (self.applied, newer_command)
+            && self
+                .restored
+                .is_none_or(|restored| restored.at < self.write.call.at)
+        {
+            return diagnose_skipped_write(analysis, self.write, next)
+                .cause(server_reply_event(analysis, &self.handler, self.get))
+                .context(completion_event(self.write));
+        }
+        let mut layer = Layer::Server;
         let diagnosis = match (self.applied, self.restored) {
             (Some(applied), _) if applied.at < arrived => {
                 self.diagnose_ignored_write(analysis, applied)
@@ -91,19 +94,42 @@ impl MissedWrite<'_> {
                 )
                 .help(SNAPSHOT_CONTENTS_HELP),
             (None, Some(restored))
-                if restored.at >= self.write.call.at && has_applied_since(arrived) =>
+                if restored.at >= self.write.call.at
+                    && (has_applied_since(arrived) || newer_command.is_some()) =>
             {
                 self.diagnose_incomplete_snapshot(analysis, restored)
             }
-            (None, _) => self.diagnose_stale_read(),
+            (None, _) => {
+                layer = Layer::ReadPath;
+                self.diagnose_stale_read()
+            }
         };
+        let restart = analysis.replay_restart_event(&self.handler);
         diagnosis
+            .help_if(restart.is_some(), REPLAYED_ENTRY_HELP)
+            .context(restart)
             .cause(server_reply_event(analysis, &self.handler, self.get))
             .context(completion_event(self.write))
-            .layer(analysis.applied_logs().are_same().then_some(Layer::Server))
+            .blame_service(analysis, layer)
     }
 
-    /// Explains that the server had applied the write's entry, but the write had no effect.
+    /// Returns the first command that the server had applied when it answered, and that follows the
+    /// write in the log. Returns `None` if the server may have got the write unseen.
+    fn find_newer_command<'a>(&self, analysis: &'a Analysis<'_>) -> Option<&'a ServiceEvent> {
+        let logs = analysis.applied_logs();
+        let commands = analysis.commands_of_write(self.write);
+        let applied_elsewhere = (0..analysis.servers.count)
+            .flat_map(|server| logs.commands_of(server))
+            .find(|command| commands.contains(&command.digest))?;
+        let started = analysis.start_time_at(self.handler.server, self.handler.arrived)?;
+        logs.commands_of(self.handler.server).find(|command| {
+            logs.shows_snapshots
+                && (started..=self.handler.answered).contains(&command.at)
+                && logs.first_sent(command) > Some(applied_elsewhere.at)
+        })
+    }
+
+    /// Explains that the server had applied the write's entry, but the get lacked it.
     fn diagnose_ignored_write(&self, analysis: &Analysis<'_>, applied: &ServiceEvent) -> Diagnosis {
         let summary = format!(
             "missing write. Server {} applied a write, but a later Get lacked it.",
@@ -139,12 +165,27 @@ impl MissedWrite<'_> {
         analysis: &Analysis<'_>,
         restored: &ServiceEvent,
     ) -> Diagnosis {
-        let summary = format!(
-            "incomplete snapshot. Server {} lacked a write after it restored a snapshot.",
-            restored.server
-        );
+        let server = restored.server;
+        let had_effect = analysis.was_ever_read(self.write);
+        let is_own_result = analysis.reads_own_key(self.get);
+        let summary = if had_effect && is_own_result {
+            format!(
+                "incomplete snapshot. Server {server} lacked a write after it restored a snapshot."
+            )
+        } else {
+            format!("missing write. Server {server} answered a Get without an acknowledged write.")
+        };
         let rule = "a snapshot holds the effect of every entry up to its last index (section 7)";
         let diagnosis = Diagnosis::new(summary, rule)
+            .help_if(
+                !is_own_result,
+                "check that the handler returns the value that its own Get read",
+            )
+            .help_if(
+                !had_effect,
+                "no Get is known to have returned the write, so check that it is not mistaken for \
+                 a duplicate",
+            )
             .help(SNAPSHOT_CONTENTS_HELP)
             .help("read the snapshot's index under the same lock as its contents");
         snapshot_events(analysis, Some(restored)).fold(diagnosis, Diagnosis::evidence)
@@ -179,7 +220,7 @@ pub(super) fn find_wrong_result_from_same_log(analysis: &Analysis<'_>) -> Option
         .help("check how the server applies each kind of command, and how it detects duplicates")
         .help("check that each handler and each clerk waits for the result of its own request")
         .help_if(restored.is_some(), SNAPSHOT_CONTENTS_HELP)
-        .layer(Some(Layer::Service));
+        .blame_service(analysis, Layer::Service);
     Some(diagnosis)
 }
 

@@ -4,8 +4,9 @@ use super::diagnosis::{Diagnosis, Layer};
 use super::operation_queries::OperationRequests;
 use super::request_ids::{RequestIds, format_id_fields};
 use super::service_evidence::{
-    FRESH_READ_RULE, READ_THROUGH_LOG_HELP, SNAPSHOT_CONTENTS_HELP, arrival_event, client_event,
-    completion_event, is_stuck_since, server_reply_event, snapshot_events, successful_handler,
+    EITHER_LAYER_NOTE, FRESH_READ_RULE, OWN_ENTRY_RULE, READ_THROUGH_LOG_HELP, REPLAYED_ENTRY_HELP,
+    SNAPSHOT_CONTENTS_HELP, STATE_MACHINE_RULE, arrival_event, client_event, completion_event,
+    is_stuck_since, server_reply_event, snapshot_events, successful_handler,
 };
 use super::thresholds::{MAX_REACTION_TIME, MIN_REPEATED_ROUNDS, MIN_REPEATED_RPCS};
 use crate::analysis::applied_logs::find_snapshot_source;
@@ -64,15 +65,9 @@ fn may_have_committed_early(analysis: &Analysis<'_>, handler: &HandlerRun) -> bo
     })
 }
 
-/// Returns [`Layer::Server`] if all servers applied the same log, or if the test has no snapshots.
-/// Otherwise, a server's state also depends on how Raft stores and delivers snapshots.
-fn server_layer(analysis: &Analysis<'_>) -> Option<Layer> {
-    (analysis.applied_logs().are_same() || !analysis.servers.has_snapshots).then_some(Layer::Server)
-}
-
 /// Finds a write that was lost because it had the same request ID as an earlier write.
 pub(super) fn find_reused_request_id(analysis: &Analysis<'_>) -> Option<Diagnosis> {
-    let ids = RequestIds::new(&analysis.requests);
+    let ids = RequestIds::new(&analysis.requests, &analysis.operations);
     let first_sent = |position: usize| {
         let request = analysis
             .requests
@@ -177,6 +172,7 @@ pub(super) fn find_acknowledged_uncommitted_write(analysis: &Analysis<'_>) -> Op
         let handler = successful_handler(&write)?;
         let mut replicas =
             analysis.possible_replicas(call.what.written_value()?, handler.answered)?;
+        let was_never_sent = replicas.is_empty();
         // The server itself may have the entry without ever having sent it.
         replicas.insert(handler.server);
         if analysis.is_majority(replicas.len()) {
@@ -187,8 +183,6 @@ pub(super) fn find_acknowledged_uncommitted_write(analysis: &Analysis<'_>) -> Op
             "early acknowledgment. Server {server} acknowledged a write that \
                                was not committed."
         );
-        let rule = "a server replies only after it has applied the request's own entry (section \
-                    5.3)";
         let fate = match analysis.committed_index(write.operation) {
             Some(index) => format!("the write was committed only later, as entry {index}"),
             None => "no RPC shows that the write was committed later".to_string(),
@@ -199,7 +193,7 @@ pub(super) fn find_acknowledged_uncommitted_write(analysis: &Analysis<'_>) -> Op
         let snapshot = analysis
             .last_installed_snapshot(server, handler.answered)
             .filter(|snapshot| snapshot.answered >= Some(handler.arrived));
-        let diagnosis = Diagnosis::new(summary, rule)
+        let diagnosis = Diagnosis::new(summary, OWN_ENTRY_RULE)
             .cause(server_reply_event(analysis, &handler, write.operation))
             .context(handler.newer_election(changes))
             .context(snapshot.map(|rpc| rpc.snapshot_event().outside_handler()))
@@ -222,12 +216,41 @@ pub(super) fn find_acknowledged_uncommitted_write(analysis: &Analysis<'_>) -> Op
             .help_if(
                 !has_new_term,
                 "reply only once the entry has arrived on the apply channel, also for a retry",
+            )
+            .help_if(
+                was_never_sent,
+                "the server had sent the write to no follower, so check that the handler does not \
+                 mistake a new request for a duplicate",
             );
-        if has_new_term || !may_have_committed_early(analysis, &handler) {
-            return Some(diagnosis.layer(Some(Layer::Server)));
+        let restart = analysis.replay_restart_event(&handler);
+        let diagnosis = diagnosis
+            .help_if(restart.is_some(), REPLAYED_ENTRY_HELP)
+            .context(restart);
+        if may_have_applied_early(analysis, write.operation, &handler) {
+            return Some(
+                diagnosis
+                    .note(EITHER_LAYER_NOTE.to_string())
+                    .help(EARLY_COMMIT_HELP),
+            );
         }
-        Some(diagnosis.help(EARLY_COMMIT_HELP))
+        Some(diagnosis.blame_service(analysis, Layer::Server))
     })
+}
+
+/// Whether `handler` may have waited correctly for the entry of `write`, which Raft committed too
+/// soon.
+fn may_have_applied_early(
+    analysis: &Analysis<'_>,
+    write: &HistoryEntry,
+    handler: &HandlerRun,
+) -> bool {
+    let logs = analysis.applied_logs();
+    let commands = analysis.all_commands_of_write(write);
+    if !logs.are_same() || commands.is_empty() {
+        return may_have_committed_early(analysis, handler);
+    }
+    logs.commands_of(handler.server)
+        .any(|command| command.at <= handler.answered && commands.contains(&command.digest))
 }
 
 /// A client request that reached a server.
@@ -266,7 +289,7 @@ pub(super) fn find_write_applied_twice(analysis: &Analysis<'_>) -> Option<Diagno
     }
     // A request that the clerk has given up on may be the last to arrive.
     deliveries.sort_by_key(|delivery| delivery.arrived);
-    let ids = RequestIds::new(&analysis.requests);
+    let ids = RequestIds::new(&analysis.requests, &analysis.operations);
     let stable_id = ids.by_write.get(&deliveries[0].request.operation)?;
     if ids.has_sequence_field(stable_id) {
         diagnose_undetected_duplicate(analysis, &write, &deliveries, &ids, stable_id)
@@ -423,7 +446,7 @@ fn diagnose_undetected_duplicate(
             write.requests.len(),
             format_id_fields(stable_id)
         ))
-        .layer(server_layer(analysis));
+        .blame_service(analysis, Layer::Server);
     if let Some(repeat) = find_repeated_apply(analysis, write.operation) {
         return Some(repeat.add_to(diagnosis, analysis));
     }
@@ -621,7 +644,11 @@ fn diagnose_read_on_stale_server(
         ))
         .help(READ_THROUGH_LOG_HELP);
     if may_have_committed_early(analysis, handler) {
-        return Some(diagnosis.help(EARLY_COMMIT_HELP));
+        return Some(
+            diagnosis
+                .note(EITHER_LAYER_NOTE.to_string())
+                .help(EARLY_COMMIT_HELP),
+        );
     }
     // A leader may have asked Raft for a lease or a read index, and the recording cannot show that.
     let layer = if was_leader {
@@ -629,7 +656,7 @@ fn diagnose_read_on_stale_server(
     } else {
         Layer::Server
     };
-    Some(diagnosis.layer(Some(layer)))
+    Some(diagnosis.blame_service(analysis, layer))
 }
 
 /// Returns a diagnosis if `get` lacks the value that the test found missing, because a snapshot
@@ -690,7 +717,8 @@ fn diagnose_missing_value(
             .help(
                 "check that Raft persists the snapshot with its log, and delivers it before any \
                    later entry",
-            );
+            )
+            .blame_service(analysis, Layer::Server);
         return Some(diagnosis);
     }
     if may_have_applied_by(arrived) {
@@ -710,7 +738,7 @@ fn diagnose_missing_value(
         ))
         .help("read the value when the Get's own entry is applied, not when the request arrives")
         .help("check that the write is not mistaken for a duplicate")
-        .layer(server_layer(analysis));
+        .blame_service(analysis, Layer::Server);
     Some(diagnosis)
 }
 
@@ -769,9 +797,7 @@ pub(super) fn find_state_differing_from_log(analysis: &Analysis<'_>) -> Option<D
             format!("the write is entry {index}, and server {server} knew that it was committed"),
         )
     };
-    let rule = "a server's state is the result of applying each committed entry once, in order \
-                (section 5.3)";
-    let diagnosis = Diagnosis::new(summary, rule)
+    let diagnosis = Diagnosis::new(summary, STATE_MACHINE_RULE)
         .cause(server_reply_event(analysis, &handler, get.operation).with_index(index))
         .context(completion_event(write))
         .note(fact)
@@ -784,7 +810,7 @@ pub(super) fn find_state_differing_from_log(analysis: &Analysis<'_>) -> Option<D
             !analysis.applied_logs().are_same(),
             "check that Raft sends each entry on the apply channel once, in order",
         )
-        .layer(analysis.applied_logs().are_same().then_some(Layer::Server));
+        .blame_service(analysis, Layer::Server);
     Some(add_state_transfers(
         diagnosis,
         analysis,
@@ -914,7 +940,8 @@ pub(super) fn find_leader_rejecting_request(analysis: &Analysis<'_>) -> Option<D
                     "call `start` for every retry that is not applied yet, because an earlier copy \
                      may have been overwritten, or may need a newer entry to be committed",
                 )
-                .help("check that Raft's `start` accepts a command and sends it to the followers");
+                .help("check that Raft's `start` accepts a command and sends it to the followers")
+                .note(EITHER_LAYER_NOTE.to_string());
             Some(diagnosis)
         })
 }
@@ -973,9 +1000,11 @@ pub(super) fn find_stuck_handler(analysis: &Analysis<'_>) -> Option<Diagnosis> {
                 .help_if(
                     !has_caught_up,
                     "check that Raft sends every committed entry on the apply channel",
-                )
-                .layer(has_caught_up.then_some(Layer::Server));
-            Some(diagnosis)
+                );
+            if has_caught_up {
+                return Some(diagnosis.blame_service(analysis, Layer::Server));
+            }
+            Some(diagnosis.note(EITHER_LAYER_NOTE.to_string()))
         })
 }
 

@@ -50,6 +50,20 @@ impl Analysis<'_> {
             })
     }
 
+    /// Returns `operation` with its requests.
+    pub(super) fn with_requests<'a>(
+        &'a self,
+        operation: &'a HistoryEntry,
+    ) -> OperationRequests<'a> {
+        let requests = self.requests.iter();
+        let requests =
+            requests.filter(|request| self.operations[request.operation].id == operation.id);
+        OperationRequests {
+            operation,
+            requests: requests.collect(),
+        }
+    }
+
     /// Iterates over the puts and appends that may be involved in the failure.
     pub(super) fn related_writes(&self) -> impl Iterator<Item = OperationRequests<'_>> {
         self.related_operations_where(|operation| operation.call.what.written_value().is_some())
@@ -100,12 +114,31 @@ impl Analysis<'_> {
         value.is_empty() || self.operations.iter().any(is_similar)
     }
 
-    /// Returns the digests of the commands for `write`, or none if its value is ambiguous.
+    /// Returns the digests of the commands that were first sent for `write` before it returned, or
+    /// none if they cannot be told from others.
     pub(super) fn commands_of_write(&self, write: &HistoryEntry) -> HashSet<u64> {
         let until = return_time(write).unwrap_or(self.end);
+        let what = &write.call.what;
+        let overlaps = |other: &HistoryEntry| {
+            other.id != write.id
+                && other.call.what.key() == what.key()
+                && other.call.at <= until
+                && !other.ends_before(write.call.at)
+        };
+        let text = match (what.key(), what.written_value()) {
+            (_, Some(value)) if self.has_unique_value(write, until) => value,
+            (Some(key), Some("")) if !self.operations.iter().any(overlaps) => key,
+            _ => return HashSet::new(),
+        };
+        self.new_commands(text, |rpc| (write.call.at..=until).contains(&rpc.sent))
+    }
+
+    /// Like [`commands_of_write`](Self::commands_of_write), but includes those that were first sent
+    /// after `write` returned.
+    pub(super) fn all_commands_of_write(&self, write: &HistoryEntry) -> HashSet<u64> {
         match write.call.what.written_value() {
-            Some(value) if self.has_unique_value(write, until) => {
-                self.new_commands(value, |rpc| (write.call.at..=until).contains(&rpc.sent))
+            Some(value) if self.has_unique_value(write, self.end) => {
+                self.new_commands(value, |rpc| rpc.sent >= write.call.at)
             }
             _ => HashSet::new(),
         }

@@ -2,23 +2,27 @@
 
 use crate::analysis::client_requests::{ClientRequest, IdFields};
 use labgob::Scalar;
+use record::HistoryEntry;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::mem::discriminant;
 
 /// The fields by which a server can recognize a retry of each write.
 pub(super) struct RequestIds {
     /// The fields that were the same in all requests for a write, keyed by the write's position in
     /// the list of operations.
     pub(super) by_write: BTreeMap<usize, IdFields>,
-    /// The names of the fields that changed from one write of a client to another.
-    pub(super) varying_fields: BTreeSet<&'static str>,
+    /// The names of the fields that changed from one write of a client to another of the same kind.
+    /// A code for the kind of operation is therefore not among them.
+    pub(super) varying_fields: BTreeSet<String>,
 }
 
 impl RequestIds {
-    pub(super) fn new(requests: &[ClientRequest]) -> RequestIds {
+    pub(super) fn new(requests: &[ClientRequest], operations: &[HistoryEntry]) -> RequestIds {
         let mut by_write: BTreeMap<usize, IdFields> = BTreeMap::new();
         let mut varying_fields = BTreeSet::new();
-        // The operation and value with which each client last sent each field.
-        let mut last_sent: HashMap<(&str, &str), (usize, &Scalar)> = HashMap::new();
+        // The operation and value with which each client last sent each field for each kind of
+        // write.
+        let mut last_sent = HashMap::new();
         for request in requests
             .iter()
             .filter(|request| request.is_matched_by_value)
@@ -30,14 +34,15 @@ impl RequestIds {
                 .entry(request.operation)
                 .or_insert_with(|| fields.clone());
             stable_fields.retain(|field| fields.contains(field));
+            let kind = discriminant(&operations[request.operation].call.what);
             for (name, value) in fields {
                 let previous =
-                    last_sent.insert((&request.client, name), (request.operation, value));
+                    last_sent.insert((&request.client, kind, name), (request.operation, value));
                 if let Some((previous_operation, previous_value)) = previous
                     && previous_operation != request.operation
                     && previous_value != value
                 {
-                    varying_fields.insert(*name);
+                    varying_fields.insert(name.clone());
                 }
             }
         }
@@ -63,7 +68,7 @@ impl RequestIds {
 }
 
 /// Formats the fields of a request ID, as in "client 7, seq 5".
-pub(super) fn format_id_fields(fields: &IdFields) -> String {
+pub(super) fn format_id_fields(fields: &[(String, Scalar)]) -> String {
     let formatted = fields.iter().map(|(name, value)| match value {
         Scalar::Number(number) => format!("{name} {number}"),
         Scalar::Text(text) => format!("{name} {text:?}"),

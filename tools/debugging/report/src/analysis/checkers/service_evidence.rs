@@ -1,5 +1,6 @@
 //! The events, rules and advice that the checkers of the key/value service share.
 
+use super::diagnosis::{Diagnosis, Layer};
 use super::operation_queries::OperationRequests;
 use crate::analysis::applied_logs::find_snapshot_source;
 use crate::analysis::client_requests::return_time;
@@ -20,6 +21,49 @@ pub(super) const SNAPSHOT_CONTENTS_HELP: &str = "a snapshot must hold the values
 
 pub(super) const READ_THROUGH_LOG_HELP: &str =
     "send Gets through the log, and reply only when the Get's own entry is applied";
+
+pub(super) const STATE_MACHINE_RULE: &str =
+    "a server's state is the result of applying each committed entry once, in order (section 5.3)";
+
+pub(super) const OWN_ENTRY_RULE: &str =
+    "a server replies only after it has applied the request's own entry (section 5.3)";
+
+pub(super) const REPLAYED_ENTRY_HELP: &str =
+    "an entry that is applied again after a restart must not answer a new request";
+
+pub(super) const EITHER_LAYER_NOTE: &str =
+    "this run does not clear Raft, so either Raft or the key/value service may be at fault";
+
+impl Diagnosis {
+    /// Blames `layer`, which is a part of the service, if Raft was verified in this run. Otherwise,
+    /// says that either may be at fault.
+    pub(super) fn blame_service(self, analysis: &Analysis<'_>, layer: Layer) -> Diagnosis {
+        if analysis.is_raft_verified() {
+            return self.layer(Some(layer));
+        }
+        self.note(EITHER_LAYER_NOTE.to_string())
+    }
+}
+
+impl Analysis<'_> {
+    /// Whether all RPCs between servers could be checked, and all servers applied the same log.
+    /// The checkers of the service run only if those of Raft's safety rules found nothing.
+    pub(super) fn is_raft_verified(&self) -> bool {
+        self.is_complete && self.applied_logs().are_same()
+    }
+
+    /// Returns the last restart of the server of `handler`, if it applied commands from before that
+    /// restart while the handler ran.
+    pub(super) fn replay_restart_event(&self, handler: &HandlerRun) -> Option<Event> {
+        let restart = self.restart_event(handler.server, Duration::ZERO, handler.arrived)?;
+        let logs = self.applied_logs();
+        let is_replaying = logs.commands_of(handler.server).any(|command| {
+            (handler.arrived..=handler.answered).contains(&command.at)
+                && logs.first_sent(command).is_some_and(|at| at < restart.at)
+        });
+        is_replaying.then_some(restart)
+    }
+}
 
 /// Creates an event in which the client of `operation` performs `action`.
 pub(super) fn client_event(at: Duration, operation: &HistoryEntry, action: &str) -> Event {

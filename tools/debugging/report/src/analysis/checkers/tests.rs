@@ -36,9 +36,11 @@ fn all_checkers() -> impl Iterator<Item = &'static Checker> {
 ///
 /// - `10 append x1 19`, `20 put x2 -`, `30 get x2 39`: The client invokes this operation on key k.
 ///   The last word is the time at which it returns, or `-` if it never does. The get returns x2.
+///   The value `""` is empty.
 /// - `12 ask 1 5 yes`: For its latest operation, the client sends server 1 a request with sequence
 ///   number 5. After 2 ms, the result is success (`yes`), a rejection (`refused`), a reply of
-///   unknown meaning (`unclear`), or no reply (`no`). A final `+9` delays the request by 9 ms.
+///   unknown meaning (`unclear`), or no reply (`no`). A final `+9` delays the request by 9 ms,
+///   and a final `=g` says that the server added the command g to its log for it.
 /// - `39 found x1`: The test failed because x1 was missing from a result. With a final `twice`, it
 ///   failed because x1 was duplicated.
 fn add_client_steps(recording: &mut Recording, script: &str) {
@@ -46,7 +48,7 @@ fn add_client_steps(recording: &mut Recording, script: &str) {
         let words: Vec<&str> = step.split_whitespace().collect();
         let at = parse_millis(words[0]);
         let key = "k".to_string();
-        let value = words[2].to_string();
+        let value = words[2].trim_matches('"').to_string();
         let mut result = String::new();
         let operation = match words[1] {
             "append" => OpKind::Append(key, value),
@@ -85,9 +87,8 @@ fn add_client_steps(recording: &mut Recording, script: &str) {
 /// Parses the `words` of an `ask` step.
 fn parse_client_request(sent: Duration, operation: usize, words: &[&str]) -> ClientRequest {
     let has_reply = words[4] != "no";
-    let delay = words
-        .get(5)
-        .map_or(Duration::ZERO, |millis| parse_millis(millis));
+    let option = |prefix| words.get(5)?.strip_prefix(prefix);
+    let delay = option('+').map_or(Duration::ZERO, parse_millis);
     let ended = sent + 2 * MILLISECOND;
     ClientRequest {
         number: 0,
@@ -105,9 +106,10 @@ fn parse_client_request(sent: Duration, operation: usize, words: &[&str]) -> Cli
             _ => None,
         },
         is_matched_by_value: true,
+        own_command: option('=').map(|command| record::digest(command.as_bytes())),
         id_fields: Some(vec![
-            ("client", Scalar::Number(7)),
-            ("seq", Scalar::Number(parse_number(words[3]))),
+            ("client".to_string(), Scalar::Number(7)),
+            ("seq".to_string(), Scalar::Number(parse_number(words[3]))),
         ]),
     }
 }

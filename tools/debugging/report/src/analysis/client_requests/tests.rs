@@ -1,0 +1,233 @@
+//! Sends the same operations in several protocols, and checks that each is read correctly.
+
+use super::*;
+use crate::analysis::test_fixtures::MILLISECOND;
+use labrpc::{Outlines, Step};
+use record::Invocation;
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+
+const CLIENT: &str = "client 0";
+const CLIENT_ID: u64 = 0x1234_5678_9abc;
+
+/// What a server tells a clerk.
+#[derive(Clone, Copy)]
+enum Outcome {
+    /// The server is not the leader, and may know which server is.
+    Rejected(Option<u8>),
+    Done(&'static str),
+}
+
+/// A clerk's operations and RPCs, with the true meaning of each reply.
+struct Run {
+    rpcs: RecordedRpcs,
+    operations: Vec<HistoryEntry>,
+    truth: Vec<Option<bool>>,
+    now: Duration,
+}
+
+impl Run {
+    /// Performs writes and gets, each of which is rejected twice before it succeeds.
+    fn new(send: impl Fn(&mut Run, u64, &OpKind, Outcome)) -> Run {
+        let mut run = Run {
+            rpcs: RecordedRpcs::default(),
+            operations: Vec::new(),
+            truth: Vec::new(),
+            now: Duration::ZERO,
+        };
+        let key = || "k".to_string();
+        let operations = [
+            (OpKind::Get(key()), ""),
+            (OpKind::Put(key(), "one".to_string()), ""),
+            (OpKind::Append(key(), ", (2)".to_string()), ""),
+            (OpKind::Get(key()), "one, (2)"),
+            (OpKind::Put(key(), "three".to_string()), ""),
+        ];
+        for (id, (what, result)) in (0..).zip(operations) {
+            run.now += MILLISECOND;
+            let at = run.now;
+            send(&mut run, id, &what, Outcome::Rejected(None));
+            send(&mut run, id, &what, Outcome::Rejected(Some(2)));
+            send(&mut run, id, &what, Outcome::Done(result));
+            let result = match what {
+                OpKind::Get(_) => format!("→ {result:?}"),
+                _ => String::new(),
+            };
+            let who = CLIENT.to_string();
+            run.operations.push(HistoryEntry {
+                id,
+                call: Invocation { who, what, at },
+                ret: Some((result, run.now)),
+            });
+        }
+        run
+    }
+
+    fn call<A, R>(&mut self, method: &str, args: A, reply: R, outcome: Option<Outcome>)
+    where
+        A: Serialize + DeserializeOwned,
+        R: Serialize + DeserializeOwned,
+    {
+        let outlines = Outlines {
+            args: labgob::outline::<A>,
+            reply: labgob::outline::<R>,
+        };
+        self.rpcs.register_outlines(method, outlines);
+        let args = labgob::encode(&args).unwrap();
+        let client = Some(CLIENT.to_string());
+        let id = (self.rpcs).record_request(self.now, "", Some(0), method, &args, client);
+        self.now += MILLISECOND;
+        let reply = labgob::encode(&reply).unwrap();
+        for step in [Step::Arrives, Step::Answers(&reply), Step::Ends(true)] {
+            self.rpcs.record_progress(self.now, id, step);
+        }
+        let is_done = |outcome| matches!(outcome, Outcome::Done(_));
+        self.truth.push(outcome.map(is_done));
+    }
+
+    fn requests(&self) -> Vec<ClientRequest> {
+        match_client_requests(&self.rpcs, &self.operations)
+    }
+
+    /// Asserts that no reply is misread, and that those of all writes and of the get with a value
+    /// are understood.
+    fn assert_is_understood(&self) {
+        for (request, truth) in self.requests().iter().zip(&self.truth) {
+            let is_write = matches!(request.operation, 1 | 2 | 4);
+            let must_know = is_write || (request.operation == 3 && *truth == Some(true));
+            if must_know || request.is_success.is_some() {
+                assert_eq!(request.is_success, *truth, "RPC {}", request.number);
+            }
+            assert_eq!(request.is_matched_by_value, is_write && truth.is_some());
+        }
+    }
+}
+
+#[derive(Serialize, Deserialize)]
+struct Args {
+    id: (u64, u64),
+    key: String,
+    value: Option<String>,
+}
+
+fn args(sequence: u64, what: &OpKind) -> Args {
+    Args {
+        id: (CLIENT_ID, sequence),
+        key: what.key().unwrap().to_string(),
+        value: what.written_value().map(str::to_string),
+    }
+}
+
+/// Creates a run with one RPC for all operations.
+fn run_with_reply<R: Serialize + DeserializeOwned>(to_reply: fn(Outcome) -> R) -> Run {
+    Run::new(|run, sequence, what, outcome| {
+        run.call(
+            "Kv.Do",
+            args(sequence, what),
+            to_reply(outcome),
+            Some(outcome),
+        );
+    })
+}
+
+fn value(outcome: Outcome) -> Option<String> {
+    match outcome {
+        Outcome::Done(value) => Some(value.to_string()),
+        Outcome::Rejected(_) => None,
+    }
+}
+
+fn as_result(outcome: Outcome) -> Result<String, Option<u8>> {
+    match outcome {
+        Outcome::Done(value) => Ok(value.to_string()),
+        Outcome::Rejected(leader) => Err(leader),
+    }
+}
+
+#[test]
+fn replies_of_a_single_rpc_are_understood_in_any_style() {
+    fn with_status<S>(outcome: Outcome, success: S, rejection: S) -> (S, String) {
+        value(outcome).map_or((rejection, String::new()), |value| (success, value))
+    }
+    let runs = [
+        run_with_reply(as_result),
+        run_with_reply(value),
+        run_with_reply(|outcome| with_status(outcome, true, false)),
+        run_with_reply(|outcome| with_status(outcome, false, true)),
+        run_with_reply(|outcome| with_status(outcome, 200, 307)),
+        run_with_reply(|outcome| with_status(outcome, String::new(), "elsewhere".to_string())),
+    ];
+    for run in runs {
+        run.assert_is_understood();
+        assert_eq!(run.requests()[2].is_success, Some(true), "the empty result");
+    }
+}
+
+#[test]
+fn missing_key_is_not_mistaken_for_a_rejection() {
+    // `None` rejects a write, but in the reply to a get it means that the key does not exist.
+    let run = Run::new(|run, sequence, what, outcome| {
+        let args = args(sequence, what);
+        if args.value.is_some() {
+            run.call("Kv.Write", args, value(outcome), Some(outcome));
+        } else {
+            let found = value(outcome).map(|value| Some(value).filter(|value| !value.is_empty()));
+            run.call("Kv.Read", args, found, Some(outcome));
+        }
+    });
+    run.assert_is_understood();
+}
+
+#[test]
+fn request_that_the_clerk_encoded_itself_is_matched() {
+    let run = Run::new(|run, sequence, what, outcome| {
+        let bytes = labgob::encode(&args(sequence, what)).unwrap();
+        run.call("Kv.Do", bytes, as_result(outcome), Some(outcome));
+    });
+    run.assert_is_understood();
+    assert_eq!(run.requests()[3].id_fields, Some(Vec::new()));
+}
+
+#[test]
+fn request_without_the_key_stays_unknown() {
+    let run = Run::new(|run, sequence, what, outcome| {
+        run.call("Kv.Ping", CLIENT_ID, as_result(Outcome::Done("")), None);
+        run.call(
+            "Kv.Do",
+            args(sequence, what),
+            as_result(outcome),
+            Some(outcome),
+        );
+    });
+    run.assert_is_understood();
+}
+
+#[test]
+fn replies_to_a_clerk_that_ignores_them_stay_unknown() {
+    let run = run_with_reply(|_| true);
+    let requests = run.requests();
+    assert!(requests.iter().all(|request| request.is_success.is_none()));
+}
+
+#[test]
+fn clerk_that_gives_up_once_does_not_change_the_meaning_of_a_rejection() {
+    let run = Run::new(|run, sequence, what, outcome| {
+        let outcome = if sequence == 2 {
+            Outcome::Rejected(None)
+        } else {
+            outcome
+        };
+        for _ in 0..if value(outcome).is_some() { 1 } else { 10 } {
+            run.call("Kv.Do", args(sequence, what), value(outcome), Some(outcome));
+        }
+    });
+    run.assert_is_understood();
+}
+
+#[test]
+fn elements_of_an_id_tuple_get_names_of_their_own() {
+    let expected = [("id.0", CLIENT_ID), ("id.1", 1)]
+        .map(|(name, number)| (name.to_string(), Scalar::Number(number.into())));
+    let requests = run_with_reply(value).requests();
+    assert_eq!(requests[3].id_fields, Some(expected.to_vec()));
+}

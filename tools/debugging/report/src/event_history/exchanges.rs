@@ -1,0 +1,409 @@
+//! Events for what the servers were saying to each other when a test hung or a server panicked.
+//!
+//! These events state only what happened, so they need no understanding of the RPCs.
+
+use crate::analysis::client_requests::{ClientRequest, return_time};
+use crate::analysis::event::{Anchor, Event, format_time};
+use crate::analysis::inference::Analysis;
+use crate::analysis::raft_rpc::{RaftRpc, RpcKind};
+use crate::partitions::partition_changes;
+use record::{Focus, RecordedRpcs, Rpc};
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
+use std::time::Duration;
+
+/// A test hangs if it fails after this long without a completed operation or a fault.
+const MIN_STALL_TIME: Duration = Duration::from_millis(1500);
+
+/// A server is silent if it sends another nothing for this long, which exceeds an election timeout.
+const MIN_SILENCE_TIME: Duration = Duration::from_millis(1200);
+
+/// An exchange keeps repeating if it happened this often, and did so until the end.
+const MIN_REPETITIONS: usize = 3;
+
+/// The maximum number of exchanges between servers that are shown for a hang.
+const MAX_HANG_EXCHANGES: usize = 4;
+
+/// The number of messages that are shown for a panic.
+const MAX_PANIC_MESSAGES: usize = 4;
+
+/// A longer request or reply is cut off.
+const MAX_MESSAGE_CHARS: usize = 120;
+
+/// What went on while a test made no progress.
+pub(super) struct Stall {
+    /// When the last operation completed or the last fault was injected.
+    pub(super) since: Duration,
+    /// The exchanges, with the most telling one first.
+    pub(super) exchanges: Vec<Event>,
+}
+
+/// Returns the stall with which the test ended, if it did.
+pub(super) fn find_stall(analysis: &Analysis<'_>) -> Option<Stall> {
+    let servers = &analysis.servers;
+    let client_operations = analysis.operations.iter();
+    let last_progress = client_operations
+        .filter(|operation| operation.call.what.key().is_some())
+        .filter_map(return_time)
+        .chain(
+            servers
+                .marks
+                .iter()
+                .filter(|m| m.is_applied())
+                .map(|m| m.at),
+        )
+        .max()
+        .unwrap_or_default();
+    let last_fault = (servers.lives.iter().map(|event| event.at))
+        .chain(servers.groups.iter().map(|change| change.at))
+        .max()
+        .unwrap_or_default();
+    let is_long = |since: &Duration| *since + MIN_STALL_TIME <= analysis.end;
+    let has_waiting_client = analysis.operations.iter().any(|operation| {
+        operation.call.what.key().is_some()
+            && operation.ret.is_none()
+            && is_long(&operation.call.at)
+    });
+    // Some tests keep injecting faults while their clients wait.
+    let since = Some(last_progress.max(last_fault))
+        .filter(is_long)
+        .or(Some(last_progress).filter(|since| has_waiting_client && is_long(since)))?;
+
+    let stuck = stuck_servers(analysis);
+    let mut rpcs: Vec<&RaftRpc> = analysis.rpcs.iter().collect();
+    rpcs.retain(|rpc| stuck.contains(&rpc.from) && stuck.contains(&rpc.to));
+    let period = since..analysis.end;
+    let exchanges = record::with_rpcs(|recorded, _| {
+        let (idle, busy): (Vec<_>, Vec<_>) = find_repetitions(&rpcs, recorded, &period)
+            .into_iter()
+            .partition(|repetition| is_idle_heartbeat(repetition.last));
+        let to_event = |repetition: &Repetition<'_>| repetition.to_event(recorded);
+        let mut events: Vec<Event> = busy.iter().map(to_event).collect();
+        // A silent leader explains the elections that follow.
+        let from_leaders = busy.partition_point(|repetition| !is_vote(repetition.last));
+        events.splice(
+            from_leaders..from_leaders,
+            silence_events(&rpcs, recorded, &period),
+        );
+        events.truncate(MAX_HANG_EXCHANGES);
+        let is_raft_idle = events.is_empty();
+        events.extend(client_event(analysis, since));
+        if is_raft_idle {
+            let furthest_behind = idle.iter().min_by_key(|repetition| repetition.last.index);
+            events.extend(furthest_behind.map(to_event));
+        }
+        events
+    });
+    Some(Stall { since, exchanges })
+}
+
+/// Returns the servers that were expected to make progress when the test ended. Those are the
+/// running ones, unless they were cut off from a majority.
+fn stuck_servers(analysis: &Analysis<'_>) -> Vec<usize> {
+    let (_, partition) = partition_changes(&analysis.servers)
+        .pop()
+        .unwrap_or_default();
+    let mut groups = partition.into_iter();
+    let majority = groups.find(|group| analysis.is_majority(group.len()));
+    let mut servers = majority.unwrap_or_else(|| (0..analysis.servers.count).collect());
+    servers.retain(|server| {
+        analysis
+            .incarnations
+            .running_at(*server, analysis.end)
+            .is_some()
+    });
+    servers
+}
+
+/// An exchange between two servers that kept repeating.
+struct Repetition<'a> {
+    first: &'a RaftRpc,
+    last: &'a RaftRpc,
+    count: usize,
+}
+
+impl Repetition<'_> {
+    fn to_event(&self, recorded: &RecordedRpcs) -> Event {
+        let RaftRpc { from, to, .. } = self.last;
+        self.last.request_event(format!(
+            "server {from} kept sending server {to} {}, {} times since {}; {}",
+            describe_request(recorded, self.last),
+            self.count,
+            format_time(self.first.sent),
+            describe_outcome(recorded, self.last)
+        ))
+    }
+}
+
+fn is_vote(rpc: &RaftRpc) -> bool {
+    matches!(rpc.kind, RpcKind::Vote | RpcKind::PreVote)
+}
+
+fn is_idle_heartbeat(rpc: &RaftRpc) -> bool {
+    rpc.is_heartbeat() && rpc.answered.is_some() && rpc.is_granted != Some(false)
+}
+
+/// Returns the exchanges that repeated until the end of `period`. The most frequent come first, but
+/// elections come last.
+fn find_repetitions<'a>(
+    rpcs: &[&'a RaftRpc],
+    recorded: &RecordedRpcs,
+    period: &Range<Duration>,
+) -> Vec<Repetition<'a>> {
+    let mut repetitions = BTreeMap::new();
+    for &rpc in rpcs {
+        // A request that is not delivered only shows a fault, and a recent one may yet be answered.
+        let is_settled = rpc.answered.is_some() || rpc.sent + MIN_SILENCE_TIME <= period.end;
+        if rpc.sent < period.start || rpc.arrived.is_none() || !is_settled {
+            continue;
+        }
+        let method = raw_rpc(recorded, rpc.number).map(|raw| raw.method);
+        // The term is left out, because a candidate's changes each time.
+        let content = (method, rpc.kind.name(), rpc.index, rpc.is_heartbeat());
+        let outcome = (rpc.answered.is_some(), rpc.is_granted);
+        let repetition = repetitions
+            .entry((rpc.from, rpc.to, content, outcome))
+            .or_insert(Repetition {
+                first: rpc,
+                last: rpc,
+                count: 0,
+            });
+        repetition.last = rpc;
+        repetition.count += 1;
+    }
+    let mut repetitions: Vec<Repetition<'_>> = repetitions.into_values().collect();
+    repetitions.retain(|Repetition { last, count, .. }| {
+        *count >= MIN_REPETITIONS && last.sent + 2 * MIN_SILENCE_TIME >= period.end
+    });
+    repetitions.sort_by_key(|Repetition { last, count, .. }| (is_vote(last), Reverse(*count)));
+    repetitions
+}
+
+/// Returns the last RPC from the newest leader or candidate to each server, if it then sent that
+/// server nothing for a long time.
+fn silence_events(
+    rpcs: &[&RaftRpc],
+    recorded: &RecordedRpcs,
+    period: &Range<Duration>,
+) -> Vec<Event> {
+    let delivered = rpcs.iter().filter(|rpc| rpc.arrived.is_some());
+    let Some(newest) = delivered.max_by_key(|rpc| (rpc.term, rpc.is_from_leader(), rpc.sent))
+    else {
+        return Vec::new();
+    };
+    let own_rpcs = rpcs.iter().filter(|rpc| rpc.from == newest.from);
+    let last_by_peer: BTreeMap<usize, &RaftRpc> = own_rpcs.map(|rpc| (rpc.to, *rpc)).collect();
+    let mut events = Vec::new();
+    for (peer, last) in last_by_peer {
+        if last.sent.max(period.start) + MIN_SILENCE_TIME <= period.end {
+            events.push(last.request_event(format!(
+                "server {} sent server {peer} {}, and nothing after that; {}",
+                last.from,
+                describe_request(recorded, last),
+                describe_outcome(recorded, last)
+            )));
+        }
+    }
+    events
+}
+
+/// Describes the requests that were sent after `since` for the operation that the failure concerns.
+fn client_event(analysis: &Analysis<'_>, since: Duration) -> Option<Event> {
+    let position = super::focus::focused_operation(analysis)?;
+    let operation = &analysis.operations[position];
+    let requests = || analysis.requests.iter().filter(|r| r.operation == position);
+    let last = requests().next_back()?;
+    let recent: Vec<&ClientRequest> = requests().filter(|r| r.sent >= since).collect();
+    let who = &operation.call.who;
+    let description = if recent.len() >= MIN_REPETITIONS {
+        let servers: BTreeSet<usize> = recent.iter().filter_map(|r| r.server).collect();
+        format!(
+            "{who} kept retrying; since {}, it sent {} requests to {} of the servers, and got {} \
+             replies",
+            format_time(since),
+            recent.len(),
+            servers.len(),
+            recent.iter().filter(|request| request.has_reply).count()
+        )
+    } else {
+        let outcome = match (last.arrived, last.answered) {
+            (None, _) => "it was not delivered",
+            (Some(_), None) => "the handler did not return",
+            (Some(_), Some(_)) => "the handler returned",
+        };
+        let server = last.server?;
+        format!("{who} sent its last request, to server {server}; {outcome}")
+    };
+    let anchor = Anchor::Focus(Focus::Operation(operation.id));
+    Some(Event::new(last.sent, anchor, description))
+}
+
+/// Returns events for the last requests and replies that `server` received.
+pub(super) fn last_received_events(analysis: &Analysis<'_>, server: usize) -> Vec<Event> {
+    record::with_rpcs(|recorded, _| {
+        let mut received = Vec::new();
+        for (number, rpc) in recorded.iter().enumerate() {
+            if rpc.server.map(usize::from) == Some(server) {
+                received.extend(rpc.arrived().map(|at| (at, number, false)));
+            } else if rpc.sender == record::Sender::Server(server) && rpc.has_reply {
+                received.extend(rpc.ended().map(|at| (at, number, true)));
+            }
+        }
+        received.retain(|(at, ..)| *at <= analysis.end);
+        received.sort_unstable();
+        received[received.len().saturating_sub(MAX_PANIC_MESSAGES)..]
+            .iter()
+            .filter_map(|&(at, number, is_reply)| {
+                let rpc = raw_rpc(recorded, number)?;
+                let description = describe_received(recorded, rpc, is_reply)?;
+                let description = format!("server {server} received {description}");
+                Some(Event::new(at, Anchor::Message(server), description))
+            })
+            .collect()
+    })
+}
+
+/// Describes the request or the reply of `rpc` in the student's own terms.
+fn describe_received(recorded: &RecordedRpcs, rpc: &Rpc, is_reply: bool) -> Option<String> {
+    let request = describe_raw_request(recorded, rpc);
+    let reply = recorded.describe_reply(rpc).map(shorten);
+    if is_reply {
+        let reply = reply.unwrap_or_default();
+        let peer = rpc.server?;
+        return Some(format!("the reply {reply} of server {peer} to {request}"));
+    }
+    let sender = match &rpc.sender {
+        record::Sender::Server(peer) | record::Sender::Crashed(peer) => format!("server {peer}"),
+        record::Sender::Client(name) => name.to_string(),
+    };
+    Some(match reply {
+        Some(reply) => format!("{request} from {sender}, and replied {reply}"),
+        None => format!("{request} from {sender}, and had not replied yet"),
+    })
+}
+
+fn raw_rpc(recorded: &RecordedRpcs, number: usize) -> Option<&Rpc> {
+    recorded.iter().nth(number)
+}
+
+fn describe_raw_request(recorded: &RecordedRpcs, rpc: &Rpc) -> String {
+    let method = &recorded.methods[usize::from(rpc.method)].name;
+    match recorded.describe_args(rpc) {
+        Some(args) => format!("{method} {}", shorten(args)),
+        None => method.clone(),
+    }
+}
+
+/// Describes a request in the paper's terms if they are known, and otherwise in the student's.
+fn describe_request(recorded: &RecordedRpcs, rpc: &RaftRpc) -> String {
+    let name = rpc.kind.name();
+    let (Some(term), Some(index)) = (rpc.term, rpc.index) else {
+        return raw_rpc(recorded, rpc.number).map_or_else(
+            || name.to_string(),
+            |raw| describe_raw_request(recorded, raw),
+        );
+    };
+    let position = match (rpc.kind, rpc.entry_count) {
+        (RpcKind::Snapshot, _) => format!("lastIncludedIndex {index}"),
+        (RpcKind::Append, Some(0)) => format!("prevLogIndex {index}, no entries"),
+        (RpcKind::Append, Some(count)) => {
+            format!("prevLogIndex {index}, entries up to {}", index + count)
+        }
+        (RpcKind::Append, None) => format!("prevLogIndex {index}"),
+        _ => format!("lastLogIndex {index}"),
+    };
+    format!("{name} (term {term}, {position})")
+}
+
+fn describe_outcome(recorded: &RecordedRpcs, rpc: &RaftRpc) -> String {
+    let reply = raw_rpc(recorded, rpc.number).and_then(|raw| recorded.describe_reply(raw));
+    let reply = match (rpc.arrived, rpc.answered, reply, rpc.is_granted) {
+        (None, ..) => return "the request was not delivered".to_string(),
+        (_, None, ..) => return "the handler did not return".to_string(),
+        (_, _, Some(reply), _) => shorten(reply),
+        (.., Some(true)) => "a success".to_string(),
+        (.., Some(false)) => "a rejection".to_string(),
+        (.., None) => "unknown".to_string(),
+    };
+    format!("the reply was {reply}")
+}
+
+fn shorten(mut text: String) -> String {
+    if let Some((end, _)) = text.char_indices().nth(MAX_MESSAGE_CHARS) {
+        text.truncate(end);
+        text += "...";
+    }
+    text
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::analysis::test_fixtures::recording_from_script;
+
+    /// Returns the exchanges of a test that fails after 6 s.
+    fn exchanges(script: &str) -> Option<Vec<String>> {
+        let mut recording = recording_from_script(script);
+        recording.end = Duration::from_secs(6);
+        let events = find_stall(&Analysis::new(&recording))?.exchanges;
+        Some(events.into_iter().map(|event| event.description).collect())
+    }
+
+    const HEARTBEATS: &str = "0*60+100 0>2 append 2 9/2 yes";
+
+    #[test]
+    fn each_step_of_a_cycle_is_shown_instead_of_the_heartbeats() {
+        let cycle = "0*60+100 0>1 append 2 4/1 [1] no; 50*59+100 0>1 snapshot 2 7/2 yes";
+        assert_eq!(
+            exchanges(&format!("{HEARTBEATS}; {cycle}")).unwrap(),
+            [
+                "server 0 kept sending server 1 AppendEntries (term 2, prevLogIndex 4, entries up \
+                 to 5), 60 times since 0.0000 s; the reply was a rejection",
+                "server 0 kept sending server 1 InstallSnapshot (term 2, lastIncludedIndex 7), 59 \
+                 times since 0.0500 s; the reply was a success"
+            ]
+        );
+    }
+
+    #[test]
+    fn last_exchange_is_shown_if_the_leader_fell_silent() {
+        let script = format!("{HEARTBEATS}; 0*9+100 0>1 append 2 4/1 no");
+        assert_eq!(
+            exchanges(&script).unwrap(),
+            [
+                "server 0 sent server 1 AppendEntries (term 2, prevLogIndex 4, no entries), and \
+              nothing after that; the reply was a rejection"
+            ]
+        );
+    }
+
+    #[test]
+    fn repeated_elections_count_as_one_exchange() {
+        let lines = exchanges("0*12+500 0>1 vote 4++ 3/1 no").unwrap();
+        assert_eq!(lines.len(), 1);
+        assert!(lines[0].contains("RequestVote (term 15, lastLogIndex 3), 12 times"));
+    }
+
+    #[test]
+    fn servers_that_are_cut_off_are_left_out() {
+        let mut recording =
+            recording_from_script(&format!("{HEARTBEATS}; 0*9+600 1>2 vote 4++ 3/1 no"));
+        recording.end = Duration::from_secs(6);
+        recording.servers.record_link(Duration::ZERO, 0, 2, true);
+        let events = find_stall(&Analysis::new(&recording)).unwrap().exchanges;
+        assert_eq!(events.len(), 1);
+        assert!(
+            events[0]
+                .description
+                .starts_with("server 0 kept sending server 2")
+        );
+    }
+
+    #[test]
+    fn failure_soon_after_progress_or_a_fault_is_not_a_stall() {
+        assert!(exchanges(HEARTBEATS).is_some());
+        assert!(exchanges(&format!("{HEARTBEATS}; 5000 apply 0 1 x")).is_none());
+        assert!(exchanges(&format!("{HEARTBEATS}; 5000 down 1")).is_none());
+    }
+}
