@@ -9,7 +9,6 @@ use crate::analysis::raft_rpc::{RaftRpc, RpcKind};
 use std::collections::BTreeSet;
 
 /// Sets the columns of a type that seems to be InstallSnapshot. AppendEntries must have been read.
-/// If its name did not give its kind, it must name entries that leaders have sent.
 pub(super) fn find_columns(
     snapshots: &mut RequestType,
     observations: &Observations<'_>,
@@ -31,7 +30,9 @@ pub(super) fn find_columns(
         (Some(index), Some(term)) => (vec![index], vec![term]),
         _ => infer_slots(snapshots, named_index, numbering, rpcs),
     };
-    if snapshots.is_inferred && index_slots.is_empty() {
+    // If no other request carries entries, these bytes may be entries that the solution encoded.
+    let has_entries = |rpc: &RaftRpc| rpc.kind == RpcKind::Append && rpc.entry_count > Some(0);
+    if snapshots.is_inferred && index_slots.is_empty() && !rpcs.iter().any(has_entries) {
         snapshots.kind = RpcKind::Unknown;
         return;
     }
