@@ -2,7 +2,7 @@
 
 use crate::audit::{ServiceAudit, StallEnds, audit_persistence};
 use crate::checked_cluster::CheckedCluster;
-use crate::coverage::{Check, Coverage};
+use crate::coverage::Coverage;
 use crate::leader_monitor::{LeaderMonitor, POLL_INTERVAL};
 use crate::nemesis::run_nemesis;
 use crate::scenario::Scenario;
