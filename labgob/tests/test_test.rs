@@ -26,6 +26,12 @@ use std::time::Duration;
 /// Asserts that `x` survives encoding and decoding, both as a single value and in a stream.
 #[track_caller]
 fn assert_round_trip<T: Serialize + DeserializeOwned + PartialEq + Debug>(x: T) {
+    // labgob has a serializer of its own, which must write what bincode's would.
+    let payload = bincode::Options::serialize(bincode::DefaultOptions::new(), &x).unwrap();
+    let encoded = encode(&x).unwrap();
+    let prefix_len = encoded.iter().take_while(|byte| **byte >= 0x80).count() + 1;
+    assert_eq!(encoded[prefix_len..], payload, "{x:?}");
+
     let bytes = encode(&x).unwrap();
     assert_eq!(decode::<T>(&bytes).unwrap(), x);
     assert_eq!(LabDecoder::new(&bytes[..]).decode_next::<T>().unwrap(), x);
