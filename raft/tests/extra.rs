@@ -1,7 +1,8 @@
 //! Extra tests for Lab 2, which find bugs that the Go lab's tests miss.
 
 use super::{
-    RAFT_ELECTION_TIMEOUT, random_command, random_millis, time_limited_rounds, with_percent_chance,
+    NEEDLESS_ELECTION_HELP, RAFT_ELECTION_TIMEOUT, random_command, random_millis,
+    time_limited_rounds, with_percent_chance,
 };
 use crate::config::Config;
 use harness::record;
@@ -884,6 +885,31 @@ pub fn test_timer_after_stale_append_extra() {
          leader\n  \
          help: do not reset the election timer for AppendEntries from an older term"
     );
+
+    cfg.end();
+}
+
+/// A leader must stay in place while nothing fails and no commands arrive.
+///
+/// A few elections are allowed, because the first ones may overlap and a strategy may stall the
+/// leader. If followers ignore heartbeats, there is an election after every timeout.
+#[cfg_attr(rust_analyzer, test)]
+pub fn test_stable_leader_extra() {
+    const QUIET_PERIOD: Duration = Duration::from_secs(30);
+    const MAX_TERM_CHANGES: usize = 3;
+    let cfg = Config::new(3, false);
+    cfg.begin("Test (extra): the leader stays in place on a quiet network");
+
+    let leader = cfg.check_one_leader();
+    let changes = count_term_changes(&cfg, leader, QUIET_PERIOD);
+    assert!(
+        changes <= MAX_TERM_CHANGES,
+        "the servers kept starting elections although nothing failed\n  \
+         the term of server {leader}, the first leader, changed {changes} times in {} s\n  \
+         {NEEDLESS_ELECTION_HELP}",
+        QUIET_PERIOD.as_secs()
+    );
+    cfg.check_one_leader();
 
     cfg.end();
 }

@@ -127,6 +127,7 @@ static RUBRIC: [(Part, &[GradedTest]); 5] = [
         extra("test_timer_after_stale_append_extra", "timer after stale append", 5.0).simulated(),
         extra("test_late_votes_extra", "late votes", 5.0).simulated(),
         extra("test_vote_in_a_known_term_extra", "vote in a known term", 5.0).simulated(),
+        extra("test_stable_leader_extra", "stable leader", 5.0).simulated(),
     ]),
     (Part::Lab3A, &[
         scored("test_basic_3a", "one client", 5.0, 16.0).long(),
