@@ -126,9 +126,12 @@ impl TestBinary {
         compiler_output: Stdio,
     ) -> Result<PathBuf> {
         let cargo = std::env::var_os("CARGO").unwrap_or("cargo".into());
+        // `make play QUICK=1` sets this variable.
+        let config = std::env::var(harness::QUICK_CONFIG_ENV_VAR).ok();
         let output = Command::new(cargo)
             .args(["test", "--quiet", "--package", package, "--test", name])
             .args(["--no-run", "--message-format=json-render-diagnostics"])
+            .args(config.map(|path| format!("--config={path}")))
             .current_dir(&self.workspace_root)
             .stdin(Stdio::null())
             .stderr(compiler_output)

@@ -37,7 +37,10 @@ pub use artifacts::{Artifacts, write_artifacts};
 pub use compat::*;
 pub use event_history::{EventHistory, Mistake, event_history};
 pub use report_input::ReportInput;
-pub use simulated_run::{DebuggerStop, SimulatedRun, package_name, replay_command};
+pub use simulated_run::{
+    DebuggerStop, QUICK_CONFIG_ENV_VAR, SimulatedRun, cargo_test_command, package_name,
+    replay_command,
+};
 pub use terminal::{
     DETAILS_HEADING, TIMEOUT_MESSAGE_PREFIX, failure_summary, format_event_history,
     format_operations, with_diagnosis,

@@ -6,6 +6,11 @@ use std::path::PathBuf;
 use std::str::FromStr;
 use std::time::Duration;
 
+/// The environment variable that names the extra cargo configuration with which the current binary
+/// was built. `.config/quick.toml` sets it. Another build can give a different run for the same
+/// seed, so the commands that reproduce a run must select the same build.
+pub const QUICK_CONFIG_ENV_VAR: &str = "HARNESS_QUICK_CONFIG";
+
 /// The settings for one simulated run of a test.
 ///
 /// For a given binary, the seed, strategy, scenario and steps determine the run completely.
@@ -89,6 +94,19 @@ pub fn package_name() -> Option<String> {
     non_empty_env_var("CARGO_PKG_NAME")
 }
 
+/// Returns `cargo test`, with the option that selects `config` if there is one.
+pub fn cargo_test_command(config: Option<&str>) -> String {
+    match config {
+        Some(path) => format!("cargo test --config {}", shell_quote(path)),
+        None => "cargo test".to_string(),
+    }
+}
+
+/// Returns the `make` variable that selects the quick build, if the current binary is one.
+fn quick_setting() -> Option<String> {
+    non_empty_env_var(QUICK_CONFIG_ENV_VAR).map(|_| "QUICK=1".to_string())
+}
+
 fn non_empty_env_var(name: &str) -> Option<String> {
     let value = std::env::var_os(name).filter(|value| !value.is_empty())?;
     Some(value.to_string_lossy().into_owned())
@@ -152,6 +170,7 @@ impl SimulatedRun {
         if sim::is_instrumented() {
             words.push("RACES=1".to_string());
         }
+        words.extend(quick_setting());
         words.push(format!("TEST={test} SEED={}", self.seed));
         Some(words.join(" "))
     }
@@ -166,6 +185,7 @@ impl SimulatedRun {
         }
         let mut words = vec!["make play".to_string()];
         words.extend(self.strategy_setting());
+        words.extend(quick_setting());
         words.push(match test.strip_prefix("play_") {
             Some(lab) => format!("LAB={} LAB_SEED={}", lab.to_uppercase(), self.seed),
             None => format!("TEST={test} SEED={}", self.seed),
@@ -226,7 +246,8 @@ fn current_binary_command() -> String {
         } else {
             ""
         };
-        return format!("cargo test -p {package}{features} --test {target} --");
+        let cargo = cargo_test_command(non_empty_env_var(QUICK_CONFIG_ENV_VAR).as_deref());
+        return format!("{cargo} -p {package}{features} --test {target} --");
     }
     shell_quote(&path.display().to_string())
 }

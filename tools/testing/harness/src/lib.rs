@@ -68,15 +68,16 @@ pub use lab::DEFAULT_TIME_LIMIT;
 pub use labrpc::{OTHERS_HAVE_THREADS_CODE, cgroup_limit, throttled_time};
 pub use lines::PassedLine;
 pub use parent::{
-    FailureSummary, Launcher, OrderedRunner, SimulationResults, TestBinary, TestFailure,
-    TestOutcome, TestPass, TestRun, TrustLevel, random_seed, run_test,
+    FailureSummary, Launcher, OrderedResults, OrderedRunner, RunOptions, SimulationResults,
+    TestBinary, TestFailure, TestOutcome, TestPass, TestRun, TestWarning, TrustLevel, random_seed,
+    run_test,
 };
 pub use protocol::LeakPolicy;
 pub use record;
 pub use record::{Operation, begin_operation, elapsed, excerpt, set_state_probe};
 pub use report::{
-    Artifacts, DIAGNOSIS_PREFIX, DebuggerStop, Diagnosis, SimulatedRun, appended_entries,
-    replay_command,
+    Artifacts, DIAGNOSIS_PREFIX, DebuggerStop, Diagnosis, QUICK_CONFIG_ENV_VAR, SimulatedRun,
+    appended_entries, replay_command,
 };
 pub use sim::{
     PointVisit, StallDecision, Strategy, limit_pauses, release_thread, set_stall_hook, unsimulated,

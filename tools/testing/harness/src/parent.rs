@@ -11,6 +11,8 @@ mod libtest;
 mod line_reader;
 mod ordered_runner;
 mod outcome;
+mod printed_output;
+mod run_options;
 mod runner;
 mod seed_runner;
 mod test_binary;
@@ -18,8 +20,9 @@ mod test_result;
 mod workspace_tests;
 
 pub use launcher::{Launcher, TrustLevel};
-pub use ordered_runner::OrderedRunner;
-pub use outcome::{FailureSummary, TestOutcome};
+pub use ordered_runner::{OrderedResults, OrderedRunner};
+pub use outcome::{FailureSummary, TestOutcome, TestWarning};
+pub use run_options::RunOptions;
 pub use runner::{TestRun, run_test};
 pub use seed_runner::random_seed;
 pub use test_binary::{SimulationResults, TestBinary};
@@ -82,6 +85,7 @@ pub(crate) fn run(
     let workers = if is_simulated { cores.max(2) } else { 1 };
     let seed_runner = SeedRunner::new(
         None,
+        RunOptions::default(),
         environment,
         simulation,
         selected.len(),

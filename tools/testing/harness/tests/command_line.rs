@@ -210,6 +210,26 @@ fn filter_may_match_in_another_binary_that_cargo_runs() {
 }
 
 #[test]
+fn plain_cargo_test_searches_only_the_default_members() {
+    let workspace = FakeWorkspace::create();
+    let manifest = workspace.temp_dir.path().join("lab/Cargo.toml");
+    for (members, cargo_args, exit_code) in [
+        ("\"one\"", &[][..], 4),
+        ("\"one\"", &["--workspace"], 0),
+        ("\n  \"one\",\n  \"tools/group/core\",\n", &[], 0),
+    ] {
+        let text = format!("[workspace]\ndefault-members = [{members}]\n");
+        std::fs::write(&manifest, text).unwrap();
+        let output = workspace.cargo_test("lab", cargo_args, "only_in_two");
+        assert_eq!(
+            output.exit_code,
+            Some(exit_code),
+            "{members} {cargo_args:?}"
+        );
+    }
+}
+
+#[test]
 fn filter_hint_takes_the_package_name_from_its_manifest() {
     let text = FakeWorkspace::create()
         .cargo_test("lab", &["-p", "one"], "only_in_two")

@@ -16,14 +16,18 @@ mod all_tests;
 mod assignment;
 mod build;
 mod first_failure;
-mod last_failure;
+mod last_run;
+mod plan;
+mod screen;
 mod summary;
+mod warnings;
 mod watch;
 
 use anyhow::{Result, bail};
 use build::Builder;
 use harness::OrderedRunner;
 use lab::Part;
+use screen::Screen;
 use std::process::ExitCode;
 
 const USAGE: &str = "usage: next LAB [--watch | --all | --all-races]";
@@ -43,10 +47,16 @@ fn run() -> Result<ExitCode> {
     let workspace = lab::workspace_root()?;
     let builder = Builder::new(&workspace);
     match arguments.next().as_deref() {
-        None => first_failure::run(&builder, &OrderedRunner::from_env()?, selection),
+        None => first_failure::run(
+            &builder,
+            &OrderedRunner::from_env()?,
+            selection,
+            Screen::for_one_run(),
+        ),
         Some("--watch") => {
             let runner = OrderedRunner::from_env()?;
-            let run_once = || first_failure::run(&builder, &runner, selection);
+            let run_once =
+                || first_failure::run(&builder, &runner, selection, Screen::for_watching());
             watch::run_after_each_save(&workspace, &builder, run_once)
         }
         Some("--all") => all_tests::simulate(&builder, selection),

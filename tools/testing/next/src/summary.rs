@@ -2,7 +2,7 @@
 
 use crate::assignment::{OPTIONAL_PART, PARTS, part_of, section_for};
 use harness::{TestOutcome, format_for_terminal};
-use lab::Part;
+use lab::{GradedTest, Part};
 use std::io::Write;
 
 /// The exit code if a test fails or does not compile. `cargo test` uses the same code.
@@ -15,9 +15,15 @@ pub fn print(text: &str) {
     let _ = stdout.write_all(format_for_terminal(text, &stdout).as_bytes());
 }
 
-/// Returns the summary of `make next` when the test `failed_test` has failed.
-pub fn after_failure(parts: &[Part], outcomes: &[TestOutcome], failed_test: &str) -> String {
-    let mut text = "\n".to_string();
+/// Returns the summary of `make next` when the test `failed_test` has failed. It starts with the
+/// lines in `notes`.
+pub fn after_failure(
+    parts: &[Part],
+    outcomes: &[TestOutcome],
+    failed_test: &str,
+    notes: &str,
+) -> String {
+    let mut text = format!("\n{notes}");
     let has_passed_lab2 = count_passed(Part::Lab2, outcomes) == Part::Lab2.tests().len();
     if has_passed_lab2 && failed_test == Part::Lab3.tests()[0].function {
         text += "Lab 2 passes. If your course grades it separately, run: make next LAB=2\n\n";
@@ -85,18 +91,28 @@ fn final_steps(last_part: Part, is_simulated: bool) -> String {
     text
 }
 
-/// Returns a note about the tests that passed with warnings, whose output `make next` hides.
-pub fn hidden_warnings(outcomes: &[TestOutcome]) -> String {
-    let mut with_warnings = outcomes.iter().filter(|outcome| outcome.has_warnings);
-    let Some(first) = with_warnings.next() else {
-        return String::new();
-    };
-    let tests = match with_warnings.count() {
-        0 => first.test.clone(),
-        others => format!("{} and {others} more", first.test),
-    };
-    let part = part_of(&first.test).unwrap_or(Part::Lab2);
-    format!("\nnote: {tests} passed with warnings.\nTo read them, run: make sim LAB={part}\n")
+/// Returns a note that names the `skipped` tests, which are the first of their parts, or "" if
+/// there are none. `are_running` says whether they run next.
+pub fn skipped_note(skipped: &[&GradedTest], are_running: bool) -> String {
+    let mut names = Vec::new();
+    for tests in skipped.chunk_by(|a, b| a.part == b.part) {
+        let part = tests[0].part;
+        names.push(match tests.len() {
+            count if count == part.tests().len() => part.to_string(),
+            1 => format!("the first test of {part}"),
+            count => format!("the first {count} tests of {part}"),
+        });
+    }
+    let names = names.join(", ");
+    if skipped.is_empty() {
+        String::new()
+    } else if are_running {
+        format!("note: not run yet: {names}\nThey run while you read. Ctrl-C stops them.\n")
+    } else {
+        format!(
+            "note: not run: {names}\nThey run once this test passes, or at once in a terminal.\n"
+        )
+    }
 }
 
 /// Returns the output of a failed test, followed by the commands that replay it.
@@ -186,7 +202,7 @@ fn part_rows(parts: &[Part], outcomes: &[TestOutcome]) -> String {
 fn describe_part(part: Part, outcomes: &[TestOutcome]) -> String {
     let tests = part.tests();
     let has_run = |name: &str| outcomes.iter().any(|outcome| outcome.test == name);
-    // A run in real time may start in the middle of a part.
+    // A run may start in the middle of a part.
     let skipped = tests
         .iter()
         .take_while(|test| !has_run(test.function))
@@ -266,7 +282,7 @@ mod tests {
             .position(|outcome| outcome.test == failed_test);
         outcomes.truncate(failed_index.unwrap());
         outcomes.push(fail(failed_test));
-        after_failure(&selected_parts(None), &outcomes, failed_test)
+        after_failure(&selected_parts(None), &outcomes, failed_test, "")
     }
 
     fn summary_of_success(selection: Option<Part>) -> String {
@@ -377,15 +393,17 @@ next: test_initial_election_2a (docs/lab2.md, \"Part 2A: leader election\")
     }
 
     #[test]
-    fn warnings_of_passing_tests_are_mentioned() {
-        let mut outcomes = pass_all(&[Part::Lab2B]);
-        assert_eq!(hidden_warnings(&outcomes), "");
-        outcomes[0].has_warnings = true;
-        outcomes[2].has_warnings = true;
-        let expected = "
-note: test_basic_agree_2b and 1 more passed with warnings.
-To read them, run: make sim LAB=2B
-";
-        assert_eq!(hidden_warnings(&outcomes), expected);
+    fn skipped_tests_are_named() {
+        let tests = graded_tests(&PARTS);
+        let first_line = |count: usize| {
+            let note = skipped_note(&tests[..count], true);
+            note.lines().next().unwrap_or_default().to_string()
+        };
+        assert_eq!(first_line(0), "");
+        assert_eq!(first_line(3), "note: not run yet: 2A, the first test of 2B");
+        assert_eq!(
+            first_line(19),
+            "note: not run yet: 2A, 2B, 2C, the first 2 tests of 3A"
+        );
     }
 }

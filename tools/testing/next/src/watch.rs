@@ -1,6 +1,7 @@
 //! `make next WATCH=1`: runs the tests again whenever the student saves a source file.
 
 use crate::build::Builder;
+use crate::screen::WATCH_PROMPT;
 use crate::summary;
 use anyhow::Result;
 use rustix::process::{WaitOptions, wait};
@@ -44,7 +45,7 @@ pub fn run_after_each_save(
             if let Err(error) = run_tests() {
                 eprintln!("error: {error:#}");
             }
-            summary::print("\nSave a file to run the tests again, or press Ctrl-C to stop.\n");
+            summary::print(WATCH_PROMPT);
         });
         wait_for_save(workspace, &tested_sources);
         // Cargo would outlive the restart, and its messages would appear in the new run.

@@ -26,9 +26,8 @@ impl CargoCommand {
 
     /// Returns whether this command tests `package`.
     ///
-    /// `runs_in_other_package` is true if cargo was started inside the folder of a different
-    /// package. By default, cargo then tests only the package in that folder.
-    pub(super) fn selects_package(&self, package: &str, runs_in_other_package: bool) -> bool {
+    /// `is_default` says whether cargo tests the package if no option selects any.
+    pub(super) fn selects_package(&self, package: &str, is_default: bool) -> bool {
         let is_excluded = self.option_values(&["--exclude"]).contains(&package);
         if self
             .args
@@ -39,7 +38,7 @@ impl CargoCommand {
         }
         let specs = self.option_values(&["--package", "-p"]);
         if specs.is_empty() {
-            return !runs_in_other_package && !is_excluded;
+            return is_default && !is_excluded;
         }
         // Assume that a glob, or a spec with a version or URL, could refer to any package.
         specs
@@ -84,9 +83,9 @@ fn parent_process_command_line() -> Option<Vec<String>> {
 mod tests {
     use super::*;
 
-    fn selects_kvraft(command: &str, runs_in_other_package: bool) -> bool {
+    fn selects_kvraft(command: &str, is_default: bool) -> bool {
         let args = command.split(' ').map(str::to_string).collect();
-        CargoCommand::new(args).selects_package("kvraft", runs_in_other_package)
+        CargoCommand::new(args).selects_package("kvraft", is_default)
     }
 
     #[test]
@@ -96,7 +95,7 @@ mod tests {
             "cargo test --workspace --exclude raft a",
             "cargo test -p raft -pkvraft a",
         ] {
-            assert!(selects_kvraft(command, false), "{command}");
+            assert!(selects_kvraft(command, true), "{command}");
         }
         for command in [
             "cargo test --workspace --exclude kvraft a",
@@ -104,13 +103,13 @@ mod tests {
             "cargo test -p raft -p labrpc a",
             "cargo test --package=raft a -- -p kvraft",
         ] {
-            assert!(!selects_kvraft(command, false), "{command}");
+            assert!(!selects_kvraft(command, true), "{command}");
         }
     }
 
     #[test]
-    fn inside_a_package_folder_other_packages_need_an_option() {
-        assert!(!selects_kvraft("cargo test a", true));
-        assert!(selects_kvraft("cargo test --workspace a", true));
+    fn package_that_is_not_a_default_needs_an_option() {
+        assert!(!selects_kvraft("cargo test a", false));
+        assert!(selects_kvraft("cargo test --workspace a", false));
     }
 }

@@ -31,6 +31,17 @@ pub struct FailureSummary {
     pub replay_command: String,
 }
 
+/// A warning from a test that passed.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct TestWarning {
+    /// The name of the test function.
+    pub test: String,
+    /// The text that follows "warning: ". It may have several lines.
+    pub text: String,
+    /// The command that replays the run. Empty for a test in real time.
+    pub replay_command: String,
+}
+
 pub(super) fn write_outcomes(path: &Path, outcomes: &[TestOutcome]) -> Result<()> {
     fs::write(path, serde_json::to_vec(outcomes)?)
         .map_err(|error| anyhow!("cannot write {}: {error}", path.display()))

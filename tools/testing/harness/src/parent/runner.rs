@@ -8,10 +8,11 @@
 use super::child_process::ChildProcess;
 use super::child_results::{ChildResults, ReportedResult};
 use super::launcher::{Launcher, TrustLevel};
+use super::printed_output::PrintedOutput;
 use super::test_result::{TestFailure, TestPass};
 use crate::protocol::{LeakPolicy, ReportPolicy, RunRequest, TestOptions};
 use crate::terminal::{FAILED_LINE_PREFIX, wrap_message};
-use report::SimulatedRun;
+use report::{Artifacts, SimulatedRun};
 use std::path::Path;
 use std::time::{Duration, Instant};
 
@@ -89,6 +90,7 @@ pub fn run_test(
         ..TestOptions::default()
     };
     let request = RunRequest {
+        lists_late_panic: simulation.as_ref().is_some_and(|run| run.hunted.is_some()),
         workspace: workspace.map(Path::to_path_buf),
         simulation: simulation.map(|simulation| SimulatedRun {
             on_kernel_threads: simulation.stop.is_some(),
@@ -181,13 +183,26 @@ pub(super) fn run_once(
 
     let mut child =
         ChildProcess::spawn(launcher, trust, &request).map_err(TestFailure::NotStarted)?;
-    let has_exited = child.supervise_until(deadline, ChildResults::has_final_result, on_output);
+    let mut printed = request.wants_report().then(PrintedOutput::default);
+    let forward = &mut |bytes: &[u8]| {
+        if let Some(printed) = &mut printed {
+            printed.push(bytes);
+        }
+        on_output(bytes);
+    };
+    let has_exited = child.supervise_until(deadline, ChildResults::has_final_result, forward);
     if !has_exited && child.results.has_final_result() {
-        wait_for_exit(&mut child, request.is_untrusted, on_output);
+        wait_for_exit(&mut child, request.is_untrusted, forward);
     }
-    let status = child.kill_and_drain(on_output);
+    let status = child.kill_and_drain(forward);
 
     let mut results = child.results;
+    if let Some(printed) = printed
+        && let Some(Artifacts::Drawn { log, .. }) = &results.artifacts
+        && let Err(error) = printed.append_to_log(Path::new(log))
+    {
+        on_output(format!("warning: cannot add the test's output to {log}: {error}\n").as_bytes());
+    }
     // A simulation that runs out of real time is inconclusive anyway.
     let is_slow_simulation =
         request.simulation.is_some() && !has_exited && !results.has_final_result();
@@ -266,12 +281,7 @@ fn build_test_result(
     match result {
         ReportedResult::Passed(line) => {
             let mut warnings = results.warnings;
-            // The hunt discards the output of a trial that passes, so it would miss this warning.
-            if request
-                .simulation
-                .as_ref()
-                .is_some_and(|run| run.hunted.is_some())
-            {
+            if request.lists_late_panic {
                 warnings.extend(results.late_panic);
             }
             Ok(TestPass {

@@ -28,6 +28,8 @@ pub(super) fn find_match(filter: &str, exact: bool) -> Option<FilterMatch> {
         .take_while(|dir| dir.starts_with(&workspace) && *dir != workspace)
         .any(|dir| dir.join("Cargo.toml").is_file());
     let cargo = CargoCommand::from_parent_process();
+    let manifest = std::fs::read_to_string(workspace.join("Cargo.toml")).ok()?;
+    let default_folders = default_members(&manifest);
 
     let mut first_match = None;
     for test in find_test_functions(&workspace) {
@@ -38,10 +40,13 @@ pub(super) fn find_match(filter: &str, exact: bool) -> Option<FilterMatch> {
         let Some(package) = package_containing(&test.file) else {
             continue;
         };
+        // Inside a package's folder, cargo tests only that package by default.
+        let is_in_folder = |folder: &&str| test.file.starts_with(workspace.join(folder));
+        let is_default = !runs_in_package && default_folders.iter().any(is_in_folder);
         // If the cargo command is unknown, assume that it tests all packages.
         let is_selected = cargo
             .as_ref()
-            .is_none_or(|cargo| cargo.selects_package(&package, runs_in_package));
+            .is_none_or(|cargo| cargo.selects_package(&package, is_default));
         if is_selected || test.file.starts_with(&own_package_dir) {
             return Some(FilterMatch::InSelectedPackage);
         }
@@ -82,6 +87,16 @@ fn package_name(manifest: &str) -> Option<&str> {
         }
     }
     None
+}
+
+/// Returns the folders that a workspace's manifest lists in `default-members`. Without that key,
+/// every package is a default, so the result is the workspace's own folder.
+fn default_members(manifest: &str) -> Vec<&str> {
+    let Some((_, rest)) = manifest.split_once("\ndefault-members") else {
+        return vec![""];
+    };
+    let list = rest.split(']').next().unwrap_or_default();
+    list.split(['"', '\'']).skip(1).step_by(2).collect()
 }
 
 /// A test function that was found in a source file.

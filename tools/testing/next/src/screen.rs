@@ -1,0 +1,156 @@
+//! Shows a failure. In watch mode, the failure is shortened so that its start stays on the screen.
+
+use crate::summary;
+use harness::{FAILED_LINE_PREFIX, TestOutcome, format_for_terminal};
+use rustix::termios::tcgetwinsize;
+use std::fs;
+use std::io::{IsTerminal, stdout};
+use std::path::PathBuf;
+
+/// The last lines of each run in watch mode.
+pub const WATCH_PROMPT: &str = "\nSave a file to run the tests again, or press Ctrl-C to stop.\n";
+
+/// The rows that are kept free for the cursor, and for the lines about the skipped tests.
+const SPARE_ROWS: usize = 3;
+
+/// The fewest rows that a shortened failure gets, even if the terminal is too small for them.
+const MIN_FAILURE_ROWS: usize = 4;
+
+/// The standard output of `make next`.
+#[derive(Clone, Copy)]
+pub struct Screen {
+    is_watching: bool,
+}
+
+/// The size of a terminal.
+#[derive(Clone, Copy)]
+struct Size {
+    rows: usize,
+    columns: usize,
+}
+
+impl Screen {
+    pub fn for_one_run() -> Screen {
+        Screen { is_watching: false }
+    }
+
+    pub fn for_watching() -> Screen {
+        Screen { is_watching: true }
+    }
+
+    /// Returns whether the output is read as it appears. A script or an editor usually shows it
+    /// only once the command has ended.
+    pub fn is_live(self) -> bool {
+        self.is_watching || stdout().is_terminal()
+    }
+
+    /// Prints a failed test's output, followed by `footer`.
+    pub fn show_failure(self, outcome: &TestOutcome, footer: &str) {
+        let full_text = summary::full_failure(outcome);
+        let (Some(size), Some(failure)) = (self.size_to_fit(), &outcome.failure) else {
+            summary::print(&(full_text + footer));
+            return;
+        };
+        if full_text.is_empty() {
+            // A test in real time has printed its failure already, so repeat only the first lines.
+            summary::print(&format!("\n{}\n{footer}", failure.message));
+            return;
+        }
+        let Some(path) = save_full_text(&full_text) else {
+            summary::print(&(full_text + footer));
+            return;
+        };
+        let wrap = |text: &str| format_for_terminal(text, stdout());
+        let cut_note = format!("  ... The whole failure is in {}\n", path.display());
+        let rows_below = size.count_rows(&wrap(&format!("{footer}{WATCH_PROMPT}"))) + SPARE_ROWS;
+        let available = Size {
+            rows: size.rows.saturating_sub(rows_below),
+            ..size
+        };
+        summary::print(&(shorten(&full_text, &cut_note, available, &wrap) + footer));
+    }
+
+    fn size_to_fit(self) -> Option<Size> {
+        let size = tcgetwinsize(stdout()).ok()?;
+        let is_known = size.ws_row > 0 && size.ws_col > 0;
+        (self.is_watching && is_known).then(|| Size {
+            rows: size.ws_row.into(),
+            columns: size.ws_col.into(),
+        })
+    }
+}
+
+impl Size {
+    /// Returns the number of rows that `text` fills. The terminal wraps lines that are too long.
+    fn count_rows(self, text: &str) -> usize {
+        let rows_of = |line: &str| line.chars().count().div_ceil(self.columns).max(1);
+        text.lines().map(rows_of).sum()
+    }
+}
+
+/// Writes `text` to a file next to this program, and returns a short path to that file.
+fn save_full_text(text: &str) -> Option<PathBuf> {
+    let path = std::env::current_exe()
+        .ok()?
+        .with_file_name("next-failure.txt");
+    fs::write(&path, text).ok()?;
+    let current_dir = std::env::current_dir().ok()?;
+    Some(
+        path.strip_prefix(current_dir)
+            .unwrap_or(&path)
+            .to_path_buf(),
+    )
+}
+
+/// Returns `failure` if it fits. Otherwise, returns as much as fits from its "FAILED" line on,
+/// followed by `cut_note` and the path of the failure report. `wrap` wraps text as printing does.
+fn shorten(failure: &str, cut_note: &str, size: Size, wrap: &dyn Fn(&str) -> String) -> String {
+    let count_rows = |text: &str| size.count_rows(&wrap(text));
+    let rest = &failure[failure.find(FAILED_LINE_PREFIX).unwrap_or(0)..];
+    // Earlier output, such as that of `println!`, may scroll off the screen.
+    if count_rows(rest) <= size.rows {
+        return failure.to_string();
+    }
+    let mut ending = cut_note.to_string();
+    ending.extend(
+        rest.split_inclusive('\n')
+            .rfind(|line| line.starts_with("  picture: ")),
+    );
+    let mut free_rows = size
+        .rows
+        .saturating_sub(count_rows(&ending))
+        .max(MIN_FAILURE_ROWS);
+    let mut text = String::new();
+    for line in rest.split_inclusive('\n') {
+        let Some(left) = free_rows.checked_sub(count_rows(line)) else {
+            break;
+        };
+        free_rows = left;
+        text += line;
+    }
+    text + &ending
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn failure_of_any_length_fits_and_keeps_its_first_lines() {
+        let start = format!(
+            "{FAILED_LINE_PREFIX} -- no leader\nWhy: {}\n",
+            "x".repeat(90)
+        );
+        for columns in [40, 80, 200] {
+            for event_count in 0..40 {
+                let size = Size { rows: 18, columns };
+                let events = format!("{}\n", "e".repeat(70)).repeat(event_count);
+                let failure = format!("printed\n{start}{events}  picture: a.html\nreplay\n");
+                let text = shorten(&failure, "cut\n", size, &str::to_string);
+                let shown = &text[text.find(&start).unwrap()..];
+                assert!(size.count_rows(shown) <= size.rows, "{text}");
+                assert!(text == failure || text.ends_with("cut\n  picture: a.html\n"));
+            }
+        }
+    }
+}
