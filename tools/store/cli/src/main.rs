@@ -32,7 +32,10 @@ const DEFAULT_SNAPSHOT_BYTES: usize = 64 << 10;
 /// The default snapshot threshold in a storm, which should exercise snapshots often.
 const STORM_SNAPSHOT_BYTES: usize = 5000;
 
-/// The ports that a storm may use. Systems assign higher ones to outgoing connections.
+/// The port of the first server under `make serve`.
+const DEFAULT_PORT: u16 = 7100;
+
+/// The ports that a storm may choose. Systems assign higher ones to outgoing connections.
 const STORM_PORTS: Range<u16> = 10_000..30_000;
 
 /// Runs the key/value service as real processes. Use `make serve` or `make storm` to start it.
@@ -50,9 +53,9 @@ struct Options {
     /// The folder for the servers' data
     #[arg(long, default_value = "store-data")]
     data: PathBuf,
-    /// The port of the first server
-    #[arg(long, default_value_t = 7100, value_parser = value_parser!(u16).range(1024..65000))]
-    port: u16,
+    /// The port of the first server [default: 7100, or any free port with --storm]
+    #[arg(long, value_parser = value_parser!(u16).range(1024..65000))]
+    port: Option<u16>,
     /// The addresses of servers on several machines, as in host0:7100,host1:7100,host2:7100
     #[arg(long, value_delimiter = ',', requires = "me")]
     peers: Vec<String>,
@@ -83,9 +86,10 @@ impl Options {
         if !self.peers.is_empty() {
             return Ok(self.peers.iter().map(|peer| peer.trim().into()).collect());
         }
-        let first_port = match self.storm {
-            Some(_) => find_free_ports(self.servers)?,
-            None => self.port,
+        let first_port = match self.port {
+            Some(port) => port,
+            None if self.storm.is_some() => find_free_ports(self.servers)?,
+            None => DEFAULT_PORT,
         };
         let ports = first_port..first_port + self.servers;
         Ok(ports.map(|port| format!("127.0.0.1:{port}")).collect())
@@ -144,12 +148,14 @@ fn run(options: &Options) -> Result<()> {
         secret: data_dir::load_or_create_secret(&config.folder)?,
         ..Peers::default()
     });
-    let ends = link::endpoints(&peers.links());
     record::start_clock();
     let (supervisor, notices) = Supervisor::new(config);
     let result = match options.storm {
-        Some(seconds) => storm::run(&supervisor, &notices, &ends, Duration::from_secs(seconds)),
-        None => serve::run(&supervisor, notices, ends),
+        Some(seconds) => {
+            let ends = link::endpoints(&peers.links());
+            storm::run(&supervisor, &notices, &ends, Duration::from_secs(seconds))
+        }
+        None => serve::run(&supervisor, notices, peers),
     };
     supervisor.stop_all();
     result

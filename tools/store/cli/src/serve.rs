@@ -1,6 +1,8 @@
 //! `make serve`: starts the servers, and then runs the commands that the user types.
 
+mod clerks;
 mod client;
+mod console;
 mod demo;
 mod notices;
 mod prompt;
@@ -8,17 +10,19 @@ mod status;
 
 use crate::supervisor::{Notice, ProcessState, Supervisor};
 use anyhow::{Context, Result, bail, ensure};
-use client::{Client, Operation};
+use clerks::Clerks;
+use client::Client;
 use demo::Demo;
 use harness::record::actions::Action;
-use labrpc::ClientEnd;
 use prompt::Command;
 use std::io::{BufRead, IsTerminal, stdin};
 use std::sync::Arc;
 use std::sync::mpsc::{Receiver, channel};
 use std::thread::{self, sleep};
 use std::time::{Duration, Instant};
+use store_server::clerk_process::Operation;
 use store_server::data_dir;
+use store_server::peers::Peers;
 
 /// How long the servers may take to answer their first request.
 const STARTUP_TIMEOUT: Duration = Duration::from_secs(10);
@@ -26,7 +30,8 @@ const STARTUP_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long the prompt waits for an operation before it accepts the next command.
 const OPERATION_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// The time between two restarts after `build`, which lets the cluster elect a leader.
+/// How long `build` watches a restarted server once the store answers again. In that time, the
+/// server applies its log, which is when new code usually fails on old data.
 const RESTART_INTERVAL: Duration = Duration::from_secs(1);
 
 /// How often a wait checks whether a server or the clerk has failed.
@@ -36,10 +41,10 @@ const POLL_INTERVAL: Duration = Duration::from_millis(20);
 pub fn run(
     supervisor: &Arc<Supervisor>,
     notices: Receiver<Notice>,
-    ends: Vec<ClientEnd>,
+    peers: Arc<Peers>,
 ) -> Result<()> {
-    let deadline = Instant::now() + STARTUP_TIMEOUT;
     start_servers(supervisor)?;
+    let deadline = Instant::now() + STARTUP_TIMEOUT;
     let is_starting = || {
         let views = supervisor.views();
         views
@@ -48,21 +53,26 @@ pub fn run(
     };
     wait_for_startup(supervisor, deadline, || Ok(!is_starting()))?;
 
-    let client = Client::start(ends.clone());
+    let mut clerks = Clerks::new(supervisor.config.server_binary.clone(), peers);
+    let client = Client::start(clerks.start()?);
     if wait_for_startup(supervisor, deadline, || client.is_idle())? {
         // The leader can answer before it has reported its election.
         let deadline = Instant::now() + 10 * POLL_INTERVAL;
         wait_for_startup(supervisor, deadline, || Ok(supervisor.leader().is_some()))?;
     }
     let mut printer = notices::Printer::new(supervisor.config.snapshot_threshold);
+    let has_answered = client.is_idle()?;
     for notice in notices.try_iter() {
-        printer.print(&notice);
+        // `explain_silence` mentions the disk itself.
+        if has_answered || !matches!(notice, Notice::SlowDisk(_)) {
+            printer.print(&notice);
+        }
     }
-    if client.is_idle()? {
+    if has_answered {
         println!("The store answers.");
     } else {
         println!("No answer after {} s.", STARTUP_TIMEOUT.as_secs());
-        println!("{}", status::explain_silence(&supervisor.views()));
+        println!("{}", status::explain_silence(supervisor));
     }
     thread::spawn(move || {
         for notice in notices {
@@ -72,43 +82,34 @@ pub fn run(
 
     let mut session = Session {
         supervisor,
-        ends,
+        clerks,
         client,
         demo: None,
     };
     session.read_commands()
 }
 
-/// Checks the data folder, and starts the local servers whose data is intact.
+/// Checks the data folder, and starts the local servers.
 fn start_servers(supervisor: &Arc<Supervisor>) -> Result<()> {
     let config = &supervisor.config;
-    let server_count = supervisor.server_count();
-    data_dir::check_cluster_size(&config.folder, server_count)?;
-    if config.local_servers.len() == server_count {
-        data_dir::add_missing_markers(&config.folder, server_count)?;
-    }
-    let mut intact_servers = Vec::new();
-    for server in config.local_servers.clone() {
-        match data_dir::check_not_wiped(&config.folder, server) {
-            Ok(()) => intact_servers.push(server),
-            Err(error) => eprintln!("{error:#}"),
-        }
-    }
-    ensure!(
-        intact_servers.len() > config.local_servers.len() / 2,
-        "make serve stopped, because too few servers can start."
-    );
+    let local_servers = config.local_servers.clone();
+    data_dir::prepare(
+        &config.folder,
+        local_servers.clone(),
+        supervisor.server_count(),
+    )?;
     data_dir::warn_if_code_changed(&config.folder, &config.server_binary)?;
     println!("Addresses: {}", config.addresses.join(", "));
     let folder = config.folder.display();
     println!("The data is in {folder}. Type help to list the commands.");
-    for server in intact_servers {
+    for server in local_servers {
         supervisor.perform(&Action::Restart(server))?;
     }
     Ok(())
 }
 
-/// Waits until `is_ready`, and returns false if the deadline passes first. Fails if a server exits.
+/// Waits until `is_ready`, and returns false if the deadline passes first. Fails if a server exits,
+/// unless only a minority of the local servers cannot use their data.
 fn wait_for_startup(
     supervisor: &Supervisor,
     deadline: Instant,
@@ -116,9 +117,21 @@ fn wait_for_startup(
 ) -> Result<bool> {
     loop {
         let is_ready = is_ready();
-        if let Some(exit) = supervisor.first_unexpected_exit() {
-            bail!("make serve stopped, because {exit}. Any message from it is above.");
+        let local_servers = supervisor.config.local_servers.clone();
+        let mut usable_servers = local_servers.len();
+        for server in local_servers.clone() {
+            match supervisor.unexpected_exit(server) {
+                None => {}
+                Some(exit) if exit.has_unusable_data() => usable_servers -= 1,
+                Some(exit) => {
+                    bail!("make serve stopped, because {exit}. Any message from it is above.")
+                }
+            }
         }
+        ensure!(
+            usable_servers > local_servers.len() / 2,
+            "make serve stopped, because too few servers can start."
+        );
         if is_ready? {
             return Ok(true);
         }
@@ -132,7 +145,7 @@ fn wait_for_startup(
 /// The state of the prompt.
 struct Session<'a> {
     supervisor: &'a Arc<Supervisor>,
-    ends: Vec<ClientEnd>,
+    clerks: Clerks,
     client: Client,
     demo: Option<Demo>,
 }
@@ -141,10 +154,14 @@ impl Session<'_> {
     fn read_commands(&mut self) -> Result<()> {
         let lines = read_lines_in_background();
         loop {
-            self.client.check_alive()?;
-            let Ok(line) = lines.recv_timeout(10 * POLL_INTERVAL) else {
-                continue;
+            console::show_prompt();
+            let line = loop {
+                self.client.check_alive()?;
+                if let Ok(line) = lines.recv_timeout(10 * POLL_INTERVAL) {
+                    break line;
+                }
             };
+            console::leave_prompt();
             let leader = self.supervisor.leader();
             match prompt::parse(&line, self.supervisor.server_count(), leader) {
                 Ok(Command::Quit) => return Ok(()),
@@ -155,9 +172,9 @@ impl Session<'_> {
                     print!("{}", status::table(addresses, &self.supervisor.views()));
                 }
                 Ok(Command::Build) => self.build_and_restart()?,
-                Ok(Command::StartDemo) => self.start_demo(),
+                Ok(Command::StartDemo) => self.start_demo()?,
                 Ok(Command::StopDemo) => match self.demo.take() {
-                    Some(demo) => demo.stop(),
+                    Some(demo) => drop(demo.stop()),
                     None => println!("The demo is not running."),
                 },
                 Ok(Command::Operate(operation)) => self.operate(operation)?,
@@ -178,7 +195,7 @@ impl Session<'_> {
             if Instant::now() >= deadline {
                 let seconds = OPERATION_TIMEOUT.as_secs();
                 println!("No answer after {seconds} s. The clerk keeps trying in the background.");
-                println!("{}", status::explain_silence(&self.supervisor.views()));
+                println!("{}", status::explain_silence(self.supervisor));
                 break;
             }
             sleep(Duration::from_millis(1));
@@ -187,8 +204,10 @@ impl Session<'_> {
     }
 
     fn perform(&self, action: &Action) {
+        let confirmation = prompt::confirm(action, |server| self.supervisor.is_up(server));
         match self.supervisor.perform(action) {
             Ok(()) => {
+                println!("{confirmation}");
                 if let Some(demo) = &self.demo {
                     demo.note_step(action);
                 }
@@ -197,15 +216,16 @@ impl Session<'_> {
         }
     }
 
-    fn start_demo(&mut self) {
+    fn start_demo(&mut self) -> Result<()> {
         if self.demo.as_ref().is_some_and(Demo::is_running) {
             println!("The demo is already running. Type demo stop to end it.");
         } else {
-            self.demo = Some(Demo::start(self.ends.clone()));
+            self.demo = Some(Demo::start(self.clerks.start()?));
         }
+        Ok(())
     }
 
-    fn build_and_restart(&self) -> Result<()> {
+    fn build_and_restart(&mut self) -> Result<()> {
         let cargo = std::env::var("CARGO").unwrap_or_else(|_| "cargo".to_string());
         let status = std::process::Command::new(&cargo)
             .args(["build", "--package", "store", "--package", "store-server"])
@@ -216,11 +236,60 @@ impl Session<'_> {
             return Ok(());
         }
         for server in self.supervisor.config.local_servers.clone() {
-            println!("Restarting server {server}.");
             self.perform(&Action::Restart(server));
-            sleep(RESTART_INTERVAL);
+            if !self.survives_restart(server)? {
+                println!(
+                    "build stopped, because server {server} exited with your new code.\n\
+                     It has not restarted the remaining servers or the prompt's clerk."
+                );
+                return Ok(());
+            }
+        }
+        self.replace_clerks()?;
+        println!("The servers and the prompt's clerk now run your new code.");
+        Ok(())
+    }
+
+    /// Watches a server that was just restarted. Returns false if its code makes it exit.
+    fn survives_restart(&mut self, server: usize) -> Result<bool> {
+        let supervisor = self.supervisor;
+        let state = || supervisor.views()[server].state;
+        wait_until(STARTUP_TIMEOUT, || state() != ProcessState::Starting);
+        // A new leader commits, and so applies, the old entries only along with a new one.
+        let reader = Client::start(self.clerks.start()?);
+        let has_exited = || state() == ProcessState::Exited;
+        wait_until(OPERATION_TIMEOUT, || {
+            has_exited() || reader.is_idle().unwrap_or(true)
+        });
+        wait_until(RESTART_INTERVAL, has_exited);
+        let exit = supervisor.unexpected_exit(server);
+        Ok(exit.is_none_or(|exit| exit.has_unusable_data()))
+    }
+
+    /// Replaces the clerks of the prompt and the demo with clerks of the latest build.
+    fn replace_clerks(&mut self) -> Result<()> {
+        if !self.client.is_idle()? {
+            println!("The old clerk was still waiting. Its operations may or may not have run.");
+        }
+        let demo = self.demo.take().filter(Demo::is_running);
+        let had_demo = demo.is_some();
+        if let Some(demo) = demo {
+            let thread = demo.stop();
+            wait_until(OPERATION_TIMEOUT, || thread.is_finished());
+        }
+        self.clerks.stop_all();
+        self.client = Client::start(self.clerks.start()?);
+        if had_demo {
+            self.start_demo()?;
         }
         Ok(())
+    }
+}
+
+fn wait_until(timeout: Duration, is_done: impl Fn() -> bool) {
+    let deadline = Instant::now() + timeout;
+    while !is_done() && Instant::now() < deadline {
+        sleep(POLL_INTERVAL);
     }
 }
 

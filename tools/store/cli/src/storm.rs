@@ -101,15 +101,14 @@ pub fn run(
 
 fn start_empty_servers(supervisor: &Arc<Supervisor>) -> Result<()> {
     let config = &supervisor.config;
-    for server in 0..supervisor.server_count() {
-        for path in [
-            data_dir::marker_path(&config.folder, server),
-            data_dir::wal_path(&config.folder, server),
-            config.log_path(server),
-        ] {
-            // The file exists only if there was an earlier storm.
-            let _ = std::fs::remove_file(path);
-        }
+    let servers = 0..supervisor.server_count();
+    for server in servers.clone() {
+        data_dir::remove_server(&config.folder, server);
+        // The file exists only if there was an earlier storm.
+        let _ = std::fs::remove_file(config.log_path(server));
+    }
+    data_dir::prepare(&config.folder, servers.clone(), servers.len())?;
+    for server in servers {
         supervisor.perform(&Action::Restart(server))?;
     }
     Ok(())
@@ -149,12 +148,17 @@ impl Storm<'_> {
         while !is_done() {
             self.check_alive()?;
             if Instant::now() >= deadline {
+                let slow_disk = self.supervisor.slow_disk();
                 self.check_history()?;
-                bail!(
+                let mut message = format!(
                     "the clients {problem} (waited {} s):\n{}",
                     PROGRESS_TIMEOUT.as_secs(),
                     report::format_operations()
                 );
+                if let Some(slow_disk) = slow_disk {
+                    message += &format!("\n{slow_disk}\nRun the storm on a local, idle disk.");
+                }
+                bail!(message);
             }
             sleep(Duration::from_millis(10));
         }

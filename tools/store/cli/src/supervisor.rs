@@ -20,6 +20,9 @@ use std::thread;
 use std::time::{Duration, SystemTime};
 use store_server::control::{self, Control, Event, LargeSaves, LinkState, ServerStatus};
 
+/// The exit codes after a panic in a thread of `labrpc::go`, and in the main thread.
+const PANIC_EXIT_CODES: [i32; 2] = [2, 101];
+
 /// The settings of a cluster.
 pub struct ClusterConfig {
     pub server_binary: PathBuf,
@@ -56,6 +59,7 @@ pub enum Notice {
         server: usize,
         saves: LargeSaves,
     },
+    SlowDisk(SlowDisk),
 }
 
 /// The exit of a server that was not told to crash.
@@ -65,10 +69,40 @@ pub struct UnexpectedExit {
     pub status: ExitStatus,
 }
 
+impl UnexpectedExit {
+    /// Whether the server refused its data. Neither the student's code nor a restart affects that.
+    pub fn has_unusable_data(self) -> bool {
+        self.status.code() == Some(control::UNUSABLE_DATA_EXIT_CODE)
+    }
+
+    pub fn is_panic(self) -> bool {
+        PANIC_EXIT_CODES.map(Some).contains(&self.status.code())
+    }
+}
+
 impl fmt::Display for UnexpectedExit {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let UnexpectedExit { server, status } = self;
         write!(f, "server {server} exited unexpectedly ({status})")
+    }
+}
+
+/// A server's report that its disk is slow.
+#[derive(Clone, Copy)]
+pub struct SlowDisk {
+    pub server: usize,
+    pub sync_time: Duration,
+}
+
+impl fmt::Display for SlowDisk {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(
+            f,
+            "The disk is slow: server {} needed {:.2} s or more for one sync.\n\
+             Votes and replies wait for the disk, so elections and operations can time out.",
+            self.server,
+            self.sync_time.as_secs_f64()
+        )
     }
 }
 
@@ -112,13 +146,14 @@ struct Cluster {
 enum Slot {
     Up(Process),
     Down,
-    Exited,
+    Exited(UnexpectedExit),
 }
 
 struct Process {
     child: Child,
     socket: UnixStream,
     status: Option<ServerStatus>,
+    slow_disk: Option<SlowDisk>,
     /// The link states that the process has been sent.
     links: Vec<LinkState>,
     /// How many pauses have not ended yet.
@@ -159,6 +194,24 @@ impl Supervisor {
         self.cluster.lock().first_unexpected_exit
     }
 
+    /// Returns a server's unexpected exit, unless it has been restarted since.
+    pub fn unexpected_exit(&self, server: usize) -> Option<UnexpectedExit> {
+        match self.cluster.lock().slots[server] {
+            Slot::Exited(exit) => Some(exit),
+            _ => None,
+        }
+    }
+
+    /// Returns the report of the server whose disk is slowest now, if any disk is slow.
+    pub fn slow_disk(&self) -> Option<SlowDisk> {
+        let cluster = self.cluster.lock();
+        let reports = cluster.slots.iter().filter_map(|slot| match slot {
+            Slot::Up(process) => process.slow_disk,
+            _ => None,
+        });
+        reports.max_by_key(|report| report.sync_time)
+    }
+
     /// Returns the local server that claims to be the leader in the highest term.
     pub fn leader(&self) -> Option<usize> {
         let views = self.views().into_iter().enumerate();
@@ -178,11 +231,11 @@ impl Supervisor {
                 Slot::Up(process) if process.status.is_none() => ProcessState::Starting,
                 Slot::Up(_) => ProcessState::Running,
                 Slot::Down => ProcessState::Down,
-                Slot::Exited => ProcessState::Exited,
+                Slot::Exited(_) => ProcessState::Exited,
             },
             status: match slot {
                 Slot::Up(process) => process.status,
-                Slot::Down | Slot::Exited => None,
+                Slot::Down | Slot::Exited(_) => None,
             },
             links: cluster.network.links_from(server),
         };
@@ -266,6 +319,7 @@ impl Supervisor {
             child,
             socket,
             status: None,
+            slow_disk: None,
             links: Vec::new(),
             pauses: 0,
             is_told_to_crash: false,
@@ -278,6 +332,7 @@ impl Supervisor {
             match event {
                 Event::Status(status) => self.update_status(server, process_id, status),
                 Event::LargeSaves(saves) => self.notify(Notice::LargeSaves { server, saves }),
+                Event::SlowDisk(sync_time) => self.update_disk(server, process_id, sync_time),
             }
         }
         let cluster = &mut *self.cluster.lock();
@@ -305,6 +360,16 @@ impl Supervisor {
         }
     }
 
+    fn update_disk(&self, server: usize, process_id: u32, sync_time: Option<Duration>) {
+        let report = sync_time.map(|sync_time| SlowDisk { server, sync_time });
+        if let Some(process) = self.cluster.lock().find_process(server, process_id) {
+            process.slow_disk = report;
+        }
+        if let Some(report) = report {
+            self.notify(Notice::SlowDisk(report));
+        }
+    }
+
     fn kill(&self, cluster: &mut Cluster, server: usize) {
         if let Slot::Up(process) = &mut cluster.slots[server] {
             process.is_told_to_crash = true;
@@ -325,7 +390,7 @@ impl Supervisor {
             return;
         }
         let exit = UnexpectedExit { server, status };
-        cluster.slots[server] = Slot::Exited;
+        cluster.slots[server] = Slot::Exited(exit);
         cluster.first_unexpected_exit.get_or_insert(exit);
         self.notify(Notice::Exited(exit));
     }

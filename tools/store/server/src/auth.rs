@@ -1,14 +1,16 @@
 //! The handshake in which two servers prove to each other that they know the cluster's secret.
 //!
 //! ```text
-//! caller -> callee   "PEER", the caller's challenge
-//! callee -> caller   the callee's name, the callee's challenge, the callee's proof
+//! caller -> callee   "PEER", the caller's challenge and members
+//! callee -> caller   the callee's name, challenge, members and proof
 //! caller -> callee   the caller's proof
 //! ```
 //!
-//! A proof is an HMAC-SHA-256 of the prover's role, the callee's name and both challenges. It is
-//! therefore useless in the other direction, to another server, or on another connection. The
-//! traffic after the handshake is neither encrypted nor authenticated.
+//! The members are the identity of a server's cluster, which this module treats as plain bytes.
+//!
+//! A proof is an HMAC-SHA-256 of the prover's role and all the other values. It is therefore
+//! useless in the other direction, to another server, or on another connection. The traffic after
+//! the handshake is neither encrypted nor authenticated.
 
 use crate::resp::{protocol_error, read_array, write_array};
 use hmac::{Hmac, KeyInit, Mac};
@@ -36,16 +38,21 @@ struct Transcript<'a> {
     callee_name: &'a [u8],
     caller_challenge: Challenge,
     callee_challenge: Challenge,
+    caller_members: &'a [u8],
+    callee_members: &'a [u8],
 }
 
 impl Transcript<'_> {
     fn mac(&self, secret: &Secret, role: Role) -> Hmac<Sha256> {
         let mut mac = Hmac::<Sha256>::new_from_slice(secret).expect("HMAC accepts any key length");
-        // Only the last field varies in length, so two transcripts never have the same bytes.
         mac.update(&[role as u8]);
         mac.update(&self.caller_challenge);
         mac.update(&self.callee_challenge);
-        mac.update(self.callee_name);
+        for field in [self.callee_name, self.caller_members, self.callee_members] {
+            // With the lengths, two transcripts never have the same bytes.
+            mac.update(&(field.len() as u64).to_le_bytes());
+            mac.update(field);
+        }
         mac
     }
 
@@ -62,24 +69,31 @@ impl Transcript<'_> {
 }
 
 /// Runs the caller's side of the handshake, and checks that the server `expected_name` answered.
+/// Returns the callee's members.
 pub(crate) fn call(
     stream: &mut BufReader<TcpStream>,
     secret: &Secret,
     expected_name: &str,
     caller_challenge: Challenge,
-) -> io::Result<()> {
-    write_array(stream.get_ref(), &[PEER_GREETING, &caller_challenge])?;
+    caller_members: &[u8],
+) -> io::Result<Vec<u8>> {
+    write_array(
+        stream.get_ref(),
+        &[PEER_GREETING, &caller_challenge, caller_members],
+    )?;
     let response = read_array(stream, MAX_MESSAGE_BYTES).map_err(|error| match error.kind() {
         io::ErrorKind::InvalidData => unknown_handshake_error(),
         _ => error,
     })?;
-    let [callee_name, callee_challenge, proof] = &response[..] else {
+    let [callee_name, callee_challenge, callee_members, proof] = &response[..] else {
         return Err(unknown_handshake_error());
     };
     let transcript = Transcript {
         callee_name,
         caller_challenge,
         callee_challenge: parse_challenge(callee_challenge)?,
+        caller_members,
+        callee_members,
     };
     transcript.verify(secret, Role::Callee, proof)?;
     if callee_name != expected_name.as_bytes() {
@@ -88,15 +102,22 @@ pub(crate) fn call(
             String::from_utf8_lossy(callee_name)
         )));
     }
-    write_array(stream.get_ref(), &[&transcript.prove(secret, Role::Caller)])
+    write_array(stream.get_ref(), &[&transcript.prove(secret, Role::Caller)])?;
+    Ok(callee_members.clone())
 }
 
-/// Returns the challenge in a caller's first message.
-pub(crate) fn parse_greeting(greeting: &[Vec<u8>]) -> io::Result<Challenge> {
-    match greeting {
-        [_, challenge] => parse_challenge(challenge),
-        _ => Err(unknown_handshake_error()),
-    }
+/// A caller's first message.
+pub(crate) struct Greeting<'a> {
+    pub(crate) challenge: Challenge,
+    pub(crate) members: &'a [u8],
+}
+
+pub(crate) fn parse_greeting(words: &[Vec<u8>]) -> io::Result<Greeting<'_>> {
+    let [_, challenge, members] = words else {
+        return Err(unknown_handshake_error());
+    };
+    let challenge = parse_challenge(challenge)?;
+    Ok(Greeting { challenge, members })
 }
 
 /// Runs the callee's side of the handshake, after the greeting.
@@ -104,15 +125,23 @@ pub(crate) fn answer(
     stream: &mut BufReader<TcpStream>,
     secret: &Secret,
     own_name: &str,
-    caller_challenge: Challenge,
+    own_members: &[u8],
+    greeting: &Greeting<'_>,
 ) -> io::Result<()> {
     let transcript = Transcript {
         callee_name: own_name.as_bytes(),
-        caller_challenge,
+        caller_challenge: greeting.challenge,
         callee_challenge: rand::random(),
+        caller_members: greeting.members,
+        callee_members: own_members,
     };
     let proof = transcript.prove(secret, Role::Callee);
-    let response = [transcript.callee_name, &transcript.callee_challenge, &proof];
+    let response = [
+        transcript.callee_name,
+        &transcript.callee_challenge,
+        own_members,
+        &proof,
+    ];
     write_array(stream.get_ref(), &response)?;
     match &read_array(stream, MAX_MESSAGE_BYTES)?[..] {
         [proof] => transcript.verify(secret, Role::Caller, proof),
@@ -139,6 +168,8 @@ mod tests {
             callee_name: b"server 0",
             caller_challenge: [1; 32],
             callee_challenge: [2; 32],
+            caller_members: b"ab",
+            callee_members: b"c",
         };
         let proof = transcript.prove(&secret, Role::Caller);
         assert!(transcript.verify(&secret, Role::Caller, &proof).is_ok());
@@ -150,10 +181,14 @@ mod tests {
                 .is_err()
         );
 
-        let mut others = [transcript; 3];
+        let mut others = [transcript; 6];
         others[0].callee_name = b"server 1";
         others[1].caller_challenge = [3; 32];
         others[2].callee_challenge = [3; 32];
+        others[3].caller_members = b"xy";
+        others[4].callee_members = b"x";
+        others[5].caller_members = b"a";
+        others[5].callee_members = b"bc";
         for other in others {
             assert!(other.verify(&secret, Role::Caller, &proof).is_err());
         }

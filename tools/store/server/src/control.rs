@@ -8,6 +8,21 @@ use serde::{Deserialize, Serialize};
 use std::io::{self, BufRead, BufReader, Read, Write};
 use std::time::Duration;
 
+/// The exit code of a server that cannot use its data. The other servers can run without it.
+pub const UNUSABLE_DATA_EXIT_CODE: i32 = 3;
+
+/// Prints why this server cannot use its data, and exits with [`UNUSABLE_DATA_EXIT_CODE`].
+pub fn exit_for_unusable_data(error: &anyhow::Error) -> ! {
+    print_message(&format!("{error:#}"));
+    std::process::exit(UNUSABLE_DATA_EXIT_CODE)
+}
+
+/// Prints to standard error with a single write, so that the messages of servers do not mix.
+pub(crate) fn print_message(message: &str) {
+    let text = format!("{message}\n");
+    eprint!("{text}");
+}
+
 /// A command from the supervisor.
 #[derive(Debug, Serialize, Deserialize)]
 pub enum Control {
@@ -38,6 +53,8 @@ pub enum Event {
     Status(ServerStatus),
     /// The server keeps saving large amounts of data.
     LargeSaves(LargeSaves),
+    /// A sync is taking or recently took this long. `None` means that the disk is fast again.
+    SlowDisk(Option<Duration>),
 }
 
 /// A server's Raft state, as far as the lab's interface reveals it.

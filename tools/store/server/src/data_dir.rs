@@ -3,19 +3,21 @@
 //! | File | Contents |
 //! | --- | --- |
 //! | `server-N` | The write-ahead log of server N |
-//! | `server-N.started` | Nothing. It shows that `server-N` must exist. |
+//! | `server-N.started` | How much of `server-N` was synced. It also shows that the log must exist. |
+//! | `server-N.members` | The identity of the cluster, as far as server N knows it |
+//! | `server-N.torn-G` | A copy of generation G of `server-N`, whose last record was dropped |
 //! | `secret` | The 32 bytes with which servers authenticate each other |
 //! | `code` | A checksum of the server binary that created the data |
 //! | `lock` | Nothing. It is locked while servers use the folder. |
 
-use crate::wal::{self, Wal};
+use crate::durable_file;
+use crate::wal::{self, LOST_DATA_ADVICE, Wal};
 use anyhow::{Context, Result, bail, ensure};
 use raft::Persister;
 use rustix::fs::{FlockOperation, flock};
 use rustix::io::{FdFlags, fcntl_setfd};
 use std::fs::{self, File};
-use std::io::{self, Write};
-use std::os::unix::fs::OpenOptionsExt;
+use std::ops::Range;
 use std::path::{Path, PathBuf};
 
 /// Returns the path of a server's write-ahead log.
@@ -25,13 +27,18 @@ pub fn wal_path(folder: &Path, server: usize) -> PathBuf {
 
 /// Returns the path of the file which shows that a server has run in this folder.
 pub fn marker_path(folder: &Path, server: usize) -> PathBuf {
-    wal_path(folder, server).with_extension("started")
+    wal::marker_path(&wal_path(folder, server))
+}
+
+/// Returns the path of the file in which a server stores the identity of its cluster.
+pub fn members_path(folder: &Path, server: usize) -> PathBuf {
+    wal_path(folder, server).with_extension("members")
 }
 
 /// Creates the folder, and locks it until this process and all its children have exited.
 pub fn lock(folder: &Path) -> Result<File> {
     let name = folder.display();
-    fs::create_dir_all(folder).with_context(|| format!("cannot create {name}"))?;
+    durable_file::create_folder(folder).with_context(|| format!("cannot create {name}"))?;
     let file =
         File::create(folder.join("lock")).with_context(|| format!("cannot write to {name}"))?;
     match flock(&file, FlockOperation::NonBlockingLockExclusive) {
@@ -59,7 +66,7 @@ pub fn warn_if_code_changed(folder: &Path, server_binary: &Path) -> Result<()> {
              If you have changed Op or Raft's persisted state since then, delete that folder.",
             folder.display()
         ),
-        Err(_) => write_atomically(&path, &checksum)?,
+        Err(_) => durable_file::write(&path, &checksum)?,
     }
     Ok(())
 }
@@ -69,7 +76,7 @@ pub fn load_or_create_secret(folder: &Path) -> Result<[u8; 32]> {
     let path = folder.join("secret");
     let name = path.display();
     if !path.exists() {
-        write_atomically(&path, &rand::random::<[u8; 32]>())?;
+        durable_file::write(&path, &rand::random::<[u8; 32]>())?;
     }
     let secret = fs::read(&path).with_context(|| format!("cannot read {name}"))?;
     secret.try_into().ok().with_context(|| {
@@ -80,62 +87,111 @@ pub fn load_or_create_secret(folder: &Path) -> Result<[u8; 32]> {
     })
 }
 
-/// Creates a private file. After a crash, it is either complete or missing.
-fn write_atomically(path: &Path, contents: &[u8]) -> Result<()> {
-    let write = || -> io::Result<()> {
-        let mut temporary = path.as_os_str().to_owned();
-        temporary.push(".new");
-        let mut options = File::options();
-        options.write(true).create(true).truncate(true).mode(0o600);
-        let mut file = options.open(&temporary)?;
-        file.write_all(contents)?;
-        file.sync_all()?;
-        wal::rename_durably(temporary.as_ref(), path)
-    };
-    write().with_context(|| format!("cannot write {}", path.display()))
-}
-
-/// Fails if the folder holds the data of a cluster with a different number of servers.
-pub fn check_cluster_size(folder: &Path, server_count: usize) -> Result<()> {
-    for server in 0..server_count {
-        if let Some(stored_count) = wal::read_cluster_size(&wal_path(folder, server))
-            && stored_count != server_count
-        {
-            bail!(
-                "{} holds the data of {stored_count} servers, but this cluster has \
-                 {server_count}.\n\
-                 A cluster cannot change its size. Use {stored_count} servers, or choose another \
-                 folder with DATA.",
-                folder.display()
-            );
+/// Checks that the folder suits the cluster, and creates the data of `local_servers` if they have
+/// never run. Each server checks its own files when it starts.
+pub fn prepare(folder: &Path, local_servers: Range<usize>, server_count: usize) -> Result<()> {
+    check_cluster_size(folder, server_count)?;
+    check_machines(folder, local_servers.len(), server_count)?;
+    if local_servers.clone().any(|server| has_run(folder, server)) {
+        return Ok(());
+    }
+    // The file exists only if the folder held other data before.
+    let _ = fs::remove_file(folder.join("code"));
+    for server in local_servers.clone() {
+        if let Err(error) = open_wal(folder, server, server_count) {
+            // Otherwise the remaining servers would seem to have lost their data.
+            local_servers.for_each(|server| remove_server(folder, server));
+            return Err(error);
         }
     }
     Ok(())
 }
 
-/// Adds the markers to a folder that has data but predates them. Call this only if all servers use
-/// the folder, because then they have all run.
+/// Deletes a server's data, if it has any.
+pub fn remove_server(folder: &Path, server: usize) {
+    for path in [wal_path, marker_path, members_path] {
+        let _ = fs::remove_file(path(folder, server));
+    }
+}
+
+fn has_run(folder: &Path, server: usize) -> bool {
+    wal_path(folder, server).exists() || marker_path(folder, server).exists()
+}
+
+/// Fails if the folder holds the data of a cluster with a different number of servers.
+pub fn check_cluster_size(folder: &Path, server_count: usize) -> Result<()> {
+    let stored_counts: Vec<usize> = (0..server_count)
+        .filter_map(|server| wal::read_cluster_size(&wal_path(folder, server)))
+        .collect();
+    // If only some files disagree, they are damaged or misplaced, and their servers report that.
+    if let Some(stored_count) = stored_counts.first()
+        && !stored_counts.contains(&server_count)
+    {
+        bail!(
+            "{} holds the data of {stored_count} servers, but this cluster has {server_count}.\n\
+             A cluster cannot change its size. Use {stored_count} servers, or choose another \
+             folder with DATA.",
+            folder.display()
+        );
+    }
+    Ok(())
+}
+
+/// Fails if a cluster on several machines would use the folder of a cluster on one machine, or the
+/// other way round. Unlike the handshake, this also protects data that has no IDs yet.
+fn check_machines(folder: &Path, local_count: usize, server_count: usize) -> Result<()> {
+    let name = folder.display();
+    let stored = (0..server_count).filter(|server| has_run(folder, *server));
+    let stored_count = stored.count();
+    if local_count < server_count {
+        ensure!(
+            stored_count < server_count,
+            "{name} holds the data of another cluster, whose servers all ran on one machine.\n\
+             To join the cluster in PEERS, choose a new folder with DATA, or delete this one.\n\
+             Then give all machines the same file `secret`."
+        );
+    } else {
+        ensure!(
+            stored_count == 0 || stored_count > server_count / 2,
+            "{name} holds the data of only {stored_count} of {server_count} servers.\n\
+             If the others run on other machines, set PEERS and ME as before.\n\
+             Otherwise move their files back, or choose a new folder with DATA."
+        );
+    }
+    Ok(())
+}
+
+#[doc(hidden)]
+#[deprecated(note = "`prepare` and `check_wal_exists` need no markers")]
 pub fn add_missing_markers(folder: &Path, server_count: usize) -> Result<()> {
     let has_data = (0..server_count).any(|server| wal_path(folder, server).exists());
     let has_markers = (0..server_count).any(|server| marker_path(folder, server).exists());
     if has_data && !has_markers {
         for server in 0..server_count {
-            write_atomically(&marker_path(folder, server), &[])?;
+            durable_file::write(&marker_path(folder, server), &[])?;
         }
     }
     Ok(())
 }
 
-/// Fails if a server has run before but its write-ahead log is gone.
-pub fn check_not_wiped(folder: &Path, server: usize) -> Result<()> {
+/// Fails if a server's write-ahead log is missing, although [`prepare`] has created it.
+pub fn check_wal_exists(folder: &Path, server: usize) -> Result<()> {
     let path = wal_path(folder, server);
     ensure!(
-        path.exists() || !marker_path(folder, server).exists(),
+        path.exists(),
         "server {server} cannot start, because it has run before and {} is missing.\n\
-         It has forgotten its votes and its log, so rejoining could lose acknowledged writes.\n\
-         Move the file back, or delete the data of all servers to start with an empty store.",
+         If you moved the file, move it back.\n\
+         {LOST_DATA_ADVICE}",
         path.display()
     );
+    Ok(())
+}
+
+/// Fails if a server has run before but its write-ahead log is gone.
+pub fn check_not_wiped(folder: &Path, server: usize) -> Result<()> {
+    if has_run(folder, server) {
+        check_wal_exists(folder, server)?;
+    }
     Ok(())
 }
 
@@ -143,12 +199,7 @@ pub fn check_not_wiped(folder: &Path, server: usize) -> Result<()> {
 pub fn open_wal(folder: &Path, server: usize, server_count: usize) -> Result<(Persister, Wal)> {
     check_not_wiped(folder, server)?;
     let owner = wal::owner_title(server, server_count);
-    let opened = wal::open(&wal_path(folder, server), &owner)?;
-    let marker = marker_path(folder, server);
-    if !marker.exists() {
-        write_atomically(&marker, &[])?;
-    }
-    Ok(opened)
+    wal::open(&wal_path(folder, server), &owner)
 }
 
 #[cfg(test)]
@@ -167,12 +218,32 @@ mod tests {
     }
 
     #[test]
-    fn a_deleted_file_is_noticed_in_a_folder_without_markers() {
+    fn a_server_whose_files_were_all_deleted_is_not_created_again() {
         let folder = tempfile::tempdir().unwrap();
-        wal::open(&wal_path(folder.path(), 0), "server 0 of 2").unwrap();
-        add_missing_markers(folder.path(), 2).unwrap();
-        assert!(check_not_wiped(folder.path(), 0).is_ok());
-        assert!(check_not_wiped(folder.path(), 1).is_err());
+        prepare(folder.path(), 0..3, 3).unwrap();
+        remove_server(folder.path(), 1);
+        prepare(folder.path(), 0..3, 3).unwrap();
+        assert!(check_wal_exists(folder.path(), 0).is_ok());
+        assert!(check_wal_exists(folder.path(), 1).is_err());
+    }
+
+    #[test]
+    fn a_folder_serves_either_one_machine_or_several() {
+        for (first, second, error) in [
+            (0..3, 1..2, Some("another cluster")),
+            (1..2, 0..3, Some("only 1 of 3")),
+            (1..2, 1..2, None),
+            // The user corrected ME.
+            (1..2, 2..3, None),
+        ] {
+            let folder = tempfile::tempdir().unwrap();
+            prepare(folder.path(), first, 3).unwrap();
+            let result = prepare(folder.path(), second, 3);
+            match error {
+                Some(error) => assert!(result.unwrap_err().to_string().contains(error)),
+                None => result.unwrap(),
+            }
+        }
     }
 
     #[test]

@@ -4,17 +4,25 @@ use crate::group_commit::GroupCommit;
 use crate::link::Link;
 use labrpc::{Answer, ClientEnd, Transport};
 use std::sync::Arc;
+use std::time::{Duration, Instant};
 
-/// Creates endpoints for the process of a server. Requests to other servers, and the replies of its
-/// own handlers, wait until the server's earlier saves are on the disk.
+/// A request that has waited this long for the disk is dropped. Each one holds a thread, and a
+/// leader keeps sending heartbeats while its disk hangs.
+const DISK_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// Creates endpoints for the process of a server, which [`wrap`] its links.
 pub fn endpoints(links: &[Arc<Link>], saves: &Arc<GroupCommit>) -> Vec<ClientEnd> {
-    let new_endpoint = |link: &Arc<Link>| {
-        ClientEnd::over(Arc::new(DurableLink {
-            link: link.clone(),
-            saves: saves.clone(),
-        }))
-    };
+    let new_endpoint = |link| ClientEnd::over(wrap(link, saves));
     links.iter().map(new_endpoint).collect()
+}
+
+/// Makes a request to another server, or a reply of this server's own handlers, wait until this
+/// server's earlier saves are on the disk.
+pub fn wrap(link: &Arc<Link>, saves: &Arc<GroupCommit>) -> Arc<dyn Transport> {
+    Arc::new(DurableLink {
+        link: link.clone(),
+        saves: saves.clone(),
+    })
 }
 
 struct DurableLink {
@@ -28,9 +36,16 @@ impl Transport for DurableLink {
             let run_handler = self.link.clone().send(svc_meth, args);
             return Box::new(move || self.saves.sync_after(run_handler));
         }
-        // The caller would have waited just as long if the save itself had synced.
-        self.saves.sync();
-        self.link.clone().send(svc_meth, args)
+        let Some(save) = self.saves.pending_save() else {
+            return self.link.clone().send(svc_meth, args);
+        };
+        let method = svc_meth.to_string();
+        Box::new(move || {
+            if !self.saves.sync_until(save, Instant::now() + DISK_TIMEOUT) {
+                return None;
+            }
+            self.link.clone().send(&method, args)()
+        })
     }
 }
 
@@ -90,6 +105,18 @@ mod tests {
             assert!((0..50).any(|_| end.call("Disk.Save", &byte, &mut ())));
             assert_eq!(disk.recover().read_raft_state().last(), Some(&byte));
         }
+    }
+
+    #[test]
+    fn sending_does_not_wait_for_the_disk() {
+        let disk = Arc::new(TestDisk::new());
+        let observer = start_server(&disk, None);
+        let link = wrap(&remote_links(&observer)[0], &disk.saves);
+        disk.persister.append_raft_state(b"vote");
+        let wait_for_reply = link.send("Disk.Recover", labgob::encode(&()).unwrap());
+        assert_eq!(disk.recover().read_raft_state(), b"");
+        wait_for_reply();
+        assert_eq!(disk.recover().read_raft_state(), b"vote");
     }
 
     #[test]

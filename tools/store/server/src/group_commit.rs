@@ -2,18 +2,22 @@
 //!
 //! Raft usually holds its lock while it saves, so a save that waited for the disk would stop the
 //! whole server. Here a save only joins a batch. The wait happens when a message leaves the server
-//! instead: [`GroupCommit::sync`] precedes every request, and [`GroupCommit::sync_after`] wraps
-//! every handler. A crash can therefore lose the latest saves, but only if nothing outside the
-//! server has seen their effects. That is indistinguishable from a crash just before those saves.
+//! instead: every request waits for the earlier saves, and [`GroupCommit::sync_after`] wraps every
+//! handler. A crash can therefore lose the latest saves, but only if nothing outside the server has
+//! seen their effects. That is indistinguishable from a crash just before those saves.
 
 use crate::wal::{RecordKind, Wal};
 use labgob::Bytes;
 use parking_lot::{Condvar, Mutex, MutexGuard};
 use raft::{Change, Persister};
 use std::cell::Cell;
+use std::time::{Duration, Instant};
 
 /// The file is compacted when it exceeds twice the size of its live data by this much.
 const COMPACTION_SLACK_BYTES: u64 = 16 << 20;
+
+/// For this long after a write, its duration counts as the disk's current speed.
+const SYNC_TIME_LIFETIME: Duration = Duration::from_secs(5);
 
 thread_local! {
     /// Whether this thread is inside [`GroupCommit::sync_after`], and so writes its own saves.
@@ -40,6 +44,10 @@ struct State {
     queued_saves: u64,
     /// How many of those are on the disk.
     durable_saves: u64,
+    /// When the latest write started. It is still in progress if `wal` is `None`.
+    write_started: Instant,
+    /// How long the latest complete write took.
+    write_time: Duration,
 }
 
 impl GroupCommit {
@@ -53,6 +61,8 @@ impl GroupCommit {
                 batch: Batch::default(),
                 queued_saves: 0,
                 durable_saves: 0,
+                write_started: Instant::now(),
+                write_time: Duration::ZERO,
             }),
             save_queued: Condvar::new(),
             batch_written: Condvar::new(),
@@ -88,6 +98,41 @@ impl GroupCommit {
         }
     }
 
+    /// Returns the number of the latest save, unless it is already on the disk.
+    pub(crate) fn pending_save(&self) -> Option<u64> {
+        let state = self.state.lock();
+        (state.durable_saves < state.queued_saves).then_some(state.queued_saves)
+    }
+
+    /// Waits until the saves up to number `save` are on the disk. Returns false if another thread
+    /// is still writing at `deadline`.
+    pub(crate) fn sync_until(&self, save: u64, deadline: Instant) -> bool {
+        let mut state = self.state.lock();
+        while state.durable_saves < save {
+            match state.wal.take() {
+                Some(wal) => self.write_batch(&mut state, wal),
+                None if Instant::now() >= deadline => return false,
+                None => {
+                    self.batch_written.wait_until(&mut state, deadline);
+                }
+            }
+        }
+        true
+    }
+
+    /// Returns how long the disk currently takes for a write, or zero if it has been idle.
+    pub fn sync_time(&self) -> Duration {
+        let state = self.state.lock();
+        let since_start = state.write_started.elapsed();
+        if state.wal.is_none() {
+            state.write_time.max(since_start)
+        } else if since_start < state.write_time + SYNC_TIME_LIFETIME {
+            state.write_time
+        } else {
+            Duration::ZERO
+        }
+    }
+
     /// Runs an RPC handler, and holds its reply back until all saves up to then are on the disk.
     pub fn sync_after<T>(&self, handler: impl FnOnce() -> T) -> T {
         let outer = WILL_SYNC.replace(true);
@@ -113,12 +158,14 @@ impl GroupCommit {
     fn write_batch(&self, state: &mut MutexGuard<'_, State>, mut wal: Wal) {
         let batch = std::mem::take(&mut state.batch);
         let last_save = state.queued_saves;
+        state.write_started = Instant::now();
         if let Err(error) = MutexGuard::unlocked(state, || batch.write_to(&mut wal)) {
             crate::exit_with(Err(error));
         }
         if batch.replaces_file {
             state.is_compacting = false;
         }
+        state.write_time = state.write_started.elapsed();
         state.durable_saves = last_save;
         state.wal_bytes = wal.used_bytes();
         state.wal = Some(wal);

@@ -29,16 +29,27 @@ enum Probe {
 }
 
 impl LeaderWatch {
-    /// Starts one thread for each server, which probes it for as long as the process runs.
-    pub fn start(ends: &[ClientEnd]) -> Arc<LeaderWatch> {
-        let watch = Arc::new(LeaderWatch {
+    /// Creates a watch that knows of no leader until it starts probing.
+    pub fn new(server_count: usize) -> Arc<LeaderWatch> {
+        Arc::new(LeaderWatch {
             is_leader: AtomicBool::new(false),
-            probes: Mutex::new(vec![Probe::Unreachable; ends.len()]),
-        });
+            probes: Mutex::new(vec![Probe::Unreachable; server_count]),
+        })
+    }
+
+    /// Starts one thread for each server, which probes it for as long as the process runs.
+    pub fn start_probing(self: &Arc<LeaderWatch>, ends: &[ClientEnd]) {
         for (server, end) in ends.iter().cloned().enumerate() {
-            let watch = watch.clone();
+            let watch = self.clone();
             thread::spawn(move || watch.probe_forever(server, &end));
         }
+    }
+
+    #[doc(hidden)]
+    #[deprecated(note = "split into `new` and `start_probing`")]
+    pub fn start(ends: &[ClientEnd]) -> Arc<LeaderWatch> {
+        let watch = LeaderWatch::new(ends.len());
+        watch.start_probing(ends);
         watch
     }
 

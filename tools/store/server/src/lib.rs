@@ -10,24 +10,29 @@
 //!
 //! Outgoing RPCs travel over a [`link`], and the persister writes to a [`wal`] in the [`data_dir`].
 //! Saves reach the disk in batches ([`group_commit`]), and messages wait for them
-//! ([`durable_link`]).
+//! ([`durable_link`]). A server talks only to servers of its own cluster ([`membership`]).
 //! The supervisor and a server exchange the messages in [`control`].
 #![forbid(unsafe_code)]
 
 mod auth;
 pub mod clerk_pool;
+pub mod clerk_process;
 mod command;
 mod compat;
 pub mod control;
 pub mod data_dir;
+mod durable_file;
 pub mod durable_link;
 pub mod group_commit;
 mod info;
 pub mod leader_watch;
 pub mod link;
 pub mod listener;
+pub mod membership;
 pub mod peers;
+mod reply_queue;
 mod resp;
+pub mod retry_gate;
 pub mod save_monitor;
 mod session;
 pub mod wal;

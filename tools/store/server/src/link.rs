@@ -17,7 +17,7 @@ use std::time::Duration;
 pub const CUT: u64 = u64::MAX;
 
 /// A request of at least this size may not fit in a socket's buffer, so sending it can block.
-const LARGE_REQUEST_BYTES: usize = 64 << 10;
+pub(crate) const LARGE_REQUEST_BYTES: usize = 64 << 10;
 
 /// How long a server may take to reply to a small request.
 const REPLY_TIMEOUT: Duration = Duration::from_secs(1);

@@ -5,8 +5,8 @@ use crate::clerk_pool::ClerkPool;
 use crate::group_commit::GroupCommit;
 use crate::info::{MAX_CLIENTS, Statistics};
 use crate::peers::Peers;
-use crate::resp::Request;
-use crate::session::{self, Session, Shared};
+use crate::resp::{self, Request};
+use crate::session::{Session, Shared};
 use anyhow::{Context, bail};
 use std::io::{self, BufReader, ErrorKind, Write};
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr, TcpListener, TcpStream, ToSocketAddrs};
@@ -137,7 +137,7 @@ impl Acceptor {
             socket.set_read_timeout(Some(GREETING_TIMEOUT))?;
         }
         let mut stream = BufReader::new(socket);
-        match session::read_request(&mut stream, self.shared.max_command_bytes) {
+        match resp::read_request(&mut stream, self.shared.max_command_bytes) {
             Ok(Request::Words(words)) if words[0] == PEER_GREETING => {
                 self.peers.authenticate(&words, &mut stream)?;
                 drop(client_slot);
@@ -145,10 +145,8 @@ impl Acceptor {
                 self.peers.serve_requests(stream, self.saves.as_deref())
             }
             _ if client_slot.is_none() => reject_client(stream.get_ref()),
-            request => {
-                let request = request?;
-                Session::new(&self.shared, &mut stream).run(request)
-            }
+            Err(error) if error.kind() != ErrorKind::InvalidData => Err(error),
+            request => Session::new(&self.shared, &mut stream).run(request),
         }
     }
 }

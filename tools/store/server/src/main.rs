@@ -4,12 +4,13 @@
 //! store-server LOG_EPOCH NUMBER FOLDER SNAPSHOT_BYTES ADDRESS...
 //! ```
 //!
-//! The server exits when its standard input is closed, so it never outlives its supervisor.
+//! The server exits when its standard input is closed, so it never outlives its supervisor. Under
+//! another name, the same binary runs the prompt's clerk (see [`clerk_process`]).
 #![forbid(unsafe_code)]
 
 use anyhow::{Context, Result, ensure};
 use kvraft::start_kv_server;
-use labrpc::{Server, make_service};
+use labrpc::{Server, Transport, make_service};
 use lines::{LogLine, LogSource};
 use raft::{Persister, Raft};
 use rustix::process::{Resource, Signal, getpid, getrlimit, kill_process, setrlimit};
@@ -18,16 +19,19 @@ use std::io::{self, Write};
 use std::os::fd::AsFd;
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::sync::mpsc::{SyncSender, sync_channel};
 use std::thread::{self, sleep};
 use std::time::{Duration, SystemTime};
 use store_server::clerk_pool::ClerkPool;
 use store_server::control::{self, Control, Event, ServerStatus};
 use store_server::group_commit::GroupCommit;
 use store_server::leader_watch::LeaderWatch;
-use store_server::link::{self, Link};
+use store_server::link::Link;
+use store_server::membership::Membership;
 use store_server::peers::Peers;
 use store_server::save_monitor::SaveMonitor;
-use store_server::{data_dir, durable_link, exit_with, listener};
+use store_server::wal::Wal;
+use store_server::{clerk_process, data_dir, durable_link, exit_with, listener, retry_gate};
 
 /// The limit on open files that a server requests. The usual 1024 are too few for its connections,
 /// and a save fails if none is left.
@@ -35,6 +39,13 @@ const MAX_OPEN_FILES: u64 = 8192;
 
 /// How often the server checks its term and role.
 const STATUS_INTERVAL: Duration = Duration::from_millis(20);
+
+/// How many events can wait for a supervisor that does not read, as after Ctrl-Z.
+const MAX_QUEUED_EVENTS: usize = 16;
+
+/// The time of a sync is reported once it reaches this, and then whenever it changes by as much. An
+/// election needs two syncs in a row, and a timeout can be as short as 150 ms.
+const SLOW_SYNC_TIME: Duration = Duration::from_millis(100);
 
 /// How long a server waits before it crashes ahead of a save. Messages that it sent too early can
 /// leave in this time, which exposes the bug.
@@ -69,6 +80,10 @@ impl Arguments {
 }
 
 fn main() {
+    let program = std::env::args_os().next().unwrap_or_default();
+    if program == clerk_process::PROGRAM_NAME {
+        exit_with(clerk_process::serve());
+    }
     exit_with(run());
 }
 
@@ -77,37 +92,51 @@ fn run() -> Result<()> {
     let me = arguments.me;
     init_logger(arguments.log_epoch, me);
     raise_open_file_limit()?;
-    let supervisor = Arc::new(File::from(io::stdin().as_fd().try_clone_to_owned()?));
+    let events = start_event_sender()?;
     let socket = listener::bind(&arguments.addresses[me])?;
-    let (persister, saves) = open_persister(&arguments, supervisor.clone())?;
+    if let Err(error) = data_dir::check_wal_exists(&arguments.folder, me) {
+        control::exit_for_unusable_data(&error);
+    }
+    let (persister, wal, membership) = open_data(&arguments).unwrap_or_else(|error| {
+        control::exit_for_unusable_data(&error.context(format!("server {me} cannot start")))
+    });
+    let (persister, saves) = start_saving(persister, wal, &arguments, events.clone());
     let peers = Arc::new(Peers {
         secret: data_dir::load_or_create_secret(&arguments.folder)?,
         addresses: arguments.addresses,
         me: Some(me),
+        membership: Some(membership),
         ..Peers::default()
     });
     let links = peers.links();
     let server_ends = durable_link::endpoints(&links, &saves);
     // Clerks and probes learn of this server's state only from its replies, so their requests to
     // other servers need not wait for its disk.
-    let mut client_ends = link::endpoints(&links);
-    client_ends[me] = server_ends[me].clone();
+    let mut client_links: Vec<Arc<dyn Transport>> = Vec::new();
+    for link in &links {
+        client_links.push(link.clone());
+    }
+    client_links[me] = durable_link::wrap(&links[me], &saves);
+    let client_ends = retry_gate::endpoints(&client_links);
     thread::spawn({
         let persister = persister.clone();
         let saves = saves.clone();
         move || exit_with(control_loop(&links, &persister, &saves))
     });
 
-    let watch = LeaderWatch::start(&client_ends);
-    let clerks = ClerkPool::new(client_ends, {
+    let watch = LeaderWatch::new(client_ends.len());
+    let clerks = ClerkPool::new(client_ends.clone(), {
         let watch = watch.clone();
         move || watch.find_leader()
     });
     thread::spawn({
         let peers = peers.clone();
+        let saves = saves.clone();
         move || listener::accept_connections(&socket, peers, clerks, Some(saves))
     });
+    // A server with the wrong number must not introduce itself to the others.
     peers.find_itself(me)?;
+    watch.start_probing(&client_ends);
 
     let kv = start_kv_server(
         server_ends,
@@ -120,7 +149,7 @@ fn run() -> Result<()> {
     handlers.add_service(make_service(kv.clone()));
     handlers.add_service(make_service(watch.clone()));
     peers.own.get_or_init(|| handlers);
-    report_status(&kv.raft(), &persister, &watch, &supervisor)
+    report_status(&kv.raft(), &persister, &saves, &watch, &events)
 }
 
 /// Logs in the format of the tests, so that failure reports and `make logview` can read the lines.
@@ -147,13 +176,35 @@ fn raise_open_file_limit() -> Result<()> {
     setrlimit(Resource::Nofile, limit).context("cannot raise the limit on open files")
 }
 
-/// Returns the server's persister, and the queue that takes its saves to the disk.
-fn open_persister(
-    arguments: &Arguments,
-    supervisor: Arc<File>,
-) -> Result<(Arc<Persister>, Arc<GroupCommit>)> {
+/// Starts a thread that forwards events to the supervisor, so that no other thread waits for it.
+fn start_event_sender() -> Result<SyncSender<Event>> {
+    let supervisor = File::from(io::stdin().as_fd().try_clone_to_owned()?);
+    let (sender, events) = sync_channel(MAX_QUEUED_EVENTS);
+    thread::spawn(move || {
+        for event in events {
+            // If the supervisor is gone, `control_loop` ends the process.
+            let _ = control::send(&supervisor, &event);
+        }
+    });
+    Ok(sender)
+}
+
+fn open_data(arguments: &Arguments) -> Result<(Persister, Wal, Membership)> {
+    let Arguments { folder, me, .. } = arguments;
     let server_count = arguments.addresses.len();
-    let (persister, wal) = data_dir::open_wal(&arguments.folder, arguments.me, server_count)?;
+    let (persister, wal) = data_dir::open_wal(folder, *me, server_count)?;
+    let members_path = data_dir::members_path(folder, *me);
+    let membership = Membership::load(members_path, &wal, *me, server_count)?;
+    Ok((persister, wal, membership))
+}
+
+/// Connects the persister to its log. Returns it with the queue that takes its saves to the disk.
+fn start_saving(
+    persister: Persister,
+    wal: Wal,
+    arguments: &Arguments,
+    events: SyncSender<Event>,
+) -> (Arc<Persister>, Arc<GroupCommit>) {
     let saves = Arc::new(GroupCommit::new(wal));
     thread::spawn({
         let saves = saves.clone();
@@ -165,11 +216,12 @@ fn open_persister(
         move |before, change| {
             saves.queue(before, change);
             if let Some(report) = monitor.observe(change) {
-                send_event(&supervisor, &Event::LargeSaves(report));
+                // This is only a hint, so it may be lost.
+                let _ = events.try_send(Event::LargeSaves(report));
             }
         }
     });
-    Ok((Arc::new(persister), saves))
+    (Arc::new(persister), saves)
 }
 
 /// Executes the supervisor's commands until it closes the socket.
@@ -203,8 +255,15 @@ fn crash(saves: &GroupCommit) {
 }
 
 /// Keeps the leader watch and the supervisor up to date, for as long as the process runs.
-fn report_status(raft: &Raft, persister: &Persister, watch: &LeaderWatch, supervisor: &File) -> ! {
-    let mut reported = None;
+fn report_status(
+    raft: &Raft,
+    persister: &Persister,
+    saves: &GroupCommit,
+    watch: &LeaderWatch,
+    events: &SyncSender<Event>,
+) -> ! {
+    let mut reported_status = None;
+    let mut reported_sync_time: Option<Duration> = None;
     loop {
         let (term, is_leader) = raft.get_state();
         watch.set_is_leader(is_leader);
@@ -214,15 +273,17 @@ fn report_status(raft: &Raft, persister: &Persister, watch: &LeaderWatch, superv
             raft_state_bytes: persister.raft_state_size(),
             snapshot_bytes: persister.snapshot_size(),
         };
-        if reported != Some(status) {
-            send_event(supervisor, &Event::Status(status));
-            reported = Some(status);
+        // If the queue is full, a later round reports what is true by then.
+        if reported_status != Some(status) && events.try_send(Event::Status(status)).is_ok() {
+            reported_status = Some(status);
+        }
+        let sync_time = Some(saves.sync_time()).filter(|time| *time >= SLOW_SYNC_TIME);
+        let change = sync_time
+            .unwrap_or_default()
+            .abs_diff(reported_sync_time.unwrap_or_default());
+        if change >= SLOW_SYNC_TIME && events.try_send(Event::SlowDisk(sync_time)).is_ok() {
+            reported_sync_time = sync_time;
         }
         sleep(STATUS_INTERVAL);
     }
-}
-
-fn send_event(supervisor: &File, event: &Event) {
-    // If the supervisor is gone, `control_loop` ends the process.
-    let _ = control::send(supervisor, event);
 }

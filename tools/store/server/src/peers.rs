@@ -3,9 +3,10 @@
 //! After the handshake, a connection carries one RPC at a time. A request is an array of the method
 //! and the arguments. The response is an array of the reply, or is empty if no handler ran.
 
-use crate::auth;
 use crate::group_commit::GroupCommit;
+use crate::membership::{Members, Membership, Verdict};
 use crate::resp::{protocol_error, read_array, write_array};
+use crate::{auth, control};
 use labrpc::Server;
 use parking_lot::Mutex;
 use std::collections::HashMap;
@@ -39,6 +40,8 @@ pub struct Peers {
     pub own: OnceLock<Server>,
     /// When each logged error last occurred.
     pub logged: Mutex<HashMap<String, Instant>>,
+    /// The cluster to which this server's data belongs, or `None` if the process has no data.
+    pub membership: Option<Membership>,
 }
 
 impl Peers {
@@ -89,13 +92,41 @@ impl Peers {
         socket.set_nodelay(true)?;
         socket.set_read_timeout(Some(CONNECT_TIMEOUT))?;
         let challenge: auth::Challenge = rand::random();
+        let mut members = None;
         if self.me == Some(server) {
+            // Another machine may answer, which must not take this server for a member.
             *self.sought.lock() = challenge.first_chunk().copied();
+        } else {
+            members = self.membership.as_ref().map(Membership::members);
         }
         let mut stream = BufReader::new(socket);
         let name = self.handshake_name(server);
-        auth::call(&mut stream, &self.secret, &name, challenge)?;
+        let ours = serde_json::to_vec(&members)?;
+        let theirs = auth::call(&mut stream, &self.secret, &name, challenge, &ours)?;
+        if members.is_some() {
+            self.check_cluster(&theirs)?;
+        }
         Ok(stream)
+    }
+
+    /// Fails if the members that another process sent are those of a different cluster. Exits if
+    /// this server is the one that does not belong.
+    fn check_cluster(&self, encoded_members: &[u8]) -> io::Result<()> {
+        let theirs: Option<Members> = serde_json::from_slice(encoded_members)?;
+        // A process that has only clerks belongs to no cluster.
+        let (Some(membership), Some(theirs)) = (&self.membership, theirs) else {
+            return Ok(());
+        };
+        match membership.meet(&theirs) {
+            Verdict::SameCluster => Ok(()),
+            Verdict::Refuse(message) => {
+                if let Some(message) = message {
+                    control::print_message(&message);
+                }
+                Err(ErrorKind::ConnectionRefused.into())
+            }
+            Verdict::Leave(error) => control::exit_for_unusable_data(&error),
+        }
     }
 
     /// Authenticates a caller that sent `greeting`, and serves it until the connection ends.
@@ -109,13 +140,15 @@ impl Peers {
         greeting: &[Vec<u8>],
         stream: &mut BufReader<TcpStream>,
     ) -> io::Result<()> {
-        let challenge = auth::parse_greeting(greeting)?;
+        let greeting = auth::parse_greeting(greeting)?;
         self.sought
             .lock()
-            .take_if(|sought| challenge.starts_with(sought));
+            .take_if(|sought| greeting.challenge.starts_with(sought));
         let name = self.handshake_name(self.me.unwrap_or_default());
         stream.get_ref().set_read_timeout(Some(CONNECT_TIMEOUT))?;
-        auth::answer(stream, &self.secret, &name, challenge)?;
+        let members = serde_json::to_vec(&self.membership.as_ref().map(Membership::members))?;
+        auth::answer(stream, &self.secret, &name, &members, &greeting)?;
+        self.check_cluster(greeting.members)?;
         stream.get_ref().set_read_timeout(None)
     }
 

@@ -3,17 +3,22 @@
 use crate::clerk_pool::{ClerkPool, NoClerk};
 use crate::command::{self, Command, DataCommand};
 use crate::info::{self, Statistics};
+use crate::reply_queue::{MAX_UNREAD_BYTES, ReplyQueue};
 use crate::resp::{self, Protocol, Reply, Request};
 use kvraft::Clerk;
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
-use std::io::{self, BufReader, Write};
-use std::net::TcpStream;
+use std::io::{self, BufReader};
+use std::net::{Shutdown, TcpStream};
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 /// How long a command waits for a leader. This is shorter than the usual timeouts of clients, so
 /// they get an error instead of sending the command again.
 const LEADER_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// A connection is closed after this many commands in a row were rejected because its client does
+/// not read. Their errors take up memory too.
+const MAX_REJECTED_COMMANDS: usize = 100_000;
 
 /// The state that all sessions of a server share.
 pub(crate) struct Shared {
@@ -29,8 +34,9 @@ pub(crate) struct Session<'a> {
     id: usize,
     name: Vec<u8>,
     protocol: Protocol,
-    /// Whether the client sent `MULTI`, but no `EXEC` or `DISCARD` yet. Libraries send a whole
-    /// transaction without waiting for replies, so rejecting `MULTI` alone would not stop it.
+    /// Whether the client sent `MULTI`, but no `EXEC` or `DISCARD` yet. The commands in between
+    /// are rejected instead of `MULTI`. Some libraries send them without waiting for its reply, and
+    /// others would take an error to mean that there is no transaction to end.
     is_in_transaction: bool,
     /// Whether a command in the current pipeline timed out. The others then fail without waiting.
     has_timed_out: bool,
@@ -53,31 +59,56 @@ impl<'a> Session<'a> {
     }
 
     /// Answers `request` and all later ones, until the connection ends.
-    pub(crate) fn run(mut self, mut request: Request) -> io::Result<()> {
+    pub(crate) fn run(mut self, request: io::Result<Request>) -> io::Result<()> {
+        let mut replies = ReplyQueue::new(self.stream.get_ref())?;
+        let result = self.answer_all(request, &mut replies);
+        if let Err(error) = &result
+            && error.kind() == io::ErrorKind::InvalidData
+        {
+            let reply = Reply::error(format!("Protocol error: {error}"));
+            replies.send(self.stream.get_ref(), reply.encode(self.protocol))?;
+        }
+        replies.finish(self.stream.get_ref());
+        result
+    }
+
+    fn answer_all(
+        &mut self,
+        first_request: io::Result<Request>,
+        replies: &mut ReplyQueue,
+    ) -> io::Result<()> {
         let max_bytes = self.shared.max_command_bytes;
+        let mut request = first_request?;
+        let mut rejected_commands = 0;
         loop {
+            let has_room = replies.wait_for_room();
+            rejected_commands = if has_room { 0 } else { rejected_commands + 1 };
+            if rejected_commands > MAX_REJECTED_COMMANDS {
+                return self.stream.get_ref().shutdown(Shutdown::Both);
+            }
             let reply = match request {
                 Request::Words(words) if is_http(&words[0]) => return Ok(()),
-                Request::Words(words) => self.answer(&words),
+                Request::Words(words) => self.answer(&words, has_room),
                 Request::TooLarge => Reply::error(format!(
                     "the command exceeds this store's limit of {max_bytes} bytes"
                 )),
             };
             let total_commands = &self.shared.statistics.total_commands;
             total_commands.fetch_add(1, Ordering::Relaxed);
-            let mut socket = self.stream.get_ref();
-            socket.write_all(&reply.encode(self.protocol))?;
+            replies.send(self.stream.get_ref(), reply.encode(self.protocol))?;
             if self.is_closing {
                 return Ok(());
             }
             if self.stream.buffer().is_empty() {
                 self.has_timed_out = false;
             }
-            request = read_request(self.stream, max_bytes)?;
+            request = resp::read_request(self.stream, max_bytes)?;
         }
     }
 
-    fn answer(&mut self, words: &[Vec<u8>]) -> Reply {
+    /// Runs a command. Without room for its reply, only the commands with a short reply that end the
+    /// connection or delimit a transaction run.
+    fn answer(&mut self, words: &[Vec<u8>], has_room: bool) -> Reply {
         let command = match command::parse(&words[0], &words[1..]) {
             Ok(command) => command,
             Err(error) => return error,
@@ -89,19 +120,21 @@ impl<'a> Session<'a> {
             }
             Command::Multi => {
                 self.is_in_transaction = true;
-                command::not_atomic_error("A transaction (MULTI)")
+                Reply::OK
             }
             Command::Exec if self.is_in_transaction => {
                 self.is_in_transaction = false;
-                Reply::Error("EXECABORT Transaction discarded because of previous errors.".into())
+                Reply::Error("EXECABORT Transaction discarded, because this store has none.".into())
             }
             Command::Discard if self.is_in_transaction => {
                 self.is_in_transaction = false;
                 Reply::OK
             }
-            _ if self.is_in_transaction => {
-                Reply::error("the command did not run, because it follows MULTI. Send DISCARD.")
-            }
+            _ if self.is_in_transaction => command::not_atomic_error("A transaction (MULTI)"),
+            _ if !has_room => Reply::error(format!(
+                "the command did not run, because {MAX_UNREAD_BYTES} bytes of replies are unread. \
+                 Send shorter pipelines."
+            )),
             Command::Exec => Reply::error("EXEC without MULTI"),
             Command::Discard => Reply::error("DISCARD without MULTI"),
             Command::Data(command) => {
@@ -164,20 +197,6 @@ impl<'a> Session<'a> {
             }
         }
     }
-}
-
-/// Reads a request. If it is malformed, tells the client before returning the error.
-pub(crate) fn read_request(
-    stream: &mut BufReader<TcpStream>,
-    max_bytes: usize,
-) -> io::Result<Request> {
-    let request = resp::read_request(stream, max_bytes);
-    if let Err(error) = &request
-        && error.kind() == io::ErrorKind::InvalidData
-    {
-        write!(stream.get_ref(), "-ERR Protocol error: {error}\r\n")?;
-    }
-    request
 }
 
 fn execute(clerk: &mut Clerk, command: &DataCommand<'_>) -> Reply {

@@ -1,37 +1,35 @@
 //! The write-ahead log, which makes a server's `Persister` durable.
 //!
-//! The file starts with a title line that names its format and its owner. One record follows for
-//! each batch of saves. A record consists of this header, then Raft's state, and then the snapshot:
-//!
-//! | Bytes | Field |
-//! | --- | --- |
-//! | 1 | The kind of save |
-//! | 8 | The length of the state |
-//! | 8 | The length of the snapshot |
-//! | 4 | The checksum of the state and the snapshot |
-//! | 4 | The checksum of the fields above |
-//!
-//! Numbers are little-endian, and checksums are CRC-32. Zeros may follow the last record. A crash
-//! can damage only the last record, which no message depends on yet.
+//! The file starts with a [`title`] line. One [`record`] follows for each batch of saves, and zeros
+//! follow the last record. A crash can tear only the last record, and only before it is synced, so
+//! no message depends on it. Any other damage is an error. The [`marker`] tells the two apart.
 
-use anyhow::{Context, Result, ensure};
+mod marker;
+mod record;
+mod title;
+
+use crate::{control, durable_file};
+use anyhow::{Context, Result, anyhow, bail, ensure};
+use marker::Marker;
+pub(crate) use marker::marker_path;
 use raft::{Change, Persister};
+pub(crate) use record::RecordKind;
 use std::fs::{self, File};
 use std::io::{self, ErrorKind, Read, Write};
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
-
-const TITLE_PREFIX: &str = "key/value server, format 1, ";
-const MAX_TITLE_BYTES: u64 = 100;
-const HEADER_BYTES: usize = 25;
-
-/// A header with a greater length is invalid. This makes it far less likely that the bytes of a
-/// torn record look like a header by chance.
-const MAX_PART_BYTES: u64 = 1 << 40;
+use title::{MAX_TITLE_BYTES, Title};
 
 /// The file grows by this many zeros at a time. A save that extends the file is slower, because the
-/// file system has to sync the new length too.
+/// file system has to sync the new length too. This is part of the format, because [`replay`]
+/// computes how long a file must be.
 const PREALLOCATED_BYTES: usize = 256 << 10;
+
+/// What to do about a server that has lost some or all of its data.
+pub(crate) const LOST_DATA_ADVICE: &str = "\
+    A server that has forgotten votes or log entries could lose acknowledged writes if it rejoined.\n\
+    Leave it down. The other servers keep the store available if they are a majority.\n\
+    To start over with an empty store, stop all servers and delete the data of all of them.";
 
 /// Returns the name of a file's owner, such as "server 1 of 3".
 pub(crate) fn owner_title(server: usize, server_count: usize) -> String {
@@ -41,33 +39,120 @@ pub(crate) fn owner_title(server: usize, server_count: usize) -> String {
 /// Returns the number of servers in a file's title, or `None` if there is no valid title.
 pub(crate) fn read_cluster_size(path: &Path) -> Option<usize> {
     let mut start = Vec::new();
-    let mut file = File::open(path).ok()?.take(MAX_TITLE_BYTES);
+    let mut file = File::open(path).ok()?.take(MAX_TITLE_BYTES as u64);
     file.read_to_end(&mut start).ok()?;
-    let start = String::from_utf8_lossy(&start);
-    let owner = start.lines().next()?.strip_prefix(TITLE_PREFIX)?;
-    owner.rsplit_once(" of ")?.1.parse().ok()
+    let (title, _) = Title::parse(&start)?;
+    title.owner.rsplit_once(" of ")?.1.parse().ok()
 }
 
 /// Opens or creates the file of `owner`, such as "server 1 of 3". Returns a persister that holds
-/// its contents in memory, and the open log.
+/// its contents in memory, and the open log. A damaged file is an error, and is left as it is.
 pub fn open(path: &Path, owner: &str) -> Result<(Persister, Wal)> {
-    let name = path.display();
-    let title = format!("{TITLE_PREFIX}{owner}\n").into_bytes();
-    let bytes = match fs::read(path) {
-        Err(error) if error.kind() == ErrorKind::NotFound => title.clone(),
-        result => result.with_context(|| format!("cannot read {name}"))?,
+    let (title, persister) = match fs::read(path) {
+        Ok(bytes) => recover(path, owner, &bytes)?,
+        Err(error) if error.kind() == ErrorKind::NotFound => (Title::new(owner), Persister::new()),
+        Err(error) => return Err(error).context(format!("cannot read {}", path.display())),
     };
-    ensure!(
-        bytes.starts_with(&title),
-        "{name} is not the file of {owner} in format 1. It starts with {:?}.",
-        String::from_utf8_lossy(&bytes[..bytes.len().min(title.len())])
-    );
-    let persister = replay(&bytes[title.len()..])
-        .with_context(|| format!("{name} is damaged, and some of its persisted state is lost"))?;
     let state = persister.read_raft_state();
-    let wal = Wal::create(path, title, &state, &persister.read_snapshot())
+    let log = LogFile::create(path, &title, &state, &persister.read_snapshot())
         .with_context(|| describe_save_error(path))?;
+    let marker_path = marker_path(path);
+    durable_file::write(&marker_path, &log.marker().encode())?;
+    let marker_file = File::options().write(true).open(&marker_path);
+    let wal = Wal {
+        path: path.to_path_buf(),
+        log,
+        marker_file: marker_file.with_context(|| describe_save_error(&marker_path))?,
+    };
     Ok((persister, wal))
+}
+
+/// Returns the title and the contents of an existing file. If its last record is torn, reports that
+/// and keeps a copy of the file.
+fn recover(path: &Path, owner: &str, bytes: &[u8]) -> Result<(Title, Persister)> {
+    let name = path.display();
+    let damaged = |evidence| anyhow!("{name} is damaged.\n{evidence}\n{LOST_DATA_ADVICE}");
+    let (title, first_record) = Title::parse(bytes)
+        .context("Its first line is not that of a server's file in format 1 or 2.")
+        .map_err(damaged)?;
+    ensure!(
+        title.owner == owner,
+        "{name} is the file of {}, not of {owner}.\nMove the right file back.",
+        title.owner.escape_debug()
+    );
+    let (persister, intact_bytes) = replay(bytes, first_record).map_err(damaged)?;
+    check_marker(path, &title, intact_bytes as u64).map_err(damaged)?;
+    if bytes[intact_bytes..].iter().any(|byte| *byte != 0) {
+        let copy = path.with_extension(format!("torn-{}", title.generation));
+        durable_file::write(&copy, bytes)?;
+        control::print_message(&format!(
+            "Note: dropped an incomplete record at byte {intact_bytes} of {name}.\n\
+             A crash or a full disk leaves such a record if it interrupts a save.\n\
+             A copy of the file is in {}.",
+            copy.display()
+        ));
+    }
+    Ok((title, persister))
+}
+
+/// Applies the intact records to a new persister, and returns it with the offset at which they end.
+/// Fails with the evidence if no crash explains the rest of the file.
+fn replay(file: &[u8], first_record: usize) -> Result<(Persister, usize)> {
+    let persister = Persister::new();
+    let mut rest = &file[first_record..];
+    let mut end = first_record;
+    let mut allocated_bytes = 0;
+    let mut min_file_bytes = 0;
+    while let Some(change) = record::take(&mut rest) {
+        match change {
+            Change::Append(state) => persister.append_raft_state(state),
+            Change::State(state) => persister.save_raft_state(state),
+            Change::StateAndSnapshot(state, snapshot) => {
+                persister.save_state_and_snapshot(state, snapshot);
+            }
+        }
+        let is_first = end == first_record;
+        end = file.len() - rest.len();
+        // A crash can cut off the zeros that were written with this record, but no earlier ones.
+        min_file_bytes = allocated_bytes;
+        if end > allocated_bytes {
+            allocated_bytes = end + PREALLOCATED_BYTES;
+        }
+        // The first write is always complete, because the file is renamed only after its sync.
+        if is_first {
+            min_file_bytes = allocated_bytes;
+        }
+    }
+    ensure!(
+        end > first_record,
+        "Its first record is missing or invalid."
+    );
+    ensure!(
+        file.len() >= min_file_bytes,
+        "It has {} bytes, but it had at least {min_file_bytes}.",
+        file.len()
+    );
+    ensure!(
+        !record::has_later_record(rest),
+        "The record at byte {end} is invalid, and it is not the last one."
+    );
+    Ok((persister, end))
+}
+
+/// Fails with the evidence if the marker shows that more than `intact_bytes` were synced.
+fn check_marker(path: &Path, title: &Title, intact_bytes: u64) -> Result<()> {
+    // The marker of other data says nothing about this file. The other servers reject such a file.
+    let Some(marker) = Marker::read(path).filter(|marker| marker.data_id == title.data_id) else {
+        return Ok(());
+    };
+    if marker.generation > title.generation {
+        bail!("It is an older copy of the file that the server last wrote.");
+    }
+    if marker.generation == title.generation && marker.synced_bytes > intact_bytes {
+        let synced_bytes = marker.synced_bytes;
+        bail!("The server had synced {synced_bytes} bytes, but only {intact_bytes} are intact.");
+    }
+    Ok(())
 }
 
 fn describe_save_error(path: &Path) -> String {
@@ -77,110 +162,49 @@ fn describe_save_error(path: &Path) -> String {
     )
 }
 
-/// Renames a file, and waits until the new name is on the disk.
-pub(crate) fn rename_durably(from: &Path, to: &Path) -> io::Result<()> {
-    fs::rename(from, to)?;
-    let folder = to.parent().filter(|folder| *folder != Path::new(""));
-    File::open(folder.unwrap_or(Path::new(".")))?.sync_all()
-}
-
-/// Applies the records to a new persister. Returns `None` if a crash cannot explain their damage.
-fn replay(records: &[u8]) -> Option<Persister> {
-    let persister = Persister::new();
-    let mut rest = records;
-    while let Some(change) = take_record(&mut rest) {
-        match change {
-            Change::Append(state) => persister.append_raft_state(state),
-            Change::State(state) => persister.save_raft_state(state),
-            Change::StateAndSnapshot(state, snapshot) => {
-                persister.save_state_and_snapshot(state, snapshot);
-            }
-        }
-    }
-    // A crash cannot tear the first record, because the file is renamed only after that is synced.
-    let is_first_torn = !records.is_empty() && rest.len() == records.len();
-    let mut later_headers = rest.windows(HEADER_BYTES).skip(1);
-    let has_later_record = later_headers.any(|bytes| Header::decode(bytes).is_some());
-    (!is_first_torn && !has_later_record).then_some(persister)
-}
-
-/// Removes the first record from `records` and decodes it, if it is intact.
-fn take_record<'a>(records: &mut &'a [u8]) -> Option<Change<'a>> {
-    let (header, rest) = records.split_at_checked(HEADER_BYTES)?;
-    let header = Header::decode(header)?;
-    let (state, rest) = rest.split_at_checked(header.state_bytes as usize)?;
-    let (snapshot, rest) = rest.split_at_checked(header.snapshot_bytes as usize)?;
-    if header.body_checksum != body_checksum(state, snapshot) {
-        return None;
-    }
-    *records = rest;
-    Some(match header.kind {
-        RecordKind::Append => Change::Append(state),
-        RecordKind::State => Change::State(state.to_vec()),
-        RecordKind::StateAndSnapshot => Change::StateAndSnapshot(state.to_vec(), snapshot.into()),
-    })
-}
-
-fn body_checksum(state: &[u8], snapshot: &[u8]) -> u32 {
-    let mut hasher = crc32fast::Hasher::new();
-    hasher.update(state);
-    hasher.update(snapshot);
-    hasher.finalize()
-}
-
-/// The kind of [`Change`] that a record holds.
-#[derive(Clone, Copy, Default, PartialEq)]
-pub(crate) enum RecordKind {
-    #[default]
-    Append = 0,
-    State = 1,
-    StateAndSnapshot = 2,
-}
-
-struct Header {
-    kind: RecordKind,
-    state_bytes: u64,
-    snapshot_bytes: u64,
-    body_checksum: u32,
-}
-
-impl Header {
-    fn encode(&self) -> Vec<u8> {
-        let mut bytes = vec![self.kind as u8];
-        bytes.extend(self.state_bytes.to_le_bytes());
-        bytes.extend(self.snapshot_bytes.to_le_bytes());
-        bytes.extend(self.body_checksum.to_le_bytes());
-        bytes.extend(crc32fast::hash(&bytes).to_le_bytes());
-        bytes
-    }
-
-    /// Returns `None` unless `bytes` is a valid header.
-    fn decode(bytes: &[u8]) -> Option<Header> {
-        let (fields, checksum) = bytes.split_last_chunk()?;
-        let (kind, rest) = fields.split_first()?;
-        let (state_bytes, rest) = rest.split_first_chunk()?;
-        let (snapshot_bytes, rest) = rest.split_first_chunk()?;
-        let header = Header {
-            kind: match kind {
-                0 => RecordKind::Append,
-                1 => RecordKind::State,
-                2 => RecordKind::StateAndSnapshot,
-                _ => return None,
-            },
-            state_bytes: u64::from_le_bytes(*state_bytes),
-            snapshot_bytes: u64::from_le_bytes(*snapshot_bytes),
-            body_checksum: u32::from_le_bytes(*rest.first_chunk()?),
-        };
-        let is_valid = header.state_bytes.max(header.snapshot_bytes) < MAX_PART_BYTES
-            && crc32fast::hash(fields) == u32::from_le_bytes(*checksum);
-        is_valid.then_some(header)
-    }
-}
-
 /// An open write-ahead log.
 pub struct Wal {
     path: PathBuf,
-    title: Vec<u8>,
+    log: LogFile,
+    marker_file: File,
+}
+
+impl Wal {
+    /// Returns the random number that was chosen when this server's data was created.
+    pub(crate) fn data_id(&self) -> u64 {
+        self.log.title.data_id
+    }
+
+    /// Returns the size of the title and the records.
+    pub(crate) fn used_bytes(&self) -> u64 {
+        self.log.used_bytes
+    }
+
+    /// Compacts the log, by replacing the file with one that holds only `state` and `snapshot`.
+    pub(crate) fn replace(&mut self, state: &[u8], snapshot: &[u8]) -> Result<()> {
+        self.log = LogFile::create(&self.path, &self.log.title, state, snapshot)
+            .with_context(|| describe_save_error(&self.path))?;
+        self.update_marker()
+    }
+
+    /// Appends a record, and waits until it is on the disk.
+    pub(crate) fn append(&mut self, kind: RecordKind, state: &[u8], snapshot: &[u8]) -> Result<()> {
+        self.log
+            .write_record(kind, state, snapshot)
+            .with_context(|| describe_save_error(&self.path))?;
+        self.update_marker()
+    }
+
+    fn update_marker(&self) -> Result<()> {
+        self.marker_file
+            .write_all_at(&self.log.marker().encode(), 0)
+            .with_context(|| describe_save_error(&marker_path(&self.path)))
+    }
+}
+
+/// One generation of the log.
+struct LogFile {
+    title: Title,
     file: File,
     /// The offset at which the last record ends.
     used_bytes: u64,
@@ -188,57 +212,38 @@ pub struct Wal {
     allocated_bytes: u64,
 }
 
-impl Wal {
-    /// Atomically replaces the file with one whose only record holds `state` and `snapshot`.
-    fn create(path: &Path, title: Vec<u8>, state: &[u8], snapshot: &[u8]) -> io::Result<Wal> {
+impl LogFile {
+    /// Atomically replaces the file with the generation after `previous`, whose only record holds
+    /// `state` and `snapshot`.
+    fn create(path: &Path, previous: &Title, state: &[u8], snapshot: &[u8]) -> io::Result<LogFile> {
         let temporary = path.with_extension("new");
-        let mut wal = Wal {
-            path: path.to_path_buf(),
+        let mut log = LogFile {
+            title: Title {
+                generation: previous.generation + 1,
+                ..previous.clone()
+            },
             file: File::create(&temporary)?,
-            used_bytes: title.len() as u64,
+            used_bytes: 0,
             allocated_bytes: 0,
-            title,
         };
-        if let Err(error) = wal.write_initial_contents(state, snapshot) {
+        if let Err(error) = log.write_initial_contents(state, snapshot) {
             // If the disk is full, other servers may need the space.
             let _ = fs::remove_file(&temporary);
             return Err(error);
         }
-        rename_durably(&temporary, path)?;
-        Ok(wal)
+        durable_file::rename(&temporary, path)?;
+        Ok(log)
     }
 
     fn write_initial_contents(&mut self, state: &[u8], snapshot: &[u8]) -> io::Result<()> {
-        self.file.write_all(&self.title)?;
+        let title = self.title.encode();
+        self.file.write_all(&title)?;
+        self.used_bytes = title.len() as u64;
         self.write_record(RecordKind::StateAndSnapshot, state, snapshot)
     }
 
-    /// Returns the size of the title and the records.
-    pub(crate) fn used_bytes(&self) -> u64 {
-        self.used_bytes
-    }
-
-    /// Compacts the log, by replacing the file with one that holds only `state` and `snapshot`.
-    pub(crate) fn replace(&mut self, state: &[u8], snapshot: &[u8]) -> Result<()> {
-        *self = Wal::create(&self.path, self.title.clone(), state, snapshot)
-            .with_context(|| describe_save_error(&self.path))?;
-        Ok(())
-    }
-
-    /// Appends a record, and waits until it is on the disk.
-    pub(crate) fn append(&mut self, kind: RecordKind, state: &[u8], snapshot: &[u8]) -> Result<()> {
-        self.write_record(kind, state, snapshot)
-            .with_context(|| describe_save_error(&self.path))
-    }
-
     fn write_record(&mut self, kind: RecordKind, state: &[u8], snapshot: &[u8]) -> io::Result<()> {
-        let header = Header {
-            kind,
-            state_bytes: state.len() as u64,
-            snapshot_bytes: snapshot.len() as u64,
-            body_checksum: body_checksum(state, snapshot),
-        };
-        let mut record = [&header.encode(), state, snapshot].concat();
+        let mut record = record::encode(kind, state, snapshot);
         let offset = self.used_bytes;
         self.used_bytes += record.len() as u64;
         if self.used_bytes > self.allocated_bytes {
@@ -248,103 +253,189 @@ impl Wal {
         self.file.write_all_at(&record, offset)?;
         self.file.sync_data()
     }
+
+    fn marker(&self) -> Marker {
+        Marker {
+            data_id: self.title.data_id,
+            generation: self.title.generation,
+            synced_bytes: self.used_bytes,
+        }
+    }
 }
 
 #[cfg(test)]
 mod tests {
+    use super::record::HEADER_BYTES;
     use super::*;
+    use tempfile::TempDir;
 
     const TEST_OWNER: &str = "server 0 of 3";
 
-    /// Raft's state and the snapshot.
-    type Contents = (Vec<u8>, Vec<u8>);
-
-    fn contents(persister: &Persister) -> Contents {
-        let snapshot = persister.read_snapshot().to_vec();
-        (persister.read_raft_state(), snapshot)
+    /// The files as they were just after one record was synced.
+    struct Stage {
+        file: Vec<u8>,
+        marker: Vec<u8>,
+        /// The offset at which the record ends.
+        end: usize,
+        state: &'static [u8],
     }
 
-    /// Returns a persister that writes one record for each save.
-    fn reopen(path: &Path) -> Result<Persister> {
-        let (persister, mut wal) = open(path, TEST_OWNER)?;
-        Ok(persister.on_disk(move |_, change| {
-            let result = match change {
-                Change::Append(state) => wal.append(RecordKind::Append, state, &[]),
-                Change::State(state) => wal.append(RecordKind::State, state, &[]),
-                Change::StateAndSnapshot(state, snapshot) => {
-                    wal.append(RecordKind::StateAndSnapshot, state, snapshot)
-                }
+    /// A log with records of each kind. The last two extend the file.
+    struct Sample {
+        folder: TempDir,
+        path: PathBuf,
+        stages: Vec<Stage>,
+    }
+
+    impl Sample {
+        fn new() -> Sample {
+            let folder = tempfile::tempdir().unwrap();
+            let path = folder.path().join("server-0");
+            let (_, mut wal) = open(&path, TEST_OWNER).unwrap();
+            let capture = |wal: &Wal, state| Stage {
+                file: fs::read(&path).unwrap(),
+                marker: fs::read(marker_path(&path)).unwrap(),
+                end: wal.used_bytes() as usize,
+                state,
             };
-            result.unwrap();
-        }))
-    }
-
-    /// Makes saves of each kind. For each record, returns its end and the contents up to there.
-    fn write_sample(path: &Path) -> Vec<(usize, Contents)> {
-        let persister = reopen(path).unwrap();
-        let mut end = TITLE_PREFIX.len() + TEST_OWNER.len() + 1;
-        let mut records = Vec::new();
-        let mut note_record = |body_bytes: usize| {
-            end += HEADER_BYTES + body_bytes;
-            records.push((end, contents(&persister)));
-        };
-        note_record(0);
-        persister.append_raft_state(b"1");
-        note_record(1);
-        persister.save_raft_state(b"two".to_vec());
-        note_record(3);
-        persister.save_state_and_snapshot(b"three".to_vec(), vec![3; 40]);
-        note_record(45);
-        persister.append_raft_state(b"4");
-        note_record(1);
-        persister.append_raft_state(b"5");
-        note_record(1);
-        records
-    }
-
-    #[test]
-    fn a_file_that_is_truncated_anywhere_keeps_the_earlier_saves() {
-        let folder = tempfile::tempdir().unwrap();
-        let path = folder.path().join("server-0");
-        let records = write_sample(&path);
-        let file = fs::read(&path).unwrap();
-        assert!(file[records[5].0..].iter().all(|byte| *byte == 0));
-        for length in records[0].0..=records[5].0 {
-            let (_, expected) = records.iter().rfind(|(end, _)| *end <= length).unwrap();
-            for zeros in [0, 1, 100] {
-                fs::write(&path, [&file[..length], &vec![0; zeros]].concat()).unwrap();
-                let persister = reopen(&path).unwrap();
-                assert_eq!(&contents(&persister), expected, "{length} + {zeros} bytes");
-                persister.append_raft_state(b"!");
-                assert_eq!(contents(&reopen(&path).unwrap()), contents(&persister));
+            let mut stages = vec![capture(&wal, b"")];
+            let large = vec![7; PREALLOCATED_BYTES];
+            for (kind, saved, snapshot, state) in [
+                (RecordKind::Append, "1", &[][..], "1"),
+                (RecordKind::State, "two", &[], "two"),
+                (RecordKind::StateAndSnapshot, "3", &[3; 4], "3"),
+                (RecordKind::Append, "4", &[], "34"),
+                (RecordKind::StateAndSnapshot, "5", &large, "5"),
+                (RecordKind::StateAndSnapshot, "6", &large, "6"),
+            ] {
+                wal.append(kind, saved.as_bytes(), snapshot).unwrap();
+                stages.push(capture(&wal, state.as_bytes()));
+            }
+            Sample {
+                folder,
+                path,
+                stages,
             }
         }
-        fs::write(&path, &file[..records[0].0 - 1]).unwrap();
-        assert!(reopen(&path).is_err(), "the only record is torn");
+
+        /// Returns Raft's state in `file`, without rewriting anything.
+        fn recover(&self, file: &[u8]) -> Result<Vec<u8>> {
+            let (_, persister) = recover(&self.path, TEST_OWNER, file)?;
+            Ok(persister.read_raft_state())
+        }
+
+        fn set_marker(&self, marker: &[u8]) {
+            fs::write(marker_path(&self.path), marker).unwrap();
+        }
+
+        fn is_refused(&self, file: &[u8]) -> bool {
+            self.recover(file)
+                .is_err_and(|error| error.to_string().contains("is damaged"))
+        }
     }
 
     #[test]
-    fn damage_before_the_last_record_is_reported() {
-        let folder = tempfile::tempdir().unwrap();
-        let path = folder.path().join("server-0");
-        let records = write_sample(&path);
-        let file = fs::read(&path).unwrap();
-        for offset in records[0].0 - HEADER_BYTES..records[4].0 {
-            let mut damaged = file.clone();
-            damaged[offset] ^= 0x80;
-            fs::write(&path, &damaged).unwrap();
-            let error = reopen(&path).map(drop).unwrap_err();
-            assert!(error.to_string().contains("damaged"), "byte {offset}");
+    fn a_crash_during_any_write_keeps_the_earlier_saves() {
+        let sample = Sample::new();
+        for pair in sample.stages.windows(2) {
+            let [before, after] = pair else { panic!() };
+            sample.set_marker(&before.marker);
+            for cut in [0, 1, HEADER_BYTES].map(|bytes| before.end + bytes) {
+                // The disk received only the start of the record, or only its end.
+                let mut start = after.file[..cut].to_vec();
+                start.resize(before.file.len().max(cut), 0);
+                let mut end = after.file.clone();
+                end[before.end..after.end.min(cut + 2)].fill(0);
+                assert_eq!(sample.recover(&start).unwrap(), before.state, "{cut}");
+                assert_eq!(sample.recover(&end).unwrap(), before.state, "{cut}");
+            }
+            // The record arrived, but its zeros and the marker did not.
+            let whole = &after.file[..after.end.max(before.file.len())];
+            assert_eq!(sample.recover(whole).unwrap(), after.state);
         }
+    }
+
+    #[test]
+    fn a_torn_record_is_dropped_and_a_copy_is_kept() {
+        let sample = Sample::new();
+        let mut torn = sample.stages[4].file.clone();
+        torn[sample.stages[4].end - 1] = 0;
+        fs::write(&sample.path, &torn).unwrap();
+        sample.set_marker(&sample.stages[3].marker);
+        for _ in 0..2 {
+            let (persister, _) = open(&sample.path, TEST_OWNER).unwrap();
+            assert_eq!(persister.read_raft_state(), b"3");
+            assert_eq!(persister.read_snapshot()[..], [3; 4]);
+        }
+        assert!(fs::read(sample.path.with_extension("torn-1")).unwrap() == torn);
+        assert_eq!(fs::read_dir(&sample.folder).unwrap().count(), 3);
+    }
+
+    #[test]
+    fn damage_to_any_synced_byte_is_refused() {
+        let sample = Sample::new();
+        let stage = &sample.stages[4];
+        sample.set_marker(&stage.marker);
+        assert_eq!(sample.recover(&stage.file).unwrap(), stage.state);
+        for offset in 0..stage.end {
+            let mut flipped = stage.file.clone();
+            flipped[offset] ^= 0x80;
+            assert!(sample.is_refused(&flipped), "flipped {offset}");
+            let mut zeroed = stage.file.clone();
+            zeroed[offset..].fill(0);
+            assert!(sample.is_refused(&zeroed), "zeroed from {offset}");
+            assert!(sample.is_refused(&stage.file[..offset]), "cut at {offset}");
+        }
+    }
+
+    #[test]
+    fn most_damage_is_refused_even_without_a_marker() {
+        let sample = Sample::new();
+        sample.set_marker(b"");
+        let stage = &sample.stages[4];
+        for offset in 0..sample.stages[3].end {
+            let mut flipped = stage.file.clone();
+            flipped[offset] ^= 0x80;
+            assert!(sample.is_refused(&flipped), "flipped {offset}");
+        }
+        for length in (0..=stage.end).chain([stage.file.len() - 1]) {
+            assert!(sample.is_refused(&stage.file[..length]), "cut at {length}");
+        }
+    }
+
+    #[test]
+    fn an_older_copy_is_refused_and_left_unchanged() {
+        let sample = Sample::new();
+        assert!(sample.is_refused(&sample.stages[5].file));
+        open(&sample.path, TEST_OWNER).unwrap();
+        let older = &sample.stages[6].file;
+        fs::write(&sample.path, older).unwrap();
+        for _ in 0..2 {
+            let error = open(&sample.path, TEST_OWNER).map(drop).unwrap_err();
+            assert!(error.to_string().contains("older copy"), "{error}");
+        }
+        assert!(fs::read(&sample.path).unwrap() == *older);
+    }
+
+    #[test]
+    fn a_file_in_format_1_gets_a_lasting_data_id() {
+        let sample = Sample::new();
+        let stage = &sample.stages[4];
+        let (_, first_record) = Title::parse(&stage.file).unwrap();
+        let title = b"key/value server, format 1, server 0 of 3\n";
+        fs::write(&sample.path, [title, &stage.file[first_record..]].concat()).unwrap();
+        sample.set_marker(b"");
+        let (_, converted) = open(&sample.path, TEST_OWNER).unwrap();
+        let (persister, reopened) = open(&sample.path, TEST_OWNER).unwrap();
+        assert_eq!(persister.read_raft_state(), stage.state);
+        assert_eq!(reopened.data_id(), converted.data_id());
     }
 
     #[test]
     fn the_file_of_another_server_is_rejected() {
-        let folder = tempfile::tempdir().unwrap();
-        let path = folder.path().join("server-0");
-        write_sample(&path);
-        assert_eq!(read_cluster_size(&path), Some(3));
-        let error = open(&path, "server 0 of 5").map(drop).unwrap_err();
+        let sample = Sample::new();
+        assert_eq!(read_cluster_size(&sample.path), Some(3));
+        let error = open(&sample.path, "server 0 of 5").map(drop).unwrap_err();
         assert!(error.to_string().contains(TEST_OWNER), "{error}");
     }
 }

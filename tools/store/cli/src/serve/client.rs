@@ -1,20 +1,12 @@
 //! The prompt's clerk. It has its own thread, so the user can repair the cluster while it waits.
 
+use super::console;
 use anyhow::{Result, ensure};
-use kvraft::make_clerk;
-use labrpc::ClientEnd;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::mpsc::{Sender, channel};
 use std::thread::{self, JoinHandle};
-
-/// A key/value operation that the user typed.
-#[derive(Debug, PartialEq)]
-pub enum Operation {
-    Get { key: String },
-    Put { key: String, value: String },
-    Append { key: String, value: String },
-}
+use store_server::clerk_process::{Operation, RemoteClerk};
 
 /// A thread that runs operations in order, and prints their results.
 pub struct Client {
@@ -25,20 +17,23 @@ pub struct Client {
 
 impl Client {
     /// Starts the thread. It first reads a key, so it becomes idle once the store answers.
-    pub fn start(ends: Vec<ClientEnd>) -> Client {
+    pub fn start(mut clerk: RemoteClerk) -> Client {
         let (operations, receiver) = channel();
         let unfinished = Arc::new(AtomicUsize::new(1));
         let thread = thread::spawn({
             let unfinished = unfinished.clone();
             move || {
-                let mut clerk = make_clerk(ends);
-                clerk.get("");
+                if clerk.run(&Operation::Get { key: String::new() }).is_none() {
+                    return;
+                }
                 unfinished.fetch_sub(1, Ordering::SeqCst);
                 for operation in receiver {
-                    match operation {
-                        Operation::Get { key } => println!("{:?}", clerk.get(&key)),
-                        Operation::Put { key, value } => clerk.put(&key, &value),
-                        Operation::Append { key, value } => clerk.append(&key, &value),
+                    match (&operation, clerk.run(&operation)) {
+                        (_, None) => return,
+                        (Operation::Get { .. }, Some(value)) => {
+                            console::print(&format!("{value:?}"))
+                        }
+                        (_, Some(_)) => console::print("OK"),
                     }
                     unfinished.fetch_sub(1, Ordering::SeqCst);
                 }
@@ -54,7 +49,7 @@ impl Client {
     /// Queues an operation.
     pub fn submit(&self, operation: Operation) {
         self.unfinished.fetch_add(1, Ordering::SeqCst);
-        // If the thread has panicked, `check_alive` reports that.
+        // If the clerk has panicked, `check_alive` reports that.
         let _ = self.operations.send(operation);
     }
 

@@ -3,12 +3,12 @@
 //! The client appends 1, 2, 3 and so on to a new key. After each fault, it reads the key back and
 //! compares the value with the appends that were acknowledged.
 
+use super::console;
 use harness::record::actions::Action;
-use kvraft::{Clerk, make_clerk};
-use labrpc::ClientEnd;
 use std::sync::mpsc::{Receiver, Sender, TryRecvError, channel};
 use std::thread::{self, JoinHandle, sleep};
 use std::time::{Duration, Instant};
+use store_server::clerk_process::{Operation, RemoteClerk};
 
 /// The time between two appends.
 const APPEND_INTERVAL: Duration = Duration::from_millis(50);
@@ -24,11 +24,11 @@ pub struct Demo {
 }
 
 impl Demo {
-    pub fn start(ends: Vec<ClientEnd>) -> Demo {
+    pub fn start(clerk: RemoteClerk) -> Demo {
         let key = format!("demo-{:08x}", rand::random::<u32>());
         println!("demo: appending 1, 2, 3 and so on to the key {key}. Try crash leader.");
         let (steps, receiver) = channel();
-        let thread = thread::spawn(move || append_until_stopped(make_clerk(ends), &key, &receiver));
+        let thread = thread::spawn(move || append_until_stopped(clerk, &key, &receiver));
         Demo { steps, thread }
     }
 
@@ -43,9 +43,10 @@ impl Demo {
         let _ = self.steps.send(format!("`{action}`"));
     }
 
-    /// Makes the client run a last check and stop.
-    pub fn stop(self) {
+    /// Makes the client run a last check and stop. Returns its thread, which ends after that.
+    pub fn stop(self) -> JoinHandle<()> {
         drop(self.steps);
+        self.thread
     }
 }
 
@@ -82,33 +83,45 @@ impl Observation {
     }
 }
 
-fn append_until_stopped(mut clerk: Clerk, key: &str, steps: &Receiver<String>) {
+fn append_until_stopped(mut clerk: RemoteClerk, key: &str, steps: &Receiver<String>) {
     let mut observation = Observation::default();
     for count in 1.. {
         sleep(APPEND_INTERVAL);
         let started = Instant::now();
-        clerk.append(key, &format!("{count} "));
+        let append = Operation::Append {
+            key: key.to_string(),
+            value: format!("{count} "),
+        };
+        if clerk.run(&append).is_none() {
+            return;
+        }
         if observation.record(started, steps) && !observation.is_due() {
             continue;
         }
         let started = Instant::now();
-        let value = clerk.get(key);
+        let Some(value) = clerk.run(&Operation::Get { key: key.into() }) else {
+            return;
+        };
         let is_running = observation.record(started, steps);
         if let Some(problem) = find_problem(&value, count) {
-            println!("demo: FAILED: {problem}. Type get {key} to see the value.");
+            console::print(&format!(
+                "demo: FAILED: {problem}. Type get {key} to see the value."
+            ));
             return;
         }
         if observation.is_due() {
-            println!(
+            console::print(&format!(
                 "demo: after {}, the store was unavailable for up to {:.2} s.",
                 observation.steps.join(", "),
                 observation.longest_operation.as_secs_f64()
-            );
+            ));
             observation = Observation::default();
         }
-        println!("demo: read back all {count} appends in order. None was lost or repeated.");
+        console::print(&format!(
+            "demo: read back all {count} appends in order. None was lost or repeated."
+        ));
         if !is_running {
-            println!("demo: stopped.");
+            console::print("demo: stopped.");
             return;
         }
     }

@@ -1,39 +1,54 @@
 //! Prints the supervisor's notices at the prompt.
 
-use super::status::format_bytes;
-use crate::supervisor::Notice;
+use super::console;
+use super::status::{SLOW_DISK_ADVICE, format_bytes};
+use crate::supervisor::{Notice, UnexpectedExit};
+use std::time::Duration;
 use store_server::control::LargeSaves;
 
-/// Prints notices, with at most one hint about large saves.
+/// A sync of this length can cause an election, so it is worth a hint even if the store answers.
+const DISRUPTIVE_SYNC_TIME: Duration = Duration::from_millis(300);
+
+/// The usual reason why a server panics right after it starts.
+const CHANGED_FORMAT_ADVICE: &str =
+    "If you changed Op or Raft's persisted state, delete the data folder and run make serve again.";
+
+/// Prints notices, with at most one hint about large saves and one about the disk.
 pub struct Printer {
     snapshot_threshold: Option<usize>,
-    has_printed_hint: bool,
+    has_printed_save_hint: bool,
+    has_printed_disk_hint: bool,
 }
 
 impl Printer {
     pub fn new(snapshot_threshold: Option<usize>) -> Printer {
         Printer {
             snapshot_threshold,
-            has_printed_hint: false,
+            has_printed_save_hint: false,
+            has_printed_disk_hint: false,
         }
     }
 
     pub fn print(&mut self, notice: &Notice) {
-        match notice {
+        let message = match notice {
             // Scripts read this line to find the leader.
-            Notice::Elected { server, term, .. } => {
-                println!("server {server} leads in term {term}")
-            }
-            Notice::Crashed { server } => println!("server {server} crashed at a save"),
-            Notice::Exited(exit) => {
-                println!("{exit}. Type restart {} to start it again.", exit.server);
-            }
-            Notice::LargeSaves { .. } if self.has_printed_hint => {}
+            Notice::Elected { server, term, .. } => format!("server {server} leads in term {term}"),
+            Notice::Crashed { server } => format!("server {server} crashed at a save"),
+            Notice::Exited(exit) => describe_exit(*exit),
+            Notice::LargeSaves { .. } if self.has_printed_save_hint => return,
             Notice::LargeSaves { server, saves } => {
-                self.has_printed_hint = true;
-                println!("Hint: {}", self.hint(*server, *saves));
+                self.has_printed_save_hint = true;
+                format!("Hint: {}", self.hint(*server, *saves))
             }
-        }
+            Notice::SlowDisk(report) => {
+                if self.has_printed_disk_hint || report.sync_time < DISRUPTIVE_SYNC_TIME {
+                    return;
+                }
+                self.has_printed_disk_hint = true;
+                format!("{report}\n{SLOW_DISK_ADVICE}")
+            }
+        };
+        console::print(&message);
     }
 
     fn hint(&self, server: usize, saves: LargeSaves) -> String {
@@ -54,5 +69,19 @@ impl Printer {
                 bytes / 4
             ),
         }
+    }
+}
+
+fn describe_exit(exit: UnexpectedExit) -> String {
+    if exit.has_unusable_data() {
+        format!("{exit}, because it cannot use its data (see above).")
+    } else if exit.is_panic() {
+        format!(
+            "{exit}, because it panicked (see above).\n\
+             {CHANGED_FORMAT_ADVICE}\n\
+             Otherwise fix the bug, and type build."
+        )
+    } else {
+        format!("{exit}. Type restart {} to start it again.", exit.server)
     }
 }

@@ -1,8 +1,8 @@
-//! Parses the lines that the user types.
+//! Parses the lines that the user types, and words the confirmations.
 
-use super::client::Operation;
 use anyhow::{Context, Result, bail};
 use harness::record::actions::{Action, Steps};
+use store_server::clerk_process::Operation;
 
 pub const HELP_TEXT: &str = "  \
   put KEY VALUE, append KEY VALUE, get KEY     Run an operation. `set` means `put`.
@@ -97,6 +97,32 @@ fn parse_actions(
         .iter()
         .map(|step| step.act.clone())
         .collect())
+}
+
+/// Returns the confirmation for a step that is about to be performed.
+pub fn confirm(action: &Action, is_up: impl Fn(usize) -> bool) -> String {
+    match action {
+        Action::Crash(server) | Action::CrashAt(server, _) | Action::Pause(server, _)
+            if !is_up(*server) =>
+        {
+            format!("Nothing changed, because server {server} is down.")
+        }
+        Action::Crash(server) => format!("Crashed server {server}."),
+        Action::CrashAt(server, point) => format!("Server {server} will crash {point}."),
+        Action::Restart(server) => format!("Restarting server {server}."),
+        Action::Pause(server, time) => {
+            format!("Paused server {server} for {} s.", time.as_secs_f64())
+        }
+        Action::Cut(server) => format!("Cut server {server} off from the other servers."),
+        Action::Join(server) => format!("Connected server {server} to all that are not cut off."),
+        Action::Split(_) => "Split the network. Type status to see the links.".to_string(),
+        Action::Heal => "Connected all servers.".to_string(),
+        Action::Slow(from, to, delay) => format!(
+            "RPCs from server {from} to server {to} are now delayed by up to {} s.",
+            delay.as_secs_f64()
+        ),
+        _ => "OK".to_string(),
+    }
 }
 
 #[cfg(test)]

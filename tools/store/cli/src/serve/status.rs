@@ -1,7 +1,10 @@
 //! Describes the state of the servers.
 
-use crate::supervisor::{ProcessState, ServerView};
+use crate::supervisor::{ProcessState, ServerView, Supervisor};
 use store_server::control::LinkState;
+
+/// What to do about a slow disk.
+pub const SLOW_DISK_ADVICE: &str = "Set DATA to a folder on a local disk that is not busy.";
 
 /// Formats the table that `status` prints.
 pub fn table(addresses: &[String], views: &[ServerView]) -> String {
@@ -97,7 +100,8 @@ pub fn format_bytes(bytes: usize) -> String {
 
 /// Returns the most likely reason why the store does not answer. It suspects the student's code
 /// only if the supervisor can rule out the other causes.
-pub fn explain_silence(views: &[ServerView]) -> String {
+pub fn explain_silence(supervisor: &Supervisor) -> String {
+    let views = supervisor.views();
     let count = |state| views.iter().filter(|view| view.state == state).count();
     let running = count(ProcessState::Running);
     let mut links = views.iter().flat_map(|view| &view.links);
@@ -105,16 +109,30 @@ pub fn explain_silence(views: &[ServerView]) -> String {
         links.any(|link| !matches!(link, LinkState::Up { max_delay } if max_delay.is_zero()));
     let mut statuses = views.iter().filter_map(|view| view.status);
     let advice = "Check your code with make lab3a. RUST_LOG=debug make serve shows its log.";
-    if count(ProcessState::Remote) > 0 {
-        "Start a majority of the machines in PEERS, and check that they reach each other.".into()
+    let other_cause = if count(ProcessState::Remote) > 0 {
+        Some(
+            "Start a majority of the machines in PEERS, and check that they reach each other."
+                .into(),
+        )
     } else if running <= views.len() / 2 {
         let total = views.len();
-        format!("The store needs a majority, but {running} of {total} servers are running.")
+        Some(format!(
+            "The store needs a majority, but {running} of {total} servers are running."
+        ))
     } else if has_faulty_link {
-        "Some links are cut or slow. Type status to see them.".into()
-    } else if statuses.any(|status| status.is_leader) {
-        format!("There is a leader, but the operation has not completed.\n{advice}")
+        Some("Some links are cut or slow. Type status to see them.".into())
     } else {
-        format!("A majority of the servers is running, but none is the leader.\n{advice}")
+        None
+    };
+    match (supervisor.slow_disk(), other_cause) {
+        (Some(slow_disk), Some(cause)) => format!("{cause}\n{slow_disk}\n{SLOW_DISK_ADVICE}"),
+        (Some(slow_disk), None) => format!("{slow_disk}\n{SLOW_DISK_ADVICE}"),
+        (None, Some(cause)) => cause,
+        (None, None) if statuses.any(|status| status.is_leader) => {
+            format!("There is a leader, but the operation has not completed.\n{advice}")
+        }
+        (None, None) => {
+            format!("A majority of the servers is running, but none is the leader.\n{advice}")
+        }
     }
 }

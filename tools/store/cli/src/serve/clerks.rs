@@ -1,0 +1,50 @@
+//! Starts the processes that run the student's clerk for the prompt and the demo.
+
+use anyhow::{Context, Result};
+use std::path::PathBuf;
+use std::process::Child;
+use std::sync::Arc;
+use store_server::clerk_process::RemoteClerk;
+use store_server::peers::Peers;
+
+/// The parent of the clerks' processes.
+pub struct Clerks {
+    server_binary: PathBuf,
+    peers: Arc<Peers>,
+    children: Vec<Child>,
+}
+
+impl Clerks {
+    pub fn new(server_binary: PathBuf, peers: Arc<Peers>) -> Clerks {
+        Clerks {
+            server_binary,
+            peers,
+            children: Vec::new(),
+        }
+    }
+
+    /// Starts a clerk with the code of the latest build.
+    pub fn start(&mut self) -> Result<RemoteClerk> {
+        self.children
+            .retain_mut(|child| matches!(child.try_wait(), Ok(None)));
+        let (clerk, child) = RemoteClerk::spawn(&self.server_binary, &self.peers)
+            .with_context(|| format!("cannot start {}", self.server_binary.display()))?;
+        self.children.push(child);
+        Ok(clerk)
+    }
+
+    /// Kills all clerks, and waits until they have released the data folder's lock.
+    pub fn stop_all(&mut self) {
+        for mut child in self.children.drain(..) {
+            // Errors mean that the process has already exited.
+            let _ = child.kill();
+            let _ = child.wait();
+        }
+    }
+}
+
+impl Drop for Clerks {
+    fn drop(&mut self) {
+        self.stop_all();
+    }
+}

@@ -1,0 +1,41 @@
+//! Shows the prompt sign, and keeps it below the messages of other threads.
+
+use parking_lot::Mutex;
+use std::io::{IsTerminal, Write, stdin, stdout};
+
+const PROMPT_SIGN: &str = "> ";
+
+/// Moves the cursor to the start of its line, and erases the line.
+const ERASE_LINE: &str = "\r\x1b[K";
+
+static IS_PROMPT_SHOWN: Mutex<bool> = Mutex::new(false);
+
+/// Shows the prompt sign, but only in a terminal, so that scripts can match whole lines.
+pub fn show_prompt() {
+    if stdin().is_terminal() && stdout().is_terminal() {
+        let mut is_shown = IS_PROMPT_SHOWN.lock();
+        *is_shown = true;
+        write_now(&format!("{ERASE_LINE}{PROMPT_SIGN}"));
+    }
+}
+
+/// Records that the user has ended the line with the prompt sign.
+pub fn leave_prompt() {
+    *IS_PROMPT_SHOWN.lock() = false;
+}
+
+/// Prints a message that can arrive while the prompt waits for a command.
+pub fn print(message: &str) {
+    let is_shown = IS_PROMPT_SHOWN.lock();
+    if *is_shown {
+        write_now(&format!("{ERASE_LINE}{message}\n{PROMPT_SIGN}"));
+    } else {
+        println!("{message}");
+    }
+}
+
+fn write_now(text: &str) {
+    print!("{text}");
+    // If the terminal is gone, the input ends too.
+    let _ = stdout().flush();
+}

@@ -1,0 +1,236 @@
+//! The identity of a cluster, which keeps servers with different histories apart.
+//!
+//! Each server's data gets a random ID when it is created, and a cluster's identity is the list of
+//! its servers' IDs. Machines therefore need not agree on anything before they start. Servers
+//! exchange their lists in the handshake, and store the IDs that they learn before they exchange
+//! any RPC. Two lists that disagree about a server belong to different clusters. A server that has
+//! lost its data has a new ID, so it disagrees with every server that knew it.
+
+use crate::durable_file;
+use crate::wal::{LOST_DATA_ADVICE, Wal};
+use anyhow::{Context, Result, anyhow};
+use parking_lot::Mutex;
+use serde::{Deserialize, Serialize};
+use std::collections::HashMap;
+use std::fs;
+use std::io::ErrorKind;
+use std::path::PathBuf;
+
+/// What one server knows about its cluster.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Members {
+    /// The server that has this knowledge.
+    server: usize,
+    /// The data ID of each server, as far as it is known.
+    data_ids: Vec<Option<u64>>,
+}
+
+impl Members {
+    /// Whether the server has never met another one.
+    fn is_new(&self) -> bool {
+        self.data_ids.iter().flatten().count() == 1
+    }
+
+    fn agrees_with(&self, other: &Members) -> bool {
+        let mut pairs = self.data_ids.iter().zip(&other.data_ids);
+        self.data_ids.len() == other.data_ids.len()
+            && pairs.all(|(ours, theirs)| ours.is_none() || theirs.is_none() || ours == theirs)
+    }
+}
+
+/// The result of comparing this server's cluster with that of another server.
+#[derive(Debug)]
+pub(crate) enum Verdict {
+    SameCluster,
+    /// The other server must be ignored. There is a message unless that was already reported.
+    Refuse(Option<String>),
+    /// This server cannot continue.
+    Leave(anyhow::Error),
+}
+
+/// The reason why another server is ignored.
+#[derive(Clone, Copy, PartialEq)]
+enum Refusal {
+    LostData,
+    OtherCluster,
+}
+
+/// A server's stored knowledge of its cluster.
+pub struct Membership {
+    path: PathBuf,
+    state: Mutex<State>,
+}
+
+struct State {
+    members: Members,
+    refused: HashMap<usize, Refusal>,
+}
+
+impl Membership {
+    /// Loads the file at `path`. If there is none for the data in `wal`, the server knows only
+    /// itself.
+    pub fn load(path: PathBuf, wal: &Wal, server: usize, server_count: usize) -> Result<Self> {
+        let name = path.display();
+        let mut members = Members {
+            server,
+            data_ids: vec![None; server_count],
+        };
+        members.data_ids[server] = Some(wal.data_id());
+        match fs::read(&path) {
+            Ok(bytes) => {
+                let stored: Members = serde_json::from_slice(&bytes).ok().with_context(|| {
+                    format!("{name} is damaged.\nDelete it, and the server asks the others again.")
+                })?;
+                if stored.agrees_with(&members) && stored.server == server {
+                    members = stored;
+                }
+            }
+            Err(error) if error.kind() == ErrorKind::NotFound => {}
+            Err(error) => return Err(error).context(format!("cannot read {name}")),
+        }
+        let refused = HashMap::new();
+        Ok(Membership {
+            path,
+            state: Mutex::new(State { members, refused }),
+        })
+    }
+
+    pub(crate) fn members(&self) -> Members {
+        self.state.lock().members.clone()
+    }
+
+    /// Compares the clusters. If they are the same, stores the IDs that only `theirs` has.
+    pub(crate) fn meet(&self, theirs: &Members) -> Verdict {
+        let state = &mut *self.state.lock();
+        if !state.members.agrees_with(theirs) {
+            return state.refuse(theirs);
+        }
+        state.refused.remove(&theirs.server);
+        let mut merged = state.members.clone();
+        for (ours, theirs) in merged.data_ids.iter_mut().zip(&theirs.data_ids) {
+            *ours = ours.or(*theirs);
+        }
+        if merged != state.members {
+            let json = serde_json::to_vec(&merged).expect("numbers can be encoded");
+            if let Err(error) = durable_file::write(&self.path, &json) {
+                return Verdict::Leave(error);
+            }
+            state.members = merged;
+        }
+        Verdict::SameCluster
+    }
+}
+
+impl State {
+    fn refuse(&mut self, theirs: &Members) -> Verdict {
+        let me = self.members.server;
+        let other = theirs.server;
+        // If it stayed, it could form an empty cluster with other servers that lost their data.
+        if self.members.is_new() {
+            return Verdict::Leave(anyhow!(
+                "server {me} cannot join, because server {other} knew it with other data.\n\
+                 Its data was deleted or replaced, or server {other} has an older cluster's data.\n\
+                 If DATA names the wrong folder, correct it.\n\
+                 {LOST_DATA_ADVICE}"
+            ));
+        }
+        let refusal = if theirs.is_new() {
+            Refusal::LostData
+        } else {
+            Refusal::OtherCluster
+        };
+        let is_reported = self.refused.insert(other, refusal) == Some(refusal);
+        let server_count = self.members.data_ids.len();
+        let refusals = self.refused.values();
+        let strangers = refusals.filter(|refusal| **refusal == Refusal::OtherCluster);
+        let advice = "Each server needs its data from the same cluster, so check DATA on each machine.\n\
+            To start over with an empty store, stop all servers and delete the data of all of them.";
+        if server_count.saturating_sub(strangers.count()) <= server_count / 2 {
+            return Verdict::Leave(anyhow!(
+                "server {me} cannot join, because its data belongs to another cluster.\n{advice}"
+            ));
+        }
+        let message = match refusal {
+            Refusal::LostData => format!(
+                "server {me} ignores server {other}, which came back without its data.\n\
+                 {LOST_DATA_ADVICE}"
+            ),
+            Refusal::OtherCluster => format!(
+                "server {me} ignores server {other}, whose data belongs to another cluster.\n{advice}"
+            ),
+        };
+        Verdict::Refuse((!is_reported).then_some(message))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::data_dir;
+    use tempfile::TempDir;
+
+    fn start(folder: &TempDir, server: usize) -> Membership {
+        let (_, wal) = data_dir::open_wal(folder.path(), server, 3).unwrap();
+        Membership::load(
+            data_dir::members_path(folder.path(), server),
+            &wal,
+            server,
+            3,
+        )
+        .unwrap()
+    }
+
+    fn connect(a: &Membership, b: &Membership) {
+        let members_of_a = a.members();
+        assert!(matches!(a.meet(&b.members()), Verdict::SameCluster));
+        assert!(matches!(b.meet(&members_of_a), Verdict::SameCluster));
+    }
+
+    /// Returns a cluster in which server 2 has heard of server 0 only through server 1.
+    fn start_cluster() -> (TempDir, [Membership; 3]) {
+        let folder = tempfile::tempdir().unwrap();
+        let servers = [0, 1, 2].map(|server| start(&folder, server));
+        connect(&servers[0], &servers[1]);
+        connect(&servers[1], &servers[2]);
+        (folder, servers)
+    }
+
+    #[test]
+    fn a_server_that_lost_its_data_leaves_and_is_reported_once() {
+        let (folder, [original, ..]) = start_cluster();
+        data_dir::remove_server(folder.path(), 0);
+        let empty = start(&folder, 0);
+        let witness = start(&folder, 2);
+        assert!(matches!(empty.meet(&witness.members()), Verdict::Leave(_)));
+        let Verdict::Refuse(Some(message)) = witness.meet(&empty.members()) else {
+            panic!("the empty server was not reported");
+        };
+        assert!(message.contains("server 0, which came back without its data"));
+        assert!(matches!(
+            witness.meet(&empty.members()),
+            Verdict::Refuse(None)
+        ));
+        connect(&witness, &original);
+    }
+
+    #[test]
+    fn a_server_leaves_once_a_majority_belongs_to_another_cluster() {
+        let (_folder, ours) = start_cluster();
+        let (_other_folder, theirs) = start_cluster();
+        let before = ours[0].members();
+        let meet = |server: usize| ours[0].meet(&theirs[server].members());
+        assert!(matches!(meet(1), Verdict::Refuse(Some(_))));
+        assert!(matches!(meet(1), Verdict::Refuse(None)));
+        assert!(matches!(meet(2), Verdict::Leave(_)));
+        assert_eq!(ours[0].members(), before);
+    }
+
+    #[test]
+    fn a_server_that_lost_only_its_list_rejoins() {
+        let (folder, servers) = start_cluster();
+        fs::remove_file(data_dir::members_path(folder.path(), 0)).unwrap();
+        let restarted = start(&folder, 0);
+        connect(&restarted, &servers[2]);
+        assert_eq!(restarted.members().data_ids, servers[2].members().data_ids);
+    }
+}
