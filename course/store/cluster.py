@@ -4,12 +4,15 @@ The tests wait for conditions, with timeouts that only a hang can exceed, so tha
 busy machine.
 """
 import contextlib
+import os
 import random
 import re
 import socket
 import subprocess
+import tempfile
 import threading
 import time
+import unittest
 
 HOST = "127.0.0.1"
 STORE_BINARY = "target/debug/store"
@@ -79,7 +82,7 @@ class Client:
 class Cluster:
     """The program behind `make serve`, with its prompt."""
 
-    def __init__(self, folder, *options, port=None):
+    def __init__(self, folder, *options, port=None, environment=None):
         self.port = port or find_free_ports(5)
         self.output = ""
         self.process = subprocess.Popen(
@@ -88,6 +91,7 @@ class Cluster:
             stdout=subprocess.PIPE,
             stderr=subprocess.STDOUT,
             text=True,
+            env=os.environ | (environment or {}),
         )
         self.collector = threading.Thread(target=self.collect_output, daemon=True)
         self.collector.start()
@@ -114,6 +118,18 @@ class Cluster:
         self.process.stdin.flush()
         return self.expect(pattern, start)
 
+    def wait_for_state(self, server: int, state: str) -> None:
+        row = rf"^{server} +\S+ +(\w+)"
+        wait_until(lambda: self.type("status", row)[1] == state, f"server {server} to be {state}")
+
+    def restart(self, server: int) -> None:
+        self.type(f"restart {server}", f"Restarting server {server}")
+        self.wait_for_state(server, "running")
+
+    def last_leader(self) -> int:
+        self.expect("leads in term")
+        return int(re.findall(r"server (\d) leads in term", self.output)[-1])
+
     def wait_for_exit(self):
         code = self.process.wait(TIMEOUT_SECONDS)
         self.collector.join()
@@ -121,10 +137,41 @@ class Cluster:
 
     def stop(self):
         if self.process.poll() is None:
-            self.type("quit")
+            # The program may be exiting for a reason of its own.
+            with contextlib.suppress(BrokenPipeError):
+                self.type("quit")
         try:
             return self.wait_for_exit()
         finally:
             self.process.kill()
-            self.process.stdin.close()
+            with contextlib.suppress(BrokenPipeError):
+                self.process.stdin.close()
             self.process.stdout.close()
+
+
+class StoreTest(unittest.TestCase):
+    """A test with a data folder. Its clusters, clients and folders are cleaned up at its end."""
+
+    def setUp(self) -> None:
+        self.folder = self.new_folder()
+        self.environment: dict[str, str] = {}
+
+    def new_folder(self) -> str:
+        folder = tempfile.TemporaryDirectory()
+        self.addCleanup(folder.cleanup)
+        return folder.name
+
+    def launch(self, *options: str, folder: str | None = None, port: int | None = None) -> Cluster:
+        cluster = Cluster(folder or self.folder, *options, port=port, environment=self.environment)
+        self.addCleanup(cluster.stop)
+        return cluster
+
+    def start(self, *options: str) -> Cluster:
+        cluster = self.launch(*options)
+        cluster.wait_until_ready()
+        return cluster
+
+    def connect(self, port: int) -> Client:
+        client = Client(port)
+        self.addCleanup(client.close)
+        return client

@@ -68,10 +68,31 @@ class ClientTests(unittest.TestCase):
 
     def test_a_discarded_transaction_changes_nothing(self):
         client = self.connect()
-        self.assertRegex(client.call("MULTI"), "^-ERR")
-        self.assertRegex(client.call("SET", "discarded", "1"), "^-ERR")
-        self.assertEqual(client.call("DISCARD"), "+OK")
-        self.assertIsNone(client.call("GET", "discarded"))
+        for end, reply in [("DISCARD", r"^\+OK"), ("EXEC", "^-EXECABORT")]:
+            self.assertEqual(client.call("MULTI"), "+OK")
+            self.assertRegex(client.call("SET", "discarded", "1"), "^-ERR.*cannot be atomic")
+            self.assertRegex(client.call(end), reply)
+            self.assertIsNone(client.call("GET", "discarded"))
+
+    def test_a_pipeline_can_exceed_the_buffers_of_its_socket(self) -> None:
+        words = [f"{number:100000}" for number in range(300)]
+        pipeline = b"".join(encode("ECHO", word) for word in words)
+        for end, last_reply in [(b"QUIT\r\n", b"+OK"), (b"*x\r\n", b"-ERR Protocol error")]:
+            client = self.connect()
+            client.socket.sendall(pipeline + end)
+            self.assertTrue([client.read_reply() for _ in words] == words)
+            self.assertTrue(client.reader.read().startswith(last_reply))
+
+    def test_commands_do_not_run_while_too_many_replies_are_unread(self) -> None:
+        client = self.connect()
+        echo = encode("ECHO", "v" * (1 << 20))
+        # The commands after the APPEND do not fit in the buffers, so it is handled before any read.
+        for command in [echo] * 100 + [encode("APPEND", "unread", "x")] + [echo] * 50:
+            client.socket.sendall(command)
+        replies = [client.read_reply()[:100] for _ in range(151)]
+        self.assertEqual(replies[:64], ["v" * 100] * 64)
+        self.assertRegex(replies[100], "^-ERR the command did not run, because 67108864 bytes")
+        self.assertIsNone(client.call_until_available("GET", "unread"))
 
     def test_the_body_of_an_http_request_does_not_run(self):
         for start in [b"POST / HTTP/1.1\r\n", b"PUT / HTTP/1.1\r\nHost: localhost\r\n"]:

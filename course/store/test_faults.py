@@ -1,41 +1,31 @@
 """Tests the prompt, faults and startup errors. Run it with `course/check store/faults`."""
 import os
+import pty
+import select
 import signal
 import socket
-import tempfile
+import subprocess
+import time
 import unittest
 
-from cluster import HOST, Client, Cluster, encode, find_free_ports, wait_until
+from cluster import (
+    HOST,
+    STORE_BINARY,
+    Client,
+    StoreTest,
+    encode,
+    find_free_ports,
+    wait_until,
+)
 
 
-class FaultTests(unittest.TestCase):
-    def setUp(self):
-        folder = tempfile.TemporaryDirectory()
-        self.addCleanup(folder.cleanup)
-        self.folder = folder.name
-
-    def launch(self, *options, port=None):
-        cluster = Cluster(self.folder, *options, port=port)
-        self.addCleanup(cluster.stop)
-        return cluster
-
-    def start(self):
-        cluster = self.launch()
-        cluster.wait_until_ready()
-        return cluster
-
-    def connect(self, port):
-        client = Client(port)
-        self.addCleanup(client.close)
-        return client
-
+class FaultTests(StoreTest):
     def test_commands_without_a_majority_never_run(self):
         cluster = self.start()
         cluster.type("crash 1")
         cluster.type("crash 2")
         # A server that has just restarted cannot believe that there is still a leader.
-        cluster.type("restart 0")
-        wait_until(lambda: cluster.type("status", r"^0 +\S+ +(\w+)")[1] == "running", "server 0")
+        cluster.restart(0)
         observer = self.connect(cluster.port)
         self.assertRegex(observer.call("APPEND", "x", "rejected"), "^-CLUSTERDOWN")
 
@@ -70,7 +60,7 @@ class FaultTests(unittest.TestCase):
         self.assertEqual(cluster.stop(), 0)
 
         cluster = self.start()
-        self.assertIn("server 1 cannot start, because it has run before", cluster.output)
+        cluster.expect("server 1 cannot start, because it has run before")
         cluster.type("get Key", '^"two words"$')
 
     def test_a_server_that_is_killed_is_reported(self):
@@ -102,10 +92,64 @@ class FaultTests(unittest.TestCase):
 
     def test_a_port_in_use_is_named(self):
         port = find_free_ports(3)
-        with socket.create_server((HOST, port + 1)):
-            cluster = self.launch(port=port)
-            self.assertEqual(cluster.wait_for_exit(), 1)
-        self.assertIn(f"{port + 1}, because the port is already in use", cluster.output)
+        for options in [(), ("--storm", "1")]:
+            with socket.create_server((HOST, port + 1)):
+                cluster = self.launch(*options, port=port)
+                self.assertEqual(cluster.wait_for_exit(), 1)
+            self.assertIn(f"{port + 1}, because the port is already in use", cluster.output)
+
+    def test_the_store_answers_while_the_prompt_is_suspended(self) -> None:
+        cluster = self.start()
+        leader = cluster.last_leader()
+        leader_process = self.connect(cluster.port + leader).info("process_id")
+        client = self.connect(cluster.port + (leader + 1) % 3)
+        cluster.process.send_signal(signal.SIGSTOP)
+        self.addCleanup(cluster.process.send_signal, signal.SIGCONT)
+        # A server reports a changed status every 20 ms, and its socket holds about 280 reports.
+        for _ in range(350):
+            self.assertEqual(client.call_until_available("SET", "x", "1"), "+OK")
+            time.sleep(0.02)
+        os.kill(leader_process, signal.SIGKILL)
+        # The first command can start before its server has noticed that the leader is gone.
+        for _ in range(2):
+            self.assertEqual(client.call_until_available("GET", "x"), "1")
+        cluster.process.send_signal(signal.SIGCONT)
+        wait_until(lambda: cluster.last_leader() != leader, "the report of the election")
+
+    def test_each_command_is_confirmed(self) -> None:
+        cluster = self.start()
+        for line, confirmation in [
+            ("put x 1", "OK"),
+            ("append x 2", "OK"),
+            ("slow 0 1 0.01", "RPCs from server 0 to server 1 are now delayed by up to 0.01 s."),
+            ("cut 0", "Cut server 0 off from the other servers."),
+            ("heal", "Connected all servers."),
+            ("pause 1 0.1", "Paused server 1 for 0.1 s."),
+            ("crash 2", "Crashed server 2."),
+            ("pause 2 1", "Nothing changed, because server 2 is down."),
+            ("crash 1 after a save", "Server 1 will crash after a save."),
+        ]:
+            cluster.type(line, f"^{confirmation}$")
+
+    def test_a_terminal_shows_a_prompt_sign(self) -> None:
+        keyboard, terminal = pty.openpty()
+        self.addCleanup(os.close, keyboard)
+        self.addCleanup(os.close, terminal)
+        port = str(find_free_ports(1))
+        command = [STORE_BINARY, "--data", self.folder, "--port", port, "--servers", "1"]
+        process = subprocess.Popen(command, stdin=terminal, stdout=terminal)
+        self.addCleanup(process.wait)
+        self.addCleanup(os.write, keyboard, b"quit\n")
+        screen = bytearray()
+
+        def is_at_prompt_after(text: bytes) -> bool:
+            if select.select([keyboard], [], [], 0)[0]:
+                screen.extend(os.read(keyboard, 4096))
+            return text in screen and screen.endswith(b"> ")
+
+        wait_until(lambda: is_at_prompt_after(b"Type help"), "the first prompt")
+        os.write(keyboard, b"put x 1\n")
+        wait_until(lambda: is_at_prompt_after(b"OK\r\n"), "the second prompt")
 
     def test_the_cluster_size_cannot_change(self):
         self.start().stop()
