@@ -1,7 +1,7 @@
 /* A mock disk for the store's servers, which the tests load with LD_PRELOAD (Linux only).
  *
  * The data of a pwrite stays in the process until an fdatasync, so kill -9 acts as a power cut. A
- * sync writes half of the data before its delay and the rest after it, so the cut can tear a record.
+ * sync writes half of the data before its delay and the rest after it, so a record can be torn.
  *
  * The variable MOCK_DISK names a folder. Each of these files in it holds a number, and is read at
  * every sync:

@@ -113,7 +113,7 @@ class DiskTests(StoreTest):
 
     def test_a_value_that_outlasts_an_election_timeout_is_not_logged_again(self) -> None:
         cluster = self.start()
-        self.set_disk("ms_per_mib", 1200)
+        self.set_disk("ms_per_mib", 700)
         value = "v" * (1 << 20)
         client = self.connect(cluster.port)
         self.assertEqual(client.call_until_available("SET", "big", value), "+OK")

@@ -3,7 +3,7 @@
 //! | File | Contents |
 //! | --- | --- |
 //! | `server-N` | The write-ahead log of server N |
-//! | `server-N.started` | How much of `server-N` was synced. It also shows that the log must exist. |
+//! | `server-N.started` | How much of `server-N` was synced. It shows that the log must exist. |
 //! | `server-N.members` | The identity of the cluster, as far as server N knows it |
 //! | `server-N.torn-G` | A copy of generation G of `server-N`, whose last record was dropped |
 //! | `secret` | The 32 bytes with which servers authenticate each other |
@@ -148,7 +148,8 @@ fn check_machines(folder: &Path, local_count: usize, server_count: usize) -> Res
             stored_count < server_count,
             "{name} holds the data of another cluster, whose servers all ran on one machine.\n\
              To join the cluster in PEERS, choose a new folder with DATA, or delete this one.\n\
-             Then give all machines the same file `secret`."
+             Then give all machines the same file `secret`.\n\
+             If it has already run with PEERS, move only the other servers' files out of it."
         );
     } else {
         ensure!(

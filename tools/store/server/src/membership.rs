@@ -16,6 +16,10 @@ use std::fs;
 use std::io::ErrorKind;
 use std::path::PathBuf;
 
+const OTHER_CLUSTER_ADVICE: &str = "\
+    All servers need data from the same cluster, so check DATA on each machine.\n\
+    To start over with an empty store, stop all servers and delete the data of all of them.";
+
 /// What one server knows about its cluster.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Members {
@@ -143,11 +147,10 @@ impl State {
         let server_count = self.members.data_ids.len();
         let refusals = self.refused.values();
         let strangers = refusals.filter(|refusal| **refusal == Refusal::OtherCluster);
-        let advice = "Each server needs its data from the same cluster, so check DATA on each machine.\n\
-            To start over with an empty store, stop all servers and delete the data of all of them.";
         if server_count.saturating_sub(strangers.count()) <= server_count / 2 {
             return Verdict::Leave(anyhow!(
-                "server {me} cannot join, because its data belongs to another cluster.\n{advice}"
+                "server {me} cannot join, because its data belongs to another cluster.\n\
+                 {OTHER_CLUSTER_ADVICE}"
             ));
         }
         let message = match refusal {
@@ -156,7 +159,8 @@ impl State {
                  {LOST_DATA_ADVICE}"
             ),
             Refusal::OtherCluster => format!(
-                "server {me} ignores server {other}, whose data belongs to another cluster.\n{advice}"
+                "server {me} ignores server {other}, whose data belongs to another cluster.\n\
+                 {OTHER_CLUSTER_ADVICE}"
             ),
         };
         Verdict::Refuse((!is_reported).then_some(message))

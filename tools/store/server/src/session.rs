@@ -106,8 +106,8 @@ impl<'a> Session<'a> {
         }
     }
 
-    /// Runs a command. Without room for its reply, only the commands with a short reply that end the
-    /// connection or delimit a transaction run.
+    /// Runs a command. Without room for its reply, only `QUIT` and the commands that delimit a
+    /// transaction run.
     fn answer(&mut self, words: &[Vec<u8>], has_room: bool) -> Reply {
         let command = match command::parse(&words[0], &words[1..]) {
             Ok(command) => command,

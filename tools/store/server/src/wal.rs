@@ -27,7 +27,7 @@ const PREALLOCATED_BYTES: usize = 256 << 10;
 
 /// What to do about a server that has lost some or all of its data.
 pub(crate) const LOST_DATA_ADVICE: &str = "\
-    A server that has forgotten votes or log entries could lose acknowledged writes if it rejoined.\n\
+    A server that has forgotten votes or entries could lose acknowledged writes by rejoining.\n\
     Leave it down. The other servers keep the store available if they are a majority.\n\
     To start over with an empty store, stop all servers and delete the data of all of them.";
 

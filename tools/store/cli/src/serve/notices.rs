@@ -11,7 +11,7 @@ const DISRUPTIVE_SYNC_TIME: Duration = Duration::from_millis(300);
 
 /// The usual reason why a server panics right after it starts.
 const CHANGED_FORMAT_ADVICE: &str =
-    "If you changed Op or Raft's persisted state, delete the data folder and run make serve again.";
+    "If you changed Op or Raft's persisted state, quit, delete the data folder, and start again.";
 
 /// Prints notices, with at most one hint about large saves and one about the disk.
 pub struct Printer {
