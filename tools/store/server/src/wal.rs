@@ -1,8 +1,8 @@
 //! The write-ahead log, which makes a server's `Persister` durable.
 //!
-//! The file starts with a [`title`] line. One [`record`] follows for each batch of saves, and zeros
+//! The file starts with a title line. One record follows for each batch of saves, and zeros
 //! follow the last record. A crash can tear only the last record, and only before it is synced, so
-//! no message depends on it. Any other damage is an error. The [`marker`] tells the two apart.
+//! no message depends on it. Any other damage is an error. The marker tells the two apart.
 
 mod marker;
 mod record;
@@ -18,12 +18,20 @@ use std::fs::{self, File};
 use std::io::{self, ErrorKind, Read, Write};
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
+use std::time::{Duration, Instant};
 use title::{MAX_TITLE_BYTES, Title};
 
 /// The file grows by this many zeros at a time. A save that extends the file is slower, because the
 /// file system has to sync the new length too. This is part of the format, because [`replay`]
 /// computes how long a file must be.
 const PREALLOCATED_BYTES: usize = 256 << 10;
+
+/// Under sustained load, the marker is updated only this often, because an update after every sync
+/// would cost a few percent of the throughput.
+const MARKER_INTERVAL: Duration = Duration::from_millis(10);
+
+/// How many updates of the marker can follow each other faster than that.
+const MARKER_BURST_UPDATES: u32 = 100;
 
 /// What to do about a server that has lost some or all of its data.
 pub(crate) const LOST_DATA_ADVICE: &str = "\
@@ -63,6 +71,7 @@ pub fn open(path: &Path, owner: &str) -> Result<(Persister, Wal)> {
         path: path.to_path_buf(),
         log,
         marker_file: marker_file.with_context(|| describe_save_error(&marker_path))?,
+        marker_due: Instant::now(),
     };
     Ok((persister, wal))
 }
@@ -167,6 +176,8 @@ pub struct Wal {
     path: PathBuf,
     log: LogFile,
     marker_file: File,
+    /// When the marker's next update would be due if all updates were evenly spaced.
+    marker_due: Instant,
 }
 
 impl Wal {
@@ -195,7 +206,12 @@ impl Wal {
         self.update_marker()
     }
 
-    fn update_marker(&self) -> Result<()> {
+    fn update_marker(&mut self) -> Result<()> {
+        let now = Instant::now();
+        if self.marker_due > now + MARKER_INTERVAL * MARKER_BURST_UPDATES {
+            return Ok(());
+        }
+        self.marker_due = self.marker_due.max(now) + MARKER_INTERVAL;
         self.marker_file
             .write_all_at(&self.log.marker().encode(), 0)
             .with_context(|| describe_save_error(&marker_path(&self.path)))

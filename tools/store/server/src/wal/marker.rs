@@ -1,9 +1,9 @@
 //! The marker, a small file beside a write-ahead log that says how much of the log was synced.
 //!
 //! The log alone cannot show whether its last record was torn by a crash, or was damaged after a
-//! message had depended on it. The marker is overwritten after each sync, but is not synced itself,
-//! because that would double the cost of a save. It can therefore lag after a power cut, but it is
-//! never ahead of the log.
+//! message had depended on it. The marker is overwritten after a sync, but is not synced itself,
+//! because that would double the cost of a save. It can lag after a power cut or under heavy load,
+//! but it is never ahead of the log.
 
 use std::fs;
 use std::path::{Path, PathBuf};
