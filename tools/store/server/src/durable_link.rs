@@ -6,6 +6,11 @@ use labrpc::{Answer, ClientEnd, Transport};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+/// How long `send` itself waits for a save, before it leaves the wait to the returned closure. This
+/// is far below any timeout of Raft. On a fast disk, it saves a thread switch, and lets a leader
+/// collect more entries for its next request.
+const MAX_SEND_WAIT: Duration = Duration::from_millis(2);
+
 /// A request that has waited this long for the disk is dropped. Each one holds a thread, and a
 /// leader keeps sending heartbeats while its disk hangs.
 const DISK_TIMEOUT: Duration = Duration::from_secs(2);
@@ -36,7 +41,7 @@ impl Transport for DurableLink {
             let run_handler = self.link.clone().send(svc_meth, args);
             return Box::new(move || self.saves.sync_after(run_handler));
         }
-        let Some(save) = self.saves.pending_save() else {
+        let Some(save) = self.saves.pending_save(MAX_SEND_WAIT) else {
             return self.link.clone().send(svc_meth, args);
         };
         let method = svc_meth.to_string();

@@ -98,10 +98,15 @@ impl GroupCommit {
         }
     }
 
-    /// Returns the number of the latest save, unless it is already on the disk.
-    pub(crate) fn pending_save(&self) -> Option<u64> {
-        let state = self.state.lock();
-        (state.durable_saves < state.queued_saves).then_some(state.queued_saves)
+    /// Returns the number of the latest save, unless other threads put it on the disk within
+    /// `timeout`.
+    pub(crate) fn pending_save(&self, timeout: Duration) -> Option<u64> {
+        let mut state = self.state.lock();
+        let save = state.queued_saves;
+        let is_pending = |state: &mut State| state.durable_saves < save;
+        self.batch_written
+            .wait_while_for(&mut state, is_pending, timeout);
+        is_pending(&mut state).then_some(save)
     }
 
     /// Waits until the saves up to number `save` are on the disk. Returns false if another thread
