@@ -5,10 +5,9 @@
 
 use crate::autolab_table::{find_column, find_time_and_total};
 use crate::identifier::{Kind, normalize_id, normalize_name};
-use crate::lateness::{LateFinding, Lateness};
 use crate::lms;
 use crate::roster::Roster;
-use crate::submission::{Submission, SubmissionTime};
+use crate::submission::Submission;
 use crate::table_reader::cell;
 use jiff::Timestamp;
 
@@ -56,27 +55,16 @@ impl<'a> GradeExport<'a> {
         normalize_name(self.cell(student, self.total_column)) == "zeroed"
     }
 
-    /// Gives each student's time to the highest version among that student's `submissions`.
-    pub fn add_times(&self, submissions: &mut [Submission]) {
-        for (index, student) in self.roster.students.iter().enumerate() {
-            let latest = student.email().and_then(|e| find_latest(submissions, e));
-            let Some(id) = latest.filter(|_| self.has_submission(index)) else {
-                continue;
-            };
-            let submission = &mut submissions[id];
-            let text = self.cell(index, self.time_column);
-            if let Some(timestamp) = parse_time_with_offset(text) {
-                let source = "Autolab's time of the latest submission";
-                submission.time = Some(SubmissionTime { timestamp, source });
-            } else if submission.late_mark.is_none() {
-                let line = self.roster.table.line_numbers[student.row];
-                let source = format!(
-                    "line {line} of the roster has {text:?}, but Autolab exports times such as \
-                     \"2026-12-01 23:59:30 -0500\""
-                );
-                submission.late_mark = Some(LateFinding::new(Lateness::Unknown, source));
-            }
-        }
+    /// Returns the time of the student's latest submission, or else why it is unknown.
+    pub fn time(&self, student: usize) -> Result<Timestamp, String> {
+        let text = self.cell(student, self.time_column);
+        parse_time_with_offset(text).ok_or_else(|| {
+            let line = self.roster.table.line_numbers[self.roster.students[student].row];
+            format!(
+                "line {line} of the roster has {text:?}, but Autolab exports times such as \
+                 \"2026-12-01 23:59:30 -0500\""
+            )
+        })
     }
 
     fn cell(&self, student: usize, column: usize) -> &'a str {

@@ -5,12 +5,13 @@
 //! submission's late penalty to their sum. For a student without a submission, it creates one that
 //! is on time. There is no cell for an adjustment, an extension or a comment.
 
+use crate::attempt::Attempt;
 use crate::autolab_export::{GradeExport, account_email, find_latest};
 use crate::autolab_problems::Problems;
 use crate::corrections::Subjects;
 use crate::grades::{Grade, Status, round};
 use crate::lateness::{Lateness, days_late};
-use crate::ledger::{Attempt, Ledger, Record};
+use crate::ledger::{Ledger, Record};
 use crate::ledger_view::abbreviate;
 use crate::table_reader::{Row, Table};
 use crate::table_writer::{escape_formula, to_csv};

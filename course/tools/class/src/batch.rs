@@ -4,35 +4,37 @@
 use crate::autolab_export::GradeExport;
 use crate::autolab_import::AutolabImport;
 use crate::cli::Arguments;
-use crate::console::Console;
-use crate::corrections::{CORRECTIONS_FILE, Corrections, CorrectionsTable, Subjects};
-use crate::discover::find_submissions;
+use crate::configuration::Configuration;
+use crate::console::{Console, list_changes};
+use crate::corrections::{Corrections, Reading, Subjects};
+use crate::corrections_table::{CORRECTIONS_FILE, CorrectionsTable};
 use crate::grade_book::GradeBook;
 use crate::grade_history::GradeHistory;
 use crate::grades::{Grade, Scheme, Status};
+use crate::intake::{Collected, Intake};
+use crate::journal::Journal;
 use crate::ledger::Ledger;
 use crate::ledger_view::{self, abbreviate};
+use crate::legacy_folder::LegacyLedger;
 use crate::matching::Class;
 use crate::output::Output;
 use crate::results_folder::{
     LEDGER_FILE, MOODLE_FEEDBACK_FILE, REPORT_FILE, ResultsFolder, WORKBOOK_FILE,
 };
 use crate::roster::Roster;
-use crate::settings::Settings;
 use crate::shutdown::Shutdown;
 use crate::submission::file_name;
 use crate::table_writer::{spreadsheet_table, to_aligned_text, to_csv};
 use crate::test_runs::TestRuns;
 use crate::workers::{Grader, Job};
 use anyhow::{Result, bail, ensure};
-use clap::Parser;
 use grade::Options;
 use grade::lab::Lab;
-use handin::Solution;
+use handin::{Solution, write_atomically};
 use std::ffi::OsString;
-use std::path::{Path, PathBuf};
+use std::fs;
+use std::path::Path;
 use std::time::{Duration, Instant};
-use std::{fs, iter};
 
 /// Runs `grade folder`. `grader` is the program that grades one submission.
 pub fn run(
@@ -43,37 +45,39 @@ pub fn run(
 ) -> Result<()> {
     let folder = &arguments.folder;
     let results = arguments.out.clone().map(|path| ResultsFolder { path });
+    let journal = results.as_ref().map(ResultsFolder::read_journal);
+    let mut journal = journal.transpose()?.unwrap_or_default();
     let Configuration {
         settings,
         grader_args,
         options,
-    } = Configuration::load(arguments, results.as_ref(), console)?;
+    } = Configuration::load(arguments, results.as_ref(), &mut journal, console)?;
     let policy = settings.late_policy()?;
     let roster = settings.roster.as_deref().map(Roster::read).transpose()?;
     let to_grade_book = |roster| GradeBook::new(roster, settings.column.as_deref());
     let grade_book = roster.as_ref().map(to_grade_book).transpose()?;
     let scheme = Scheme::new(&options, &settings, grade_book.as_ref())?;
 
-    let excluded: Vec<PathBuf> = arguments
-        .out
-        .iter()
-        .chain(&settings.roster)
-        .cloned()
-        .collect();
-    let mut found = find_submissions(folder, &excluded, roster.as_ref(), &policy.zone)?;
-    ensure!(
-        !found.submissions.is_empty(),
-        "{} contains no submissions. Each one must be an archive or a folder.",
-        folder.display()
-    );
-    let autolab_export = roster.as_ref().and_then(GradeExport::from_roster);
-    if let Some(export) = autolab_export {
-        export.add_times(&mut found.submissions);
-    }
-    let class = Class::new(roster.as_ref(), &found.submissions);
+    let lab = options.part.lab();
+    let excluded = arguments.out.iter().chain(&settings.roster);
+    let intake = Intake {
+        folder,
+        excluded: excluded.cloned().collect(),
+        roster: roster.as_ref(),
+        zone: &policy.zone,
+        lab,
+        legacy_ledger: results.as_ref().and_then(LegacyLedger::read),
+    };
+    let Collected {
+        class,
+        found,
+        described_runs,
+    } = intake.collect(&mut journal)?;
     let subjects = Subjects {
         class: &class,
         submissions: &found.submissions,
+        claims: &class.match_submissions(&found.submissions),
+        described_runs: &described_runs,
         folder,
         policy: &policy,
     };
@@ -82,13 +86,13 @@ pub fn run(
         results.protect_users_files(folder, &names)?;
     }
     shutdown.check()?;
-    let corrections = update_corrections(arguments, results.as_ref(), &subjects)?;
-    let lab = options.part.lab();
-    let ledger = Ledger::build(&subjects, &corrections, grade_book.as_ref(), lab);
+    let table = update_corrections(arguments, results.as_ref(), &subjects, &mut journal)?;
+    let ledger = build_ledger(&table, &subjects, grade_book.as_ref(), lab, &mut journal)?;
     let ledger_table = ledger_view::table(&ledger, &policy);
     console.print(&ledger_view::summary(&ledger, &found, folder, &policy))?;
     if let Some(results) = &results {
         results.save_settings(&settings)?;
+        results.save_journal(&journal)?;
         results.write(LEDGER_FILE, to_csv(&spreadsheet_table(&ledger_table))?)?;
     }
     if arguments.list {
@@ -98,8 +102,9 @@ pub fn run(
         console.print(&format!("\n{}", to_aligned_text(&ledger_table)))?;
     }
     console.print(&ledger_view::questions(&ledger))?;
-    let Some(results) = results.filter(|_| !arguments.list) else {
-        return Ok(());
+    let Some(results) = results.as_ref().filter(|_| !arguments.list) else {
+        let edits = results.iter().flat_map(ResultsFolder::list_discarded_edits);
+        return console.print(&ledger_view::notices(&ledger, edits.collect()));
     };
 
     let solutions = read_solutions(&ledger, lab)?;
@@ -116,12 +121,14 @@ pub fn run(
     }
     console.print_lines(&describe_doubtful_results(&runs, &ledger, &solutions))?;
     let read_log = |solution: &Option<Solution>| runs.read_log(solution.as_ref()?);
+    let autolab_export = roster.as_ref().and_then(GradeExport::from_roster);
     let mut output = Output {
-        results: &results,
+        results,
         ledger: &ledger,
         grade_book: grade_book.as_ref(),
         autolab: AutolabImport::new(&subjects, autolab_export, &options)?,
         scheme: &scheme,
+        policy: &policy,
         assignment: format!("Lab {}", options.part),
         solutions: &solutions,
         logs: solutions.iter().map(read_log).collect(),
@@ -136,82 +143,65 @@ pub fn run(
     finish(arguments, &output, history.as_ref(), console)
 }
 
-/// The options for this run, from the command line and from the results folder.
-struct Configuration {
-    settings: Settings,
-    /// The options after `--`.
-    grader_args: Vec<OsString>,
-    options: Options,
-}
-
-impl Configuration {
-    /// Combines the command line with the remembered options, and prints the result.
-    fn load(
-        arguments: &Arguments,
-        results: Option<&ResultsFolder>,
-        console: &mut Console<'_>,
-    ) -> Result<Configuration> {
-        let mut previous = None;
-        let mut grader_args = arguments.options.clone();
-        let mut lines = Vec::new();
-        if let Some(results) = results {
-            previous = results.read_settings()?;
-            if grader_args.is_empty() {
-                grader_args = results.read_grader_args()?;
-            }
-            if results.is_from_earlier_release() {
-                lines.push("An earlier release wrote these results and stored no settings.".into());
-                lines.push("Pass --due, --late-rule, --out-of and --column once more.".into());
-            }
-        }
-        let settings = previous.clone().unwrap_or_default().updated(arguments)?;
-        let options = Options::parse_from(iter::once(&OsString::new()).chain(&grader_args));
-        options.validate()?;
-        options.validate_platform()?;
-
-        let args: Vec<_> = grader_args.iter().map(|a| a.to_string_lossy()).collect();
-        let description = format!("{} -- {}", settings.describe(), args.join(" "));
-        let description = description.trim_end_matches("-- ").trim();
-        if !description.is_empty() {
-            lines.push(format!("Settings: {description}"));
-        }
-        if let Some(previous) = &previous {
-            lines.extend(list_changes("settings", settings.changes_since(previous)));
-        }
-        console.print_lines(&lines)?;
-        Ok(Configuration {
-            settings,
-            grader_args,
-            options,
-        })
-    }
-}
-
 /// Reads the corrections, and adds the values of `--is`. It saves them only if they are valid.
 fn update_corrections(
     arguments: &Arguments,
     results: Option<&ResultsFolder>,
     subjects: &Subjects<'_>,
-) -> Result<Corrections> {
-    let Some(results) = results else {
-        let mut table = CorrectionsTable::parse(b"")?;
+    journal: &mut Journal,
+) -> Result<CorrectionsTable> {
+    let mut table = CorrectionsTable::parse(b"")?;
+    let mut legacy_assignments = Vec::new();
+    if let Some(results) = results {
+        table = results.read_corrections()?;
+        legacy_assignments = results.read_legacy_assignments(&arguments.folder)?;
+        table.add_assignments(&legacy_assignments)?;
+        let is_legacy = results.lacks_journal() || table.has_legacy_header();
+        // In a folder of an earlier release, the lines are about the uploads in its ledger.
+        let run = journal.run - u32::from(LegacyLedger::read(results).is_some());
+        journal.observe_lines(table.keys(), run, is_legacy);
+        Corrections::resolve(&table, subjects, journal, Reading::Current)?;
+    }
+    if !arguments.is.is_empty() {
         table.add_assignments(&arguments.is)?;
-        return table.resolve(subjects);
-    };
-    let mut table = results.read_corrections()?;
-    let legacy_assignments = results.read_legacy_assignments(&arguments.folder)?;
-    table.add_assignments(&legacy_assignments)?;
-    table.resolve(subjects)?;
-    table.add_assignments(&arguments.is)?;
-    let corrections = match table.resolve(subjects) {
-        Ok(corrections) => corrections,
-        Err(error) => bail!("--is: {}", error.root_cause()),
-    };
+        journal.observe_lines(table.keys(), journal.run, false);
+        if let Err(error) = Corrections::resolve(&table, subjects, journal, Reading::Current) {
+            bail!("--is: {}", error.root_cause());
+        }
+    }
     let has_new_lines = !arguments.is.is_empty() || !legacy_assignments.is_empty();
-    if has_new_lines || !results.path.join(CORRECTIONS_FILE).exists() {
+    if let Some(results) = results
+        && (has_new_lines || !results.path.join(CORRECTIONS_FILE).exists())
+    {
         results.save_corrections(&table)?;
     }
-    Ok(corrections)
+    Ok(table)
+}
+
+/// Builds the ledger, with a question wherever a line of an earlier release has changed its effect.
+fn build_ledger(
+    table: &CorrectionsTable,
+    subjects: &Subjects<'_>,
+    grade_book: Option<&GradeBook<'_>>,
+    lab: Lab,
+    journal: &mut Journal,
+) -> Result<Ledger> {
+    let has_legacy_lines = journal.lines.values().any(|line| line.is_legacy);
+    let mut build = |reading| -> Result<Ledger> {
+        let corrections = Corrections::resolve(table, subjects, journal, reading)?;
+        Ok(Ledger::build(
+            subjects,
+            &corrections,
+            grade_book,
+            lab,
+            journal,
+        ))
+    };
+    let mut ledger = build(Reading::Current)?;
+    if has_legacy_lines {
+        ledger.compare_with_legacy(&build(Reading::Legacy)?);
+    }
+    Ok(ledger)
 }
 
 /// Reads each student's solution. Fails if most submissions are for the other lab, because they
@@ -366,16 +356,22 @@ fn plan_jobs(output: &Output<'_>) -> Result<Vec<Job>> {
             job.students.push(student);
             continue;
         }
-        // The grader takes one path, so loose files have to be in a folder of their own.
+        // The grader takes one path, so loose files and commits need a folder of their own.
         let paths = &attempt.submission.paths;
-        let input = match &paths[..] {
-            [path] => path.clone(),
-            _ => output.results.sources_dir(&record.name),
-        };
-        if paths.len() > 1 && solution.is_none() {
-            fs::create_dir_all(&input)?;
-            for path in paths.iter().filter(|path| path.is_file()) {
-                fs::copy(path, input.join(file_name(path)))?;
+        let commit = attempt.submission.commit_to_extract();
+        let mut input = output.results.sources_dir(&record.name);
+        match (commit, &paths[..]) {
+            (None, [path]) => input = path.clone(),
+            _ if solution.is_some() => {}
+            (Some(commit), _) => {
+                input.push("commit.tar");
+                write_atomically(&input, commit.to_archive()?)?;
+            }
+            (None, _) => {
+                fs::create_dir_all(&input)?;
+                for path in paths.iter().filter(|path| path.is_file()) {
+                    fs::copy(path, input.join(file_name(path)))?;
+                }
             }
         }
         jobs.push(Job {
@@ -436,6 +432,8 @@ fn finish(
         GradeHistory::save(results, &grades)?;
     }
     console.print(&ledger_view::questions(output.ledger))?;
+    let edits = output.results.list_discarded_edits();
+    console.print(&ledger_view::notices(output.ledger, edits))?;
 
     let has_failed = |grade: &&Grade| grade.status == Status::GraderFailed;
     let failure_count = grades.iter().filter(has_failed).count();
@@ -450,14 +448,4 @@ fn finish(
         results.join(CORRECTIONS_FILE).display()
     );
     Ok(())
-}
-
-/// Adds a heading to the `changes` of the settings or the grades.
-fn list_changes(subject: &str, changes: Vec<String>) -> Vec<String> {
-    if changes.is_empty() {
-        return vec![format!("No {subject} changed since the last run.")];
-    }
-    let heading = format!("These {subject} changed since the last run:");
-    let indented = changes.into_iter().map(|line| format!("  {line}"));
-    iter::once(heading).chain(indented).collect()
 }

@@ -39,7 +39,8 @@ pub struct Arguments {
     #[arg(long, value_name = "FILE")]
     pub roster: Option<PathBuf>,
     /// Assign a submission to a student, or to `nobody`, by adding a line to corrections.csv. For a
-    /// group, repeat the option for each member in one command.
+    /// group, repeat the option for each member in one command. If the file is the student's
+    /// already, it becomes the one that counts.
     #[arg(long, value_name = "FILE=STUDENT", allow_hyphen_values = true)]
     pub is: Vec<String>,
     /// The roster's column for the grades. The start of its name is enough. Default: Moodle's grade
@@ -72,7 +73,7 @@ pub struct Arguments {
 }
 
 /// A setting that `--forget` can reset.
-#[derive(Clone, Copy, ValueEnum)]
+#[derive(Clone, Copy, PartialEq, ValueEnum)]
 pub enum SettingName {
     Roster,
     Column,
@@ -81,6 +82,7 @@ pub enum SettingName {
     Due,
     TimeZone,
     LateRule,
+    Part,
 }
 
 /// The part of the class that one machine grades.

@@ -3,6 +3,7 @@
 use crate::ledger_view::to_terminal_lines;
 use anyhow::{Context, Result};
 use std::io::Write;
+use std::iter;
 
 /// The standard output, or a buffer in tests.
 pub struct Console<'a>(pub &'a mut (dyn Write + Send));
@@ -24,4 +25,14 @@ impl Console<'_> {
     pub fn print_line(&mut self, line: impl Into<String>) -> Result<()> {
         self.print_lines(&[line.into()])
     }
+}
+
+/// Adds a heading to the `changes` of the settings or the grades.
+pub fn list_changes(subject: &str, changes: Vec<String>) -> Vec<String> {
+    if changes.is_empty() {
+        return vec![format!("No {subject} changed since the last run.")];
+    }
+    let heading = format!("These {subject} changed since the last run:");
+    let indented = changes.into_iter().map(|line| format!("  {line}"));
+    iter::once(heading).chain(indented).collect()
 }

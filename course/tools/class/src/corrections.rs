@@ -1,40 +1,21 @@
-//! The instructor's corrections to the ledger, which are a CSV file in the results folder.
+//! The meaning of the instructor's corrections to the ledger.
 //!
 //! Each line names a student, a file or both. A filled cell replaces the same cell of any earlier
-//! line about that student or file.
+//! line about that student or file. A line that has no effect gets a notice.
 
-use crate::identifier::normalize_name;
-use crate::lateness::{LatePolicy, format_time, parse_deadline};
-use crate::matching::Class;
-use crate::submission::Submission;
-use crate::table_reader::{Row, Table, cell, parse_number, parse_table};
-use crate::table_writer::{escape_formula, spreadsheet_table, to_csv, unescape_formula};
-use anyhow::{Context, Result, bail, ensure};
-use jiff::ZonedDateTime;
-use std::collections::HashMap;
+use crate::correction_values::{
+    Extension, find_students, parse_days, parse_extension, parse_yes_or_no,
+};
+use crate::corrections_table::{CORRECTIONS_FILE, CorrectionsTable, Line};
+use crate::journal::{Journal, SeenLine};
+use crate::lateness::{LatePolicy, format_time};
+use crate::matching::{Claim, Class};
+use crate::submission::{Submission, relative_path};
+use crate::table_reader::parse_number;
+use anyhow::{Context, Result, ensure};
+use std::collections::{BTreeMap, HashMap};
 use std::path::Path;
 use unicode_normalization::UnicodeNormalization;
-
-pub const CORRECTIONS_FILE: &str = "corrections.csv";
-
-/// The student to name for a submission that should not be graded, such as a teaching assistant's.
-pub const NO_STUDENT: &str = "nobody";
-
-/// Separates the members of a group in the student column.
-pub const GROUP_SEPARATOR: &str = " + ";
-
-const COLUMN_NAMES: [&str; 7] = [
-    "student",
-    "file",
-    "days late",
-    "extension",
-    "excused",
-    "adjustment",
-    "comment",
-];
-
-/// The largest number of days in a correction. A larger one is probably a spreadsheet's date code.
-const MAX_DAYS: f64 = 365.0;
 
 /// A value, and the line of the corrections file that set it.
 #[derive(Clone, Debug)]
@@ -46,22 +27,17 @@ pub struct Corrected<T> {
 impl<T> Corrected<T> {
     /// Returns a phrase for the ledger.
     pub fn source(&self) -> String {
-        format!("{CORRECTIONS_FILE} line {}", self.line)
+        describe_line(self.line)
     }
 }
 
-/// A later deadline for one student.
-#[derive(Clone, Debug)]
-pub enum Extension {
-    Days(u32),
-    Until(ZonedDateTime),
+pub fn describe_line(number: usize) -> String {
+    format!("{CORRECTIONS_FILE} line {number}")
 }
 
-/// The corrections for one student.
+/// The corrections that apply to a student, whichever upload counts.
 #[derive(Clone, Debug, Default)]
 pub struct StudentCorrections {
-    /// How late the student's newest submission is, before any extension.
-    pub days_late: Option<Corrected<u32>>,
     pub extension: Option<Corrected<Extension>>,
     pub excused: Option<Corrected<bool>>,
     /// The points to add after the late penalty and before scaling.
@@ -69,270 +45,385 @@ pub struct StudentCorrections {
     pub comment: Option<Corrected<String>>,
 }
 
-/// The corrections in effect, keyed by the indexes of students and submissions.
+/// The uploads that the `file` cell of a line names.
+#[derive(Clone, Debug)]
+pub struct NamedUploads {
+    /// The uploads that had this name when the line was written. A folder can hold several.
+    pub bound: Vec<usize>,
+    /// The uploads that have got this name since.
+    pub later: Vec<usize>,
+    /// The last run whose uploads the line's author knew.
+    pub known_run: u32,
+}
+
+/// A line that says whose a file and the other uploads of its account are.
+#[derive(Clone, Debug)]
+pub struct Assignment {
+    pub file: NamedUploads,
+    /// The owners. An empty list discards the uploads.
+    pub students: Vec<usize>,
+    /// Whether these uploads take the place of the owners' other ones.
+    pub overrides: bool,
+    pub line: usize,
+}
+
+/// A line that says whether an upload counts.
+#[derive(Clone, Debug)]
+pub struct Verdict {
+    pub file: NamedUploads,
+    /// The students for whom it holds. An empty list means all owners.
+    pub students: Vec<usize>,
+    pub counts: bool,
+    pub is_legacy: bool,
+    pub line: usize,
+}
+
+/// A line that says how late an upload is, before any extension.
+#[derive(Clone, Debug)]
+pub struct DaysLate {
+    pub subject: LateSubject,
+    pub days: u32,
+    pub line: usize,
+}
+
+#[derive(Clone, Debug)]
+pub enum LateSubject {
+    File(NamedUploads),
+    /// The upload that was the student's newest. `key` is the line's key in the journal.
+    Student {
+        student: usize,
+        key: String,
+    },
+}
+
+/// The corrections in the order of their lines. Students and uploads are indexes.
 #[derive(Default)]
 pub struct Corrections {
-    /// The students who own a submission. An empty list discards it.
-    pub owners: HashMap<usize, Corrected<Vec<usize>>>,
-    pub days_late: HashMap<usize, Corrected<u32>>,
+    pub assignments: Vec<Assignment>,
+    pub verdicts: Vec<Verdict>,
+    pub days_late: Vec<DaysLate>,
     pub students: HashMap<usize, StudentCorrections>,
+    /// What the instructor should know about a line, by its number.
+    pub notices: BTreeMap<usize, Vec<String>>,
 }
 
 /// The data that corrections refer to.
 pub struct Subjects<'a> {
     pub class: &'a Class<'a>,
     pub submissions: &'a [Submission],
+    /// The claims on each submission, according to the export and the roster.
+    pub claims: &'a [Vec<Claim>],
+    /// For each student, the last run whose uploads the roster describes.
+    pub described_runs: &'a [u32],
     pub folder: &'a Path,
     pub policy: &'a LatePolicy,
 }
 
-/// The corrections file as the instructor saved it.
-pub struct CorrectionsTable {
-    table: Table,
-    header_row: usize,
+/// How to read a legacy line that names both a student and a file.
+#[derive(Clone, Copy, PartialEq)]
+pub enum Reading {
+    Current,
+    /// As in releases up to 1b70bc3c, where it always assigned the file's whole account.
+    Legacy,
 }
 
-impl CorrectionsTable {
-    /// Parses the file. An empty file gives a table with only the header.
-    pub fn parse(bytes: &[u8]) -> Result<CorrectionsTable> {
-        let count_known = |row: &Row| row.iter().filter_map(|name| known_column(name)).count();
-        let best_count = |rows: &[Row]| rows.iter().map(count_known).max().unwrap_or_default();
-        let mut table = parse_table(bytes, best_count)?;
-        if table.rows.iter().flatten().all(|c| c.trim().is_empty()) {
-            table = spreadsheet_table(&[COLUMN_NAMES.map(str::to_string).into()]);
-        }
-        let best = best_count(&table.rows);
-        let is_header = |row: &Row| best > 1 && count_known(row) == best;
-        let Some(header_row) = table.rows.iter().position(is_header) else {
-            bail!("it needs the header {}", COLUMN_NAMES.join(","));
-        };
-        let mut seen = Vec::new();
-        for name in table.rows[header_row]
-            .iter()
-            .filter(|n| !n.trim().is_empty())
-        {
-            let Some(column) = known_column(name) else {
-                bail!(
-                    "{name:?} is not one of the columns {}",
-                    COLUMN_NAMES.join(",")
-                );
-            };
-            ensure!(!seen.contains(&column), "it has two {column:?} columns");
-            seen.push(column);
-        }
-        Ok(CorrectionsTable { table, header_row })
-    }
-
-    pub fn to_csv(&self) -> Result<Vec<u8>> {
-        to_csv(&self.table)
-    }
-
-    /// Adds a line for each file in `assignments`, which are `FILE=STUDENT` pairs. Several students
-    /// for one file form a group.
-    pub fn add_assignments(&mut self, assignments: &[String]) -> Result<()> {
-        let mut groups: Vec<(&str, Vec<&str>)> = Vec::new();
-        for assignment in assignments {
-            let pair = assignment.rsplit_once('=');
-            let Some((file, student)) = pair.filter(|(f, s)| !f.is_empty() && !s.is_empty()) else {
-                bail!("--is {assignment}: expected FILE=STUDENT");
-            };
-            let earlier = groups.iter().position(|(other, _)| *other == file);
-            let mut students = earlier.map_or_else(Vec::new, |index| groups.remove(index).1);
-            students
-                .retain(|other| student != NO_STUDENT && ![NO_STUDENT, student].contains(other));
-            students.push(student);
-            groups.push((file, students));
-        }
-        for (file, students) in groups {
-            let student_column = self.ensure_column("student");
-            let file_column = self.ensure_column("file");
-            let mut row = vec![String::new(); self.table.rows[self.header_row].len()];
-            row[student_column] = escape_formula(&students.join(GROUP_SEPARATOR));
-            row[file_column] = escape_formula(file);
-            // Repeating a command should not make the file grow.
-            if self.table.rows.last() != Some(&row) {
-                self.table.rows.push(row);
-            }
-        }
-        if !assignments.is_empty() {
-            // Saving drops blank lines, which changes the line numbers.
-            *self = CorrectionsTable::parse(&self.to_csv()?)?;
-        }
-        Ok(())
-    }
-
-    fn column(&self, name: &str) -> Option<usize> {
-        let mut header = self.table.rows[self.header_row].iter();
-        header.position(|other| known_column(other) == Some(name))
-    }
-
-    fn ensure_column(&mut self, name: &str) -> usize {
-        self.column(name).unwrap_or_else(|| {
-            let header = &mut self.table.rows[self.header_row];
-            header.push(name.to_string());
-            header.len() - 1
-        })
-    }
-
-    /// Checks every line, and returns the corrections that are in effect.
-    pub fn resolve(&self, subjects: &Subjects<'_>) -> Result<Corrections> {
+impl Corrections {
+    /// Checks every line of `table`, all of which the `journal` must have observed.
+    pub fn resolve(
+        table: &CorrectionsTable,
+        subjects: &Subjects<'_>,
+        journal: &Journal,
+        reading: Reading,
+    ) -> Result<Corrections> {
         let mut corrections = Corrections::default();
-        let lines = self.table.rows.iter().zip(&self.table.line_numbers);
-        for (row, &number) in lines.skip(self.header_row + 1) {
-            let line = Line {
-                table: self,
-                row,
-                number,
-            };
-            line.apply(subjects, &mut corrections)
-                .with_context(|| format!("{CORRECTIONS_FILE} line {number}"))?;
+        for number in table.skipped_line_numbers() {
+            corrections.notify(number, "it is ignored, because it is above the header");
+        }
+        for line in table.lines() {
+            let seen = line.key.as_ref().and_then(|key| journal.lines.get(key));
+            let seen = seen.cloned().unwrap_or_default();
+            let cells = Cells::parse(&line, subjects, &seen);
+            cells
+                .and_then(|cells| corrections.add(&line, cells, subjects, &seen, reading))
+                .with_context(|| describe_line(line.number))?;
         }
         Ok(corrections)
     }
-}
 
-fn known_column(header: &str) -> Option<&'static str> {
-    let header = normalize_name(header);
-    let mut names = COLUMN_NAMES.into_iter();
-    names.find(|name| normalize_name(name) == header)
-}
-
-/// One line of the corrections file.
-struct Line<'a> {
-    table: &'a CorrectionsTable,
-    row: &'a Row,
-    number: usize,
-}
-
-impl Line<'_> {
-    fn get(&self, column: &str) -> Option<&str> {
-        let text = cell(self.row, self.table.column(column)?);
-        (!text.is_empty()).then(|| unescape_formula(text))
+    fn notify(&mut self, line: usize, text: impl Into<String>) {
+        let notices = self.notices.entry(line).or_default();
+        let text = text.into();
+        if !notices.contains(&text) {
+            notices.push(text);
+        }
     }
 
-    /// Parses a cell, unless it is empty.
-    fn parse<T>(
-        &self,
-        column: &str,
-        parse: impl Fn(&str) -> Result<T>,
-    ) -> Result<Option<Corrected<T>>> {
-        let Some(text) = self.get(column) else {
-            return Ok(None);
-        };
-        Ok(Some(Corrected {
-            value: parse(text).with_context(|| format!("{column} {text:?}"))?,
-            line: self.number,
-        }))
-    }
-
-    fn apply(&self, subjects: &Subjects<'_>, corrections: &mut Corrections) -> Result<()> {
-        let header = &self.table.table.rows[self.table.header_row];
-        for (index, text) in self.row.iter().enumerate() {
-            ensure!(
-                text.trim().is_empty() || !cell(header, index).is_empty(),
-                "{text:?} is not under a header. Put quotes around cells that contain commas."
-            );
-        }
-        let students = self.parse("student", |text| find_students(text, subjects.class))?;
-        let file = self.parse("file", |text| find_submission(text, subjects))?;
-        let mut new = StudentCorrections {
-            days_late: self.parse("days late", parse_days)?,
-            extension: self.parse("extension", |text| parse_extension(text, subjects.policy))?,
-            excused: self.parse("excused", parse_yes_or_no)?,
-            adjustment: self.parse("adjustment", |text| {
-                parse_number(text).context("expected a number of points, such as -2.5")
-            })?,
-            comment: self.parse("comment", |text| Ok(text.to_string()))?,
-        };
-        if let Some(file) = &file {
-            if let Some(students) = &students {
-                corrections.owners.insert(file.value, students.clone());
-            }
-            if let Some(days) = new.days_late.take() {
-                corrections.days_late.insert(file.value, days);
-            }
-        }
-        let students = students.map(|one| one.value).unwrap_or_default();
-        let needs_student = new.days_late.is_some()
-            || new.extension.is_some()
-            || new.excused.is_some()
-            || new.adjustment.is_some();
+    fn add(
+        &mut self,
+        line: &Line<'_>,
+        cells: Cells,
+        subjects: &Subjects<'_>,
+        seen: &SeenLine,
+        reading: Reading,
+    ) -> Result<()> {
+        let students = cells.owners.as_ref().filter(|_| cells.students.is_none());
+        let students = students.or(cells.students.as_ref());
+        let students = students.cloned().unwrap_or_default();
+        let new = &cells.for_student;
+        let changes_grade =
+            new.extension.is_some() || new.excused.is_some() || new.adjustment.is_some();
+        let needs_student = changes_grade || cells.file.is_none() && cells.days_late.is_some();
         ensure!(
             !needs_student || !students.is_empty(),
             "this correction needs a name in the student column"
         );
+        let is_about_upload =
+            cells.days_late.is_some() || cells.counts.is_some() || cells.owners.is_some();
+        if let Some(file) = &cells.file {
+            let is_legacy = seen.is_legacy && !cells.uses_new_columns();
+            let reading = if is_legacy { reading } else { Reading::Current };
+            self.add_file(line.number, &cells, file, subjects, is_legacy, reading)?;
+        } else {
+            ensure!(
+                !cells.uses_new_columns(),
+                "\"counts\" and \"owner\" need a file from the ledger in the file column. Put \
+                 quotes around cells that contain commas."
+            );
+            if let Some((days, key)) = cells.days_late.zip(line.key.as_ref()) {
+                self.days_late
+                    .extend(students.iter().map(|&student| DaysLate {
+                        subject: LateSubject::Student {
+                            student,
+                            key: key.clone(),
+                        },
+                        days,
+                        line: line.number,
+                    }));
+            }
+        }
+
+        let names_both = cells.students.is_some() && cells.file.is_some();
+        let names_one = cells.students.is_some() || cells.file.is_some();
+        if new.comment.is_some() && students.is_empty() && !names_both {
+            self.notify(line.number, "no student gets its comment");
+        } else if names_one
+            && !(names_both || is_about_upload || changes_grade)
+            && new.comment.is_none()
+            && line.get("notes").is_none()
+        {
+            self.notify(line.number, "it has no correction");
+        }
+        if let Some(Extension::Until(until)) = new.extension.as_ref().map(|one| &one.value)
+            && until.hour() == 0
+            && until.minute() == 0
+        {
+            let text = format!(
+                "the extension ends as the day starts, {}",
+                format_time(until)
+            );
+            self.notify(line.number, text);
+        }
         for student in students {
-            let old = corrections.students.remove(&student).unwrap_or_default();
+            let old = self.students.remove(&student).unwrap_or_default();
             let new = new.clone();
             let merged = StudentCorrections {
-                days_late: new.days_late.or(old.days_late),
-                extension: new.extension.or(old.extension),
-                excused: new.excused.or(old.excused),
-                adjustment: new.adjustment.or(old.adjustment),
-                comment: new.comment.or(old.comment),
+                extension: self.replace("extension", old.extension, new.extension),
+                excused: self.replace("excused", old.excused, new.excused),
+                adjustment: self.replace("adjustment", old.adjustment, new.adjustment),
+                comment: self.replace("comment", old.comment, new.comment),
             };
-            corrections.students.insert(student, merged);
+            self.students.insert(student, merged);
         }
         Ok(())
     }
-}
 
-fn find_students(text: &str, class: &Class<'_>) -> Result<Vec<usize>> {
-    if let [student] = class.find(text)[..] {
-        return Ok(vec![student]);
-    }
-    if text.eq_ignore_ascii_case(NO_STUDENT) {
-        return Ok(Vec::new());
-    }
-    let mut students = Vec::new();
-    for name in text.split(GROUP_SEPARATOR) {
-        match class.find(name.trim())[..] {
-            [student] if students.contains(&student) => {}
-            [student] => students.push(student),
-            [] => bail!("there is no student {name:?}. Use a name from the ledger."),
-            _ => bail!("several students match {name:?}. Use a name from the ledger."),
+    /// Adds what a line says about its `file`.
+    fn add_file(
+        &mut self,
+        line: usize,
+        cells: &Cells,
+        file: &NamedUploads,
+        subjects: &Subjects<'_>,
+        is_legacy: bool,
+        reading: Reading,
+    ) -> Result<()> {
+        let mut counts = cells.counts;
+        ensure!(
+            counts != Some(true) || file.bound.len() < 2,
+            "the file holds several uploads. Name one of them, as the ledger does."
+        );
+        let assign = |students: &[usize], overrides| Assignment {
+            file: file.clone(),
+            students: students.to_vec(),
+            overrides,
+            line,
+        };
+        if let Some(owners) = &cells.owners {
+            self.assignments.push(assign(owners, false));
+        } else if let Some(students) = &cells.students {
+            let id = file.bound.first().or(file.later.first());
+            let claims = id.into_iter().flat_map(|&id| &subjects.claims[id]);
+            let claims = claims.filter(|claim| claim.is_certain);
+            let authors: Vec<usize> = claims.map(|claim| claim.student).collect();
+            let are_authors = !authors.is_empty() && students.iter().all(|s| authors.contains(s));
+            let says_more = cells.days_late.is_some() || counts.is_some();
+            if reading == Reading::Legacy || !are_authors {
+                self.assignments.push(assign(students, true));
+            } else if students.is_empty() {
+                counts = Some(false);
+            } else if !says_more {
+                // Naming all authors of one upload can only mean that this upload counts.
+                let is_choice = students.len() == authors.len() && file.bound.len() < 2;
+                self.assignments.push(assign(students, !is_choice));
+                counts = is_choice.then_some(true);
+            }
         }
+        if let Some(counts) = counts {
+            self.verdicts.push(Verdict {
+                file: file.clone(),
+                students: cells.students.clone().unwrap_or_default(),
+                counts,
+                is_legacy,
+                line,
+            });
+        }
+        if let Some(days) = cells.days_late {
+            let subject = LateSubject::File(file.clone());
+            self.days_late.push(DaysLate {
+                subject,
+                days,
+                line,
+            });
+        }
+        Ok(())
     }
-    Ok(students)
+
+    /// Returns the `new` cell if it is filled, and reports that it replaces the `old` one.
+    fn replace<T>(
+        &mut self,
+        column: &str,
+        old: Option<Corrected<T>>,
+        new: Option<Corrected<T>>,
+    ) -> Option<Corrected<T>> {
+        if let Some((old, new)) = old.as_ref().zip(new.as_ref()) {
+            let mut text = format!(
+                "its {column:?} is ignored, because line {} replaces it",
+                new.line
+            );
+            if column == "adjustment" {
+                text += ". To apply both, write their sum in one line";
+            }
+            self.notify(old.line, text);
+        }
+        new.or(old)
+    }
 }
 
-fn find_submission(file: &str, subjects: &Subjects<'_>) -> Result<usize> {
-    let submissions = subjects.submissions;
+/// The values of one line.
+struct Cells {
+    students: Option<Vec<usize>>,
+    file: Option<NamedUploads>,
+    owners: Option<Vec<usize>>,
+    counts: Option<bool>,
+    days_late: Option<u32>,
+    for_student: StudentCorrections,
+}
+
+impl Cells {
+    fn parse(line: &Line<'_>, subjects: &Subjects<'_>, seen: &SeenLine) -> Result<Cells> {
+        line.check_width()?;
+        let find_students = |text: &str| find_students(text, subjects.class);
+        let parse_points =
+            |text: &str| parse_number(text).context("expected a number of points, such as -2.5");
+        Ok(Cells {
+            students: parse_cell(line, "student", find_students)?,
+            file: parse_cell(line, "file", |text| find_uploads(text, subjects, seen))?,
+            owners: parse_cell(line, "owner", find_students)?,
+            counts: parse_cell(line, "counts", parse_yes_or_no)?,
+            days_late: parse_cell(line, "days late", parse_days)?,
+            for_student: StudentCorrections {
+                extension: parse_corrected(line, "extension", |text| {
+                    parse_extension(text, subjects.policy)
+                })?,
+                excused: parse_corrected(line, "excused", parse_yes_or_no)?,
+                adjustment: parse_corrected(line, "adjustment", parse_points)?,
+                comment: parse_corrected(line, "comment", |text| Ok(text.to_string()))?,
+            },
+        })
+    }
+
+    fn uses_new_columns(&self) -> bool {
+        self.counts.is_some() || self.owners.is_some()
+    }
+}
+
+/// Parses a cell, unless it is empty.
+fn parse_cell<T>(
+    line: &Line<'_>,
+    column: &str,
+    parse: impl Fn(&str) -> Result<T>,
+) -> Result<Option<T>> {
+    let parse = |text| parse(text).with_context(|| format!("{column} {text:?}"));
+    line.get(column).map(parse).transpose()
+}
+
+fn parse_corrected<T>(
+    line: &Line<'_>,
+    column: &str,
+    parse: impl Fn(&str) -> Result<T>,
+) -> Result<Option<Corrected<T>>> {
+    let value = parse_cell(line, column, parse)?;
+    Ok(value.map(|value| Corrected {
+        value,
+        line: line.number,
+    }))
+}
+
+/// Finds the uploads that `file` named when the line was written.
+fn find_uploads(file: &str, subjects: &Subjects<'_>, seen: &SeenLine) -> Result<NamedUploads> {
+    let uploads = subjects.submissions;
+    let folder = subjects.folder;
     // Editors and file systems encode accents in different ways.
-    let is_listed = |one: &Submission| one.display_path(subjects.folder).nfc().eq(file.nfc());
-    let path = subjects.folder.join(file);
-    let index = submissions.iter().position(is_listed);
-    index
-        .or_else(|| submissions.iter().rposition(|one| one.has_path(&path)))
-        .context("there is no such submission. Use a file from the ledger, or delete the line.")
-}
+    let is_file = |name: String| name.nfc().eq(file.nfc());
+    let is_listed = |upload: &Submission| {
+        is_file(upload.display_path(folder)) || is_file(relative_path(upload.main_path(), folder))
+    };
+    let path = folder.join(file);
+    let select = |is_match: &dyn Fn(&Submission) -> bool| -> Vec<usize> {
+        let ids = 0..uploads.len();
+        ids.filter(|&id| is_match(&uploads[id])).collect()
+    };
+    let mut named = select(&is_listed);
+    if named.is_empty() {
+        named = select(&|upload| upload.has_path(&path));
+    }
+    if named.is_empty() {
+        // The ledger names only the folder if that holds a single upload.
+        named = select(&|upload| {
+            path.starts_with(upload.main_path()) && (path.exists() || upload.is_missing())
+        });
+    }
+    ensure!(
+        !named.is_empty(),
+        "there is no such submission. Use a file from the ledger, or delete the line."
+    );
 
-fn parse_days(text: &str) -> Result<u32> {
-    let text = text.to_lowercase();
-    let number = text.trim_end_matches("days").trim_end_matches("day");
-    match parse_number(number) {
-        Some(days) if days.fract() == 0.0 && (0.0..=MAX_DAYS).contains(&days) => Ok(days as u32),
-        _ => bail!("expected a whole number of days, from 0 to {MAX_DAYS}"),
-    }
-}
-
-fn parse_extension(text: &str, policy: &LatePolicy) -> Result<Extension> {
-    if let Ok(days) = parse_days(text) {
-        return Ok(Extension::Days(days));
-    }
-    // This rejects dates such as 12/03/2026, because the order of day and month is unknown.
-    let until = parse_deadline(text, &policy.zone)
-        .context("expected a whole number of days, or a date such as 2026-12-03")?;
-    if let Some(deadline) = policy.deadline.as_ref().filter(|due| until < **due) {
-        bail!("this is before the deadline, {}", format_time(deadline));
-    }
-    Ok(Extension::Until(until))
-}
-
-fn parse_yes_or_no(text: &str) -> Result<bool> {
-    match text.to_lowercase().as_str() {
-        "yes" | "y" | "x" | "true" | "1" | "ex" | "excused" => Ok(true),
-        "no" | "n" | "false" | "0" => Ok(false),
-        _ => bail!("expected yes or no"),
-    }
+    let known_run = seen.last_known_run(named.iter().map(|&id| &uploads[id]));
+    let identity = |id: usize| uploads[id].identity;
+    let (mut bound, later): (Vec<usize>, Vec<usize>) = named
+        .into_iter()
+        .partition(|&id| identity(id).first_run <= known_run);
+    // Of the versions of one path, keep the one that was there at the time.
+    let recency = |id: usize| (identity(id).last_run.min(known_run), identity(id).first_run);
+    let is_replaced_by = |id: usize, other: usize| {
+        let is_same_path = uploads[id].main_path() == uploads[other].main_path();
+        is_same_path && uploads[other].commit.is_none() && recency(other) > recency(id)
+    };
+    let versions = bound.clone();
+    bound.retain(|&id| !versions.iter().any(|&other| is_replaced_by(id, other)));
+    Ok(NamedUploads {
+        bound,
+        later,
+        known_run,
+    })
 }

@@ -1,24 +1,30 @@
 //! Finds the submissions in a folder that an instructor collected or a course system exported.
 //!
-//! A folder counts as a system's export only if all of its entries fit that system's pattern.
-//! Otherwise each archive and each subfolder is one submission, named after its student.
+//! A folder counts as a system's export only if its entries fit that system's pattern. Otherwise
+//! each archive and each subfolder is one submission, named after its student.
+//!
+//! Every upload is reported, whether or not it can count. Only the ledger chooses among them.
 
+use crate::export_archive::is_unpacked_export;
 use crate::export_metadata::{
-    Metadata, SUBMITTY_SETTINGS_FILE, SubmittyVersion, is_submitty_side_folder, last_commit_time,
-    read_metadata,
+    Metadata, SUBMITTY_SETTINGS_FILE, SubmittyVersion, is_submitty_side_folder,
+    lacks_blackboard_files, read_metadata,
 };
-use crate::identifier::{Author, Identifier, Kind, join_labels};
+use crate::identifier::{Author, Identifier, Kind, join_labels, to_file_name};
 use crate::ilias;
 use crate::lateness::{LateFinding, Lateness, parse_time};
 use crate::lms::{self, EXPORT_FORMATS, ExportFormat};
 use crate::roster::Roster;
 use crate::submission::{Submission, SubmissionTime, file_name, list_folder};
+use crate::versions;
 use anyhow::{Context, Result};
 use grade::is_archive;
+use grade::lab::Lab;
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
 use regex_lite::{Captures, Regex, escape};
 use std::collections::{BTreeMap, HashMap, HashSet};
+use std::mem;
 use std::path::{Path, PathBuf};
 
 /// The contents of a class's folder.
@@ -36,6 +42,7 @@ pub fn find_submissions(
     excluded: &[PathBuf],
     roster: Option<&Roster>,
     zone: &TimeZone,
+    lab: Lab,
 ) -> Result<Discovery> {
     let real_folder = folder
         .canonicalize()
@@ -53,18 +60,13 @@ pub fn find_submissions(
 
     let mut found = search.found;
     distinguish_sections(&mut found.submissions);
-    for submission in &mut found.submissions {
+    for mut submission in mem::take(&mut found.submissions) {
         let is_by_hand = *submission.system == lms::BY_HAND;
-        let can_be_clone = is_by_hand || *submission.system == lms::GITHUB_CLASSROOM;
-        // The instructor's `late` folder overrides a commit time, which the student can forge.
-        if can_be_clone && !submission.is_marked_late() {
-            let time = last_commit_time(&submission.paths[0]);
-            submission.time = with_source(time, "last commit");
-        }
         if is_by_hand && search.has_late_folder && submission.late_mark.is_none() {
             let mark = LateFinding::new(Lateness::ON_TIME, "not in the late folder");
             submission.late_mark = Some(mark);
         }
+        found.submissions.extend(versions::split(submission, lab));
     }
     Ok(found)
 }
@@ -101,6 +103,13 @@ impl Search<'_> {
             list_folder(folder).with_context(|| format!("cannot read {}", folder.display()))?;
         entries.retain(|path| !is_submitty_side_folder(path));
         entries.retain(|path| path.canonicalize().is_ok_and(|p| self.visited.insert(p)));
+
+        for path in entries.clone() {
+            if is_unpacked_export(&path, &entries)? {
+                entries.retain(|other| *other != path);
+                self.found.ignored_files.push(path);
+            }
+        }
 
         let mut submissions = Vec::new();
         if let Some(format) = self.detect_format(folder, &entries) {
@@ -162,8 +171,8 @@ impl Search<'_> {
             && self.detect_format(path, &entries).is_none()
     }
 
-    /// Returns the format that all possible submissions among `entries` have. Sections and files
-    /// that are named after students may lie next to them.
+    /// Returns the format of the possible submissions among `entries`. Sections and files that are
+    /// named after students may lie next to them.
     fn detect_format(&self, folder: &Path, entries: &[PathBuf]) -> Option<ExportFormat> {
         let names: Vec<String> = entries.iter().map(|path| file_name(path)).collect();
         let fits = |format: &ExportFormat| {
@@ -173,8 +182,17 @@ impl Search<'_> {
                     || self.is_section(path)
                     || path.is_file() && !is_archive(name) && !has_lab_files(path)
             };
-            has_consistent_matches(&format.pattern, &names)
-                && entries.iter().zip(&names).all(is_allowed)
+            if !has_consistent_matches(&format.pattern, &names) {
+                return false;
+            }
+            let stray_count = entries
+                .iter()
+                .zip(&names)
+                .filter(|e| !is_allowed(*e))
+                .count();
+            let match_count = names.iter().filter(|n| format.pattern.is_match(n)).count();
+            // Taking files for a format that marks late ones would declare all of them on time.
+            stray_count == 0 || !format.system.marks_late && stray_count < match_count
         };
         let fixed_format = EXPORT_FORMATS.iter().find(|format| fits(format)).cloned();
         fixed_format.or_else(|| github_classroom_format(folder, entries).filter(fits))
@@ -218,7 +236,7 @@ fn has_consistent_matches(pattern: &Regex, names: &[String]) -> bool {
         let group = |key| groups.name(key).map(|group| group.as_str());
         let name = group("name");
         let is_consistent = name.is_none_or(|name| name.contains(char::is_alphabetic))
-            && group("file").is_none_or(|number| file_numbers.insert(number))
+            && group("file").is_none_or(|number| file_numbers.insert((number, group("late"))))
             && group("id").is_none_or(|id| *names_by_id.entry(id).or_insert(name) == name);
         if !is_consistent {
             return false;
@@ -228,9 +246,8 @@ fn has_consistent_matches(pattern: &Regex, names: &[String]) -> bool {
     has_match
 }
 
-/// Reads a file or a folder that is named after its student. Returns `None` if the student canceled
-/// the submission.
-fn read_named_entry(path: PathBuf, section: &str) -> Option<Submission> {
+/// Reads a file or a folder that is named after its student.
+fn read_named_entry(path: PathBuf, section: &str) -> Vec<Submission> {
     let name = file_name(&path);
     let account = if path.is_dir() {
         &name
@@ -238,57 +255,98 @@ fn read_named_entry(path: PathBuf, section: &str) -> Option<Submission> {
         strip_extension(&name)
     };
     let author = Author(vec![Identifier::new(Kind::Any, account)]);
-    let mut submission = Submission::new(&lms::BY_HAND, account.to_string(), vec![author]);
-    submission.section = section.to_string();
-    let Some(version) = SubmittyVersion::read(&path) else {
-        submission.paths = vec![path];
-        return Some(submission);
+    let mut whole = Submission::new(&lms::BY_HAND, account.to_string(), vec![author]);
+    whole.section = section.to_string();
+    let Some(versions) = SubmittyVersion::read_all(&path) else {
+        whole.paths = vec![path];
+        return vec![whole];
     };
+    let to_submission = |version| read_submitty_version(&whole, version);
+    versions.iter().map(to_submission).collect()
+}
 
-    submission.system = &lms::SUBMITTY;
-    submission.time = with_source(version.time, "Submitty's time");
-    submission.paths = vec![version.folder.clone()];
-    if version.is_checkout() {
+fn read_submitty_version(whole: &Submission, version: &SubmittyVersion) -> Submission {
+    let mut submission = Submission {
+        system: &lms::SUBMITTY,
+        time: SubmissionTime::new(version.time, "Submitty's time"),
+        paths: vec![version.folder.clone()],
+        sequence: version.number,
+        is_inactive: version.is_inactive,
+        ..whole.clone()
+    };
+    if !version.folder.exists() {
+        submission.missing_because = Some("only Submitty's history lists it".to_string());
+    } else if version.is_checkout() {
         submission.export_entry = Some(version.folder.clone());
         match version.find_checkout() {
             Some(checkout) => submission.paths = vec![checkout],
             None => {
-                let defect = "it was submitted with git, and its `checkout` folder is missing";
-                submission.export_defect = Some(defect.to_string());
+                let cause = "it was submitted with git, and has no `checkout` folder";
+                submission.missing_because = Some(cause.to_string());
             }
         }
     }
-    version.folder.exists().then_some(submission)
+    submission
 }
 
-/// Groups the `entries` of an export into submissions.
+/// Groups the `entries` of an export by attempt.
 fn read_export(
     format: &ExportFormat,
     folder: &Path,
-    entries: Vec<PathBuf>,
+    mut entries: Vec<PathBuf>,
     zone: &TimeZone,
 ) -> Result<Vec<Submission>> {
     let metadata = read_metadata(folder, &entries, zone)?;
-    let mut submissions = BTreeMap::new();
+    let is_gradescope = *format.system == lms::GRADESCOPE;
+    if is_gradescope {
+        let listed = metadata.keys().map(|key| folder.join(key));
+        entries.extend(listed.filter(|path| !path.exists()));
+    }
+    let mut attempts = BTreeMap::new();
+    let mut unexported = Vec::new();
     for path in entries {
         let name = file_name(&path);
         let Some(groups) = format.pattern.captures(&name) else {
             continue;
         };
         let group = |key| groups.name(key).map_or("", |group| group.as_str());
-        let new = parse_exported_name(format, &groups, metadata.get(group("key")), zone);
-        let key = [group("key"), &new.account, group("attempt")].map(str::to_string);
-        let submission = submissions.entry(key).or_insert(new);
+        let metadata = metadata.get(group("key"));
+        let new = parse_exported_name(format, &groups, metadata, zone);
+        let key = [group("key"), &new.account, group("attempt"), group("late")].map(str::to_string);
+        let submission = attempts.entry(key).or_insert(new);
         if let Ok(file_number) = group("file").parse() {
             submission.sequence = submission.sequence.max(file_number);
         }
         submission.paths.push(path);
+        for &time in metadata.iter().flat_map(|metadata| &metadata.other_times) {
+            unexported.push(from_gradescope_history(submission, time));
+        }
     }
-    let submissions = submissions.into_values().collect();
+    let mut submissions: Vec<Submission> = attempts.into_values().collect();
+    for submission in &mut submissions {
+        if is_gradescope && !submission.paths[0].exists() {
+            submission.missing_because = Some("only Gradescope's metadata lists it".to_string());
+        } else if *format.system == lms::BLACKBOARD && lacks_blackboard_files(&submission.paths) {
+            submission.missing_because = Some("its receipt came without the files".to_string());
+        }
+    }
     if *format.system == lms::ILIAS {
         return Ok(ilias::split_uploads(folder, submissions));
     }
+    submissions.extend(unexported);
     Ok(submissions)
+}
+
+/// Returns the submission that the authors of the `active` one made at another `time`.
+fn from_gradescope_history(active: &Submission, time: Timestamp) -> Submission {
+    let name = format!("{}'s upload of {time:.0}", to_file_name(&active.account));
+    Submission {
+        paths: vec![active.paths[0].with_file_name(name)],
+        time: SubmissionTime::new(Some(time), "time in the metadata"),
+        is_inactive: active.timestamp().is_some_and(|active| time > active),
+        missing_because: Some("Gradescope exports only the active submission".to_string()),
+        ..active.clone()
+    }
 }
 
 /// Returns the submission that a file's name and metadata describe, still without its paths.
@@ -312,8 +370,10 @@ fn parse_exported_name(
     let has_only_names = identifiers.all(|identifier| identifier.kind == Kind::Name);
 
     let mut submission = Submission::new(format.system, account, authors);
-    submission.time = with_source(metadata.and_then(|m| m.time), "time in the metadata")
-        .or_else(|| with_source(parse_time(group("attempt"), zone), "time in the file name"));
+    submission.time = SubmissionTime::new(metadata.and_then(|m| m.time), "time in the metadata")
+        .or_else(|| {
+            SubmissionTime::new(parse_time(group("attempt"), zone), "time in the file name")
+        });
     submission.sequence = group("attempt").parse().unwrap_or_default();
     if has_only_names {
         submission.section = group("key").to_string();
@@ -341,10 +401,6 @@ fn parse_author(groups: &Captures<'_>) -> Option<Author> {
         .filter_map(|(key, kind)| Some(Identifier::new(kind, groups.name(key)?.as_str())))
         .collect();
     (!identifiers.is_empty()).then_some(Author(identifiers))
-}
-
-fn with_source(time: Option<Timestamp>, source: &'static str) -> Option<SubmissionTime> {
-    time.map(|timestamp| SubmissionTime { timestamp, source })
 }
 
 /// Builds the format for clones named `ASSIGNMENT-LOGIN`.

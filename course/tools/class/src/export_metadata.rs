@@ -7,10 +7,9 @@ use anyhow::{Context, Result};
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
 use serde_json::Value;
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::process::Command;
 use yaml_rust2::{Yaml, YamlLoader};
 
 /// The file in which Submitty records which version of a student's submission counts.
@@ -24,6 +23,8 @@ const SUBMITTY_CHECKOUT_MARKER: &str = ".submit.VCS_CHECKOUT";
 pub struct Metadata {
     pub authors: Vec<Author>,
     pub time: Option<Timestamp>,
+    /// The times of the authors' other submissions, which Gradescope does not export.
+    pub other_times: Vec<Timestamp>,
 }
 
 /// Reads Gradescope's metadata file in `folder`, and Blackboard's receipts among `entries`. The
@@ -37,15 +38,32 @@ pub fn read_metadata(
     let mut metadata = parse_gradescope_metadata(&read_lossy(&path), zone)
         .with_context(|| format!("{} is damaged. Export it again", path.display()))?;
     for path in entries {
-        if let Some((key, attempt)) = file_name(path).rsplit_once("_attempt_")
-            && attempt.ends_with(".txt")
-            && !attempt.contains('_')
+        if is_blackboard_receipt(path)
+            && let Some((key, _)) = file_name(path).rsplit_once("_attempt_")
             && let Some(author) = parse_blackboard_receipt(&read_lossy(path))
         {
             metadata.entry(key.to_string()).or_default().authors = vec![author];
         }
     }
     Ok(metadata)
+}
+
+fn is_blackboard_receipt(path: &Path) -> bool {
+    let name = file_name(path);
+    let attempt = name.rsplit_once("_attempt_").map_or("", |(_, rest)| rest);
+    attempt.ends_with(".txt") && !attempt.contains('_')
+}
+
+/// Returns whether a Blackboard attempt, which consists of `paths`, is only a receipt, or has fewer
+/// files than its receipt lists.
+pub fn lacks_blackboard_files(paths: &[PathBuf]) -> bool {
+    let Some(receipt) = paths.iter().find(|path| is_blackboard_receipt(path)) else {
+        return false;
+    };
+    let text = read_lossy(receipt);
+    let is_listing = |line: &&str| line.trim_start().starts_with("Filename: ");
+    let file_count = paths.len() - 1;
+    file_count < text.lines().filter(is_listing).count().max(1)
 }
 
 /// Returns a file's text without a byte-order mark, or an empty string if there is no such file.
@@ -71,10 +89,20 @@ fn parse_gradescope_metadata(text: &str, zone: &TimeZone) -> Result<HashMap<Stri
     for (key, entry) in documents.iter().filter_map(Yaml::as_hash).flatten() {
         let submitters = entry[":submitters"].as_vec().into_iter().flatten();
         let authors = submitters.filter_map(parse_gradescope_submitter).collect();
-        let created_at = entry[":created_at"].as_str();
-        let time = created_at.and_then(|text| parse_time(text, zone));
+        let read_time = |entry: &Yaml| parse_time(entry[":created_at"].as_str()?, zone);
+        let time = read_time(entry);
+        let history = entry[":history"].as_vec().into_iter().flatten();
+        let mut other_times: Vec<Timestamp> = history.filter_map(read_time).collect();
+        other_times.retain(|other| Some(*other) != time);
         let key = key.as_str().unwrap_or_default();
-        metadata.insert(key.to_string(), Metadata { authors, time });
+        metadata.insert(
+            key.to_string(),
+            Metadata {
+                authors,
+                time,
+                other_times,
+            },
+        );
     }
     Ok(metadata)
 }
@@ -96,30 +124,46 @@ fn parse_gradescope_submitter(submitter: &Yaml) -> Option<Author> {
     (!identifiers.is_empty()).then_some(Author(identifiers))
 }
 
-/// The version of a Submitty submission that the student chose to have graded.
+/// One version of a student's submission to Submitty.
 pub struct SubmittyVersion {
-    /// The version's folder. It does not exist if the student canceled the submission.
+    pub number: i64,
+    /// The version's folder, which an export of only the active versions may lack.
     pub folder: PathBuf,
     pub time: Option<Timestamp>,
+    /// Whether the student canceled the submission, or made an earlier version the active one.
+    pub is_inactive: bool,
 }
 
 impl SubmittyVersion {
-    /// Reads the active version from a student's folder, if Submitty exported that folder.
-    pub fn read(student_folder: &Path) -> Option<SubmittyVersion> {
+    /// Reads all versions from a student's folder, if Submitty exported that folder.
+    pub fn read_all(student_folder: &Path) -> Option<Vec<SubmittyVersion>> {
         let bytes = fs::read(student_folder.join(SUBMITTY_SETTINGS_FILE)).ok()?;
         let settings: Value = serde_json::from_slice(&bytes).ok()?;
-        let version = &settings["active_version"];
+        let active = settings["active_version"].as_i64()?;
         let history = settings["history"].as_array()?;
-        let entry = history.iter().find(|entry| entry["version"] == *version);
-        let time = entry.and_then(|entry| {
-            // The name of the time zone may follow the date and the time.
-            let words: Vec<&str> = entry["time"].as_str()?.split(' ').take(2).collect();
-            words.join("T").parse().ok()
-        });
-        Some(SubmittyVersion {
-            folder: student_folder.join(version.to_string()),
-            time,
-        })
+        let folders = fs::read_dir(student_folder).ok()?.flatten();
+        let mut numbers: BTreeSet<i64> = folders
+            .filter_map(|folder| file_name(&folder.path()).parse().ok())
+            .collect();
+        numbers.extend(history.iter().filter_map(|entry| entry["version"].as_i64()));
+        numbers.insert(active);
+        // The active version is 0 after the student cancels the submission.
+        numbers.remove(&0);
+        let to_version = |number: i64| {
+            let entry = history.iter().find(|entry| entry["version"] == number);
+            let time = entry.and_then(|entry| {
+                // The name of the time zone may follow the date and the time.
+                let words: Vec<&str> = entry["time"].as_str()?.split(' ').take(2).collect();
+                words.join("T").parse().ok()
+            });
+            SubmittyVersion {
+                number,
+                folder: student_folder.join(number.to_string()),
+                time,
+                is_inactive: number > active,
+            }
+        };
+        Some(numbers.into_iter().map(to_version).collect())
     }
 
     /// Returns whether the student submitted a git repository instead of files.
@@ -146,37 +190,4 @@ pub fn is_submitty_side_folder(path: &Path) -> bool {
             .flatten()
             .flatten()
             .any(|student| student.path().join(SUBMITTY_SETTINGS_FILE).exists())
-}
-
-/// Returns the time of a clone's last commit.
-///
-/// Git runs in the lab's own repository, because a student's git configuration can start programs.
-pub fn last_commit_time(clone: &Path) -> Option<Timestamp> {
-    let git_dir = clone.join(".git").canonicalize().ok()?;
-    let output = Command::new("git")
-        .args(["cat-file", "commit", &resolve_head(&git_dir)?])
-        .env("GIT_OBJECT_DIRECTORY", git_dir.join("objects"))
-        .current_dir(grade::lab::workspace_root().ok()?)
-        .output()
-        .ok()?;
-    let commit = String::from_utf8_lossy(&output.stdout);
-    let committer = commit.lines().find(|line| line.starts_with("committer "))?;
-    let seconds = committer.rsplit(' ').nth(1)?;
-    Timestamp::from_second(seconds.parse().ok()?).ok()
-}
-
-/// Returns the hash of the commit that `HEAD` points to.
-fn resolve_head(git_dir: &Path) -> Option<String> {
-    let read = |name: &str| fs::read_to_string(git_dir.join(name)).ok();
-    let head = read("HEAD")?;
-    let reference = head.trim().trim_start_matches("ref: ");
-    let read_packed = || {
-        let packed = read("packed-refs")?;
-        let hash = packed.lines().find_map(|line| line.strip_suffix(reference));
-        hash.map(str::to_string)
-    };
-    let target = read(reference).or_else(read_packed);
-    let hash = target.as_deref().unwrap_or(reference).trim();
-    let is_hash = hash.bytes().all(|byte| byte.is_ascii_hexdigit());
-    is_hash.then(|| hash.to_string())
 }

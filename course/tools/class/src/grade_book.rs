@@ -113,18 +113,42 @@ impl<'a> GradeBook<'a> {
         to_csv(&table)
     }
 
+    /// Says which column receives the grades of the assignment with this `title`.
+    pub fn describe_column(&self, title: &str) -> String {
+        match self.column {
+            Some(column) => format!(
+                "the existing column {:?}",
+                cell(header(self.roster), column)
+            ),
+            None if self.roster.layout.header_row.is_none() => "a new last column".to_string(),
+            None => format!(
+                "a new column, {:?} (to fill an existing one, pass --column)",
+                self.new_header(title)
+            ),
+        }
+    }
+
+    fn new_header(&self, title: &str) -> String {
+        match self.brightspace_end() {
+            Some(_) => format!("{title} Points Grade"),
+            None => title.to_string(),
+        }
+    }
+
+    /// Returns the column that must stay the last one in Brightspace's grade book.
+    fn brightspace_end(&self) -> Option<usize> {
+        let is_end = |name: &String| normalize_name(name) == "endoflineindicator";
+        header(self.roster).iter().position(is_end)
+    }
+
     /// Adds a column to `table`, and returns its index.
     fn add_column(&self, table: &mut Table, title: &str, maximum: f64) -> usize {
-        let is_brightspace_end = |name: &String| normalize_name(name) == "endoflineindicator";
-        let brightspace_end = header(self.roster).iter().position(is_brightspace_end);
         let width = table.rows.iter().map(Vec::len).max().unwrap_or_default();
-        let column = brightspace_end.unwrap_or(width);
+        let column = self.brightspace_end().unwrap_or(width);
         for (index, row) in table.rows.iter_mut().enumerate() {
             let is_header = self.roster.layout.header_row == Some(index);
-            let text = if is_header && brightspace_end.is_some() {
-                format!("{title} Points Grade")
-            } else if is_header {
-                title.to_string()
+            let text = if is_header {
+                self.new_header(title)
             } else if is_points_possible_row(row) {
                 maximum.to_string()
             } else {

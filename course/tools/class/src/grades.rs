@@ -1,9 +1,10 @@
 //! Computes grades. A grade is a pure function of the test results, the student's record in the
 //! ledger, and the settings.
 
+use crate::attempt::Decision;
 use crate::grade_book::GradeBook;
 use crate::lateness::Lateness;
-use crate::ledger::{Decision, Record};
+use crate::ledger::Record;
 use crate::settings::Settings;
 use anyhow::{Result, ensure};
 use grade::{GradingResult, LATE_PENALTY_PERCENT_PER_DAY, MAX_LATE_DAYS, Options, Reason};
@@ -16,7 +17,7 @@ pub struct Scheme {
     /// The points for all tests, including extra credit.
     pub all_points: f64,
     /// The points for full marks, which exclude extra credit.
-    full_marks: f64,
+    pub full_marks: f64,
     /// The factor that converts points to the grade book's scale.
     scale: f64,
     /// The highest grade that the grade book accepts.
@@ -77,6 +78,20 @@ impl Scheme {
         })
     }
 
+    /// Says what the points are worth in the grade book.
+    pub fn describe_scale(&self) -> String {
+        if self.scale == 1.0 && self.cap.is_none() {
+            return "The grades are the points, without scaling.".to_string();
+        }
+        let full_grade = self.to_grade(self.full_marks);
+        let mut text = format!("{} points give the grade {full_grade}", self.full_marks);
+        if self.all_points > self.full_marks {
+            let highest = self.to_grade(self.all_points);
+            text += &format!(", and {} points give {highest}", self.all_points);
+        }
+        text + "."
+    }
+
     fn to_grade(&self, points: f64) -> f64 {
         let grade = (points * self.scale * 100.0).round() / 100.0;
         self.cap.map_or(grade, |cap| grade.min(cap))
@@ -131,7 +146,7 @@ impl Grade {
         } else if let Some(question) = &record.question {
             notes.push(format!("needs a correction: {}", question.problem));
             Status::NeedsCorrection
-        } else if record.attempts.is_empty() {
+        } else if !record.has_submission() {
             notes.push("nothing was submitted".to_string());
             match record.corrections.adjustment {
                 Some(_) => Status::Graded,
@@ -278,8 +293,15 @@ fn describe_choice(record: &Record) -> Option<String> {
     let has = |decision| record.attempts.iter().any(|a| a.decision == decision);
     if count < 2 {
         None
-    } else if has(Decision::Overridden) {
+    } else if has(Decision::Overridden)
+        || has(Decision::Discarded)
+        || record.chosen_on_line.is_some()
+    {
         Some("the submission that the instructor chose".to_string())
+    } else if let Some(commit) = record.counted().and_then(|a| a.submission.commit.as_ref()) {
+        Some(format!("commit {}", commit.hash))
+    } else if has(Decision::Inactive) && !has(Decision::TooLate) {
+        Some("the active version".to_string())
     } else if has(Decision::TooLate) && has(Decision::Counts) {
         Some(format!(
             "the newest submission that is at most {MAX_LATE_DAYS} days late"

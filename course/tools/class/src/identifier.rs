@@ -1,11 +1,12 @@
 //! The names, logins, IDs and email addresses that identify students, and how to compare them.
 
+use serde::{Deserialize, Serialize};
 use unicode_normalization::UnicodeNormalization;
 
 /// The longest name of a file in the results folder, which leaves room for a suffix.
 const MAX_FILE_NAME_BYTES: usize = 150;
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Kind {
     Email,
     Login,
@@ -29,7 +30,7 @@ impl Kind {
 }
 
 /// One fact that identifies a student.
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Identifier {
     pub kind: Kind,
     pub text: String,
@@ -45,7 +46,7 @@ impl Identifier {
 }
 
 /// The identifiers that an export has for one author of a submission.
-#[derive(Clone, Debug, Default, PartialEq)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Author(pub Vec<Identifier>);
 
 impl Author {

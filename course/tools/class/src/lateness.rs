@@ -4,6 +4,7 @@ use jiff::civil::DateTime;
 use jiff::fmt::strtime;
 use jiff::tz::TimeZone;
 use jiff::{SignedDuration, Span, Timestamp, ZonedDateTime};
+use serde::{Deserialize, Serialize};
 use std::fmt;
 
 /// The formats of times without a zone that ISO 8601 does not cover.
@@ -18,7 +19,7 @@ const LOCAL_TIME_FORMATS: [&str; 5] = [
 const SECONDS_PER_DAY: i64 = 24 * 60 * 60;
 
 /// How late a submission is.
-#[derive(Clone, Copy, Debug, PartialEq)]
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
 pub enum Lateness {
     /// The number of days that had started since the deadline. Zero means on time.
     Days(u32),
@@ -55,7 +56,7 @@ impl fmt::Display for Lateness {
 }
 
 /// How late a submission is, and the evidence for it.
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct LateFinding {
     pub lateness: Lateness,
     /// A phrase for the ledger, such as "Canvas's late mark".
@@ -77,6 +78,14 @@ pub struct LatePolicy {
     /// The last second that is on time.
     pub deadline: Option<ZonedDateTime>,
     pub has_penalty: bool,
+}
+
+impl LatePolicy {
+    /// Returns the deadline with the name of its zone.
+    pub fn describe_deadline(&self) -> Option<String> {
+        let zone = self.zone.iana_name().unwrap_or("this machine's zone");
+        Some(format!("{} ({zone})", format_time(self.deadline.as_ref()?)))
+    }
 }
 
 /// Counts the days that had started at `time` since `deadline`. These are calendar days in the

@@ -1,35 +1,47 @@
-//! The ledger: who made each submission, how late it is, and whether it counts.
+//! The ledger: a row for each upload, with who made it, how late it is, and whether it counts.
 //!
 //! Every fact has a source that the instructor can check. If a fact that affects a grade is unknown
 //! or ambiguous, the ledger records a [`Question`], and the grade stays empty.
 
+use crate::attempt::{Attempt, Decision};
+use crate::choice::{Chooser, OverridingLine};
 use crate::corrections::{
-    CORRECTIONS_FILE, Corrected, Corrections, Extension, GROUP_SEPARATOR, NO_STUDENT,
-    StudentCorrections, Subjects,
+    Assignment, Corrections, LateSubject, StudentCorrections, Subjects, Verdict, describe_line,
 };
 use crate::grade_book::{GradeBook, Mark};
-use crate::lateness::{LateFinding, Lateness, days_late, format_time};
+use crate::journal::Journal;
+use crate::late_findings::LateFinder;
+use crate::lateness::{LateFinding, Lateness};
 use crate::lms;
 use crate::matching::Claim;
-use crate::submission::Submission;
+use crate::ownership::Ownership;
+use crate::question::Question;
+use crate::submission::{Submission, relative_path};
 use grade::lab::Lab;
-use jiff::Timestamp;
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, HashMap, HashSet};
+use std::path::Path;
 
+#[derive(Default)]
 pub struct Ledger {
     /// One record per student, in the order of the class.
     pub records: Vec<Record>,
     /// The submissions that belong to no student.
     pub unowned: Vec<UnownedSubmission>,
+    /// The lines of the corrections that have no effect or an unusual one, each with the reason.
+    pub notices: Vec<String>,
 }
 
 /// The ledger's entries for one student.
 pub struct Record {
     pub name: String,
     pub emails: Vec<String>,
-    /// The student's submissions, newest first.
+    /// The student's uploads, newest first as far as their order is known.
     pub attempts: Vec<Attempt>,
     /// The index of the attempt whose tests are run.
     counted: Option<usize>,
+    /// The line of the corrections that chose the attempt that counts.
+    pub chosen_on_line: Option<usize>,
     /// The source of the decision, if the student is excused.
     pub excused_by: Option<String>,
     pub question: Option<Question>,
@@ -42,45 +54,15 @@ impl Record {
         self.counted.map(|index| &self.attempts[index])
     }
 
+    /// Returns whether the student has an upload that was neither discarded nor withdrawn.
+    pub fn has_submission(&self) -> bool {
+        let mut decisions = self.attempts.iter().map(|attempt| attempt.decision);
+        decisions.any(|decision| !matches!(decision, Decision::Discarded | Decision::Inactive))
+    }
+
     fn would_get_grade(&self) -> bool {
         self.counted.is_some() || self.corrections.adjustment.is_some()
     }
-}
-
-/// A submission that is, or may be, by a given student.
-pub struct Attempt {
-    /// The submission's index in the export. The members of a group share it.
-    pub id: usize,
-    pub submission: Submission,
-    /// The submission's path in the export.
-    pub file: String,
-    pub claim: Claim,
-    /// The line of the corrections that assigns this submission or its account to the student.
-    assigned_on_line: Option<usize>,
-    /// The lateness after any extension.
-    pub late: LateFinding,
-    pub decision: Decision,
-}
-
-impl Attempt {
-    /// Returns whether a correction gives this submission to the student.
-    pub fn is_assigned(&self) -> bool {
-        self.assigned_on_line.is_some()
-    }
-}
-
-/// Whether an attempt counts.
-#[derive(Clone, Copy, Debug, PartialEq)]
-pub enum Decision {
-    Counts,
-    /// The student made a newer submission.
-    Superseded,
-    /// The instructor assigned another submission to the student.
-    Overridden,
-    /// The late policy does not accept it.
-    TooLate,
-    /// It depends on the answer to a question.
-    Undecided,
 }
 
 pub struct UnownedSubmission {
@@ -88,15 +70,9 @@ pub struct UnownedSubmission {
     pub file: String,
     /// Why it has no owner.
     pub source: String,
-    /// `None` if the instructor discarded the submission.
+    pub is_discarded: bool,
+    /// One upload of each account has the question, because the answer holds for all of them.
     pub question: Option<Question>,
-}
-
-/// An unknown fact, and how the instructor can supply it.
-#[derive(Clone, Debug, PartialEq)]
-pub struct Question {
-    pub problem: String,
-    pub fix: String,
 }
 
 impl Ledger {
@@ -106,23 +82,54 @@ impl Ledger {
         corrections: &Corrections,
         grade_book: Option<&GradeBook<'_>>,
         lab: Lab,
+        journal: &mut Journal,
     ) -> Ledger {
-        let mut builder = Builder {
+        let ownership = Ownership::new(subjects, corrections);
+        let ids = 0..subjects.submissions.len();
+        let builder = Builder {
             subjects,
             corrections,
             lab,
-            claims: subjects.class.match_submissions(subjects.submissions),
+            claims: ids.map(|id| ownership.claims(id)).collect(),
+            ownership,
+            staff: find_authors_of_several_clones(subjects.submissions),
         };
-        builder.apply_assignments();
         let build_record = |student| {
             let mark = grade_book.map_or(Mark::Empty, |book| book.mark(student));
-            builder.build_record(student, mark)
+            builder.build_record(student, mark, journal)
         };
         let students = 0..subjects.class.members.len();
-        let submissions = 0..subjects.submissions.len();
+        let records: Vec<Record> = students.map(build_record).collect();
         Ledger {
-            records: students.map(build_record).collect(),
-            unowned: submissions.filter_map(|id| builder.unowned(id)).collect(),
+            notices: builder.list_notices(&records),
+            unowned: builder.list_unowned(),
+            records,
+        }
+    }
+
+    /// Asks about each student for whom another upload counts than in `legacy`, which is the ledger
+    /// with the meanings that earlier releases gave to the corrections.
+    pub fn compare_with_legacy(&mut self, legacy: &Ledger) {
+        for (record, old) in self.records.iter_mut().zip(&legacy.records) {
+            let counted_id = |record: &Record| record.counted().map(|attempt| attempt.id);
+            let verdict = record.counted().and_then(|one| one.verdict.as_ref());
+            let is_confirmed = verdict.is_some_and(|verdict| !verdict.is_legacy);
+            let was_undecided = old.question.is_some() && old.counted.is_none();
+            let is_settled = record.excused_by.is_some() || is_confirmed || was_undecided;
+            if is_settled || counted_id(record) == counted_id(old) {
+                continue;
+            }
+            let Some(index) = record.counted.take() else {
+                continue;
+            };
+            let before = old.counted().map_or("no upload", |attempt| &attempt.file);
+            let attempt = &mut record.attempts[index];
+            attempt.decision = Decision::Undecided;
+            let problem = format!(
+                "the corrections now select {}, but an earlier release graded {before}",
+                attempt.file
+            );
+            record.question = Some(Question::about_choice(problem, &attempt.file));
         }
     }
 
@@ -141,386 +148,321 @@ struct Builder<'a> {
     subjects: &'a Subjects<'a>,
     corrections: &'a Corrections,
     lab: Lab,
-    /// The claims on each submission.
+    ownership: Ownership<'a>,
+    /// The claims on each submission, after the corrections.
     claims: Vec<Vec<Claim>>,
+    /// The authors of commits who are probably not students.
+    staff: HashSet<&'a str>,
 }
 
-impl<'a> Builder<'a> {
-    /// Returns the correction that names a submission's owners. A submission without a line of its
-    /// own follows the last line about the same account in the course system.
-    fn assignment(&self, id: usize) -> Option<&'a Corrected<Vec<usize>>> {
-        let owners = &self.corrections.owners;
-        let submission = &self.subjects.submissions[id];
-        let is_same_account = |other: &Submission| {
-            *submission.system != lms::BY_HAND
-                && other.system == submission.system
-                && other.account == submission.account
-        };
-        owners.get(&id).or_else(|| {
-            owners
-                .iter()
-                .filter(|(other, _)| is_same_account(&self.subjects.submissions[**other]))
-                .map(|(_, assignment)| assignment)
-                .max_by_key(|assignment| assignment.line)
-        })
-    }
-
-    fn apply_assignments(&mut self) {
-        for id in 0..self.claims.len() {
-            if let Some(assignment) = self.assignment(id) {
-                let to_claim = |&student| Claim {
-                    student,
-                    account: self.subjects.submissions[id].account.clone(),
-                    source: assignment.source(),
-                    is_certain: true,
-                };
-                self.claims[id] = assignment.value.iter().map(to_claim).collect();
-            }
-        }
-    }
-
-    fn unowned(&self, id: usize) -> Option<UnownedSubmission> {
-        // An uncertain claim keeps a submission open, unless its student was assigned another one.
-        let is_live = |claim: &Claim| claim.is_certain || !self.has_assignment(claim.student);
-        if self.claims[id].iter().any(is_live) {
-            return None;
-        }
-        let submission = self.subjects.submissions[id].clone();
-        let file = submission.display_path(self.subjects.folder);
-        let assignment = self.assignment(id);
-        let source = match assignment {
-            Some(assignment) => assignment.source(),
-            None if submission.authors.is_empty() => "the export names no author".to_string(),
-            None if self.claims[id].is_empty() => "it matches no student on the roster".to_string(),
-            None => "the students with this name have other submissions".to_string(),
-        };
-        let question = assignment.is_none().then(|| Question {
-            problem: source.clone(),
-            fix: ask_for_owner(&file),
-        });
-        Some(UnownedSubmission {
-            submission,
-            file,
-            source,
-            question,
-        })
-    }
-
-    fn has_assignment(&self, student: usize) -> bool {
-        let mut assignments = self.corrections.owners.values();
-        assignments.any(|assignment| assignment.value.contains(&student))
-    }
-
-    fn build_record(&self, student: usize, mark: Mark) -> Record {
+impl Builder<'_> {
+    fn build_record(&self, student: usize, mark: Mark, journal: &mut Journal) -> Record {
         let member = &self.subjects.class.members[student];
         let corrections = self.corrections.students.get(&student);
-        let mut record = Record {
-            name: member.name.clone(),
-            emails: member.emails.clone(),
-            attempts: self.collect_attempts(student),
-            counted: None,
-            excused_by: None,
-            question: None,
-            corrections: corrections.cloned().unwrap_or_default(),
-        };
-        for (index, attempt) in record.attempts.iter_mut().enumerate() {
-            let late = self.find_lateness(attempt, &record.corrections, index == 0);
-            attempt.late = match &record.corrections.extension {
-                Some(extension) => apply_extension(late, extension, &attempt.submission),
-                None => late,
-            };
-        }
-        record.excused_by = match &record.corrections.excused {
+        let corrections = corrections.cloned().unwrap_or_default();
+        let excused_by = match &corrections.excused {
             _ if mark == Mark::Excused => Some("the grade book".to_string()),
             Some(excused) if excused.value => Some(excused.source()),
             _ => None,
         };
-        record.question = self.choose_attempt(&mut record).err();
+        let mut attempts = self.collect_attempts(student);
+        let overriding_line = self.apply_override(student, &mut attempts);
+        let chosen = find_instructors_choice(&mut attempts, overriding_line);
+        let late_finder = LateFinder {
+            subjects: self.subjects,
+            corrections: self.corrections,
+            student,
+            lab: self.lab,
+            chosen,
+        };
+        late_finder.fill_in(&mut attempts, journal);
+
+        let chooser = Chooser {
+            student: &member.name,
+            lab: self.lab,
+            has_penalty: self.subjects.policy.has_penalty,
+            chosen,
+            overriding_line,
+        };
+        let (counted, mut question) = match chooser.choose(&mut attempts) {
+            Ok(counted) => (counted, None),
+            Err(question) => (None, Some(question)),
+        };
+        if let Some(index) = counted
+            && let Err(about_lateness) = chooser.check_lateness(&attempts[index])
+        {
+            attempts[index].decision = Decision::Undecided;
+            question = Some(about_lateness);
+        }
+        let verdict = chosen.and_then(|index| attempts[index].verdict.as_ref());
+        let mut record = Record {
+            name: member.name.clone(),
+            emails: member.emails.clone(),
+            chosen_on_line: verdict.map(|verdict| verdict.line),
+            attempts,
+            counted,
+            question: question.filter(|_| excused_by.is_none()),
+            excused_by,
+            corrections,
+        };
         if let Mark::Unrecognized(text) = mark
             && record.corrections.excused.is_none()
             && record.question.is_none()
             && record.would_get_grade()
         {
-            record.question = Some(Question {
-                problem: format!("the grade book has {text:?}, which may mean excused"),
-                fix: ask_for_cell("student", &record.name, "yes or no", "excused"),
-            });
+            let problem = format!("the grade book has {text:?}, which may mean excused");
+            let question = Question::about_student(problem, &record.name, "yes or no", "excused");
+            record.question = Some(question);
         }
         record
     }
 
-    /// Returns the student's attempts, newest first, still without lateness and decisions.
+    /// Returns the student's attempts, still without their lateness.
     fn collect_attempts(&self, student: usize) -> Vec<Attempt> {
-        let has_assignment = self.has_assignment(student);
         let mut attempts = Vec::new();
-        for (id, submission) in self.subjects.submissions.iter().enumerate() {
-            let claim = self.claims[id].iter().find(|c| c.student == student);
-            let Some(claim) = claim.filter(|claim| claim.is_certain || !has_assignment) else {
-                continue;
-            };
-            attempts.push(Attempt {
-                id,
-                submission: submission.clone(),
-                file: submission.display_path(self.subjects.folder),
-                claim: claim.clone(),
-                assigned_on_line: self.assignment(id).map(|assignment| assignment.line),
-                late: LateFinding::new(Lateness::Unknown, ""),
-                decision: Decision::Undecided,
-            });
-        }
-        // The account that was assigned last overrides the student's other submissions.
-        let assigned = attempts.iter().filter(|one| one.assigned_on_line.is_some());
-        let last_assigned = assigned.max_by_key(|attempt| attempt.assigned_on_line);
-        if let Some(last) = last_assigned.map(|attempt| attempt.claim.account.clone()) {
-            for attempt in &mut attempts {
-                if attempt.assigned_on_line.is_none() || attempt.claim.account != last {
-                    attempt.decision = Decision::Overridden;
-                }
+        for (id, claims) in self.claims.iter().enumerate() {
+            if let Some(claim) = claims.iter().find(|claim| claim.student == student) {
+                attempts.push(self.build_attempt(id, claim));
             }
         }
-        let uses_times = all_have_times(&attempts);
-        attempts.sort_by_key(|attempt| self.rank(attempt, uses_times));
-        attempts.reverse();
+        // The upload that only the roster seemed to know was among the unmatched ones.
+        let is_unmatched = |one: &Attempt| self.subjects.claims[one.id].is_empty();
+        if attempts.iter().any(is_unmatched) {
+            attempts.retain(|attempt| attempt.submission.roster_student.is_none());
+        }
+        let count_newer = |attempt: &Attempt| {
+            let newer = attempts.iter().filter(|one| one.is_newer_than(attempt));
+            (attempt.id, newer.count())
+        };
+        let newer_counts: HashMap<usize, usize> = attempts.iter().map(count_newer).collect();
+        attempts.sort_by_key(|attempt| (newer_counts[&attempt.id], Reverse(attempt.id)));
         attempts
     }
 
-    fn rank(&self, attempt: &Attempt, uses_times: bool) -> Rank {
-        let submission = &attempt.submission;
-        let time = submission.time.filter(|_| uses_times);
-        Rank {
-            is_candidate: attempt.decision != Decision::Overridden,
-            time: time.map(|time| time.timestamp),
-            is_marked_late: submission.is_marked_late(),
-            sequence: submission.sequence,
-            line: self.corrections.owners.get(&attempt.id).map(|one| one.line),
+    fn build_attempt(&self, id: usize, claim: &Claim) -> Attempt {
+        let submission = &self.subjects.submissions[id];
+        let class = self.subjects.class;
+        let is_for_student = |verdict: &&Verdict| {
+            verdict.students.is_empty() || verdict.students.contains(&claim.student)
+        };
+        let mut verdicts = self
+            .corrections
+            .verdicts
+            .iter()
+            .rev()
+            .filter(is_for_student);
+        let verdict = verdicts.clone().find(|one| one.file.bound.contains(&id));
+        let outdated_verdict = verdicts.find(|one| one.file.later.contains(&id));
+        let status = class
+            .roster
+            .and_then(|roster| roster.students[claim.student].moodle_status.as_ref());
+        let claims = self.claims[id].iter();
+        let names: Vec<&str> = claims.map(|c| &*class.members[c.student].name).collect();
+        let author = submission.commit.as_ref().map(|commit| &*commit.author);
+        Attempt {
+            id,
+            submission: submission.clone(),
+            file: submission.display_path(self.subjects.folder),
+            claim: claim.clone(),
+            possible_authors: names.join(" or "),
+            assigned_on_line: self.ownership.assignment(id).map(|one| one.line),
+            verdict: verdict.cloned(),
+            outdated_verdict_line: outdated_verdict.map(|verdict| verdict.line),
+            days_late: None,
+            late: LateFinding::new(Lateness::Unknown, ""),
+            needs_extension_in_days: false,
+            is_draft: *submission.system == lms::MOODLE && status.is_some_and(|one| one.is_draft),
+            may_be_by_staff: author.is_some_and(|author| self.staff.contains(author)),
+            decision: match verdict {
+                Some(verdict) if !verdict.counts => Decision::Discarded,
+                _ if submission.is_inactive => Decision::Inactive,
+                _ => Decision::Undecided,
+            },
         }
     }
 
-    /// Returns an attempt's lateness before any extension, from the most reliable source.
-    fn find_lateness(
-        &self,
-        attempt: &Attempt,
-        corrections: &StudentCorrections,
-        is_newest: bool,
-    ) -> LateFinding {
-        let submission = &attempt.submission;
-        let for_file = self.corrections.days_late.get(&attempt.id);
-        let for_student = corrections.days_late.as_ref().filter(|_| is_newest);
-        if let Some(days) = for_file
-            .into_iter()
-            .chain(for_student)
-            .max_by_key(|d| d.line)
-        {
-            return LateFinding::new(Lateness::Days(days.value), days.source());
-        }
-        if let Some(time) = submission.time
-            && let Some(deadline) = &self.subjects.policy.deadline
-        {
-            let days = days_late(time.timestamp, deadline);
-            return LateFinding::new(Lateness::Days(days), time.source);
-        }
-        let roster = self.subjects.class.roster;
-        let status = roster.and_then(|r| r.students[attempt.claim.student].moodle_status.clone());
-        // The status describes the last upload to Moodle. If that was on time, it says nothing
-        // about a file that arrived in another way.
-        let is_from_moodle = *submission.system == lms::MOODLE;
-        let status = status.filter(|s| is_newest && (is_from_moodle || s.lateness.is_late()));
-        let mark = submission.late_mark.clone();
-        let best = if status.as_ref().is_some_and(|one| one.lateness.is_late()) {
-            status
-        } else {
-            mark.or(status)
+    /// Rules out the attempts that are not from the account that was last given to the student.
+    fn apply_override(&self, student: usize, attempts: &mut [Attempt]) -> Option<OverridingLine> {
+        let find_covered = |line: &Assignment| {
+            let is_covered = |one: &&Attempt| one.is_open() && self.ownership.covers(line, one.id);
+            let account = &attempts.iter().find(is_covered)?.submission.account;
+            Some(account.clone())
         };
-        best.unwrap_or_else(|| {
-            let source = match submission.time {
-                Some(_) => "no deadline was given with --due",
-                None if is_from_moodle => "the roster has no status from Moodle's worksheet",
-                None if *submission.system == lms::AUTOLAB => {
-                    "only Autolab's grade export (--roster) has times, for the latest submissions"
+        let (line, account) = (self.corrections.assignments.iter().rev())
+            .filter(|line| line.overrides && line.students.contains(&student))
+            .find_map(|line| Some((line, find_covered(line)?)))?;
+        for attempt in attempts.iter_mut().filter(|attempt| attempt.is_open()) {
+            if !attempt.is_assigned() || attempt.submission.account != account {
+                attempt.decision = Decision::Overridden;
+            }
+        }
+        Some(OverridingLine {
+            number: line.line,
+            known_run: line.file.known_run,
+        })
+    }
+
+    fn list_unowned(&self) -> Vec<UnownedSubmission> {
+        let folder = self.subjects.folder;
+        let mut unowned: Vec<UnownedSubmission> = Vec::new();
+        for (id, submission) in self.subjects.submissions.iter().enumerate() {
+            if !self.claims[id].is_empty() {
+                continue;
+            }
+            let mut verdicts = self.corrections.verdicts.iter().rev();
+            let verdict = verdicts.find(|verdict| verdict.file.bound.contains(&id));
+            let verdict_line = verdict.filter(|one| !one.counts).map(|one| one.line);
+            let discarding_line = verdict_line.or(self.ownership.assignment(id).map(|a| a.line));
+            let source = match discarding_line {
+                Some(line) => describe_line(line),
+                None if submission.authors.is_empty() => "the export names no author".to_string(),
+                None if self.subjects.claims[id].is_empty() => {
+                    "it matches no student on the roster".to_string()
                 }
-                None => "the export has no time",
+                None => "the students with this name have other submissions".to_string(),
             };
-            LateFinding::new(Lateness::Unknown, source)
-        })
+            let has_question = |other: &UnownedSubmission| {
+                let is_same_source = *submission.system != lms::BY_HAND
+                    || submission.entry() == other.submission.entry();
+                other.question.is_some()
+                    && is_same_source
+                    && submission.has_same_account(&other.submission)
+            };
+            let needs_question = discarding_line.is_none()
+                && !submission.is_missing()
+                && !unowned.iter().any(has_question);
+            let path = relative_path(submission.main_path(), folder);
+            unowned.push(UnownedSubmission {
+                submission: submission.clone(),
+                file: submission.display_path(folder),
+                question: needs_question.then(|| Question::about_owner(source.clone(), &path)),
+                source,
+                is_discarded: discarding_line.is_some(),
+            });
+        }
+        unowned
     }
 
-    /// Decides which attempt counts. That is the newest one that the late policy accepts.
-    fn choose_attempt(&self, record: &mut Record) -> Result<(), Question> {
-        let is_candidate = |attempt: &&Attempt| attempt.decision == Decision::Undecided;
-        let candidate_count = record.attempts.iter().filter(is_candidate).count();
-        let candidates = &mut record.attempts[..candidate_count];
-        if candidates.is_empty() {
-            return Ok(());
-        }
-        self.check_ownership(candidates)?;
-
+    /// Returns the notices about the corrections, including each line that changes no grade.
+    fn list_notices(&self, records: &[Record]) -> Vec<String> {
+        let mut notices = self.corrections.notices.clone();
+        let mut notify = |line: usize, text: &str| {
+            let texts = notices.entry(line).or_default();
+            if !texts.iter().any(|other| other == text) {
+                texts.push(text.to_string());
+            }
+        };
+        let attempts = || records.iter().flat_map(|record| &record.attempts);
         let has_penalty = self.subjects.policy.has_penalty;
-        let is_accepted = |one: &Attempt| !(has_penalty && one.late.lateness.is_too_late());
-        let chosen = match candidates.iter().position(is_accepted) {
-            Some(newest) => self.break_tie(candidates, newest)?,
-            // The student earns nothing, but still gets feedback on the newest submission.
-            None => 0,
-        };
-        for (index, attempt) in candidates.iter_mut().enumerate() {
-            attempt.decision = if !is_accepted(attempt) {
-                Decision::TooLate
-            } else if index == chosen {
-                Decision::Counts
-            } else {
-                Decision::Superseded
+        for line in &self.corrections.days_late {
+            let is_applied = |attempt: &Attempt| {
+                let matters = matches!(
+                    attempt.decision,
+                    Decision::Counts | Decision::TooLate | Decision::Undecided
+                );
+                matters && attempt.days_late.as_ref().map(|one| one.line) == Some(line.line)
             };
+            let is_waiting = matches!(line.subject, LateSubject::Student { student, .. }
+                if records[student].question.is_some());
+            if !has_penalty {
+                notify(
+                    line.line,
+                    "its \"days late\" costs nothing without --late-rule",
+                );
+            } else if !is_waiting && !attempts().any(is_applied) {
+                let text = "its \"days late\" is ignored, because its upload does not count or a \
+                            later line replaces it";
+                notify(line.line, text);
+            }
         }
-
-        let attempt = &mut candidates[chosen];
-        if let Some(defect) = &attempt.submission.export_defect {
-            attempt.decision = Decision::Undecided;
-            return Err(Question {
-                problem: format!("{} cannot be graded, because {defect}", attempt.file),
-                fix: "Export the submissions again, and unpack the whole export.".to_string(),
-            });
-        }
-        record.counted = Some(chosen);
-        let is_excused = record.excused_by.is_some();
-        if has_penalty && !is_excused && !matches!(attempt.late.lateness, Lateness::Days(_)) {
-            attempt.decision = Decision::Undecided;
-            let LateFinding { lateness, source } = &attempt.late;
-            let fix = if chosen == 0 {
-                ask_for_cell("student", &record.name, "a number", "days late")
+        for verdict in &self.corrections.verdicts {
+            let has_it = |one: &Attempt| one.verdict.as_ref().map(|v| v.line) == Some(verdict.line);
+            let is_applied = if verdict.counts {
+                let mut choices = records.iter().map(|record| record.chosen_on_line);
+                choices.any(|line| line == Some(verdict.line))
             } else {
-                ask_for_cell("file", &attempt.file, "a number", "days late")
+                let mut named = verdict.file.bound.iter();
+                attempts().any(has_it) || named.any(|&id| self.claims[id].is_empty())
             };
-            return Err(Question {
-                problem: format!("the submission is {lateness} ({source})"),
-                fix,
-            });
+            if !is_applied {
+                let text = "what it says about which upload counts is ignored, because a later \
+                            line replaces it or the upload is not the student's";
+                notify(verdict.line, text);
+            }
         }
-        Ok(())
-    }
-
-    /// Fails if any of a student's `attempts` may be by another person.
-    fn check_ownership(&self, attempts: &[Attempt]) -> Result<(), Question> {
-        let newest = &attempts[0];
-        if let Some(attempt) = attempts.iter().find(|attempt| !attempt.claim.is_certain) {
-            let claims = self.claims[attempt.id].iter();
-            let names = self.names(claims.filter(|claim| !claim.is_certain));
-            return Err(Question {
-                problem: format!("{} may be by {}", attempt.file, names.join(" or ")),
-                fix: ask_for_owner(&attempt.file),
-            });
+        for line in &self.corrections.assignments {
+            let is_in_effect = |&id: &usize| {
+                let last = self.ownership.assignment(id);
+                last.is_some_and(|last| last.students == line.students)
+            };
+            if !line.file.bound.iter().any(is_in_effect) && !line.file.bound.is_empty() {
+                notify(line.line, "a later line gives its file another owner");
+            }
         }
-        let is_by_another_person = |other: &&Attempt| {
-            other.claim.account != newest.claim.account && !self.have_same_code(newest, other)
-        };
-        match attempts.iter().find(is_by_another_person) {
-            Some(other) => Err(Question {
-                problem: format!("{} and {} are from two accounts", newest.file, other.file),
-                fix: ask_for_owner(&newest.file),
-            }),
-            None => Ok(()),
+        for record in records {
+            let corrections = &record.corrections;
+            if let Some(extension) = corrections.extension.as_ref().filter(|_| !has_penalty) {
+                notify(
+                    extension.line,
+                    "its \"extension\" changes nothing without --late-rule",
+                );
+            }
+            let Some(source) = &record.excused_by else {
+                continue;
+            };
+            let text = format!("it is ignored, because {source} excuses {}", record.name);
+            let not_excused = corrections.excused.as_ref().filter(|one| !one.value);
+            let adjustment_line = corrections.adjustment.as_ref().map(|one| one.line);
+            for line in adjustment_line
+                .into_iter()
+                .chain(not_excused.map(|e| e.line))
+            {
+                notify(line, &text);
+            }
         }
-    }
-
-    /// Chooses among the attempts that the export does not order relative to `attempts[first]`.
-    /// Fails if they contain different solutions.
-    fn break_tie(&self, attempts: &[Attempt], first: usize) -> Result<usize, Question> {
-        let uses_times = all_have_times(attempts);
-        let rank = |index: usize| self.rank(&attempts[index], uses_times);
-        let mut tied: Vec<usize> = (first..attempts.len())
-            .filter(|&index| rank(index) == rank(first))
-            .collect();
-        if tied.len() > 1 {
-            // An archive without a solution, such as one with logs, does not compete.
-            tied.retain(|&i| attempts[i].submission.read_solution(self.lab).is_some());
-        }
-        let [chosen, ref others @ ..] = tied[..] else {
-            return Ok(first);
-        };
-        let attempt = &attempts[chosen];
-        let mut others = others.iter().map(|&index| &attempts[index]);
-        let Some(other) = others.find(|other| !self.have_same_code(attempt, other)) else {
-            return Ok(chosen);
-        };
-        let owners = self.names(self.claims[attempt.id].iter());
-        let assignment = format!("{}={}", attempt.file, owners.join(GROUP_SEPARATOR));
-        Err(Question {
-            problem: format!("either {} or {} may be newer", attempt.file, other.file),
-            fix: format!("Choose one, as in --is {}", shell_quote(&assignment)),
-        })
-    }
-
-    fn have_same_code(&self, a: &Attempt, b: &Attempt) -> bool {
-        let solution = a.submission.read_solution(self.lab);
-        solution.is_some() && solution == b.submission.read_solution(self.lab)
-    }
-
-    fn names<'c>(&self, claims: impl Iterator<Item = &'c Claim>) -> Vec<&str> {
-        let members = &self.subjects.class.members;
-        claims.map(|c| members[c.student].name.as_str()).collect()
+        format_notices(&notices)
     }
 }
 
-/// Orders a student's attempts. The greatest is the newest, and the fields are compared in order.
-#[derive(PartialEq, Eq, PartialOrd, Ord)]
-struct Rank {
-    is_candidate: bool,
-    time: Option<Timestamp>,
-    is_marked_late: bool,
-    sequence: i64,
-    /// The line of the corrections that names the file, which breaks a tie.
-    line: Option<usize>,
+fn format_notices(notices: &BTreeMap<usize, Vec<String>>) -> Vec<String> {
+    let mut lines = Vec::new();
+    for (&line, texts) in notices {
+        let source = describe_line(line);
+        lines.extend(texts.iter().map(|text| format!("{source}: {text}.")));
+    }
+    lines
 }
 
-fn all_have_times(attempts: &[Attempt]) -> bool {
-    attempts
-        .iter()
-        .filter(|attempt| attempt.decision != Decision::Overridden)
-        .all(|attempt| attempt.submission.time.is_some())
-}
-
-fn apply_extension(
-    late: LateFinding,
-    extension: &Corrected<Extension>,
-    submission: &Submission,
-) -> LateFinding {
-    let lateness = match (&extension.value, late.lateness, submission.time) {
-        (_, Lateness::ON_TIME, _) | (Extension::Days(0), _, _) => return late,
-        (Extension::Days(extra), Lateness::Days(days), _) => {
-            Lateness::Days(days.saturating_sub(*extra))
-        }
-        (Extension::Until(deadline), _, Some(time)) => {
-            Lateness::Days(days_late(time.timestamp, deadline))
-        }
-        _ => Lateness::Unknown,
+/// Returns the attempt that the last line with a choice names, and reopens it if it was ruled out.
+fn find_instructors_choice(
+    attempts: &mut [Attempt],
+    overriding_line: Option<OverridingLine>,
+) -> Option<usize> {
+    let choice_line = |attempt: &Attempt| {
+        let line = attempt.verdict.as_ref().filter(|one| one.counts)?.line;
+        let is_replaced = attempt.decision == Decision::Overridden
+            && overriding_line.is_some_and(|overriding| overriding.number > line);
+        (!is_replaced).then_some(line)
     };
-    let length = match &extension.value {
-        Extension::Days(1) => "of 1 day".to_string(),
-        Extension::Days(days) => format!("of {days} days"),
-        Extension::Until(deadline) if submission.time.is_none() => format!(
-            "to {}, which needs to be in days because the submission has no time,",
-            format_time(deadline)
-        ),
-        Extension::Until(deadline) => format!("to {}", format_time(deadline)),
-    };
-    let source = format!(
-        "{}, extension {length} in {}",
-        late.source,
-        extension.source()
-    );
-    LateFinding::new(lateness, source)
+    let choices = attempts.iter().enumerate();
+    let choices = choices.filter_map(|(index, attempt)| Some((choice_line(attempt)?, index)));
+    let (_, index) = choices.max()?;
+    attempts[index].decision = Decision::Undecided;
+    Some(index)
 }
 
-fn ask_for_owner(file: &str) -> String {
-    let assignment = shell_quote(&format!("{file}=STUDENT"));
-    format!("Pass --is {assignment} with the owner's name, or with `{NO_STUDENT}` to discard it.")
-}
-
-fn ask_for_cell(key_column: &str, key: &str, value: &str, column: &str) -> String {
-    format!(
-        "Add a line to {CORRECTIONS_FILE} with \"{key}\" under \"{key_column}\" and {value} under \
-         \"{column}\"."
-    )
-}
-
-fn shell_quote(text: &str) -> String {
-    format!("'{}'", text.replace('\'', r"'\''"))
+fn find_authors_of_several_clones(submissions: &[Submission]) -> HashSet<&str> {
+    let mut first_clones: HashMap<&str, &Path> = HashMap::new();
+    let mut authors = HashSet::new();
+    for submission in submissions {
+        if let Some(commit) = &submission.commit
+            && *first_clones
+                .entry(&commit.author)
+                .or_insert(submission.entry())
+                != submission.entry()
+        {
+            authors.insert(commit.author.as_str());
+        }
+    }
+    authors
 }

@@ -1,8 +1,10 @@
 //! Presents the ledger to the instructor: as a table, as a summary, and as a list of questions.
 
+use crate::attempt::{Attempt, Decision};
+use crate::corrections::describe_line;
 use crate::discover::Discovery;
 use crate::lateness::{LatePolicy, Lateness, format_time};
-use crate::ledger::{Attempt, Decision, Ledger, Record};
+use crate::ledger::{Ledger, Record};
 use crate::lms::COURSE_SYSTEMS;
 use crate::submission::{Submission, relative_path};
 use crate::table_reader::Row;
@@ -64,15 +66,18 @@ pub fn table(ledger: &Ledger, policy: &LatePolicy) -> Vec<Row> {
                 counts,
                 &attempt.claim.source,
                 &attempt.late.source,
-                decision,
+                &decision,
                 notes,
             ]));
         }
     }
     for unowned in &ledger.unowned {
-        let (counts, decision) = match unowned.question {
-            Some(_) => ("undecided", "needs a correction"),
-            None => ("no", "discarded"),
+        let (counts, decision) = if unowned.is_discarded {
+            ("no", "discarded")
+        } else if unowned.submission.is_missing() {
+            ("no", "missing")
+        } else {
+            ("undecided", "needs a correction")
         };
         let file = &unowned.file;
         let time = &format_time(&unowned.submission);
@@ -85,16 +90,35 @@ pub fn table(ledger: &Ledger, policy: &LatePolicy) -> Vec<Row> {
 }
 
 /// Returns whether an attempt counts, and why.
-fn describe_decision(record: &Record, attempt: &Attempt) -> (&'static str, &'static str) {
-    match attempt.decision {
-        Decision::Counts if record.excused_by.is_some() => ("no", "excused"),
+fn describe_decision(record: &Record, attempt: &Attempt) -> (&'static str, String) {
+    let is_excused = record.excused_by.is_some();
+    let (counts, reason) = match attempt.decision {
+        Decision::Counts | Decision::Undecided if is_excused => ("no", "excused"),
+        Decision::Counts if record.chosen_on_line.is_some() => ("yes", "chosen"),
         Decision::Counts if record.attempts.len() == 1 => ("yes", "only submission"),
         Decision::Counts => ("yes", "newest accepted"),
         Decision::Superseded => ("no", "superseded"),
+        Decision::Unchanged => ("no", "same solution as before"),
         Decision::Overridden => ("no", "another file was assigned"),
+        Decision::NotChosen => ("no", "another file was chosen"),
+        Decision::Discarded => ("no", "discarded"),
+        Decision::Inactive => ("no", "not the active version"),
         Decision::TooLate => ("no", "too late"),
         Decision::Undecided => ("undecided", "needs a correction"),
+    };
+    let mut text = reason.to_string();
+    if let Some(verdict) = &attempt.verdict
+        && matches!(attempt.decision, Decision::Counts | Decision::Discarded)
+    {
+        text += &format!(" ({})", describe_line(verdict.line));
     }
+    if attempt.is_draft {
+        text += "; a draft";
+    }
+    if let Some(cause) = &attempt.submission.missing_because {
+        text += &format!("; missing: {cause}");
+    }
+    (counts, text)
 }
 
 fn describe_corrections(record: &Record) -> String {
@@ -122,16 +146,15 @@ fn describe_corrections(record: &Record) -> String {
 /// Summarizes the export in `folder`, and the students who need attention.
 pub fn summary(ledger: &Ledger, found: &Discovery, folder: &Path, policy: &LatePolicy) -> String {
     let mut lines = Vec::new();
-    if let Some(deadline) = &policy.deadline {
-        let zone = policy.zone.iana_name().unwrap_or("this machine's zone");
-        lines.push(format!("Deadline: {} ({zone})", format_time(deadline)));
+    if let Some(deadline) = policy.describe_deadline() {
+        lines.push(format!("Deadline: {deadline}"));
     }
     lines.push(format!("Students: {}", ledger.records.len()));
     for system in &COURSE_SYSTEMS {
         let count = found
             .submissions
             .iter()
-            .filter(|s| s.system == system)
+            .filter(|s| s.system == system && !s.is_missing())
             .count();
         if count > 0 {
             lines.push(format!("Submissions ({}): {count}", system.name));
@@ -154,7 +177,7 @@ pub fn summary(ledger: &Ledger, found: &Discovery, folder: &Path, policy: &LateP
         ("Submitted more than once", names(&|r| r.attempts.len() > 1)),
         ("Late", names(&is_late)),
         ("No time to compare with --due", names(&has_no_time)),
-        ("No submission", names(&|r| r.attempts.is_empty())),
+        ("No submission", names(&|r| !r.has_submission())),
         ("Excused", names(&|r| r.excused_by.is_some())),
         ("Ignored files", ignored_files),
     ] {
@@ -175,6 +198,16 @@ pub fn questions(ledger: &Ledger) -> String {
         }
         lines.push(format!("  {subject}: {}", question.problem));
         lines.push(format!("    {}", question.fix));
+    }
+    to_terminal_lines(&lines)
+}
+
+/// Lists the corrections that have no effect, and the `edits` to other files that were discarded.
+pub fn notices(ledger: &Ledger, edits: Vec<String>) -> String {
+    let notices = ledger.notices.iter().chain(&edits);
+    let mut lines: Vec<String> = notices.map(|notice| format!("  {notice}")).collect();
+    if !lines.is_empty() {
+        lines.splice(0..0, [String::new(), "Check these edits:".to_string()]);
     }
     to_terminal_lines(&lines)
 }

@@ -33,6 +33,8 @@ pub struct CourseSystem {
     pub has_internal_ids: bool,
     /// Whether the export marks every late submission, so that an unmarked one is on time.
     pub marks_late: bool,
+    /// Whether the export numbers an account's uploads in the order in which they arrived.
+    pub numbers_uploads: bool,
     /// The roster's columns, each with its normalized headers separated by spaces.
     columns: &'static [(Column, &'static str)],
 }
@@ -43,6 +45,7 @@ pub const BY_HAND: CourseSystem = CourseSystem {
     file_pattern: "",
     has_internal_ids: false,
     marks_late: false,
+    numbers_uploads: false,
     columns: &[
         (Identifier(Name), "student name fullname studentname"),
         (FirstName, "firstname givenname vorname prenom nombre"),
@@ -62,10 +65,11 @@ pub const BY_HAND: CourseSystem = CourseSystem {
 pub const AUTOLAB: CourseSystem = CourseSystem {
     name: "Autolab",
     file_pattern: r"^(?<email>[^@]+@[^_]+)_(?<attempt>\d+)_.",
+    numbers_uploads: true,
     ..BY_HAND
 };
 
-const BLACKBOARD: CourseSystem = CourseSystem {
+pub const BLACKBOARD: CourseSystem = CourseSystem {
     name: "Blackboard",
     file_pattern: r"^(?<key>.+)_attempt_(?<attempt>\d{4}(-\d\d){5})(_.+|\.txt)$",
     ..BY_HAND
@@ -79,13 +83,14 @@ const BRIGHTSPACE: CourseSystem = CourseSystem {
     ..BY_HAND
 };
 
-const CANVAS: CourseSystem = CourseSystem {
+pub const CANVAS: CourseSystem = CourseSystem {
     name: "Canvas",
     file_pattern: concat!(
         r"^((?<name>.+?)_)??(?<late>LATE_)?(?<id>\d+|anon_[0-9A-Za-z]+)_",
         r"((?<file>\d{3,})_.+|text\.html|link\.html)$"
     ),
     marks_late: true,
+    numbers_uploads: true,
     columns: &[
         (Identifier(Login), "sisloginid"),
         (Identifier(Id), "sisuserid"),
@@ -103,7 +108,7 @@ pub const GITHUB_CLASSROOM: CourseSystem = CourseSystem {
     ..BY_HAND
 };
 
-const GRADESCOPE: CourseSystem = CourseSystem {
+pub const GRADESCOPE: CourseSystem = CourseSystem {
     name: "Gradescope",
     file_pattern: r"^(?<key>submission_\d+)$",
     ..BY_HAND
@@ -135,6 +140,7 @@ pub const MOODLE: CourseSystem = CourseSystem {
 /// Submitty exports one folder per student, which has a subfolder for each version.
 pub const SUBMITTY: CourseSystem = CourseSystem {
     name: "Submitty",
+    numbers_uploads: true,
     ..BY_HAND
 };
 
@@ -169,6 +175,13 @@ pub static EXPORT_FORMATS: LazyLock<Vec<ExportFormat>> = LazyLock::new(|| {
         })
         .collect()
 });
+
+/// Splits the name of a file from Canvas into the file's number and the name that the student gave.
+pub fn split_canvas_name(name: &str) -> Option<(i64, &str)> {
+    let format = EXPORT_FORMATS.iter().find(|one| *one.system == CANVAS)?;
+    let number = format.pattern.captures(name)?.name("file")?;
+    Some((number.as_str().parse().ok()?, &name[number.end() + 1..]))
+}
 
 /// Returns the meaning of the column with this normalized header.
 pub fn column_with_header(header: &str) -> Option<Column> {

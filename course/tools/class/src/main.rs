@@ -2,46 +2,64 @@
 //!
 //! A run has four stages, which [`batch`] connects:
 //!
-//! 1. [`discover`] finds the submissions in a course system's export.
-//! 2. The [`ledger`] records who submitted each one, how late it is and whether it counts. It
-//!    applies the instructor's [`corrections`], and asks a question instead of guessing.
+//! 1. The [`intake`] collects every upload from a course system's export and from the [`journal`]
+//!    of earlier runs. It never chooses among them.
+//! 2. The [`ledger`] records who made each one and how late it is, and [`choice`] decides which one
+//!    counts. They apply the instructor's [`corrections`], and ask a question instead of guessing.
 //! 3. The [`workers`] run the tests on each submission that counts and has no stored result.
 //! 4. [`grades`] computes each grade from the test results, the ledger and the [`settings`], and
 //!    [`output`] writes the tables and the feedback.
 #![forbid(unsafe_code)]
 
+mod attempt;
 mod autolab_export;
 mod autolab_import;
 mod autolab_problems;
 mod autolab_table;
 mod batch;
+mod choice;
 mod cli;
 mod columns;
+mod configuration;
 mod console;
+mod correction_values;
 mod corrections;
+mod corrections_table;
 mod discover;
+mod edits;
+mod export_archive;
 mod export_metadata;
+mod failure_summary;
 mod feedback;
+mod git;
 mod grade_book;
 mod grade_history;
 mod grader_process;
 mod grades;
 mod identifier;
 mod ilias;
+mod intake;
+mod journal;
+mod late_findings;
 mod lateness;
 mod ledger;
 mod ledger_view;
+mod legacy_folder;
 mod legacy_results;
 mod lms;
 mod matching;
 mod moodle;
 mod output;
+mod ownership;
+mod question;
 mod report;
 mod results_folder;
 mod roster;
+mod roster_uploads;
 mod score_export;
 mod settings;
 mod shutdown;
+mod spreadsheet_date;
 mod stable_hash;
 mod submission;
 mod table_reader;
@@ -49,6 +67,7 @@ mod table_writer;
 mod test_runs;
 #[cfg(test)]
 mod tests;
+mod versions;
 mod workers;
 
 use anyhow::Result;

@@ -4,7 +4,7 @@ use crate::identifier::{Author, Kind, is_email, normalize_name, to_file_name};
 use crate::lms::{self, COURSE_SYSTEMS, CourseSystem};
 use crate::roster::Roster;
 use crate::submission::Submission;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashSet};
 
 /// The students of a class. Without a roster, there is one for each account in the export.
 pub struct Class<'a> {
@@ -79,7 +79,14 @@ impl<'a> Class<'a> {
         for system in &COURSE_SYSTEMS {
             let matcher = Matcher::new(roster, system, submissions);
             for (submission, claims) in submissions.iter().zip(&mut claims) {
-                if submission.system == system {
+                if let Some(student) = submission.roster_student {
+                    *claims = vec![Claim {
+                        student,
+                        account: String::new(),
+                        source: "the roster".to_string(),
+                        is_certain: true,
+                    }];
+                } else if submission.system == system {
                     *claims = matcher.claims(submission);
                 }
             }
@@ -111,11 +118,14 @@ struct Matcher<'a> {
 
 impl<'a> Matcher<'a> {
     fn new(roster: &'a Roster, system: &'a CourseSystem, all: &[Submission]) -> Matcher<'a> {
-        let authors: Vec<&Author> = all
+        let mut authors: Vec<&Author> = all
             .iter()
             .filter(|submission| submission.system == system)
             .flat_map(|submission| &submission.authors)
             .collect();
+        // An author with many uploads must not outvote the others.
+        let mut labels = HashSet::new();
+        authors.retain(|author| labels.insert(author.label()));
         let has_prefix = |author: &&Author| author.get(Kind::Name).is_some_and(|n| n.contains('-'));
         let mut matcher = Matcher {
             roster,
@@ -185,15 +195,39 @@ impl<'a> Matcher<'a> {
             // Moodle numbers groups and students separately, so a group's number means nothing.
             let is_moodle_group = *self.system == lms::MOODLE && !group.is_empty();
             let individual = self.identify(author).filter(|_| !is_moodle_group);
-            let source = individual.as_ref().map_or("group", |one| one.0.describe());
-            let is_certain = individual.as_ref().is_none_or(|one| one.1.len() == 1);
-            for student in individual.map_or(group, |one| one.1) {
+            // Canvas names a group's file after the group, and adds the ID of one member.
+            let is_for_group = |(kind, students): &(Kind, Vec<usize>)| {
+                *kind == Kind::Id && students.iter().all(|student| group.contains(student))
+            };
+            let mut claim = Claim {
+                student: 0,
+                account: format!("{} {}", author.label(), submission.section),
+                source: "group".to_string(),
+                is_certain: true,
+            };
+            let students = match individual {
+                Some(found) if !is_for_group(&found) => {
+                    let (kind, mut students) = found;
+                    if kind == Kind::Id {
+                        // The name is that of a group, but the ID is not that of a member.
+                        students.extend(group);
+                    }
+                    claim.source = kind.describe().to_string();
+                    claim.is_certain = students.len() == 1;
+                    students
+                }
+                _ => {
+                    if *self.system == lms::CANVAS {
+                        claim.account = name.unwrap_or_default().to_string();
+                    }
+                    group
+                }
+            };
+            for student in students {
                 claims.retain(|claim| claim.student != student);
                 claims.push(Claim {
                     student,
-                    account: format!("{} {}", author.label(), submission.section),
-                    source: source.to_string(),
-                    is_certain,
+                    ..claim.clone()
                 });
             }
         }

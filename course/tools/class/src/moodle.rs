@@ -26,6 +26,21 @@ const SHORT_UNIT_WORDS: &str = "hour heur hor ora ordu ore oră saat stund timm 
                                 min dk λεπτ мин хв دقي دقا منٹ 分 분 \
                                 sec seg sek sn δευτ сек ثان ثوان سیکنڈ 秒 초";
 
+/// The words for a draft. A draft in another language is taken for a submission.
+const DRAFT_WORDS: &str = "draft entwurf brouillon borrador esborrany bozza rascunho concept utkast \
+                           kladde luonnos szkic robocza koncept taslak черновик чернетка \
+                           下書き 草稿 초안";
+
+/// What the worksheet says about a student's last upload.
+#[derive(Clone, Debug)]
+pub struct Status {
+    pub late: LateFinding,
+    /// The time as the worksheet spells it, if there is an upload.
+    pub time: Option<String>,
+    /// Whether the student uploaded files without submitting them.
+    pub is_draft: bool,
+}
+
 /// Extracts the number from "Participant 123", or from "Teilnehmer/in123" in another language.
 pub fn participant_number(cell: &str) -> Option<&str> {
     let word = cell.trim_end_matches(|c: char| c.is_ascii_digit());
@@ -108,15 +123,29 @@ fn find_status(columns: &[Option<Column>], grade_column: usize, rows: &[&Row]) -
     best.or(candidates.first()).copied()
 }
 
-/// Reads the lateness from a status such as "Submitted for grading - 2 days 3 hours late".
-pub fn parse_status(row: &[String], status_column: usize) -> LateFinding {
+/// Reads a student's row of the worksheet.
+pub fn parse_status(row: &[String], status_column: usize) -> Status {
     let status = cell(row, status_column);
     // Without a submission, the time is a dash and the status shows how long the work is overdue.
     let mut later_cells = row.iter().skip(status_column + 1).map(|cell| cell.trim());
     let time = later_cells.find(|cell| *cell == "-" || is_date(cell));
     if status.is_empty() || time == Some("-") {
-        return LateFinding::new(Lateness::Unknown, "Moodle's worksheet shows no submission");
+        return Status {
+            late: LateFinding::new(Lateness::Unknown, "Moodle's worksheet shows no submission"),
+            time: None,
+            is_draft: false,
+        };
     }
+    let lowercase = status.to_lowercase();
+    Status {
+        late: parse_lateness(status),
+        time: time.map(str::to_string),
+        is_draft: DRAFT_WORDS.split(' ').any(|word| lowercase.contains(word)),
+    }
+}
+
+/// Reads the lateness from a status such as "Submitted for grading - 2 days 3 hours late".
+fn parse_lateness(status: &str) -> LateFinding {
     let Some(duration) = find_duration(status) else {
         return LateFinding::new(Lateness::ON_TIME, "Moodle's status");
     };

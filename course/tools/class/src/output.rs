@@ -4,9 +4,10 @@ use crate::autolab_import::AutolabImport;
 use crate::feedback::{feedback_text, moodle_archive};
 use crate::grade_book::{GradeBook, Mark};
 use crate::grades::{Grade, Scheme};
+use crate::lateness::LatePolicy;
 use crate::ledger::Ledger;
 use crate::ledger_view::abbreviate;
-use crate::report::Report;
+use crate::report::{Report, ReportInput};
 use crate::results_folder::{
     AUTOLAB_FILE, GRADE_BOOK_FILE, MOODLE_FEEDBACK_FILE, REPORT_FILE, ResultsFolder, SCORES_FILE,
     WORKBOOK_FILE, feedback_file_name,
@@ -24,6 +25,7 @@ pub struct Output<'a> {
     /// `None` if the class does not use Autolab.
     pub autolab: Option<AutolabImport<'a>>,
     pub scheme: &'a Scheme,
+    pub policy: &'a LatePolicy,
     /// The assignment's name, such as "Lab 3A".
     pub assignment: String,
     /// Each student's solution.
@@ -67,10 +69,34 @@ impl Output<'_> {
             let csv = book.to_csv(&self.assignment, self.scheme.new_column_maximum, &values)?;
             results.write(GRADE_BOOK_FILE, csv)?;
         }
-        let all_points = self.scheme.all_points;
-        let report = Report::new(title, &grades, all_points, self.ledger, self.solutions);
+        let report = Report::new(&ReportInput {
+            title: &title,
+            grades: &grades,
+            ledger: self.ledger,
+            solutions: self.solutions,
+            scheme: self.scheme,
+            policy: self.policy,
+            destination: self.describe_destination(),
+            advice: self.grade_book.and_then(|book| self.scheme.advice(book)),
+            edits: results.list_discarded_edits(),
+        });
         results.write(REPORT_FILE, report.to_html())?;
         Ok(report)
+    }
+
+    /// Says which file and column have the grades for the course system.
+    fn describe_destination(&self) -> String {
+        match (&self.autolab, self.grade_book) {
+            (Some(_), _) => format!(
+                "Autolab imports {AUTOLAB_FILE}, which has a column for each problem. The run's \
+                 output lists what that file cannot express."
+            ),
+            (None, Some(book)) => {
+                let column = book.describe_column(&self.assignment);
+                format!("In {GRADE_BOOK_FILE}, the grades are in {column}.")
+            }
+            (None, None) => "None was filled, because the run had no --roster.".to_string(),
+        }
     }
 
     /// Writes Moodle's feedback archive if the class uses Moodle. Returns notes for the instructor.
@@ -122,6 +148,8 @@ impl Output<'_> {
         }
         let path = self.results.path.join(GRADE_BOOK_FILE);
         let mut lines = vec![format!("Grade book: {}", path.display())];
+        let column = book.describe_column(&self.assignment);
+        lines.push(format!("  The grades are in {column}."));
         if self.autolab.is_some() {
             lines.push("  Autolab cannot import it.".to_string());
         }

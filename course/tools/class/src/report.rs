@@ -1,18 +1,20 @@
-//! The class report: the score distribution, the common failures, and the students who need
-//! attention.
+//! The class report: the open questions, the rules of the grading, the grades, the common failures,
+//! and the students who need attention.
 
-use crate::grades::{Grade, Status};
-use crate::ledger::{Decision, Ledger};
+use crate::attempt::Decision;
+use crate::corrections_table::CORRECTIONS_FILE;
+use crate::failure_summary::{Cause, find_diagnosis};
+use crate::grades::{BUILD_STAGE, Grade, Scheme, Status, round};
+use crate::lateness::LatePolicy;
+use crate::ledger::Ledger;
+use crate::ledger_view::abbreviate;
 use crate::results_folder::feedback_file_name;
 use crate::table_reader::Row;
 use crate::table_writer::to_aligned_text;
-use grade::{Reason, escape_html};
+use grade::{LATE_PENALTY_PERCENT_PER_DAY, MAX_LATE_DAYS, escape_html};
 use handin::Solution;
 use std::cmp::Reverse;
-use std::collections::{BTreeMap, HashMap};
-
-/// How many reasons are shown for the failures of one test.
-const MAX_REASONS_PER_TEST: usize = 3;
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 /// The length of the longest bar in the text report.
 const MAX_BAR_CHARS: usize = 60;
@@ -20,7 +22,26 @@ const MAX_BAR_CHARS: usize = 60;
 /// The width of a bar for the whole class in the HTML report.
 const FULL_BAR_EM: f64 = 12.0;
 
+/// The number of ranges into which the points below full marks are divided.
+const RANGE_COUNT: usize = 10;
+
 const PAGE_TEMPLATE: &str = include_str!("report.html");
+
+/// The data for a report. `grades` and `solutions` have one entry for each record in the ledger.
+pub struct ReportInput<'a> {
+    pub title: &'a str,
+    pub grades: &'a [Grade],
+    pub ledger: &'a Ledger,
+    pub solutions: &'a [Option<Solution>],
+    pub scheme: &'a Scheme,
+    pub policy: &'a LatePolicy,
+    /// Where the grades for the course system are.
+    pub destination: String,
+    /// What to do if the scale does not fit the grade book.
+    pub advice: Option<String>,
+    /// The notices about edits that were discarded.
+    pub edits: Vec<String>,
+}
 
 pub struct Report {
     title: String,
@@ -30,14 +51,24 @@ pub struct Report {
     sections: Vec<Section>,
 }
 
+#[derive(Default)]
 struct Section {
     title: &'static str,
+    /// A sentence above the table.
+    introduction: String,
+    /// The headers, if the table has any.
     columns: &'static [&'static str],
     rows: Vec<Vec<Cell>>,
+    /// Whether the instructor has to act on it.
+    is_urgent: bool,
+    /// Whether the terminal leaves it out, because it is long or the run prints it elsewhere.
+    is_only_on_page: bool,
 }
 
 enum Cell {
     Text(String),
+    /// A word or a number that must stay on one line.
+    Label(String),
     /// A student's name, which links to the feedback file.
     Student(String),
     /// A number of students, which is shown with a bar.
@@ -45,35 +76,32 @@ enum Cell {
 }
 
 impl Report {
-    /// Builds the report. `grades` and `solutions` have one entry for each record in the ledger.
-    pub fn new(
-        title: String,
-        grades: &[Grade],
-        all_points: f64,
-        ledger: &Ledger,
-        solutions: &[Option<Solution>],
-    ) -> Report {
+    pub fn new(input: &ReportInput<'_>) -> Report {
+        let ReportInput {
+            grades,
+            ledger,
+            scheme,
+            ..
+        } = *input;
         let mut points: Vec<f64> = grades.iter().filter_map(|grade| grade.points).collect();
         points.sort_by(f64::total_cmp);
-        let graded_count = points.len();
-        let mut summary = format!("{graded_count} of {} students have a score.", grades.len());
-        if graded_count > 0 {
-            let mean = points.iter().sum::<f64>() / graded_count as f64;
-            let median = (points[graded_count / 2] + points[(graded_count - 1) / 2]) / 2.0;
-            summary += &format!(" Mean {mean:.1}, median {median} of {all_points} points.");
-        }
+        let summary = summarize(&points, grades.len(), scheme);
         let mut sections = vec![
-            score_distribution(&points, all_points),
+            open_questions(ledger),
+            ignored_edits(input),
+            review_list(grades),
+            overview(input, &summary),
+            score_distribution(&points, scheme),
             common_failures(grades),
-            review_list(grades, ledger),
+            grade_table(grades, scheme),
             late_submissions(ledger),
             missing_submissions(ledger),
-            identical_submissions(ledger, solutions),
+            identical_submissions(ledger, input.solutions),
         ];
         sections.retain(|section| !section.rows.is_empty());
         Report {
-            title,
-            graded_count,
+            title: input.title.to_string(),
+            graded_count: points.len(),
             summary,
             sections,
         }
@@ -81,103 +109,257 @@ impl Report {
 
     pub fn to_text(&self) -> String {
         let format_cell = |cell: &Cell| match cell {
-            Cell::Text(text) | Cell::Student(text) => text.clone(),
+            Cell::Text(text) | Cell::Label(text) | Cell::Student(text) => text.clone(),
             Cell::Count(count) => format!("{count:>3} {}", "#".repeat(MAX_BAR_CHARS.min(*count))),
         };
         let mut text = format!("{}\n", self.summary);
-        for section in &self.sections {
+        for section in self.sections.iter().filter(|one| !one.is_only_on_page) {
             let header: Row = section.columns.iter().map(|c| c.to_string()).collect();
             let mut rows = vec![header];
             for row in &section.rows {
                 rows.push(row.iter().map(format_cell).collect());
             }
-            text += &format!("\n{}\n{}", section.title, to_aligned_text(&rows));
+            text += &format!("\n{}\n", section.title);
+            if !section.introduction.is_empty() {
+                text += &format!("  {}\n", section.introduction);
+            }
+            text += &to_aligned_text(&rows);
         }
         text
     }
 
     /// Returns a self-contained page.
     pub fn to_html(&self) -> String {
-        let mut tables = String::new();
+        let mut html = String::new();
         for section in &self.sections {
-            let header = section.columns.join("<th>");
-            tables += &format!("<h2>{}</h2>\n<table>\n<tr><th>{header}\n", section.title);
+            let class = if section.is_urgent {
+                " class=urgent"
+            } else {
+                ""
+            };
+            html += &format!("<section{class}>\n<h2>{}</h2>\n", section.title);
+            if !section.introduction.is_empty() {
+                html += &format!("<p>{}</p>\n", escape_html(&section.introduction));
+            }
+            html += "<table>\n";
+            if !section.columns.is_empty() {
+                html += &format!("<tr><th>{}\n", section.columns.join("<th>"));
+            }
             for row in &section.rows {
                 let cells: String = row.iter().map(|cell| self.cell_html(cell)).collect();
-                tables += &format!("<tr>{cells}\n");
+                html += &format!("<tr>{cells}\n");
             }
-            tables += "</table>\n";
+            html += "</table>\n</section>\n";
         }
         PAGE_TEMPLATE
             .replace("@TITLE@", &self.title)
-            .replace("@SUMMARY@", &self.summary)
-            .replace("@TABLES@", &tables)
+            .replace("@SECTIONS@", &html)
     }
 
     fn cell_html(&self, cell: &Cell) -> String {
         match cell {
             Cell::Text(text) => format!("<td>{}", escape_html(text)),
+            Cell::Label(text) => format!("<td class=label>{}", escape_html(text)),
             Cell::Student(name) => {
                 let url = percent_encode(&feedback_file_name(name));
                 format!("<td><a href=\"{url}\">{}</a>", escape_html(name))
             }
             Cell::Count(count) => {
-                let width = FULL_BAR_EM * *count as f64 / self.graded_count.max(1) as f64;
-                format!("<td class=count>{count}<i style=\"width:{width:.2}em\"></i>")
+                let width =
+                    FULL_BAR_EM * *count as f64 / self.graded_count.max(*count).max(1) as f64;
+                format!("<td class=label>{count}<i style=\"width:{width:.2}em\"></i>")
             }
         }
     }
 }
 
-fn score_distribution(points: &[f64], all_points: f64) -> Section {
-    let tenths = |points: f64| ((points / all_points * 10.0 + 1e-9) as usize).min(10);
-    let rows = (0..=10).rev().map(|bucket| {
-        let lower_bound = all_points * bucket as f64 / 10.0;
-        let count = points.iter().filter(|p| tenths(**p) == bucket).count();
-        vec![Cell::Text(lower_bound.to_string()), Cell::Count(count)]
+/// Describes the sorted `points` of the students who have a score.
+fn summarize(points: &[f64], student_count: usize, scheme: &Scheme) -> String {
+    let count = points.len();
+    let mut summary = format!("{count} of {student_count} students have a score.");
+    if count > 0 {
+        let mean = points.iter().sum::<f64>() / count as f64;
+        let median = round((points[count / 2] + points[(count - 1) / 2]) / 2.0);
+        let full_marks = scheme.full_marks;
+        summary += &format!(" Mean {mean:.1}, median {median}, where full marks are {full_marks}.");
+    }
+    summary
+}
+
+fn open_questions(ledger: &Ledger) -> Section {
+    let rows = ledger.questions().into_iter().map(|(subject, question)| {
+        let texts = [subject, &question.problem, &question.fix];
+        texts.map(|text| Cell::Text(text.to_string())).into()
     });
     Section {
-        title: "Scores",
-        columns: &["points from", "students"],
+        title: "Open questions",
+        introduction: "These have no grade until you answer, and run the command again.".into(),
+        columns: &["student or file", "question", "how to answer"],
         rows: rows.collect(),
+        is_urgent: true,
+        is_only_on_page: true,
     }
+}
+
+fn ignored_edits(input: &ReportInput<'_>) -> Section {
+    let notices = input.ledger.notices.iter().chain(&input.edits);
+    Section {
+        title: "Check these edits",
+        rows: notices.map(|text| vec![Cell::Text(text.clone())]).collect(),
+        is_urgent: true,
+        is_only_on_page: true,
+        ..Section::default()
+    }
+}
+
+fn overview(input: &ReportInput<'_>, summary: &str) -> Section {
+    let ReportInput { scheme, policy, .. } = *input;
+    let deadline = policy.describe_deadline().unwrap_or_else(|| {
+        "None was given with --due, so only the course system's marks show lateness.".to_string()
+    });
+    let penalty = if policy.has_penalty {
+        format!(
+            "{LATE_PENALTY_PERCENT_PER_DAY}% a day. A submission that is more than \
+             {MAX_LATE_DAYS} days late is not accepted."
+        )
+    } else {
+        "None, because the run had no --late-rule.".to_string()
+    };
+    let mut points = format!("Full marks are {} points.", scheme.full_marks);
+    let extra_credit = round(scheme.all_points - scheme.full_marks);
+    if extra_credit > 0.0 {
+        points += &format!(" Extra credit adds up to {extra_credit}.");
+    }
+    let mut scale = scheme.describe_scale();
+    if let Some(advice) = &input.advice {
+        scale += &format!(" {advice}");
+    }
+    let rows = [
+        ("Results", summary.to_string()),
+        ("Deadline", deadline),
+        ("Late penalty", penalty),
+        ("Points", points),
+        ("Scale", scale),
+        ("Grade book", input.destination.clone()),
+    ];
+    let to_row = |(name, text): (&str, String)| vec![Cell::Label(name.into()), Cell::Text(text)];
+    Section {
+        title: "Overview",
+        rows: rows.map(to_row).into(),
+        is_only_on_page: true,
+        ..Section::default()
+    }
+}
+
+fn score_distribution(points: &[f64], scheme: &Scheme) -> Section {
+    let full_marks = scheme.full_marks;
+    let to_row = |label: String, is_in_range: &dyn Fn(f64) -> bool| {
+        let count = points.iter().filter(|p| is_in_range(**p)).count();
+        vec![Cell::Label(label), Cell::Count(count)]
+    };
+    let mut rows = Vec::new();
+    if scheme.all_points > full_marks || points.iter().any(|p| *p > full_marks) {
+        let label = format!("above {full_marks} (extra credit)");
+        rows.push(to_row(label, &|p| p > full_marks));
+    }
+    rows.push(to_row(format!("{full_marks} (full marks)"), &|p| {
+        p == full_marks
+    }));
+    let bound = |index: usize| round(full_marks * index as f64 / RANGE_COUNT as f64);
+    for index in (0..RANGE_COUNT).rev().filter(|_| full_marks > 0.0) {
+        let range = bound(index)..bound(index + 1);
+        let label = format!("{} to under {}", range.start, range.end);
+        rows.push(to_row(label, &|p| range.contains(&p)));
+    }
+    Section {
+        title: "Scores",
+        columns: &["points", "students"],
+        rows,
+        ..Section::default()
+    }
+}
+
+/// The failures that have one cause.
+#[derive(Default)]
+struct FailureGroup<'a> {
+    students: BTreeSet<&'a str>,
+    tests: BTreeSet<&'a str>,
+    example: Option<String>,
 }
 
 fn common_failures(grades: &[Grade]) -> Section {
-    let mut counts_by_test: BTreeMap<&str, BTreeMap<String, usize>> = BTreeMap::new();
-    for failure in grades.iter().flat_map(Grade::failures) {
-        let counts = counts_by_test.entry(failure.stage).or_default();
-        *counts.entry(generalize(failure.reason)).or_default() += 1;
-    }
-    let mut tests: Vec<_> = counts_by_test.into_iter().collect();
-    tests.sort_by_key(|(_, counts)| Reverse(counts.values().sum::<usize>()));
-    let mut rows = Vec::new();
-    for (test, counts) in tests {
-        let total = counts.values().sum();
-        let mut reasons: Vec<(String, usize)> = counts.into_iter().collect();
-        reasons.sort_by_key(|(_, count)| Reverse(*count));
-        for (index, (reason, count)) in reasons.iter().take(MAX_REASONS_PER_TEST).enumerate() {
-            let mut row = match index {
-                0 => vec![Cell::Text(test.to_string()), Cell::Count(total)],
-                _ => vec![Cell::Text(String::new()), Cell::Text(String::new())],
+    let mut groups: BTreeMap<Cause, FailureGroup<'_>> = BTreeMap::new();
+    for grade in grades {
+        for failure in grade.failures() {
+            let cause = match failure.stage {
+                BUILD_STAGE => Cause::of_build(failure.reason),
+                _ => Cause::of_test(failure.reason),
             };
-            row.push(Cell::Text(format!("{count} × {reason}")));
-            rows.push(row);
+            let group = groups.entry(cause).or_default();
+            group.students.insert(&grade.student);
+            group.tests.insert(failure.stage);
+            group.example.get_or_insert_with(|| {
+                let diagnosis = find_diagnosis(failure.reason);
+                let text = diagnosis.unwrap_or_else(|| failure.reason.single_line_text());
+                format!("{}: {text}", grade.student)
+            });
         }
     }
+    let mut groups: Vec<_> = groups.into_iter().collect();
+    groups.sort_by_key(|(_, group)| Reverse(group.students.len()));
+    let rows = groups.into_iter().map(|(cause, group)| {
+        let tests: Vec<String> = group.tests.iter().map(|test| test.to_string()).collect();
+        vec![
+            Cell::Text(cause.describe()),
+            Cell::Count(group.students.len()),
+            Cell::Text(abbreviate(&tests)),
+            Cell::Text(group.example.unwrap_or_default()),
+        ]
+    });
     Section {
         title: "Failures",
-        columns: &["test", "students", "why"],
-        rows,
+        columns: &["diagnosis", "students", "tests", "example"],
+        rows: rows.collect(),
+        ..Section::default()
     }
 }
 
-fn review_list(grades: &[Grade], ledger: &Ledger) -> Section {
-    let mut rows = Vec::new();
-    for (subject, question) in ledger.questions() {
-        let reason = format!("needs a correction: {}", question.problem);
-        rows.push(vec![Cell::Text(subject.to_string()), Cell::Text(reason)]);
+fn grade_table(grades: &[Grade], scheme: &Scheme) -> Section {
+    let to_cell =
+        |number: Option<f64>| Cell::Label(number.map_or(String::new(), |n| n.to_string()));
+    let rows = grades.iter().map(|grade| {
+        let mark = match grade.points {
+            Some(points) if points > scheme.full_marks => {
+                format!("full marks + {} extra", round(points - scheme.full_marks))
+            }
+            Some(points) if points == scheme.full_marks => "full marks".to_string(),
+            _ => String::new(),
+        };
+        let has_feedback = grade.points.is_some() || grade.test_results.is_some();
+        let name = grade.student.clone();
+        vec![
+            if has_feedback {
+                Cell::Student(name)
+            } else {
+                Cell::Text(name)
+            },
+            to_cell(grade.points),
+            to_cell(grade.book_grade),
+            Cell::Label(mark),
+            Cell::Text(grade.reason.clone()),
+        ]
+    });
+    Section {
+        title: "Grades",
+        columns: &["student", "points", "grade", "", "notes"],
+        rows: rows.collect(),
+        is_only_on_page: true,
+        ..Section::default()
     }
+}
+
+fn review_list(grades: &[Grade]) -> Section {
+    let mut rows = Vec::new();
     for grade in grades {
         let grader_error = (grade.status == Status::GraderFailed).then(|| grade.reason.clone());
         if let Some(reason) = grade.review_request().or(grader_error) {
@@ -189,14 +371,16 @@ fn review_list(grades: &[Grade], ledger: &Ledger) -> Section {
     }
     Section {
         title: "Needs review",
-        columns: &["student or file", "why"],
+        columns: &["student", "why"],
         rows,
+        ..Section::default()
     }
 }
 
 fn late_submissions(ledger: &Ledger) -> Section {
     let mut rows = Vec::new();
     for record in &ledger.records {
+        let mut texts = Vec::new();
         for attempt in &record.attempts {
             let lateness = attempt.late.lateness;
             let text = match attempt.decision {
@@ -206,26 +390,43 @@ fn late_submissions(ledger: &Ledger) -> Section {
                 }
                 _ => continue,
             };
-            rows.push(vec![Cell::Text(record.name.clone()), Cell::Text(text)]);
+            if !texts.contains(&text) {
+                texts.push(text);
+            }
+        }
+        if !texts.is_empty() {
+            rows.push(vec![
+                Cell::Text(record.name.clone()),
+                Cell::Text(abbreviate(&texts)),
+            ]);
         }
     }
     Section {
         title: "Late submissions",
         columns: &["student", "how late"],
         rows,
+        ..Section::default()
     }
 }
 
 fn missing_submissions(ledger: &Ledger) -> Section {
-    let records = ledger.records.iter().filter(|one| one.attempts.is_empty());
-    let rows = records.map(|record| match record.excused_by {
-        Some(_) => vec![Cell::Text(format!("{} (excused)", record.name))],
-        None => vec![Cell::Text(record.name.clone())],
+    let records = ledger.records.iter().filter(|one| !one.has_submission());
+    let rows = records.map(|record| {
+        let grade = match (&record.excused_by, &record.corrections.adjustment) {
+            (Some(_), _) => "excused".to_string(),
+            (None, Some(adjustment)) => format!("from {}", adjustment.source()),
+            (None, None) => "none".to_string(),
+        };
+        vec![Cell::Text(record.name.clone()), Cell::Text(grade)]
     });
     Section {
         title: "No submission",
-        columns: &["student"],
+        introduction: format!(
+            "To give 0, add a line to {CORRECTIONS_FILE} with the student and 0 under \"adjustment\"."
+        ),
+        columns: &["student", "grade"],
         rows: rows.collect(),
+        ..Section::default()
     }
 }
 
@@ -254,38 +455,8 @@ fn identical_submissions(ledger: &Ledger, solutions: &[Option<Solution>]) -> Sec
         title: "Identical submissions",
         columns: &["students", "names"],
         rows: rows.collect(),
+        ..Section::default()
     }
-}
-
-/// Removes the names and numbers of one run from a failure message, so that it reads the same for
-/// all students who made the same mistake.
-pub fn generalize(reason: &Reason) -> String {
-    if let Some(rule) = &reason.rule {
-        return rule.clone();
-    }
-    // For example: simulated with seed 7: thread "client 0": get wrong value, key 0: "x" is missing
-    let message = reason.text.lines().next().unwrap_or_default();
-    let without_quotes: String = (message.split('"').enumerate())
-        .map(|(index, part)| if index % 2 == 0 { part } else { "0" })
-        .collect();
-    let is_context =
-        |part: &&str| part.starts_with("simulated with seed ") || part.starts_with("thread ");
-    let mut parts: Vec<&str> = without_quotes.split(": ").skip_while(is_context).collect();
-    // A short part such as "deadlock" or "apply error" needs the next one too.
-    let is_short = parts.first().is_some_and(|p| p.split(' ').count() < 3);
-    parts.truncate(if is_short { 2 } else { 1 });
-    // A word such as "UTF-8" is not a number.
-    let is_number = |word: &str| {
-        word.contains(|c: char| c.is_ascii_digit())
-            && !word.contains(|c: char| c.is_ascii_uppercase())
-    };
-    let headline = parts.join(": ");
-    let mut words: Vec<&str> = headline
-        .split(' ')
-        .map(|word| if is_number(word) { "…" } else { word })
-        .collect();
-    words.dedup();
-    words.join(" ")
 }
 
 /// Encodes a file name as a relative URL.

@@ -1,7 +1,9 @@
 //! The results folder, which holds the settings, the corrections and the stored test results.
 
-use crate::corrections::{CORRECTIONS_FILE, CorrectionsTable};
+use crate::corrections_table::{CORRECTIONS_FILE, CorrectionsTable};
+use crate::edits;
 use crate::grade_history::{GradeHistory, HISTORY_FILE};
+use crate::journal::{JOURNAL_FILE, Journal};
 use crate::settings::Settings;
 use crate::stable_hash;
 use crate::submission::{file_name, read_solution};
@@ -41,9 +43,35 @@ pub struct ResultsFolder {
 }
 
 impl ResultsFolder {
-    /// Returns whether a release that did not store its settings graded a class in this folder.
-    pub fn is_from_earlier_release(&self) -> bool {
-        self.starts_with(OPTIONS_FILE, "[") && !self.path.join(SETTINGS_FILE).exists()
+    /// Returns whether the grades are still those of a release that did not store its settings.
+    pub fn has_grades_without_settings(&self) -> bool {
+        self.starts_with(OPTIONS_FILE, "[") && !self.path.join(TEST_RUNS_DIR).exists()
+    }
+
+    /// Returns whether only releases that kept no journal have used this folder.
+    pub fn lacks_journal(&self) -> bool {
+        let is_used = self.starts_with(OPTIONS_FILE, "[") || self.path.join(SETTINGS_FILE).exists();
+        is_used && !self.path.join(JOURNAL_FILE).exists()
+    }
+
+    pub fn read_journal(&self) -> Result<Journal> {
+        let is_ours = self.path.join(SETTINGS_FILE).exists();
+        match self.read(JOURNAL_FILE)?.map(|b| serde_json::from_slice(&b)) {
+            Some(Ok(journal)) => Ok(journal),
+            Some(Err(error)) if is_ours => Err(error).with_context(|| {
+                let path = self.path.join(JOURNAL_FILE);
+                format!(
+                    "{} is damaged. Delete it, and check the corrections against the ledger",
+                    path.display()
+                )
+            }),
+            Some(Err(_)) => bail!(self.describe_foreign_file(JOURNAL_FILE)),
+            None => Ok(Journal::default()),
+        }
+    }
+
+    pub fn save_journal(&self, journal: &Journal) -> Result<()> {
+        self.store(JOURNAL_FILE, serde_json::to_string(journal)?)
     }
 
     pub fn read_settings(&self) -> Result<Option<Settings>> {
@@ -60,19 +88,19 @@ impl ResultsFolder {
     }
 
     pub fn save_settings(&self, settings: &Settings) -> Result<()> {
-        self.write(SETTINGS_FILE, serde_json::to_string_pretty(settings)?)
+        self.store(SETTINGS_FILE, serde_json::to_string_pretty(settings)?)
     }
 
     /// Returns the options after `--` of the last run that graded anything.
-    pub fn read_grader_args(&self) -> Result<Vec<OsString>> {
+    pub fn read_grader_args(&self) -> Result<Option<Vec<OsString>>> {
         if !self.starts_with(OPTIONS_FILE, "[") {
-            return Ok(Vec::new());
+            return Ok(None);
         }
         let text = fs::read_to_string(self.path.join(OPTIONS_FILE))?;
         // The line is Rust's debug output, which is JSON unless an option has unusual characters.
         let args: Vec<String> = serde_json::from_str(text.lines().next().unwrap_or_default())
             .context("The stored options cannot be read. Repeat the options after `--`")?;
-        Ok(args.into_iter().map(OsString::from).collect())
+        Ok(Some(args.into_iter().map(OsString::from).collect()))
     }
 
     /// Returns the grades of the last complete run, if there was one.
@@ -106,7 +134,7 @@ impl ResultsFolder {
 
     /// Saves corrections that include any legacy assignments.
     pub fn save_corrections(&self, table: &CorrectionsTable) -> Result<()> {
-        self.write(CORRECTIONS_FILE, table.to_csv()?)?;
+        self.store(CORRECTIONS_FILE, table.to_csv()?)?;
         if self.starts_with(OPTIONS_FILE, "[") {
             self.remove(LEGACY_ASSIGNMENTS_FILE)?;
         }
@@ -131,6 +159,7 @@ impl ResultsFolder {
                 LEDGER_FILE,
                 MOODLE_FEEDBACK_FILE,
                 HISTORY_FILE,
+                JOURNAL_FILE,
                 TEST_RUNS_DIR,
             ];
             replaced.extend(names.map(String::from));
@@ -145,13 +174,17 @@ impl ResultsFolder {
             }
         }
         if let Some(name) = replaced.iter().find(|name| self.path.join(name).exists()) {
-            bail!(
-                "--out {}: the grader would replace {name}, which it did not create. Move that \
-                 file, or name a new folder.",
-                self.path.display()
-            );
+            bail!(self.describe_foreign_file(name));
         }
         Ok(())
+    }
+
+    fn describe_foreign_file(&self, name: &str) -> String {
+        format!(
+            "--out {}: the grader would replace {name}, which it did not create. Move that file, \
+             or name a new folder.",
+            self.path.display()
+        )
     }
 
     /// Opens the stored test results for the grader's `args`, and records them as the current ones.
@@ -200,7 +233,7 @@ impl ResultsFolder {
         if runs.invalidated_by.is_some() {
             self.remove(SOURCES_DIR)?;
         }
-        self.write(OPTIONS_FILE, &runs.configuration)?;
+        self.store(OPTIONS_FILE, &runs.configuration)?;
         fs::create_dir_all(&runs.dir)?;
         Ok(runs)
     }
@@ -233,7 +266,19 @@ impl ResultsFolder {
         Ok(())
     }
 
+    /// Writes a file that is only output. If the instructor has edited it, a copy is kept.
     pub fn write(&self, name: &str, content: impl AsRef<[u8]>) -> Result<()> {
+        edits::rescue(&self.path, name)?;
+        self.store(name, &content)?;
+        edits::save_checksum(&self.path, name, content.as_ref())
+    }
+
+    pub fn list_discarded_edits(&self) -> Vec<String> {
+        edits::list_notices(&self.path)
+    }
+
+    /// Writes a file that later runs read.
+    fn store(&self, name: &str, content: impl AsRef<[u8]>) -> Result<()> {
         write_atomically(&self.path.join(name), content)
     }
 
@@ -247,6 +292,7 @@ impl ResultsFolder {
 
     /// Removes a file or a folder, if it exists.
     pub fn remove(&self, name: &str) -> Result<()> {
+        edits::rescue(&self.path, name)?;
         remove_if_present(&self.path.join(name))
     }
 

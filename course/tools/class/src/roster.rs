@@ -5,7 +5,6 @@ use crate::columns::Layout;
 use crate::identifier::{
     Identifier, Kind, is_same_number, name_spellings, normalize_id, normalize_name, to_file_name,
 };
-use crate::lateness::LateFinding;
 use crate::lms::Column;
 use crate::moodle;
 use crate::table_reader::{Table, cell, parse_table};
@@ -27,8 +26,7 @@ pub struct Student {
     group: String,
     /// The index of the student's row in the table.
     pub row: usize,
-    /// The lateness according to Moodle's status column.
-    pub moodle_status: Option<LateFinding>,
+    pub moodle_status: Option<moodle::Status>,
 }
 
 impl Student {

@@ -64,6 +64,8 @@ impl Settings {
             SettingName::Due => self.due = None,
             SettingName::TimeZone => self.time_zone = None,
             SettingName::LateRule => self.late_rule = false,
+            // The part is among the options after `--`.
+            SettingName::Part => {}
         }
     }
 

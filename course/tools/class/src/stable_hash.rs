@@ -82,6 +82,15 @@ pub fn hash_test_run(configuration: &str, solution: &Solution) -> u64 {
     hasher.finish()
 }
 
+/// Hashes the contents of some files, in order.
+pub fn hash_contents(contents: impl IntoIterator<Item = impl AsRef<[u8]>>) -> u64 {
+    let mut hasher = StableHasher::new();
+    for bytes in contents {
+        hasher.add_bytes(bytes.as_ref());
+    }
+    hasher.finish()
+}
+
 /// Hashes the source of the tests in `workspace`, and the selected `tests` with their points.
 /// Stored results are reused only while this hash stays the same.
 pub fn hash_graded_tests(workspace: &Path, tests: &[(&GradedTest, f64)]) -> u64 {

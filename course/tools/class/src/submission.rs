@@ -1,5 +1,6 @@
-//! One submission, as the export describes it.
+//! One upload, as the export describes it.
 
+use crate::git::Commit;
 use crate::identifier::Author;
 use crate::lateness::LateFinding;
 use crate::lms::CourseSystem;
@@ -12,34 +13,63 @@ use std::{fs, io};
 /// The file in which Gradescope lists the authors of each submission.
 pub const GRADESCOPE_METADATA_FILE: &str = "submission_metadata.yml";
 
-/// The files that a student or a group submitted at one time.
+/// One version of a student's or a group's work: an archive, a set of source files, or a commit.
 #[derive(Clone, Debug)]
 pub struct Submission {
     /// The authors' labels. Without a roster, this is the student's name.
     pub account: String,
     pub authors: Vec<Author>,
-    /// The archive, the folder or the loose files, oldest first. There is at least one.
+    /// The archive, the folder or the loose files, oldest first. There is at least one, even if the
+    /// upload is missing.
     pub paths: Vec<PathBuf>,
     /// The entry of the export that `paths` came from, if it is not one of them.
     pub export_entry: Option<PathBuf>,
+    /// The commit, if `paths` is a clone.
+    pub commit: Option<Commit>,
+    /// Tells apart the uploads that have the same path.
+    pub version: Option<String>,
     pub system: &'static CourseSystem,
     pub time: Option<SubmissionTime>,
     /// The lateness according to a mark in a file's name, or to the absence of such a mark.
     pub late_mark: Option<LateFinding>,
-    /// Orders the submissions of one account if they have no times. Later ones are greater.
+    /// Orders the uploads of one account, if the export numbers them. Later ones are greater.
     pub sequence: i64,
     /// The section that the submission came from. Two sections can each have a student named Anna.
     pub section: String,
+    /// Whether the student canceled this upload, or chose an earlier one in the course system.
+    pub is_inactive: bool,
     /// Why the export lacks the submitted files, if it does.
-    pub export_defect: Option<String>,
+    pub missing_because: Option<String>,
+    /// The student, if only that student's row in the roster mentions the upload.
+    pub roster_student: Option<usize>,
+    pub identity: Identity,
+}
+
+/// Follows an upload from one run to the next. Runs are numbered from 1 in each results folder.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Identity {
+    /// A number that no other upload has or will have.
+    pub serial: u32,
+    /// A hash of the submitted bytes. It is `None` if no download contained the upload.
+    pub fingerprint: Option<u64>,
+    /// The first run that saw the upload.
+    pub first_run: u32,
+    /// The last run whose download contained or mentioned the upload.
+    pub last_run: u32,
 }
 
 /// When a submission was made.
 #[derive(Clone, Copy, Debug)]
 pub struct SubmissionTime {
     pub timestamp: Timestamp,
-    /// A phrase for the ledger, such as "last commit".
+    /// A phrase for the ledger, such as "the commit's time".
     pub source: &'static str,
+}
+
+impl SubmissionTime {
+    pub fn new(timestamp: Option<Timestamp>, source: &'static str) -> Option<SubmissionTime> {
+        timestamp.map(|timestamp| SubmissionTime { timestamp, source })
+    }
 }
 
 impl Submission {
@@ -49,21 +79,39 @@ impl Submission {
             authors,
             paths: Vec::new(),
             export_entry: None,
+            commit: None,
+            version: None,
             system,
             time: None,
             late_mark: None,
             sequence: 0,
             section: String::new(),
-            export_defect: None,
+            is_inactive: false,
+            missing_because: None,
+            roster_student: None,
+            identity: Identity::default(),
         }
     }
 
-    /// Returns the path that represents the submission in the ledger, relative to `folder`.
-    pub fn display_path(&self, folder: &Path) -> String {
+    /// Returns the path that represents the upload.
+    pub fn main_path(&self) -> &Path {
         let mut newest_first = self.paths.iter().rev();
         let archive = newest_first.find(|path| grade::is_archive(&file_name(path)));
-        let path = archive.unwrap_or(&self.paths[self.paths.len() - 1]);
-        relative_path(path, folder)
+        archive.unwrap_or(&self.paths[self.paths.len() - 1])
+    }
+
+    /// Returns the file or folder of the export that holds the upload, and possibly others.
+    pub fn entry(&self) -> &Path {
+        self.export_entry.as_deref().unwrap_or(self.main_path())
+    }
+
+    /// Returns the upload's name in the ledger, which is its path in `folder` and any version.
+    pub fn display_path(&self, folder: &Path) -> String {
+        let path = relative_path(self.main_path(), folder);
+        match &self.version {
+            Some(version) => format!("{path}@{version}"),
+            None => path,
+        }
     }
 
     /// Returns whether `path` is one of the submission's files or its entry in the export.
@@ -72,14 +120,43 @@ impl Submission {
         own_paths.any(|own| own == path)
     }
 
+    pub fn timestamp(&self) -> Option<Timestamp> {
+        self.time.map(|time| time.timestamp)
+    }
+
+    pub fn is_missing(&self) -> bool {
+        self.missing_because.is_some()
+    }
+
     pub fn is_marked_late(&self) -> bool {
         let mark = self.late_mark.as_ref();
         mark.is_some_and(|mark| mark.lateness.is_late())
     }
 
-    /// Reads the source code. Returns `None` if the grader would reject the submission.
+    /// Returns whether both uploads came from one account of one course system.
+    pub fn has_same_account(&self, other: &Submission) -> bool {
+        self.system == other.system && self.account == other.account
+    }
+
+    /// Returns whether both uploads are states of one git repository.
+    pub fn has_same_clone(&self, other: &Submission) -> bool {
+        (self.commit.is_some() || other.commit.is_some()) && self.entry() == other.entry()
+    }
+
+    /// Returns the commit, if its files are only in the clone's history.
+    pub fn commit_to_extract(&self) -> Option<&Commit> {
+        self.commit.as_ref().filter(|one| !one.is_checked_out)
+    }
+
+    /// Reads the source code. Returns `None` if it is missing or the grader would reject it.
     pub fn read_solution(&self, lab: Lab) -> Option<Solution> {
-        read_solution(&self.paths, lab)
+        if self.is_missing() {
+            return None;
+        }
+        match self.commit_to_extract() {
+            Some(commit) => commit.read_solution(lab).ok()?,
+            None => read_solution(&self.paths, lab),
+        }
     }
 }
 

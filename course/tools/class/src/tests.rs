@@ -1,8 +1,10 @@
 //! Tests that run `grade folder` on small classes, with a stub in place of the grader.
 
+mod answers;
 mod autolab;
 mod autolab_model;
 mod corrections;
+mod evenings;
 mod exports;
 mod failures;
 mod grade_book;
@@ -12,6 +14,7 @@ mod matching;
 mod random_classes;
 mod report;
 mod results_folder;
+mod uploads;
 
 use crate::batch;
 use crate::cli::Arguments;
@@ -19,10 +22,12 @@ use crate::console::Console;
 use crate::shutdown::Shutdown;
 use crate::table_reader::{Row, parse_table};
 use clap::Parser;
+use handin::tar_writer::TarWriter;
 use std::ffi::OsString;
 use std::fs;
 use std::io::Write;
 use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
 use tempfile::TempDir;
 
 /// The columns of `ledger.csv` that the tests read.
@@ -32,6 +37,8 @@ const DAYS_LATE_COLUMN: usize = 3;
 const COUNTS_COLUMN: usize = 4;
 
 const TWO_STUDENTS: &str = "Name,Login\nAnna Bell,abell\nBen Cole,bcole\n";
+
+const LATE_RULE: [&str; 5] = ["--due", "2026-12-01", "--time-zone", "UTC", "--late-rule"];
 
 /// A temporary folder with `handins/`, `results/` and optionally `roster.csv`.
 struct TestClass(TempDir);
@@ -68,6 +75,15 @@ impl TestClass {
         self.write(&format!("handins/{file}"), "/".repeat(points));
     }
 
+    /// Adds a source file or an archive, depending on its name, with a solution for these points.
+    fn submit_solution(&self, file: &str, points: usize) {
+        if file.ends_with(".tar") {
+            self.write(&format!("handins/{file}"), pack(&"/".repeat(points)));
+        } else {
+            self.submit(file, points);
+        }
+    }
+
     /// Adds a file that makes the stub grader run these shell commands before it prints a score.
     /// `$class` is the temporary folder.
     fn submit_script(&self, file: &str, commands: &str) {
@@ -91,12 +107,30 @@ impl TestClass {
         self.write("results/corrections.csv", csv);
     }
 
+    /// Adds a line with these cells, by their columns, to the corrections that a run created.
+    fn append_correction(&self, cells: &[(&str, &str)]) {
+        let text = self.result("corrections.csv");
+        let header = text.trim_start_matches('\u{feff}').lines().next().unwrap();
+        let to_cell = |column: &str| {
+            let cell = cells.iter().find(|(name, _)| *name == column);
+            cell.map_or(String::new(), |(_, text)| format!("\"{text}\""))
+        };
+        let row: Vec<String> = header.split(',').map(to_cell).collect();
+        self.correct(format!("{text}{}\n", row.join(",")));
+    }
+
+    /// Like [`Self::run_exactly`], but also returns the output of a run that fails.
+    fn capture(&self, args: &[&str]) -> (String, Result<(), String>) {
+        let mut output = Vec::new();
+        let result = self.run_with(args, &mut output, &Shutdown::default());
+        (String::from_utf8(output).unwrap(), result)
+    }
+
     /// Runs `grade folder` with only these arguments, and returns its output. `@name` is a path in
     /// the temporary folder.
     fn run_exactly(&self, args: &[&str]) -> Result<String, String> {
-        let mut output = Vec::new();
-        self.run_with(args, &mut output, &Shutdown::default())?;
-        Ok(String::from_utf8(output).unwrap())
+        let (output, result) = self.capture(args);
+        result.map(|()| output)
     }
 
     fn run_with(
@@ -118,11 +152,23 @@ impl TestClass {
 
     /// Grades Lab 2A with the roster, if there is one.
     fn run(&self, args: &[&str]) -> Result<String, String> {
+        self.run_exactly(&self.add_usual_args(args))
+    }
+
+    /// Like [`Self::run`], but expects the run to end with a question.
+    #[track_caller]
+    fn ask(&self, args: &[&str]) -> String {
+        let (output, result) = self.capture(&self.add_usual_args(args));
+        assert_contains(&result.expect_err(&output), "Corrections needed");
+        output
+    }
+
+    fn add_usual_args<'a>(&self, args: &[&'a str]) -> Vec<&'a str> {
         let mut all = vec!["--out", "@results"];
         if self.path("roster.csv").exists() {
             all.extend(["--roster", "@roster.csv"]);
         }
-        self.run_exactly(&[&all, args, &["--", "--part", "2A"]].concat())
+        [&all, args, &["--", "--part", "2A"]].concat()
     }
 
     /// Runs `--list`, and returns the class.
@@ -187,6 +233,52 @@ impl TestClass {
         let feedback = self.result(&format!("{student}.txt"));
         feedback.lines().next().unwrap().to_string()
     }
+}
+
+/// Returns an archive with this text as `raft.rs`.
+fn pack(source: &str) -> Vec<u8> {
+    let mut archive = TarWriter::new();
+    let name = Path::new("raft.rs");
+    archive.add_file(name, source.as_bytes(), 0).unwrap();
+    archive.finish().unwrap()
+}
+
+/// Makes `folder` a clone with these commits, each of which has an author, a time, and the path and
+/// the text of one file. Returns their hashes.
+fn write_history(folder: &Path, commits: &[(&str, i64, &str, &str)]) -> Vec<String> {
+    let git_dir = folder.join(".git");
+    for name in ["objects", "refs"] {
+        fs::create_dir_all(git_dir.join(name)).unwrap();
+    }
+    fs::write(git_dir.join("HEAD"), "ref: refs/heads/main\n").unwrap();
+    let mut script = String::new();
+    for (mark, (author, time, path, text)) in (1..).zip(commits) {
+        script += &format!(
+            "commit refs/heads/main\nmark :{mark}\ncommitter {author} <x@example.edu> {time} \
+             +0000\ndata 0\nM 644 inline {path}\ndata {}\n{text}\nget-mark :{mark}\n",
+            text.len()
+        );
+        handin::write_atomically(&folder.join(path), text).unwrap();
+    }
+    let mut git = Command::new("git")
+        .args([
+            "-c",
+            "fastimport.unpackLimit=0",
+            "fast-import",
+            "--quiet",
+            "--force",
+        ])
+        .env("GIT_DIR", git_dir)
+        .stdin(Stdio::piped())
+        .stdout(Stdio::piped())
+        .spawn()
+        .unwrap();
+    let input = git.stdin.as_mut().unwrap();
+    input.write_all(script.as_bytes()).unwrap();
+    let output = git.wait_with_output().unwrap();
+    assert!(output.status.success());
+    let hashes = String::from_utf8(output.stdout).unwrap();
+    hashes.lines().map(str::to_string).collect()
 }
 
 #[track_caller]

@@ -200,7 +200,7 @@ fn the_time_belongs_to_the_highest_version() {
     submit(&class, "a", 9, [5.0, 0.0]);
     submit(&class, "a", 10, [5.0, 5.0]);
     assert_contains(&class.run(&LATE_RULE).unwrap_err(), "Corrections needed");
-    assert_eq!(class.days_late(), ["5", "unknown"]);
+    assert_eq!(class.days_late(), ["5", "unknown", "unknown"]);
     assert!(!class.path("results/autolab.csv").exists());
 
     class.correct("file,days late\na@x.edu_9_raft.rs,0\n");
@@ -226,6 +226,11 @@ fn whatever_the_file_cannot_express_is_listed() {
         submit(&class, login, 1, [5.0, 5.0]);
     }
     correct(&class, "a,,,1\nc,3\n");
+    assert_contains(&class.ask(&LATE_RULE), "only the roster lists it");
+    let missing = "d Doe's upload of 2026-12-02T03:59:59Z";
+    class.correct(format!(
+        "student,extension,adjustment,file,counts\na,1\nc,,3\n,,,{missing},no\n"
+    ));
     let output = class.run(&LATE_RULE).unwrap();
     assert_caveat(&output, "cannot be imported", "a Doe");
     assert_caveat(&output, "last minute", "b Doe");

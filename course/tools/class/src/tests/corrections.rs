@@ -99,7 +99,7 @@ fn mistakes_in_the_file_stop_the_run_and_name_the_line() {
             "line 3: student \"Benn\"",
         ),
         ("student,excused\nbcole,maybe", "expected yes or no"),
-        ("student,extension\nbcole,12/03/2026", "such as 2026-12-03"),
+        ("student,extension\nbcole,12/03", "such as 2026-12-03"),
         ("student,extension\nbcole,46359", "such as 2026-12-03"),
         ("student,extension\nbcole,2025-12-03", "before the deadline"),
         ("student,adjustment\nbcole,1,5", "not under a header"),

@@ -1,10 +1,8 @@
 //! The late policy, and the sources of lateness.
 
 use super::{TWO_STUDENTS, TestClass, assert_contains};
-use crate::export_metadata::last_commit_time;
 use crate::lateness::{parse_deadline, parse_time};
 use jiff::tz::TimeZone;
-use std::process::Command;
 
 const LATE_RULE_ARGS: [&str; 3] = ["--due", "2026-12-01 23:59", "--late-rule"];
 
@@ -138,22 +136,4 @@ fn a_deadline_lasts_to_the_end_of_its_minute_or_day() {
         assert_eq!(deadline.as_second() - minute, seconds, "{text}");
     }
     assert!(parse_deadline("tomorrow", &zone).is_none());
-}
-
-#[test]
-fn a_clone_has_the_time_of_its_last_commit() {
-    let folder = tempfile::tempdir().unwrap();
-    let git = |args: &str| {
-        let mut command = Command::new("git");
-        command.args(args.split(' ')).current_dir(folder.path());
-        command.env("GIT_COMMITTER_DATE", "1790000000 +0100");
-        assert!(command.output().unwrap().status.success(), "git {args}");
-    };
-    git("init -q");
-    git("-c user.name=a -c user.email=a@x.edu commit -q --allow-empty -m a");
-    for args in ["status", "pack-refs --all", "checkout -q --detach"] {
-        git(args);
-        let time = last_commit_time(folder.path()).unwrap();
-        assert_eq!(time.as_second(), 1_790_000_000, "after git {args}");
-    }
 }

@@ -1,12 +1,11 @@
 //! The class report and the score tables.
 
-use super::{TestClass, assert_contains};
+use super::{LATE_RULE, TestClass, assert_contains};
+use crate::failure_summary::Cause;
 use crate::grades::{Grade, Status};
-use crate::ledger::Ledger;
-use crate::report::{Report, generalize};
 use crate::score_export;
 use crate::table_reader::parse_table;
-use grade::{GradingResult, REVIEW_MARKER, Reason};
+use grade::{GradingResult, REVIEW_MARKER};
 
 /// Returns the grade for one test that failed with this `hint`.
 fn failed_grade(student: &str, hint: &str) -> Grade {
@@ -31,10 +30,10 @@ fn the_report_shows_late_missing_and_identical_submissions() {
     assert!(class.run(&[]).is_err());
     let page = class.result("report.html");
     for part in [
-        "4 of 5 students have a score. Mean 5.5, median 5.5 of 10 points.",
-        "<td>x<td>needs a correction: it matches no student on the roster",
+        "4 of 5 students have a score. Mean 5.5, median 5.5, where full marks are 10.",
+        "<td>x<td>it matches no student on the roster<td>Pass --is",
         "<td>b<td>late by an unknown number of days",
-        "<h2>No submission</h2>\n<table>\n<tr><th>student\n<tr><td>c\n",
+        "0 under \"adjustment\".</p>\n<table>\n<tr><th>student<th>grade\n<tr><td>c<td>none\n",
         "<td>a; b\n</table>",
     ] {
         assert_contains(&page, part);
@@ -42,32 +41,83 @@ fn the_report_shows_late_missing_and_identical_submissions() {
 }
 
 #[test]
-fn the_report_groups_failures_and_keeps_names_as_text() {
-    let grades = [
-        failed_grade(
+fn the_page_starts_with_the_questions_and_explains_the_grades() {
+    let class = TestClass::new("Name,Lab 3 (77)\na,\nb,\nc,\nd,\n");
+    for (name, points) in [("a", 60), ("b", 45), ("c", 44), ("late/d", 1)] {
+        for file in ["raft", "client", "server", "common"] {
+            class.submit(&format!("{name}/{file}.rs"), points);
+        }
+    }
+    let args = "--out @results --roster @roster.csv --full-marks 90 --column Lab";
+    let args: Vec<&str> = args.split(' ').chain(LATE_RULE).collect();
+    assert!(class.run_exactly(&args).is_err());
+    let page = class.result("report.html");
+    assert!(
+        page.split("<h2>")
+            .nth(1)
+            .unwrap()
+            .starts_with("Open questions")
+    );
+    for part in [
+        "median 45, where full marks are 45.",
+        "2026-12-01 23:59:59 UTC",
+        "Extra credit adds up to 15.",
+        "45 points give the grade 90, and 60 points give 120.",
+        "the existing column \"Lab 3 (77)\"",
+        "above 45 (extra credit)<td class=label>1<",
+        "45 (full marks)<td class=label>1<",
+        "40.5 to under 45<td class=label>1<",
+        "a</a><td class=label>60<td class=label>120<td class=label>full marks + 15 extra<",
+        "b</a><td class=label>45<td class=label>90<td class=label>full marks<",
+        "c</a><td class=label>44<td class=label>88<td class=label><",
+    ] {
+        assert_contains(&page, part);
+    }
+}
+
+#[test]
+fn the_report_groups_failures_by_diagnosis_and_keeps_names_as_text() {
+    let class = TestClass::new("");
+    for (name, hint) in [
+        (
             "b<script>\u{202e}#",
-            &format!("it hung here: {REVIEW_MARKER}"),
+            format!("it hung here: {REVIEW_MARKER}"),
         ),
-        failed_grade("cara", "it hung here: 7 s"),
-        Grade {
-            student: "dora".to_string(),
-            status: Status::GraderFailed,
-            reason: "the <grader> failed".to_string(),
-            ..Grade::default()
-        },
-    ];
-    let ledger = Ledger {
-        records: Vec::new(),
-        unowned: Vec::new(),
-    };
-    let report = Report::new("Lab 3A".to_string(), &grades, 5.0, &ledger, &[]);
-    let text = report.to_text();
-    assert_contains(&text, "2 × it hung here\n");
-    assert_contains(&text, "  b<script> #      a: it hung here");
-    assert_contains(&text, "  dora             the <grader> failed\n");
+        ("cara", "it hung here: 7 s".to_string()),
+        (
+            "dev",
+            "2 leaders Why: double vote. Server 1 voted twice.".to_string(),
+        ),
+        (
+            "eva",
+            "apply error Why: double vote. Server 2 voted twice.".to_string(),
+        ),
+        (
+            "fay",
+            "2 leaders Why: lost vote. Server 2 forgot it.".to_string(),
+        ),
+    ] {
+        let entry = serde_json::json!({"passed": false, "hint": hint, "rule": "one rule"});
+        let commands =
+            format!(r#"echo '{{"Tests":{{"a":{entry}}}}}'; echo '{{"scores":{{"a":0}}}}'"#);
+        class.submit_script(&format!("{name}/raft.rs"), &format!("{commands}; exit"));
+    }
+    class.submit_script("gil/raft.rs", "echo 'the <grader> failed'; exit 1");
+    let (output, _) = class.capture(&class.add_usual_args(&[]));
+    let text = output.split_whitespace().collect::<Vec<_>>().join(" ");
+    for part in [
+        "double vote 2 ## a dev: double vote. Server 1 voted twice.",
+        "no diagnosis: it hung here 2 ##",
+        "lost vote 1 #",
+        "why b<script> # a: it hung here",
+        "gil the <grader> failed",
+    ] {
+        assert_contains(&text, part);
+    }
+    let page = class.result("report.html");
     let link = "<a href=\"b%3Cscript%3E%E2%80%AE%23.txt\">b&lt;script> #</a>";
-    assert_contains(&report.to_html(), link);
-    assert!(!report.to_html().contains("<script>") && !text.contains("cara"));
+    assert_contains(&page, link);
+    assert!(!page.contains("<script>") && !page.contains("one rule"));
 }
 
 #[test]
@@ -80,13 +130,9 @@ fn the_same_mistake_reads_the_same_for_all_students() {
         ("\"raft.rs\" is not UTF-8 text", "… is not UTF-8 text"),
         ("thread \"a\": servers [0, 2] hung", "servers … hung"),
     ] {
-        assert_eq!(generalize(&message.into()), expected);
+        let cause = Cause::of_test(&message.into());
+        assert_eq!(cause, Cause::Symptom(expected.to_string()));
     }
-    let reason = Reason {
-        rule: Some("A rule.".to_string()),
-        ..Reason::from("it hung")
-    };
-    assert_eq!(generalize(&reason), "A rule.");
 }
 
 #[test]

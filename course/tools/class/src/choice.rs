@@ -1,0 +1,288 @@
+//! Chooses the upload that counts. No other code makes that choice.
+
+use crate::attempt::{Attempt, Decision, find_newest, select};
+use crate::corrections::describe_line;
+use crate::lateness::{LateFinding, Lateness};
+use crate::lms;
+use crate::question::Question;
+use grade::lab::Lab;
+
+/// What the choice among one student's uploads depends on, besides the uploads.
+pub struct Chooser<'a> {
+    pub student: &'a str,
+    pub lab: Lab,
+    /// Whether lateness affects the student's grade.
+    pub has_penalty: bool,
+    /// The upload that the instructor chose.
+    pub chosen: Option<usize>,
+    pub overriding_line: Option<OverridingLine>,
+}
+
+/// A line that put one account's uploads in the place of the student's other ones.
+#[derive(Clone, Copy)]
+pub struct OverridingLine {
+    pub number: usize,
+    /// The last run whose uploads the line's author knew.
+    pub known_run: u32,
+}
+
+impl Chooser<'_> {
+    /// Returns the attempt whose tests are run, and records a decision for each attempt. That is
+    /// the instructor's choice, or else the newest upload that the late policy accepts.
+    ///
+    /// # Errors
+    /// Returns a question if the facts do not settle a choice that could change the grade.
+    pub fn choose(&self, attempts: &mut [Attempt]) -> Result<Option<usize>, Question> {
+        let (counted, others) = match self.chosen {
+            Some(index) => {
+                self.check_instructors_choice(attempts, index)?;
+                (Some(index), Decision::NotChosen)
+            }
+            None => (self.find_newest_accepted(attempts)?, Decision::Superseded),
+        };
+        for (index, attempt) in attempts.iter_mut().enumerate() {
+            if attempt.is_open() {
+                attempt.decision = if self.is_refused(attempt) {
+                    Decision::TooLate
+                } else if Some(index) == counted {
+                    Decision::Counts
+                } else {
+                    others
+                };
+            }
+        }
+        Ok(counted)
+    }
+
+    /// Fails if the penalty for the attempt that counts is unknown.
+    pub fn check_lateness(&self, attempt: &Attempt) -> Result<(), Question> {
+        let LateFinding { lateness, source } = &attempt.late;
+        if !self.has_penalty || matches!(lateness, Lateness::Days(_)) {
+            return Ok(());
+        }
+        let problem = format!("the submission is {lateness} ({source})");
+        Err(if attempt.needs_extension_in_days {
+            Question::about_student(problem, self.student, "a number of days", "extension")
+        } else {
+            Question::about_days_late(problem, &attempt.file)
+        })
+    }
+
+    fn is_refused(&self, attempt: &Attempt) -> bool {
+        self.has_penalty && attempt.late.lateness.is_too_late()
+    }
+
+    /// Fails if the instructor's choice is out of date, or gives zero although another might not.
+    fn check_instructors_choice(&self, attempts: &[Attempt], index: usize) -> Result<(), Question> {
+        let chosen = &attempts[index];
+        let Some(verdict) = &chosen.verdict else {
+            return Ok(());
+        };
+        let line = describe_line(verdict.line);
+        let is_rival = |other: &&Attempt| {
+            let is_available = other.is_open() || other.decision == Decision::Overridden;
+            other.id != chosen.id && is_available && !self.is_refused(other)
+        };
+        let is_new = |other: &&Attempt| {
+            let is_assigned_later = other.assigned_on_line > Some(verdict.line)
+                && other.submission.account != chosen.submission.account;
+            is_assigned_later || other.submission.identity.first_run > verdict.file.known_run
+        };
+        let mut rivals = attempts.iter().filter(is_rival);
+        if let Some(new) = rivals.clone().find(is_new) {
+            let problem = format!("{line} chose {}, but {} is new", chosen.file, new.file);
+            return Err(Question::about_choice(problem, &new.file));
+        }
+        check_presence(chosen)?;
+        check_claim(chosen)?;
+        if self.is_refused(chosen) && rivals.next().is_some() {
+            let lateness = chosen.late.lateness;
+            let problem = format!("{line} chose {}, which is {lateness}", chosen.file);
+            let mut question = Question::about_choice(problem, &chosen.file);
+            question.fix = question.fix.replace("yes or no", "no");
+            question.fix += " Or give the student an extension.";
+            return Err(question);
+        }
+        Ok(())
+    }
+
+    fn find_newest_accepted(&self, attempts: &mut [Attempt]) -> Result<Option<usize>, Question> {
+        let open = select(attempts, Attempt::is_open);
+        self.check_ownership(attempts, &open)?;
+        let accepted = select(attempts, |one| one.is_open() && !self.is_refused(one));
+        self.check_overridden(attempts, accepted.is_empty())?;
+        if accepted.is_empty() {
+            // The student earns nothing, but still gets feedback on the newest submission.
+            let present = open.iter().find(|&&i| !attempts[i].submission.is_missing());
+            return match (present, open.first()) {
+                (None, Some(&index)) => check_presence(&attempts[index]).map(|()| None),
+                _ => Ok(present.copied()),
+            };
+        }
+
+        let newest = self.break_tie(attempts, &find_newest(attempts, &accepted))?;
+        let index = self.skip_unchanged_commits(attempts, newest, accepted.clone());
+        let attempt = &attempts[index];
+        let mut earlier = accepted.iter().map(|&other| &attempts[other]);
+        let doubt = if let Some(line) = attempt.outdated_verdict_line {
+            format!("has changed since {} was written", describe_line(line))
+        } else if attempt.is_draft {
+            "is a draft that was not submitted in Moodle".to_string()
+        } else if let Some(commit) = &attempt.submission.commit
+            && attempt.may_be_by_staff
+            && self.has_penalty
+            && attempt.late.lateness.is_late()
+            && accepted.len() > 1
+        {
+            format!(
+                "is late, but {} also commits to other clones",
+                commit.author
+            )
+        } else if earlier.any(|other| self.may_be_attachment(attempt, other)) {
+            "has no solution, but may have come with another file that does".to_string()
+        } else {
+            return Ok(Some(index));
+        };
+        let problem = format!("{} {doubt}", attempt.file);
+        Err(Question::about_choice(problem, &attempt.file))
+    }
+
+    /// Fails if any of the `open` attempts may be by another person.
+    fn check_ownership(&self, attempts: &[Attempt], open: &[usize]) -> Result<(), Question> {
+        let mut unassigned = Vec::new();
+        for attempt in open.iter().map(|&index| &attempts[index]) {
+            check_claim(attempt)?;
+            if !attempt.is_assigned() && !attempt.submission.is_missing() {
+                unassigned.push(attempt);
+            }
+        }
+        let Some(first) = unassigned.first() else {
+            return Ok(());
+        };
+        let is_by_another_person = |other: &&&Attempt| {
+            other.claim.account != first.claim.account && !first.has_same_code(other, self.lab)
+        };
+        match unassigned.iter().find(is_by_another_person) {
+            Some(other) => {
+                let problem = format!("{} and {} are from two accounts", first.file, other.file);
+                Err(Question::about_owner(problem, &first.file))
+            }
+            None => Ok(()),
+        }
+    }
+
+    /// Fails if an overridden upload is newer than the line that overrides it, or if it is needed
+    /// because none of the overriding ones is accepted.
+    fn check_overridden(&self, attempts: &[Attempt], is_needed: bool) -> Result<(), Question> {
+        let Some(line) = self.overriding_line else {
+            return Ok(());
+        };
+        let source = describe_line(line.number);
+        for attempt in attempts {
+            if attempt.decision != Decision::Overridden || self.is_refused(attempt) {
+                continue;
+            }
+            let problem = if attempt.submission.identity.first_run > line.known_run {
+                format!(
+                    "{source} assigned another file, but {} is new",
+                    attempt.file
+                )
+            } else if is_needed {
+                format!(
+                    "the file from {source} is too late, but {} may not be",
+                    attempt.file
+                )
+            } else {
+                continue;
+            };
+            return Err(Question::about_choice(problem, &attempt.file));
+        }
+        Ok(())
+    }
+
+    /// Chooses among attempts whose order is unknown. Fails if they could get different grades.
+    fn break_tie(&self, attempts: &[Attempt], tied: &[usize]) -> Result<usize, Question> {
+        for &index in tied {
+            check_presence(&attempts[index])?;
+        }
+        let mut rivals = tied.to_vec();
+        if rivals.len() > 1 {
+            // An archive without a solution, such as one with logs, does not compete.
+            rivals.retain(|&index| attempts[index].has_solution(self.lab));
+        }
+        let [first, ref others @ ..] = rivals[..] else {
+            return Ok(tied[0]);
+        };
+        let attempt = &attempts[first];
+        let differs = |other: &&Attempt| {
+            let has_other_penalty =
+                self.has_penalty && other.late.lateness != attempt.late.lateness;
+            has_other_penalty || !attempt.has_same_code(other, self.lab)
+        };
+        match others.iter().map(|&index| &attempts[index]).find(differs) {
+            Some(other) => {
+                let problem = format!("either {} or {} may be newer", attempt.file, other.file);
+                Err(Question::about_choice(problem, &attempt.file))
+            }
+            None => Ok(first),
+        }
+    }
+
+    /// Goes back from a late commit to the first one with the same solution. A commit can change a
+    /// source file that this lab does not grade.
+    fn skip_unchanged_commits(
+        &self,
+        attempts: &mut [Attempt],
+        mut index: usize,
+        mut earlier: Vec<usize>,
+    ) -> usize {
+        loop {
+            let attempt = &attempts[index];
+            let is_late_commit = attempt.submission.commit.is_some()
+                && attempt.late.lateness.is_late()
+                && attempt.days_late.is_none();
+            if !is_late_commit {
+                return index;
+            }
+            earlier.retain(|&other| attempt.is_newer_than(&attempts[other]));
+            let is_same = |&other: &usize| {
+                attempt
+                    .submission
+                    .has_same_clone(&attempts[other].submission)
+                    && attempt.has_same_code(&attempts[other], self.lab)
+            };
+            let Some(previous) = find_newest(attempts, &earlier).into_iter().find(is_same) else {
+                return index;
+            };
+            attempts[index].decision = Decision::Unchanged;
+            index = previous;
+        }
+    }
+
+    /// Returns whether `attempt` may be a second file of the attempt `other`. Canvas numbers files,
+    /// not attempts.
+    fn may_be_attachment(&self, attempt: &Attempt, other: &Attempt) -> bool {
+        let is_from_canvas = |one: &Attempt| *one.submission.system == lms::CANVAS;
+        attempt.id != other.id
+            && is_from_canvas(attempt)
+            && is_from_canvas(other)
+            && attempt.submission.is_marked_late() == other.submission.is_marked_late()
+            && !attempt.has_solution(self.lab)
+            && other.has_solution(self.lab)
+    }
+}
+
+fn check_presence(attempt: &Attempt) -> Result<(), Question> {
+    match &attempt.submission.missing_because {
+        Some(cause) => Err(Question::about_missing(&attempt.file, cause)),
+        None => Ok(()),
+    }
+}
+
+fn check_claim(attempt: &Attempt) -> Result<(), Question> {
+    if attempt.claim.is_certain {
+        return Ok(());
+    }
+    let problem = format!("{} may be by {}", attempt.file, attempt.possible_authors);
+    Err(Question::about_owner(problem, &attempt.file))
+}

@@ -1,0 +1,102 @@
+//! The options for one run, from the command line and from the results folder.
+
+use crate::cli::{Arguments, SettingName};
+use crate::console::{Console, list_changes};
+use crate::journal::Journal;
+use crate::legacy_folder;
+use crate::results_folder::ResultsFolder;
+use crate::settings::Settings;
+use anyhow::{Result, ensure};
+use clap::Parser;
+use grade::Options;
+use std::ffi::OsString;
+use std::iter;
+
+pub struct Configuration {
+    pub settings: Settings,
+    /// The options after `--`.
+    pub grader_args: Vec<OsString>,
+    pub options: Options,
+}
+
+impl Configuration {
+    /// Combines the command line with the remembered options, and prints the result.
+    pub fn load(
+        arguments: &Arguments,
+        results: Option<&ResultsFolder>,
+        journal: &mut Journal,
+        console: &mut Console<'_>,
+    ) -> Result<Configuration> {
+        let mut previous = None;
+        let mut grader_args = arguments.options.clone();
+        if let Some(results) = results {
+            previous = results.read_settings()?;
+            if grader_args.is_empty() {
+                grader_args = results.read_grader_args()?.unwrap_or_default();
+            }
+        }
+        let settings = previous.clone().unwrap_or_default().updated(arguments)?;
+        let options = Options::parse_from(iter::once(&OsString::new()).chain(&grader_args));
+        options.validate()?;
+        options.validate_platform()?;
+
+        let mut lines = Vec::new();
+        let args: Vec<_> = grader_args.iter().map(|a| a.to_string_lossy()).collect();
+        let description = format!("{} -- {}", settings.describe(), args.join(" "));
+        let description = description.trim_end_matches("-- ").trim();
+        if !description.is_empty() {
+            lines.push(format!("Settings: {description}"));
+        }
+        if let Some(previous) = &previous {
+            lines.extend(list_changes("settings", settings.changes_since(previous)));
+        }
+        if let Some(results) = results {
+            legacy_folder::check_settings(results, &settings, arguments)?;
+            let stored_args = results.read_grader_args().unwrap_or_default();
+            check_part(arguments, &options, stored_args.as_deref(), journal)?;
+            if arguments.list && stored_args.unwrap_or_default() != grader_args {
+                let text = "--list does not keep the settings after `--`. Repeat them to grade.";
+                lines.push(text.to_string());
+            }
+        }
+        console.print_lines(&lines)?;
+        Ok(Configuration {
+            settings,
+            grader_args,
+            options,
+        })
+    }
+}
+
+/// Fails if the results folder belongs to another part, whose corrections and deadline would apply.
+/// `stored_args` are the options after `--` of the last run that graded.
+fn check_part(
+    arguments: &Arguments,
+    options: &Options,
+    stored_args: Option<&[OsString]>,
+    journal: &mut Journal,
+) -> Result<()> {
+    let part = options.part.to_string();
+    let names_part = |arg: &OsString| arg.to_string_lossy().starts_with("--part");
+    let is_part_given = arguments.options.iter().any(names_part);
+    if let Some(args) = stored_args {
+        let stored = Options::try_parse_from(iter::once(&OsString::new()).chain(args));
+        let graded_part = stored.map_or(options.part, |stored| stored.part);
+        ensure!(
+            graded_part == options.part || arguments.forget.contains(&SettingName::Part),
+            "The results folder belongs to Lab {graded_part}, but this run is for Lab {part}. Name \
+             a new folder with --out. If {graded_part} was a mistake, pass --forget part, which \
+             keeps the corrections and the deadline."
+        );
+    } else if let Some(listed_part) = &journal.listed_part {
+        ensure!(
+            is_part_given || arguments.list || *listed_part == part,
+            "The submissions were listed for Lab {listed_part}, but this run would grade Lab \
+             {part}. Add `-- --part {listed_part}`."
+        );
+    }
+    if arguments.list && is_part_given {
+        journal.listed_part = Some(part);
+    }
+    Ok(())
+}

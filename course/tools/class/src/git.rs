@@ -1,0 +1,160 @@
+//! Reads the history of a student's clone.
+//!
+//! A clone's configuration can start programs. Git therefore runs in an empty repository of our
+//! own, which borrows only the clone's objects.
+
+use anyhow::{Context, Result, ensure};
+use grade::lab::Lab;
+use handin::{Solution, write_atomically};
+use jiff::Timestamp;
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+/// The files that can be part of a solution.
+const INCLUDED_PATHS: [&str; 6] = ["*.rs", "*.rs.txt", "*.tar", "*.tar.gz", "*.tgz", "*.zip"];
+
+/// The folders of a workspace that are never graded.
+const EXCLUDED_PATHS: [&str; 7] = [
+    "target",
+    "tools",
+    "labrpc",
+    "labgob",
+    "linearizability",
+    "raft/tests",
+    "kvraft/tests",
+];
+
+/// Overrides the clone's `.gitattributes`, so that an archive has the files as they were committed.
+const ATTRIBUTES: &str = "* -export-ignore -export-subst -text -ident -filter\n";
+
+const SHA256_HEX_DIGITS: usize = 64;
+
+/// A commit that changes a file which may be graded.
+#[derive(Clone, Debug)]
+pub struct Commit {
+    git_dir: PathBuf,
+    pub hash: String,
+    /// When it was committed, according to the committer's machine.
+    pub time: Timestamp,
+    /// The author's name and email address.
+    pub author: String,
+    /// For each commit before this one in the list, whether it is an ancestor.
+    ancestors: Vec<bool>,
+    /// Whether the clone is shallow and lacks the commits before this one.
+    pub lacks_parents: bool,
+    /// Whether the clone's working tree has this commit's solution.
+    pub is_checked_out: bool,
+}
+
+impl Commit {
+    /// Lists the commits of a clone's current branch, oldest first. Returns `None` if the folder
+    /// has no history that git can read.
+    pub fn list(clone: &Path) -> Option<Vec<Commit>> {
+        let git_dir = clone.join(".git").canonicalize().ok()?;
+        let head = resolve_head(&git_dir)?;
+        let format = "--format=%H%x09%ct%x09%P%x09%an <%ae>";
+        let mut args = vec!["log", "--topo-order", "--reverse", "--parents", format];
+        args.extend([head.as_str(), "--"]);
+        let included = INCLUDED_PATHS.map(|pattern| format!(":(icase){pattern}"));
+        args.extend(included.iter().map(String::as_str));
+        let output = run_git(&git_dir, &head, &args).ok()?;
+        let shallow = fs::read_to_string(git_dir.join("shallow")).unwrap_or_default();
+        let mut commits: Vec<Commit> = Vec::new();
+        for line in String::from_utf8_lossy(&output).lines() {
+            let fields: Vec<&str> = line.splitn(4, '\t').collect();
+            let [hash, seconds, parents, author] = fields[..] else {
+                return None;
+            };
+            let mut ancestors = vec![false; commits.len()];
+            for parent in commits.iter().filter(|one| parents.contains(&one.hash)) {
+                ancestors[parent.position()] = true;
+                for (own, inherited) in ancestors.iter_mut().zip(&parent.ancestors) {
+                    *own |= inherited;
+                }
+            }
+            commits.push(Commit {
+                git_dir: git_dir.clone(),
+                hash: hash.to_string(),
+                time: Timestamp::from_second(seconds.parse().ok()?).ok()?,
+                author: author.to_string(),
+                ancestors,
+                lacks_parents: shallow.contains(hash),
+                is_checked_out: false,
+            });
+        }
+        Some(commits)
+    }
+
+    fn position(&self) -> usize {
+        self.ancestors.len()
+    }
+
+    /// Returns whether this commit builds on `other`, which is from the same list.
+    pub fn descends_from(&self, other: &Commit) -> bool {
+        self.ancestors.get(other.position()) == Some(&true)
+    }
+
+    /// Returns the commit's files as a tar archive.
+    pub fn to_archive(&self) -> Result<Vec<u8>> {
+        let args = ["archive", "--format=tar", &self.hash, "--"];
+        run_git(&self.git_dir, &self.hash, &args)
+            .with_context(|| format!("cannot read {} in {}", self.hash, self.git_dir.display()))
+    }
+
+    /// Reads the source code. Returns `None` if the grader would reject it.
+    pub fn read_solution(&self, lab: Lab) -> Result<Option<Solution>> {
+        let folder = tempfile::tempdir()?;
+        let path = folder.path().join("commit.tar");
+        fs::write(&path, self.to_archive()?)?;
+        let submission = grade::read_submission(&[path], lab)?;
+        Ok(submission.ok().map(|submission| submission.solution))
+    }
+}
+
+/// Runs git on the objects in `git_dir`, whose names are as long as `hash`. The `args` must end
+/// with a list of paths, which may be empty.
+fn run_git(git_dir: &Path, hash: &str, args: &[&str]) -> Result<Vec<u8>> {
+    let repository = tempfile::tempdir()?;
+    let own_dir = repository.path();
+    fs::create_dir(own_dir.join("refs"))?;
+    fs::write(own_dir.join("HEAD"), "ref: refs/heads/none\n")?;
+    write_atomically(&own_dir.join("info/attributes"), ATTRIBUTES)?;
+    if hash.len() == SHA256_HEX_DIGITS {
+        let config = "[core]\nrepositoryformatversion = 1\n[extensions]\nobjectformat = sha256\n";
+        fs::write(own_dir.join("config"), config)?;
+    }
+    if let Ok(boundary) = fs::read(git_dir.join("shallow")) {
+        fs::write(own_dir.join("shallow"), boundary)?;
+    }
+    let output = Command::new("git")
+        .arg("--bare")
+        .args(args)
+        .args(EXCLUDED_PATHS.map(|path| format!(":(exclude){path}")))
+        .env("GIT_DIR", own_dir)
+        .env("GIT_OBJECT_DIRECTORY", git_dir.join("objects"))
+        .env("GIT_CONFIG_GLOBAL", "/dev/null")
+        .env("GIT_CONFIG_NOSYSTEM", "1")
+        .current_dir(own_dir)
+        .output()
+        .context("cannot run git")?;
+    let message = String::from_utf8_lossy(&output.stderr);
+    ensure!(output.status.success(), "git failed: {}", message.trim());
+    Ok(output.stdout)
+}
+
+/// Returns the hash of the commit that `HEAD` points to.
+fn resolve_head(git_dir: &Path) -> Option<String> {
+    let read = |name: &str| fs::read_to_string(git_dir.join(name)).ok();
+    let head = read("HEAD")?;
+    let reference = head.trim().trim_start_matches("ref: ");
+    let read_packed = || {
+        let packed = read("packed-refs")?;
+        let hash = packed.lines().find_map(|line| line.strip_suffix(reference));
+        hash.map(str::to_string)
+    };
+    let target = read(reference).or_else(read_packed);
+    let hash = target.as_deref().unwrap_or(reference).trim();
+    let is_hash = !hash.is_empty() && hash.bytes().all(|byte| byte.is_ascii_hexdigit());
+    is_hash.then(|| hash.to_string())
+}

@@ -1,0 +1,63 @@
+//! Collects the uploads for one run: those in the folder, those that earlier runs saw, and those
+//! that only the export's metadata or the roster mentions.
+
+use crate::discover::{Discovery, find_submissions};
+use crate::journal::Journal;
+use crate::legacy_folder::LegacyLedger;
+use crate::matching::Class;
+use crate::roster::Roster;
+use crate::roster_uploads;
+use anyhow::{Result, ensure};
+use grade::lab::Lab;
+use jiff::tz::TimeZone;
+use std::path::{Path, PathBuf};
+
+/// Where the uploads are, and how to read them.
+pub struct Intake<'a> {
+    pub folder: &'a Path,
+    /// The paths in `folder` that are not submissions.
+    pub excluded: Vec<PathBuf>,
+    pub roster: Option<&'a Roster>,
+    pub zone: &'a TimeZone,
+    pub lab: Lab,
+    pub legacy_ledger: Option<LegacyLedger<'a>>,
+}
+
+/// The students and their uploads.
+pub struct Collected<'a> {
+    pub class: Class<'a>,
+    pub found: Discovery,
+    /// For each student, the last run whose uploads the roster describes.
+    pub described_runs: Vec<u32>,
+}
+
+impl<'a> Intake<'a> {
+    /// Starts a run in the `journal`, and records the uploads there.
+    pub fn collect(&self, journal: &mut Journal) -> Result<Collected<'a>> {
+        let folder = self.folder;
+        let mut found = find_submissions(folder, &self.excluded, self.roster, self.zone, self.lab)?;
+        let uploads = &mut found.submissions;
+        ensure!(
+            !uploads.is_empty(),
+            "{} contains no submissions. Each one must be an archive or a folder.",
+            folder.display()
+        );
+        // The runs of an earlier release count as one.
+        journal.run += 1 + u32::from(self.legacy_ledger.is_some());
+        journal.identify(uploads, folder);
+        if let Some(ledger) = &self.legacy_ledger {
+            ledger.backdate(uploads, folder, self.lab, journal.run);
+            let times = self.roster.map(roster_uploads::list_times);
+            ledger.backdate_roster_times(journal, times.unwrap_or_default());
+        }
+        roster_uploads::add_skipped_versions(uploads, journal, folder);
+        let class = Class::new(self.roster, uploads);
+        let described_runs = roster_uploads::reconcile(&class, uploads, journal, folder);
+        journal.remember(uploads, folder);
+        Ok(Collected {
+            class,
+            found,
+            described_runs,
+        })
+    }
+}

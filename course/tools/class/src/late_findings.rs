@@ -1,0 +1,239 @@
+//! Works out how late each of a student's uploads is.
+
+use crate::attempt::{Attempt, Decision, find_newest, select};
+use crate::correction_values::Extension;
+use crate::corrections::{
+    Corrected, Corrections, DaysLate, LateSubject, NamedUploads, Subjects, describe_line,
+};
+use crate::journal::{Journal, SeenLine};
+use crate::lateness::{LateFinding, Lateness, days_late, format_time};
+use crate::lms;
+use crate::roster_uploads::OUTDATED_ROSTER;
+use grade::lab::Lab;
+use jiff::ZonedDateTime;
+
+/// What the lateness of one student's uploads depends on, besides the uploads.
+pub struct LateFinder<'a> {
+    pub subjects: &'a Subjects<'a>,
+    pub corrections: &'a Corrections,
+    pub student: usize,
+    pub lab: Lab,
+    /// The upload that the instructor chose.
+    pub chosen: Option<usize>,
+}
+
+impl LateFinder<'_> {
+    /// Sets the lateness of all `attempts`. The `journal` records which uploads each `days late`
+    /// line is about, so that the line stays with them.
+    pub fn fill_in(&self, attempts: &mut [Attempt], journal: &mut Journal) {
+        let newest = match self.chosen {
+            Some(index) => vec![index],
+            None => find_newest(attempts, &select(attempts, Attempt::is_open)),
+        };
+        // The line that each attempt might be meant by, although it was about another upload.
+        let mut doubtful_lines = vec![None; attempts.len()];
+        for line in &self.corrections.days_late {
+            let (targets, doubtful) = match &line.subject {
+                LateSubject::File(file) => (
+                    self.find_targets_of_file(attempts, file),
+                    select(attempts, |attempt| file.later.contains(&attempt.id)),
+                ),
+                LateSubject::Student { student, key } if *student == self.student => {
+                    let seen = journal.lines.entry(key.clone()).or_default();
+                    (self.bind(attempts, line, seen), newest.clone())
+                }
+                LateSubject::Student { .. } => continue,
+            };
+            for index in targets {
+                attempts[index].days_late = Some(Corrected {
+                    value: line.days,
+                    line: line.line,
+                });
+            }
+            for index in doubtful {
+                doubtful_lines[index] = Some(line.line);
+            }
+        }
+
+        let corrections = self.corrections.students.get(&self.student);
+        let extension = corrections.and_then(|one| one.extension.as_ref());
+        for (index, doubtful_line) in doubtful_lines.into_iter().enumerate() {
+            attempts[index].late = if let Some(days) = &attempts[index].days_late {
+                LateFinding::new(Lateness::Days(days.value), days.source())
+            } else if let Some(line) = doubtful_line {
+                let source = format!("{} was about another upload", describe_line(line));
+                attempts[index].late = LateFinding::new(Lateness::Unknown, source);
+                continue;
+            } else {
+                self.read_export(attempts, index, newest.contains(&index))
+            };
+            if let Some(extension) = extension {
+                self.apply_extension(&mut attempts[index], extension);
+            }
+        }
+    }
+
+    /// Returns the newest of the uploads that `file` names, and any that arrived with them.
+    fn find_targets_of_file(&self, attempts: &[Attempt], file: &NamedUploads) -> Vec<usize> {
+        let named = select(attempts, |attempt| file.bound.contains(&attempt.id));
+        let newest = find_newest(attempts, &named);
+        let came_with = |attempt: &Attempt, target: &Attempt| {
+            let upload = &attempt.submission;
+            upload.commit.is_none()
+                && upload.time.is_some()
+                && upload.timestamp() == target.submission.timestamp()
+                && upload.has_same_account(&target.submission)
+                && upload.identity.first_run <= file.known_run
+        };
+        select(attempts, |attempt| {
+            let mut targets = newest.iter().map(|&index| &attempts[index]);
+            targets.any(|target| target.id == attempt.id || came_with(attempt, target))
+        })
+    }
+
+    /// Returns the uploads that were the student's newest when a `line` without a file was written.
+    fn bind(&self, attempts: &[Attempt], line: &DaysLate, seen: &mut SeenLine) -> Vec<usize> {
+        let name = &self.subjects.class.members[self.student].name;
+        let serial = |attempt: &Attempt| attempt.submission.identity.serial;
+        if let Some(serials) = seen.targets.get(name) {
+            return select(attempts, |attempt| serials.contains(&serial(attempt)));
+        }
+        let known_run = seen.last_known_run(attempts.iter().map(|one| &one.submission));
+        let known = select(attempts, |attempt| {
+            let is_discarded_later = attempt.decision == Decision::Discarded
+                && attempt.verdict.as_ref().is_some_and(|v| v.line > line.line);
+            attempt.submission.identity.first_run <= known_run
+                && (attempt.is_open() || is_discarded_later)
+        });
+        let mut targets = find_newest(attempts, &known);
+        if let Some(chosen) = self.chosen.filter(|chosen| targets.contains(chosen)) {
+            targets = vec![chosen];
+        } else if targets.len() > 1 {
+            let mut solutions = targets.iter().map(|&index| &attempts[index]);
+            let first = solutions.find(|attempt| attempt.has_solution(self.lab));
+            let differs = |other: &Attempt| {
+                other.has_solution(self.lab)
+                    && first.is_some_and(|first| !first.has_same_code(other, self.lab))
+            };
+            // The run asks which of them counts, and the line waits for the answer.
+            if solutions.any(differs) {
+                targets.clear();
+            }
+        }
+        if !targets.is_empty() {
+            let serials = targets.iter().map(|&index| serial(&attempts[index]));
+            seen.targets.insert(name.clone(), serials.collect());
+        }
+        targets
+    }
+
+    /// Returns an attempt's lateness before any extension, from the most reliable source.
+    fn read_export(&self, attempts: &[Attempt], index: usize, is_newest: bool) -> LateFinding {
+        let submission = &attempts[index].submission;
+        if let Some(time) = submission.time
+            && let Some(deadline) = &self.subjects.policy.deadline
+        {
+            let days = days_late(time.timestamp, deadline);
+            if days > 0 && submission.commit.as_ref().is_some_and(|c| c.lacks_parents) {
+                let source = "the clone is shallow, so the solution may be older than this commit";
+                return LateFinding::new(Lateness::Unknown, source);
+            }
+            return LateFinding::new(Lateness::Days(days), time.source);
+        }
+        let status = self.read_moodle_status(attempts, index, is_newest);
+        let mark = submission.late_mark.clone();
+        let best = if status.as_ref().is_some_and(|one| one.lateness.is_late()) {
+            status
+        } else {
+            mark.or(status)
+        };
+        best.unwrap_or_else(|| {
+            let source = match submission.time {
+                Some(_) => "no deadline was given with --due",
+                None if submission.is_missing() => "the upload is missing",
+                None if *submission.system == lms::MOODLE => {
+                    "the roster has no status from Moodle's worksheet"
+                }
+                None if *submission.system == lms::AUTOLAB => {
+                    "only Autolab's grade export (--roster) has times, for the latest submissions"
+                }
+                None if submission.version.is_some() => "the changes were not committed",
+                None => "the export has no time",
+            };
+            LateFinding::new(Lateness::Unknown, source)
+        })
+    }
+
+    /// Returns what the worksheet, which describes the last upload, implies for an attempt.
+    fn read_moodle_status(
+        &self,
+        attempts: &[Attempt],
+        index: usize,
+        is_newest: bool,
+    ) -> Option<LateFinding> {
+        let student = &self.subjects.class.roster?.students[self.student];
+        let status = student.moodle_status.as_ref()?.late.clone();
+        let attempt = &attempts[index];
+        let is_late = status.lateness.is_late();
+        let is_from_moodle =
+            |one: &Attempt| *one.submission.system == lms::MOODLE && !one.submission.is_missing();
+        // If the last upload was on time, that says nothing about a file that came in another way.
+        if attempt.submission.is_missing() || !(is_from_moodle(attempt) || is_late && is_newest) {
+            return None;
+        }
+        if attempt.submission.identity.first_run > self.subjects.described_runs[self.student] {
+            return Some(LateFinding::new(Lateness::Unknown, OUTDATED_ROSTER));
+        }
+        let is_other_version = |other: &Attempt| {
+            other.id != attempt.id
+                && is_from_moodle(other)
+                && other.has_solution(self.lab)
+                && !attempt.has_same_code(other, self.lab)
+        };
+        if is_late && is_from_moodle(attempt) && attempts.iter().any(is_other_version) {
+            let source = format!("{} may be about another file", status.source);
+            return Some(LateFinding::new(Lateness::Unknown, source));
+        }
+        Some(status)
+    }
+
+    fn apply_extension(&self, attempt: &mut Attempt, extension: &Corrected<Extension>) {
+        let before = attempt.late.lateness;
+        if before == Lateness::ON_TIME || extension.value == Extension::Days(0) {
+            return;
+        }
+        // The instructor's number of days replaces the time, which may be wrong.
+        let is_corrected = attempt.days_late.is_some();
+        let time = attempt.submission.timestamp().filter(|_| !is_corrected);
+        let (extra_days, mut length) = match &extension.value {
+            Extension::Days(1) => (Some(1), "of 1 day".to_string()),
+            Extension::Days(days) => (Some(*days), format!("of {days} days")),
+            Extension::Until(until) => (
+                self.to_whole_days(until).filter(|_| is_corrected),
+                format!("to {}", format_time(until)),
+            ),
+        };
+        let commit = attempt.submission.commit.as_ref();
+        let is_upper_bound = !is_corrected && commit.is_some_and(|commit| commit.lacks_parents);
+        attempt.late.lateness = match (&extension.value, time, before, extra_days) {
+            (Extension::Until(until), Some(time), ..) => match days_late(time, until) {
+                1.. if is_upper_bound => Lateness::Unknown,
+                days => Lateness::Days(days),
+            },
+            (_, _, Lateness::Days(days), Some(extra)) => Lateness::Days(days.saturating_sub(extra)),
+            (_, _, Lateness::Days(_), None) => {
+                attempt.needs_extension_in_days = true;
+                length += ", which needs to be in days because the lateness is,";
+                Lateness::Unknown
+            }
+            _ => Lateness::Unknown,
+        };
+        attempt.late.source += &format!(", extension {length} in {}", extension.source());
+    }
+
+    /// Returns how many days after the deadline `until` is, if that is a whole number.
+    fn to_whole_days(&self, until: &ZonedDateTime) -> Option<u32> {
+        let deadline = self.subjects.policy.deadline.as_ref()?;
+        (until.time() == deadline.time()).then(|| days_late(until.timestamp(), deadline))
+    }
+}

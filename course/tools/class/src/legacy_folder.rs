@@ -1,0 +1,146 @@
+//! Recovers what a results folder of an earlier release did not store.
+
+use crate::cli::{Arguments, SettingName};
+use crate::journal::{Journal, SeenTime};
+use crate::results_folder::{GRADE_BOOK_FILE, LEDGER_FILE, ResultsFolder, SCORES_FILE};
+use crate::settings::Settings;
+use crate::submission::{Submission, read_solution, relative_path};
+use crate::table_reader::{Row, cell, parse_number, parse_table};
+use crate::table_writer::unescape_formula;
+use anyhow::{Result, ensure};
+use grade::lab::Lab;
+use std::fs;
+use std::path::Path;
+
+/// How releases up to 5a1d6b8 noted a late penalty in the score table.
+const PENALTY_PHRASE: &str = ", which costs ";
+
+/// The largest difference between points and an unscaled grade, which has two decimals.
+const MAX_ROUNDING_ERROR: f64 = 0.051;
+
+/// The columns of the ledger in releases up to 1b70bc3c.
+const STUDENT_COLUMN: usize = 0;
+const FILE_COLUMN: usize = 1;
+const COUNTS_COLUMN: usize = 4;
+
+/// Fails if a release that stored no settings graded with options that this run lacks.
+pub fn check_settings(
+    results: &ResultsFolder,
+    settings: &Settings,
+    arguments: &Arguments,
+) -> Result<()> {
+    if !results.has_grades_without_settings() {
+        return Ok(());
+    }
+    let scores = read_rows(results, SCORES_FILE);
+    let grade_book = read_rows(results, GRADE_BOOK_FILE);
+    let is_forgotten = |name| arguments.forget.contains(&name);
+    let mut needs = Vec::new();
+    let mut reasons = scores.iter().filter_map(|row| row.last());
+    if reasons.any(|reason| reason.contains(PENALTY_PHRASE))
+        && !settings.late_rule
+        && !is_forgotten(SettingName::LateRule)
+    {
+        needs.push("--late-rule and any --due (or --forget late-rule)");
+    }
+    let uses_grade_book = !grade_book.is_empty() && !is_forgotten(SettingName::Roster);
+    if uses_grade_book && settings.roster.is_none() {
+        needs.push("--roster and any --column (or --forget roster)");
+    }
+    let is_in_grade_book = |points: f64| {
+        let mut numbers = grade_book.iter().flatten().filter_map(|c| parse_number(c));
+        numbers.any(|number| (number - points).abs() < MAX_ROUNDING_ERROR)
+    };
+    let mut points = scores.iter().filter_map(|row| parse_number(cell(row, 1)));
+    if uses_grade_book
+        && !points.all(is_in_grade_book)
+        && settings.out_of.or(settings.full_marks).is_none()
+        && !is_forgotten(SettingName::OutOf)
+    {
+        needs.push("--out-of (or --forget out-of)");
+    }
+    ensure!(
+        needs.is_empty(),
+        "An earlier release graded {} and did not store its options. To keep the grades, pass \
+         these once more: {}.",
+        results.path.display(),
+        needs.join("; ")
+    );
+    Ok(())
+}
+
+/// The ledger of a release that kept no journal. It shows which uploads the corrections are about.
+pub struct LegacyLedger<'a> {
+    results: &'a ResultsFolder,
+    rows: Vec<Row>,
+}
+
+impl<'a> LegacyLedger<'a> {
+    pub fn read(results: &'a ResultsFolder) -> Option<LegacyLedger<'a>> {
+        let rows = read_rows(results, LEDGER_FILE);
+        (results.lacks_journal() && !rows.is_empty()).then_some(LegacyLedger { results, rows })
+    }
+
+    /// Dates the `uploads` that this ledger lists to the run before the current one.
+    pub fn backdate(&self, uploads: &mut [Submission], folder: &Path, lab: Lab, run: u32) {
+        let mut listed = vec![false; uploads.len()];
+        for row in &self.rows {
+            let file = unescape_formula(cell(row, FILE_COLUMN));
+            let is_named = |upload: &Submission| {
+                let mut paths = upload.paths.iter().chain(&upload.export_entry);
+                paths.any(|path| relative_path(path, folder) == file)
+            };
+            let named: Vec<usize> = (0..uploads.len())
+                .filter(|&id| is_named(&uploads[id]))
+                .collect();
+            // A new download may have replaced the file. The sources show what was graded.
+            let student = unescape_formula(cell(row, STUDENT_COLUMN));
+            let graded = read_solution(&[self.results.sources_dir(student)], lab);
+            let graded = graded.filter(|_| cell(row, COUNTS_COLUMN) == "yes");
+            let is_graded = |&id: &usize| {
+                uploads[id].commit_to_extract().is_none()
+                    && uploads[id].read_solution(lab) == graded
+            };
+            if graded.is_some() && !named.iter().any(is_graded) {
+                continue;
+            }
+            for id in named {
+                // Such a ledger has one row for all files of an attempt.
+                for (other, upload) in uploads.iter().enumerate() {
+                    let is_same_attempt = upload.has_same_account(&uploads[id])
+                        && upload.time.is_some()
+                        && upload.timestamp() == uploads[id].timestamp();
+                    listed[other] |= other == id || is_same_attempt;
+                }
+            }
+        }
+        for (upload, is_listed) in uploads.iter_mut().zip(listed) {
+            if is_listed {
+                upload.identity.first_run = run - 1;
+            }
+        }
+    }
+
+    /// Dates the roster's time for each student with an upload in this ledger to the run before the
+    /// current one, because the roster may not have been downloaded again since.
+    pub fn backdate_roster_times(&self, journal: &mut Journal, times: Vec<(&str, String)>) {
+        for (student, time) in times {
+            let has_upload = |row: &Row| {
+                unescape_formula(cell(row, STUDENT_COLUMN)) == student
+                    && !cell(row, FILE_COLUMN).is_empty()
+            };
+            if self.rows.iter().any(has_upload) {
+                let seen = SeenTime::new(&time, journal.run - 1, true);
+                journal.roster_times.insert(student.to_string(), seen);
+            }
+        }
+    }
+}
+
+/// Returns the rows of a table in the results folder, without the first one.
+fn read_rows(results: &ResultsFolder, name: &str) -> Vec<Row> {
+    let bytes = fs::read(results.path.join(name)).unwrap_or_default();
+    let width = |rows: &[Row]| rows.first().map_or(0, Vec::len);
+    let table = parse_table(&bytes, width).unwrap_or_default();
+    table.rows.into_iter().skip(1).collect()
+}

@@ -1,0 +1,310 @@
+//! An answer stays with the upload that it was about, and no answer is dropped in silence.
+
+use super::uploads::worksheet;
+use super::{LATE_RULE, TWO_STUDENTS, TestClass, assert_contains};
+use std::fs;
+
+const FIRST: &str = "b@x.edu_1_raft.rs";
+const SECOND: &str = "b@x.edu_2_raft.rs";
+
+fn class_with_two_versions() -> TestClass {
+    let class = TestClass::new("Name,Email\nAnna Bell,a@x.edu\nBen Cole,b@x.edu\n");
+    class.submit(FIRST, 5);
+    class.submit(SECOND, 2);
+    class.listed(&[])
+}
+
+#[test]
+fn one_line_grades_the_first_version_until_another_arrives() {
+    for line in [
+        [("file", FIRST), ("counts", "yes")],
+        [("file", FIRST), ("student", "Ben Cole")],
+    ] {
+        let class = class_with_two_versions();
+        class.append_correction(&line);
+        class.run(&[]).unwrap();
+        assert_eq!(class.points(), ["", "5"]);
+        class.submit("b@x.edu_3_raft.rs", 9);
+        assert_contains(&class.ask(&[]), "but b@x.edu_3_raft.rs is new");
+        class.append_correction(&[("file", FIRST), ("counts", "yes")]);
+        class.run(&[]).unwrap();
+        assert_eq!(class.points(), ["", "5"]);
+    }
+}
+
+#[test]
+fn repeating_a_command_does_not_answer_a_new_question() {
+    let class = class_with_two_versions();
+    class.submit("x/raft.rs", 1);
+    let choice = format!("{FIRST}=Ben Cole");
+    let args = ["--is", &choice, "--is", "x=Anna Bell"];
+    class.run(&args).unwrap();
+    class.submit("b@x.edu_3_raft.rs", 9);
+    class.ask(&args);
+    class.ask(&args);
+    assert_eq!(class.points(), ["1", ""]);
+}
+
+#[test]
+fn owner_counts_and_days_late_each_say_one_thing() {
+    for (line, points) in [
+        ([("file", SECOND), ("counts", "no")], ["", "5"]),
+        ([("file", SECOND), ("student", "nobody")], ["", "5"]),
+        ([("file", FIRST), ("owner", "Ben Cole")], ["", "2"]),
+        ([("file", FIRST), ("owner", "Anna Bell")], ["2", ""]),
+        ([("file", FIRST), ("owner", "nobody")], ["", ""]),
+    ] {
+        let class = class_with_two_versions();
+        class.append_correction(&line);
+        class.run(&[]).unwrap();
+        assert_eq!(class.points(), points, "{line:?}");
+    }
+
+    let class = TestClass::new(TWO_STUDENTS);
+    class.submit("bcole/raft.rs", 5);
+    class.submit("late/bcole/raft.rs", 9);
+    let class = class.listed(&LATE_RULE);
+    class.append_correction(&[
+        ("student", "bcole"),
+        ("file", "late/bcole"),
+        ("days late", "5"),
+    ]);
+    class.run(&[]).unwrap();
+    assert_eq!(class.points(), ["", "5"]);
+}
+
+#[test]
+fn an_assigned_file_does_not_hide_a_later_upload() {
+    let class = TestClass::new(TWO_STUDENTS);
+    class.submit("x/raft.rs", 5);
+    class.run(&["--is", "x=bcole"]).unwrap();
+    class.submit("bcole/raft.rs", 9);
+    assert_contains(&class.ask(&[]), "but bcole is new");
+}
+
+#[test]
+fn days_late_stay_with_their_upload() {
+    for subject in [("student", "bcole"), ("file", "bcole")] {
+        let class = TestClass::new(TWO_STUDENTS);
+        class.submit("bcole/raft.rs", 5);
+        let class = class.listed(&LATE_RULE);
+        // The line is new to the run that also sees the new upload.
+        class.append_correction(&[subject, ("days late", "0")]);
+        class.submit("bcole/raft.rs", 10);
+        assert_contains(&class.ask(&[]), "line 2 was about another upload");
+        class.append_correction(&[subject, ("days late", "1")]);
+        class.run(&[]).unwrap();
+        assert_eq!(class.points(), ["", "9"]);
+        class.append_correction(&[subject, ("days late", "4")]);
+        assert_contains(&class.ask(&[]), "deleted or replaced");
+    }
+}
+
+#[test]
+fn an_answer_follows_a_file_that_the_instructor_moves() {
+    let class = TestClass::new(TWO_STUDENTS);
+    class.submit("bcole/raft.rs", 10);
+    let class = class.listed(&LATE_RULE);
+    class.append_correction(&[("student", "bcole"), ("days late", "2")]);
+    class.run(&[]).unwrap();
+    fs::create_dir(class.path("handins/late")).unwrap();
+    fs::rename(
+        class.path("handins/bcole"),
+        class.path("handins/late/bcole"),
+    )
+    .unwrap();
+    class.run(&[]).unwrap();
+    assert_eq!(class.points(), ["", "8"]);
+    assert_eq!(class.rows("ledger.csv").len(), 2);
+}
+
+#[test]
+fn a_remembered_worksheet_does_not_describe_a_new_upload() {
+    let file = "Ben Cole_2_assignsubmission_file/raft.rs";
+    let class = TestClass::new(&worksheet("Submitted", "2026-12-01 20:00"));
+    class.submit(file, 5);
+    class.run(&LATE_RULE).unwrap();
+    class.submit(file, 10);
+    assert_contains(&class.ask(&[]), "the roster describes another upload");
+    class.write(
+        "roster.csv",
+        worksheet("Submitted - 5 mins late", "2026-12-02 00:05"),
+    );
+    class.run(&[]).unwrap();
+    assert_eq!(class.points(), ["9"]);
+    class.write(
+        "roster.csv",
+        worksheet("Submitted - 9 mins late", "2026-12-02 00:09"),
+    );
+    assert_contains(&class.ask(&[]), "only the roster lists it");
+}
+
+#[test]
+fn an_extension_to_a_date_is_subtracted_from_corrected_days() {
+    let class = TestClass::new(TWO_STUDENTS);
+    class.submit_to_blackboard("bcole", "2026-12-01-20-00-00", 10);
+    class.correct("student,days late,extension\nbcole,3,2026-12-02\n");
+    class.run(&LATE_RULE).unwrap();
+    assert_eq!(class.points(), ["", "8"]);
+    class.correct("student,days late,extension\nbcole,3,2026-12-02 09:00\n");
+    assert_contains(&class.ask(&[]), "a number of days under \"extension\"");
+}
+
+#[test]
+fn a_date_is_read_as_a_spreadsheet_saves_it_if_it_is_unambiguous() {
+    let class = TestClass::new(TWO_STUDENTS);
+    class.submit_to_blackboard("bcole", "2026-12-04-10-00-00", 10);
+    let extend = |date: &str, due: &str| {
+        class.correct(format!("student;extension;Notes\nbcole;{date};by email\n"));
+        class.run(&["--due", due, "--late-rule", "--list"])
+    };
+    let dates = "12/3/2026|03/12/2026|03.12.2026|3.12.26|12/3/26|2026/12/03|3-Dec-26|Dec 3, 2026|\
+                 Thursday, 3 December 2026|12/3/2026 5:00 PM|03.12.2026 23:59:00";
+    for date in dates.split('|') {
+        extend(date, "2026-12-01").unwrap();
+        assert_eq!(class.days_late(), ["", "1"], "{date}");
+    }
+    assert_contains(&extend("12/3/2026", "2026-03-01").unwrap_err(), "may be");
+    assert_contains(
+        &extend("12/3/2026 0:00", "2026-12-01").unwrap_err(),
+        "may be",
+    );
+}
+
+#[test]
+fn a_line_without_an_effect_gets_a_notice() {
+    let header = "student,file,days late,extension,excused,adjustment,comment,counts";
+    for (lines, notice) in [
+        (
+            "Ben Cole,,,,,-2\nBen Cole,,,,,1",
+            "because line 3 replaces it",
+        ),
+        ("Ben Cole,,,,,1\nBen Cole,,,,yes", "excuses Ben Cole"),
+        ("Ben Cole,,1", "without --late-rule"),
+        ("Ben Cole,,,1", "without --late-rule"),
+        ("Ben Cole", "has no correction"),
+        (",,,,,,Well done", "no student gets"),
+        (
+            &format!(",{FIRST},,,,,,yes\n,{SECOND},,,,,,yes"),
+            "a later line",
+        ),
+        (
+            &format!("Anna Bell,{FIRST}\nBen Cole,{FIRST}"),
+            "another owner",
+        ),
+    ] {
+        let class = class_with_two_versions();
+        class.correct(format!("{header}\n{lines}\n"));
+        let output = class.run(&[]).unwrap();
+        let (_, notices) = output.split_once("Check these edits:\n").unwrap();
+        assert!(
+            notices.starts_with("  corrections.csv line 2: "),
+            "{notices}"
+        );
+        assert_contains(notices, notice);
+        assert_contains(&class.result("report.html"), notice);
+    }
+    let class = class_with_two_versions();
+    class.append_correction(&[("student", "Anna Bell"), ("days late", "1")]);
+    class.append_correction(&[("student", "Ben Cole"), ("days late", "1")]);
+    let output = class.run(&LATE_RULE).unwrap();
+    assert_contains(&output, "line 2: its \"days late\" is ignored");
+    assert!(!output.contains("line 3: "), "{output}");
+}
+
+#[test]
+fn an_edit_to_a_generated_file_is_kept_and_reported() {
+    for name in ["ledger.csv", "grades.csv", "scores.csv", "Ben Cole.txt"] {
+        let class = class_with_two_versions();
+        class.run(&[]).unwrap();
+        assert!(!class.run(&[]).unwrap().contains("Check these edits"));
+        let edited = class.result(name) + "my edit";
+        class.write(&format!("results/{name}"), &edited);
+        let notice = format!("Your edit to {name} was discarded");
+        assert_contains(&class.run(&[]).unwrap(), &notice);
+        assert_eq!(class.result(&format!("discarded-edits/{name}")), edited);
+    }
+}
+
+#[test]
+fn a_results_folder_belongs_to_one_part() {
+    let class = class_with_two_versions();
+    let run = |args: &str| {
+        let args = format!("--out @results {args}");
+        class.run_exactly(&args.split_whitespace().collect::<Vec<_>>())
+    };
+    assert_contains(&run("").unwrap_err(), "listed for Lab 2A");
+    class.run(&[]).unwrap();
+    assert_contains(&run("-- --part 2B").unwrap_err(), "belongs to Lab 2A");
+    assert_contains(
+        &run("--list -- --part 2A --broken 10").unwrap(),
+        "does not keep",
+    );
+    assert!(
+        !run("--list -- --part 2A")
+            .unwrap()
+            .contains("does not keep")
+    );
+    run("--forget part -- --part 2B").unwrap();
+    run("").unwrap();
+}
+
+#[test]
+fn a_line_of_an_earlier_release_whose_effect_changed_raises_a_question() {
+    for (line, keeps_its_grade) in [
+        (format!("Ben Cole,{FIRST}"), false),
+        (format!("nobody,{SECOND}"), false),
+        (format!("Ben Cole,{SECOND}"), true),
+        (format!("Anna Bell,{FIRST}"), true),
+    ] {
+        let class = class_with_two_versions();
+        class.correct(format!("student,file\n{line}\n"));
+        if !keeps_its_grade {
+            assert_contains(&class.ask(&[]), "an earlier release graded");
+            class.correct(format!("student,file,counts\n{line}\n,{SECOND},yes\n"));
+        }
+        class.run(&[]).unwrap();
+        assert_eq!(class.points().concat(), "2", "{line}");
+    }
+}
+
+#[test]
+fn answers_in_a_folder_without_a_journal_stay_with_their_uploads() {
+    for is_replaced in [false, true] {
+        let class = TestClass::new(&worksheet("Submitted", "2026-12-01 20:00"));
+        let file = "Ben Cole_2_assignsubmission_file/raft.rs";
+        class.submit(file, 5);
+        class.run(&LATE_RULE).unwrap();
+        for corrections in ["", "student,days late\nBen Cole,0\n"] {
+            class.submit(file, 5);
+            class.correct(corrections);
+            fs::remove_file(class.path("results/journal.json")).unwrap();
+            class.write("results/sources/Ben Cole/raft.rs", "/////");
+            let ledger = "student,file,time,days late,counts\n\
+                          Ben Cole,Ben Cole_2_assignsubmission_file,,0,yes\n";
+            class.write("results/ledger.csv", ledger);
+            class.submit(file, if is_replaced { 9 } else { 5 });
+            assert_eq!(class.run(&[]).is_err(), is_replaced);
+            assert_eq!(class.points(), [if is_replaced { "" } else { "5" }]);
+        }
+    }
+}
+
+#[test]
+fn a_folder_without_settings_names_the_options_that_it_needs() {
+    let class = TestClass::new(TWO_STUDENTS);
+    class.submit_to_blackboard("bcole", "2026-12-03-10-00-00", 10);
+    class.write("results/options", "[\"--part\", \"2A\"]\n4242\n");
+    let scores = "hand-in,points,reason\nBen Cole,8,\"2 days late, which costs 20 %\"\n";
+    class.write("results/scores.csv", scores);
+    class.write("results/grades.csv", "Name,Lab 2A\nBen Cole,80\n");
+    let error = class.run_exactly(&["--out", "@results"]).unwrap_err();
+    for option in ["--late-rule", "--roster", "--out-of"] {
+        assert_contains(&error, option);
+    }
+    assert_eq!(class.result("scores.csv"), scores);
+    class
+        .run(&[&LATE_RULE[..], &["--out-of", "100"]].concat())
+        .unwrap();
+    assert_eq!(class.column("grades.csv", 2), ["", "80"]);
+}
