@@ -18,6 +18,7 @@ use crate::ledger_view::{self, abbreviate};
 use crate::legacy_folder::LegacyLedger;
 use crate::matching::Class;
 use crate::output::Output;
+use crate::question::Question;
 use crate::results_folder::{
     LEDGER_FILE, MOODLE_FEEDBACK_FILE, REPORT_FILE, ResultsFolder, WORKBOOK_FILE,
 };
@@ -200,6 +201,11 @@ fn build_ledger(
     let mut ledger = build(Reading::Current)?;
     if has_legacy_lines {
         ledger.compare_with_legacy(&build(Reading::Legacy)?);
+    }
+    let asks_what_counts = |(_, question): &(&str, &Question)| question.column == Some("counts");
+    if table.column("counts").is_none() && ledger.questions().iter().any(asks_what_counts) {
+        let notice = format!("{CORRECTIONS_FILE}: add the column \"counts\" to its header.");
+        ledger.notices.push(notice);
     }
     Ok(ledger)
 }

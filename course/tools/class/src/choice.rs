@@ -64,7 +64,7 @@ impl Chooser<'_> {
         Err(if attempt.needs_extension_in_days {
             Question::about_student(problem, self.student, "a number of days", "extension")
         } else {
-            Question::about_days_late(problem, &attempt.file)
+            Question::about_file(problem, &attempt.file, "a number", "days late")
         })
     }
 
@@ -98,10 +98,8 @@ impl Chooser<'_> {
         if self.is_refused(chosen) && rivals.next().is_some() {
             let lateness = chosen.late.lateness;
             let problem = format!("{line} chose {}, which is {lateness}", chosen.file);
-            let mut question = Question::about_choice(problem, &chosen.file);
-            question.fix = question.fix.replace("yes or no", "no");
-            question.fix += " Or give the student an extension.";
-            return Err(question);
+            let question = Question::about_file(problem, &chosen.file, "no", "counts");
+            return Err(question.with_alternative("give the student an extension"));
         }
         Ok(())
     }

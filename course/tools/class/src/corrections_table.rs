@@ -110,7 +110,7 @@ impl CorrectionsTable {
         Ok(())
     }
 
-    fn column(&self, name: &str) -> Option<usize> {
+    pub fn column(&self, name: &str) -> Option<usize> {
         let mut header = self.table.rows[self.header_row].iter();
         header.position(|other| known_column(other) == Some(name))
     }

@@ -11,7 +11,7 @@ use std::path::Path;
 /// the merging of shards.
 const CHECKSUMS_DIR: &str = ".checksums";
 
-/// The folder to which edited files are moved.
+/// The folder with the copies of edited files.
 const EDITS_DIR: &str = "discarded-edits";
 
 /// Records the `content` that the file `name` in `results` was given.
@@ -19,27 +19,34 @@ pub fn save_checksum(results: &Path, name: &str, content: &[u8]) -> Result<()> {
     write_atomically(&results.join(CHECKSUMS_DIR).join(name), checksum(content))
 }
 
-/// Moves the file `name` in `results` aside if it has changed since a run wrote it.
+/// Prepares the file `name` in `results` to be replaced or removed. If it has changed since a run
+/// wrote it, a copy is kept.
 pub fn rescue(results: &Path, name: &str) -> Result<()> {
     let path = results.join(name);
-    let expected = fs::read_to_string(results.join(CHECKSUMS_DIR).join(name));
-    let (Ok(expected), Ok(content)) = (expected, fs::read(&path)) else {
+    let checksum_path = results.join(CHECKSUMS_DIR).join(name);
+    let Ok(expected) = fs::read_to_string(&checksum_path) else {
         return Ok(());
     };
-    if checksum(&content) == expected {
-        return Ok(());
+    if let Ok(content) = fs::read(&path)
+        && checksum(&content) != expected
+    {
+        save_copy(results, name, &content)?;
     }
+    fs::remove_file(&checksum_path)
+        .with_context(|| format!("cannot remove {}", checksum_path.display()))
+}
+
+fn save_copy(results: &Path, name: &str, content: &[u8]) -> Result<()> {
     let mut copy = results.join(EDITS_DIR).join(name);
     let mut number = 1;
     while copy.exists() {
         number += 1;
         copy.set_file_name(format!("{number}-{name}"));
     }
-    write_atomically(&copy, content)?;
-    fs::remove_file(&path).with_context(|| format!("cannot remove {}", path.display()))
+    write_atomically(&copy, content)
 }
 
-/// Returns a notice for each file that was moved aside, until the instructor deletes it.
+/// Returns a notice for each file that was copied, until the instructor deletes it.
 pub fn list_notices(results: &Path) -> Vec<String> {
     let copies = list_folder(&results.join(EDITS_DIR)).unwrap_or_default();
     let describe = |name: String| {

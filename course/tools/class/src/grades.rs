@@ -1,7 +1,7 @@
 //! Computes grades. A grade is a pure function of the test results, the student's record in the
 //! ledger, and the settings.
 
-use crate::attempt::Decision;
+use crate::attempt::{Attempt, Decision};
 use crate::grade_book::GradeBook;
 use crate::lateness::Lateness;
 use crate::ledger::Record;
@@ -289,7 +289,9 @@ impl Finding<'_> {
 
 /// Explains which submission was graded, if the student has several.
 fn describe_choice(record: &Record) -> Option<String> {
-    let count = record.attempts.len();
+    // A row for the versions that a download lacks can stand for any number of them.
+    let is_listed = |attempt: &&Attempt| attempt.submission.identity.fingerprint.is_some();
+    let count = record.attempts.iter().filter(is_listed).count();
     let has = |decision| record.attempts.iter().any(|a| a.decision == decision);
     if count < 2 {
         None

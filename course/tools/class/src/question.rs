@@ -7,6 +7,8 @@ use crate::corrections_table::{CORRECTIONS_FILE, NO_STUDENT};
 pub struct Question {
     pub problem: String,
     pub fix: String,
+    /// The column of the corrections that takes the answer, unless an option does.
+    pub column: Option<&'static str>,
 }
 
 impl Question {
@@ -16,39 +18,62 @@ impl Question {
         let fix = format!(
             "Pass --is '{assignment}' with the owner's name, or with `{NO_STUDENT}` to discard it."
         );
-        Question { problem, fix }
+        Question {
+            problem,
+            fix,
+            column: None,
+        }
     }
 
     /// Asks whether `file` or another upload counts.
     pub fn about_choice(problem: String, file: &str) -> Question {
-        let fix = describe_line("file", file, "yes or no", "counts");
-        Question { problem, fix }
+        Question::about_file(problem, file, "yes or no", "counts")
     }
 
     /// Asks for an upload that the export lacks.
     pub fn about_missing(file: &str, cause: &str) -> Question {
-        let line = describe_line("file", file, "no", "counts");
-        Question {
-            problem: format!("{file} may count, but it is missing: {cause}"),
-            fix: format!("Download it, or grade without it. {line}"),
-        }
+        let problem = format!("{file} may count, but it is missing: {cause}");
+        Question::about_file(problem, file, "no", "counts").with_alternative("download it")
     }
 
-    pub fn about_days_late(problem: String, file: &str) -> Question {
-        let fix = describe_line("file", file, "a number", "days late");
-        Question { problem, fix }
+    /// Asks for a `value` in one of the columns about a file.
+    pub fn about_file(problem: String, file: &str, value: &str, column: &'static str) -> Question {
+        Question::for_line(
+            problem,
+            &format!("\"{file}\" under \"file\""),
+            value,
+            column,
+        )
     }
 
     /// Asks for a `value` in one of the columns about a student.
-    pub fn about_student(problem: String, name: &str, value: &str, column: &str) -> Question {
-        let fix = describe_line("student", name, value, column);
-        Question { problem, fix }
+    pub fn about_student(
+        problem: String,
+        name: &str,
+        value: &str,
+        column: &'static str,
+    ) -> Question {
+        Question::for_line(
+            problem,
+            &format!("\"{name}\" under \"student\""),
+            value,
+            column,
+        )
     }
-}
 
-fn describe_line(key_column: &str, key: &str, value: &str, column: &str) -> String {
-    format!(
-        "Add a line to {CORRECTIONS_FILE} with \"{key}\" under \"{key_column}\" and {value} under \
-         \"{column}\"."
-    )
+    /// Adds another `action` that settles the question.
+    pub fn with_alternative(mut self, action: &str) -> Question {
+        self.fix += &format!(" Or {action} instead.");
+        self
+    }
+
+    fn for_line(problem: String, subject: &str, value: &str, column: &'static str) -> Question {
+        Question {
+            problem,
+            fix: format!(
+                "Add a line to {CORRECTIONS_FILE} with {subject} and {value} under \"{column}\"."
+            ),
+            column: Some(column),
+        }
+    }
 }

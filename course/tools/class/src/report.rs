@@ -308,11 +308,14 @@ fn common_failures(grades: &[Grade]) -> Section {
     let mut groups: Vec<_> = groups.into_iter().collect();
     groups.sort_by_key(|(_, group)| Reverse(group.students.len()));
     let rows = groups.into_iter().map(|(cause, group)| {
-        let tests: Vec<String> = group.tests.iter().map(|test| test.to_string()).collect();
+        let mut tests = group.tests.first().copied().unwrap_or_default().to_string();
+        if group.tests.len() > 1 {
+            tests += &format!(" and {} more", group.tests.len() - 1);
+        }
         vec![
             Cell::Text(cause.describe()),
             Cell::Count(group.students.len()),
-            Cell::Text(abbreviate(&tests)),
+            Cell::Text(tests),
             Cell::Text(group.example.unwrap_or_default()),
         ]
     });

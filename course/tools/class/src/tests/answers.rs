@@ -260,7 +260,9 @@ fn a_line_of_an_earlier_release_whose_effect_changed_raises_a_question() {
         let class = class_with_two_versions();
         class.correct(format!("student,file\n{line}\n"));
         if !keeps_its_grade {
-            assert_contains(&class.ask(&[]), "an earlier release graded");
+            let output = class.ask(&[]);
+            assert_contains(&output, "an earlier release graded");
+            assert_contains(&output, "add the column \"counts\"");
             class.correct(format!("student,file,counts\n{line}\n,{SECOND},yes\n"));
         }
         class.run(&[]).unwrap();

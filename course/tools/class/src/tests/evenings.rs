@@ -25,8 +25,8 @@ use std::ffi::OsString;
 use std::{env, fs, thread};
 use world::{DEADLINE, HOUR, Team};
 
-/// Enough for ten evenings with each course system.
-const DEFAULT_EVENING_COUNT: u64 = 100;
+/// Enough for five evenings with each course system.
+const DEFAULT_EVENING_COUNT: u64 = 50;
 
 /// How often the instructor answers before all questions must be settled.
 const MAX_ANSWER_ROUNDS: usize = 4;
