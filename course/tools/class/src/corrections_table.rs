@@ -185,7 +185,7 @@ impl CorrectionsTable {
 
 fn known_column(header: &str) -> Option<&'static str> {
     let header = normalize_name(header);
-    if header == "note" {
+    if ["note", "remark", "remarks"].contains(&header.as_str()) {
         return Some("notes");
     }
     let mut names = COLUMN_NAMES.into_iter();

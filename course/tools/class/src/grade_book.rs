@@ -40,9 +40,14 @@ impl<'a> GradeBook<'a> {
             return Ok(GradeBook { roster, column });
         };
         let header = header(roster);
-        let matches: Vec<usize> = (0..header.len())
-            .filter(|&index| cell(header, index).starts_with(name))
-            .collect();
+        let find = |fold: fn(&str) -> String| -> Vec<usize> {
+            let is_match = |&index: &usize| fold(cell(header, index)).starts_with(&fold(name));
+            (0..header.len()).filter(is_match).collect()
+        };
+        let mut matches = find(str::to_string);
+        if matches.is_empty() {
+            matches = find(str::to_lowercase);
+        }
         let exact = matches.iter().find(|&&index| cell(header, index) == name);
         let column = match (exact, &matches[..]) {
             (Some(&index), _) | (None, &[index]) => Some(index),

@@ -198,6 +198,14 @@ fn parse_student(row: &[String], index: usize, layout: &Layout) -> Option<Studen
     if is_points_possible_row(row) || name_spellings.iter().any(|name| name == "teststudent") {
         return None;
     }
+    // A row of punctuation, such as a rule or a Markdown fence, is not a student.
+    if name_spellings.is_empty()
+        && identifiers
+            .iter()
+            .all(|one| normalize_name(&one.text).is_empty())
+    {
+        return None;
+    }
     let display_name = if name.is_empty() {
         first_identifier?
     } else {

@@ -40,6 +40,7 @@ fn a_roster_is_read_as_people_save_it() {
         format!("\u{feff}sep=;\r\n{table}").into(),
         format!("The class of 2026;\r\n;\r\n{table};\r\n").into(),
         table.replace(';', "\t").into(),
+        format!("```\n{table}```\n").into(),
         utf16(u16::to_le_bytes, "\u{feff}"),
         utf16(u16::to_be_bytes, "\u{feff}"),
         utf16(u16::to_le_bytes, ""),
@@ -95,7 +96,7 @@ fn grades_go_into_the_column_that_the_system_expects() {
     assert_eq!(fill(CANVAS_ROSTER, Some("Lab 3"), &grades), expected);
     let new_column = "Current Score,Lab 3A\n    Points Possible,,,,60,,60\n";
     assert_contains(&fill(CANVAS_ROSTER, None, &grades), new_column);
-    assert_eq!(maximum(CANVAS_ROSTER, Some("Lab 3")), Some(60.0));
+    assert_eq!(maximum(CANVAS_ROSTER, Some("LAB 3")), Some(60.0));
     let roster = Roster::parse(CANVAS_ROSTER.as_bytes()).unwrap();
     for unclear in ["Lab 4", "S"] {
         assert!(GradeBook::new(&roster, Some(unclear)).is_err());
