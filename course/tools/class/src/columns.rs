@@ -16,6 +16,8 @@ pub struct Layout {
     pub columns: Vec<Option<Column>>,
     /// The column with the maximum grade, if the roster is Moodle's grading worksheet.
     pub moodle_maximum_column: Option<usize>,
+    /// The worksheet's column with the time of the last upload, if its header is known.
+    pub moodle_time_column: Option<usize>,
 }
 
 impl Layout {
@@ -67,6 +69,7 @@ impl Layout {
             header_row,
             columns,
             moodle_maximum_column,
+            moodle_time_column: moodle::find_time_column(header),
         }
     }
 

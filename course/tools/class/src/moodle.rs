@@ -8,6 +8,7 @@ use crate::identifier::{Kind, is_number, normalize_name};
 use crate::lateness::{LateFinding, Lateness};
 use crate::lms::Column;
 use crate::table_reader::{Row, cell, parse_number};
+use anyhow::{Result, ensure};
 
 /// The shortest word for "participant", in bytes. It distinguishes them from IDs such as `s123`.
 const MIN_PARTICIPANT_WORD_BYTES: usize = 7;
@@ -27,8 +28,8 @@ const SHORT_UNIT_WORDS: &str = "hour heur hor ora ordu ore oră saat stund timm 
                                 sec seg sek sn δευτ сек ثان ثوان سیکنڈ 秒 초";
 
 /// The words for a draft. A draft in another language is taken for a submission.
-const DRAFT_WORDS: &str = "draft entwurf brouillon borrador esborrany bozza rascunho concept utkast \
-                           kladde luonnos szkic robocza koncept taslak черновик чернетка \
+const DRAFT_WORDS: &str = "draft entwurf brouillon borrador esborrany bozza rascunho concept \
+                           utkast kladde luonnos szkic robocza koncept taslak черновик чернетка \
                            下書き 草稿 초안";
 
 /// What the worksheet says about a student's last upload.
@@ -78,6 +79,24 @@ pub fn find_maximum_column(header: &[String], rows: &[Row]) -> Option<usize> {
     })
 }
 
+/// Fails if the grade column is not before `maximum_column`, where the grades would be written.
+pub fn check_column_order(header: &[String], maximum_column: Option<usize>) -> Result<()> {
+    let is_grade = |name: &String| normalize_name(name) == "grade";
+    let columns = header.iter().position(is_grade).zip(maximum_column);
+    ensure!(
+        columns.is_none_or(|(grade, maximum)| grade + 1 == maximum),
+        "its \"Grade\" column is not just before the maximum grade. Keep the columns of Moodle's \
+         worksheet in their order."
+    );
+    Ok(())
+}
+
+/// Finds the time of the last upload by its English header, wherever the column was moved.
+pub fn find_time_column(header: &[String]) -> Option<usize> {
+    let is_time = |name: &String| normalize_name(name) == "lastmodifiedsubmission";
+    header.iter().position(is_time)
+}
+
 fn participant_rows(rows: &[Row]) -> Vec<&Row> {
     let is_participant = |row: &&Row| participant_number(cell(row, 0)).is_some();
     rows.iter().filter(is_participant).collect()
@@ -124,11 +143,14 @@ fn find_status(columns: &[Option<Column>], grade_column: usize, rows: &[&Row]) -
 }
 
 /// Reads a student's row of the worksheet.
-pub fn parse_status(row: &[String], status_column: usize) -> Status {
+pub fn parse_status(row: &[String], status_column: usize, time_column: Option<usize>) -> Status {
     let status = cell(row, status_column);
     // Without a submission, the time is a dash and the status shows how long the work is overdue.
     let mut later_cells = row.iter().skip(status_column + 1).map(|cell| cell.trim());
-    let time = later_cells.find(|cell| *cell == "-" || is_date(cell));
+    let time = match time_column {
+        Some(column) => Some(cell(row, column)).filter(|time| !time.is_empty()),
+        None => later_cells.find(|cell| *cell == "-" || is_date(cell)),
+    };
     if status.is_empty() || time == Some("-") {
         return Status {
             late: LateFinding::new(Lateness::Unknown, "Moodle's worksheet shows no submission"),

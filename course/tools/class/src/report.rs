@@ -425,7 +425,8 @@ fn missing_submissions(ledger: &Ledger) -> Section {
     Section {
         title: "No submission",
         introduction: format!(
-            "To give 0, add a line to {CORRECTIONS_FILE} with the student and 0 under \"adjustment\"."
+            "To give 0, add a line to {CORRECTIONS_FILE} with the student and 0 under \
+             \"adjustment\"."
         ),
         columns: &["student", "grade"],
         rows: rows.collect(),

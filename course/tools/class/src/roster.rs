@@ -71,6 +71,7 @@ impl Roster {
             "it has no column of names, IDs or email addresses. Add a header such as Name,Email."
         );
         if let Some(header_row) = layout.header_row {
+            moodle::check_column_order(&table.rows[header_row], layout.moodle_maximum_column)?;
             autolab_table::decode_entities(&mut table.rows, header_row);
         }
         let mut students: Vec<Student> = Vec::new();
@@ -221,7 +222,7 @@ fn parse_student(row: &[String], index: usize, layout: &Layout) -> Option<Studen
         row: index,
         moodle_status: status_column
             .filter(|_| is_participant || layout.moodle_maximum_column.is_some())
-            .map(|column| moodle::parse_status(row, column)),
+            .map(|column| moodle::parse_status(row, column, layout.moodle_time_column)),
     })
 }
 

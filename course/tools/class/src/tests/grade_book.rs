@@ -55,6 +55,7 @@ fn a_roster_is_read_as_people_save_it() {
         (b"\xd0\xcf\x11\xe0", "an old workbook"),
         (b"PK\x03\x04", "damaged or is not an Excel workbook"),
         (b"Anna\nBen\n", "no column of names"),
+        (b"Name,Maximum grade,Grade\nAnna,5,\n", "in their order"),
         (b"", "no column of names"),
         (b"Name,Email\n", "no students"),
     ] {

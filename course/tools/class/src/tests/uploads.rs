@@ -188,6 +188,19 @@ fn an_upload_that_is_mentioned_but_missing_raises_a_question() {
 }
 
 #[test]
+fn the_worksheets_time_is_found_in_any_column() {
+    let roster = "Identifier,Last modified (submission),Full name,Status,Grade,Maximum grade\n\
+                  Participant 1,2026-12-01 20:00,Anna Bell,Submitted,,10\n\
+                  Participant 2,2026-12-01 20:00,Ben Cole,Submitted,,10\n";
+    let class = TestClass::new(roster);
+    class.submit(&format!("{MOODLE_FOLDER}/raft.rs"), 7);
+    assert_contains(
+        &class.ask(&[]),
+        "Anna Bell's upload of 2026-12-01 20:00 may count",
+    );
+}
+
+#[test]
 fn submittys_active_version_counts() {
     for (active, points) in [(0, ""), (1, "1"), (2, "2")] {
         let class = TestClass::new(TWO_STUDENTS);
