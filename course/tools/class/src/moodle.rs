@@ -111,7 +111,8 @@ pub fn identify_columns(columns: &mut [Option<Column>], maximum_column: usize, r
     }
     columns[0] = Some(Column::Identifier(Kind::Id));
     // With anonymous grading, there is no name between the number and the status.
-    if grade_column > 2 && columns[1] != Some(Column::Status) {
+    let has_name = columns.contains(&Some(Column::Identifier(Kind::Name)));
+    if grade_column > 2 && !has_name && columns[1] != Some(Column::Status) {
         columns[1] = Some(Column::Identifier(Kind::Name));
     }
     let known_status = columns.iter().position(|c| *c == Some(Column::Status));
