@@ -5,7 +5,6 @@ use crate::columns::Layout;
 use crate::identifier::{
     Identifier, Kind, is_same_number, name_spellings, normalize_id, normalize_name, to_file_name,
 };
-use crate::lateness::LateFinding;
 use crate::lms::Column;
 use crate::moodle;
 use crate::table_reader::{Table, cell, parse_table};
@@ -27,8 +26,7 @@ pub struct Student {
     group: String,
     /// The index of the student's row in the table.
     pub row: usize,
-    /// The lateness according to Moodle's status column.
-    pub moodle_status: Option<LateFinding>,
+    pub moodle_status: Option<moodle::Status>,
 }
 
 impl Student {
@@ -73,6 +71,7 @@ impl Roster {
             "it has no column of names, IDs or email addresses. Add a header such as Name,Email."
         );
         if let Some(header_row) = layout.header_row {
+            moodle::check_column_order(&table.rows[header_row], layout.moodle_maximum_column)?;
             autolab_table::decode_entities(&mut table.rows, header_row);
         }
         let mut students: Vec<Student> = Vec::new();
@@ -200,6 +199,14 @@ fn parse_student(row: &[String], index: usize, layout: &Layout) -> Option<Studen
     if is_points_possible_row(row) || name_spellings.iter().any(|name| name == "teststudent") {
         return None;
     }
+    // A row of punctuation, such as a rule or a Markdown fence, is not a student.
+    if name_spellings.is_empty()
+        && identifiers
+            .iter()
+            .all(|one| normalize_name(&one.text).is_empty())
+    {
+        return None;
+    }
     let display_name = if name.is_empty() {
         first_identifier?
     } else {
@@ -215,7 +222,7 @@ fn parse_student(row: &[String], index: usize, layout: &Layout) -> Option<Studen
         row: index,
         moodle_status: status_column
             .filter(|_| is_participant || layout.moodle_maximum_column.is_some())
-            .map(|column| moodle::parse_status(row, column)),
+            .map(|column| moodle::parse_status(row, column, layout.moodle_time_column)),
     })
 }
 

@@ -40,6 +40,7 @@ fn a_roster_is_read_as_people_save_it() {
         format!("\u{feff}sep=;\r\n{table}").into(),
         format!("The class of 2026;\r\n;\r\n{table};\r\n").into(),
         table.replace(';', "\t").into(),
+        format!("```\n{table}```\n").into(),
         utf16(u16::to_le_bytes, "\u{feff}"),
         utf16(u16::to_be_bytes, "\u{feff}"),
         utf16(u16::to_le_bytes, ""),
@@ -54,6 +55,7 @@ fn a_roster_is_read_as_people_save_it() {
         (b"\xd0\xcf\x11\xe0", "an old workbook"),
         (b"PK\x03\x04", "damaged or is not an Excel workbook"),
         (b"Anna\nBen\n", "no column of names"),
+        (b"Name,Maximum grade,Grade\nAnna,5,\n", "in their order"),
         (b"", "no column of names"),
         (b"Name,Email\n", "no students"),
     ] {
@@ -95,7 +97,7 @@ fn grades_go_into_the_column_that_the_system_expects() {
     assert_eq!(fill(CANVAS_ROSTER, Some("Lab 3"), &grades), expected);
     let new_column = "Current Score,Lab 3A\n    Points Possible,,,,60,,60\n";
     assert_contains(&fill(CANVAS_ROSTER, None, &grades), new_column);
-    assert_eq!(maximum(CANVAS_ROSTER, Some("Lab 3")), Some(60.0));
+    assert_eq!(maximum(CANVAS_ROSTER, Some("LAB 3")), Some(60.0));
     let roster = Roster::parse(CANVAS_ROSTER.as_bytes()).unwrap();
     for unclear in ["Lab 4", "S"] {
         assert!(GradeBook::new(&roster, Some(unclear)).is_err());
