@@ -622,9 +622,10 @@ fn diagnose_read_on_stale_server(
         .rev()
         .take(MAX_MISSED_WRITE_CANDIDATES)
         .find(|write| {
-            analysis
-                .committed_index(write)
-                .is_some_and(|index| !analysis.may_know_committed(server, index, knowledge_time))
+            analysis.committed_index(write).is_some_and(|index| {
+                !analysis.may_know_committed(server, index, knowledge_time)
+                    || !analysis.may_have_write(server, write, knowledge_time)
+            })
         })?;
     let newer_election = handler.newer_election(analysis.role_changes());
     let situation = if !was_leader {

@@ -321,16 +321,14 @@ fn diagnose_blocking_rpc(rpc: &RaftRpc, ended: Duration) -> Option<Diagnosis> {
 /// Finds a series of candidates that each received a majority of votes but never acted as leader.
 pub(super) fn find_winner_not_becoming_leader(analysis: &Analysis<'_>) -> Option<Diagnosis> {
     let rpcs = analysis.complete_rpcs()?;
-    let last_leader_request = rpcs
-        .iter()
-        .filter(|rpc| rpc.is_from_leader())
-        .map(|rpc| rpc.sent)
-        .max();
+    // A leader that is cut off keeps sending requests, so only their terms matter.
+    let leader_requests = rpcs.iter().filter(|rpc| rpc.is_from_leader());
+    let last_leader_term = leader_requests.filter_map(|rpc| rpc.term).max();
     let mut wins: Vec<&RaftRpc> = find_election_wins(analysis, |rpc| rpc.is_granted == Some(true))
         .into_values()
         .collect();
     wins.sort_by_key(|win| win.ended);
-    wins.retain(|win| win.ended > last_leader_request && had_time_to_lead(analysis, win));
+    wins.retain(|win| win.term > last_leader_term && had_time_to_lead(analysis, win));
     // Start at a reply that has a term, so that the diagnosis can show whether that term is stale.
     let first_with_term = wins
         .iter()

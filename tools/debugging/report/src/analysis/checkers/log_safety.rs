@@ -634,6 +634,7 @@ pub(super) fn find_conflicting_apply(analysis: &Analysis<'_>) -> Option<Diagnosi
         .find_map(|apply| {
             let applied_term = (*start_terms.get(&(apply.index, &apply.command))?)?;
             check_applied_entry(analysis, apply, applied_term)
+                .or_else(|| check_revived_entry(analysis, apply, applied_term))
         })
 }
 
@@ -728,5 +729,56 @@ fn check_applied_entry(
                first that differs",
         )
         .context(restart);
+    Some(diagnosis)
+}
+
+/// Returns a diagnosis if the entry in `apply`, whose term is `applied_term`, had been replaced on
+/// that server before a restart, and no request can have brought it back.
+fn check_revived_entry(
+    analysis: &Analysis<'_>,
+    apply: &CommandEvent,
+    applied_term: u64,
+) -> Option<Diagnosis> {
+    let &CommandEvent {
+        server, index, at, ..
+    } = apply;
+    let carrying_requests = || {
+        analysis.rpcs.iter().filter(move |rpc| {
+            rpc.is_from_leader()
+                && rpc.to == server
+                && rpc.has_arrived_by(at)
+                && rpc.may_carry_entries()
+                && rpc.last_index().is_none_or(|last| last >= index)
+                && (rpc.kind == RpcKind::Snapshot || rpc.index < Some(index))
+        })
+    };
+    let replacement = carrying_requests().rfind(|rpc| {
+        rpc.confirmed_index() >= Some(index)
+            && rpc.term > Some(applied_term)
+            && analysis
+                .last_restart(server, rpc.answered.unwrap_or(at), at)
+                .is_some()
+    })?;
+    let new_term = analysis.sender_entry_term(replacement, index)?;
+    let may_restore_entry = |rpc: &RaftRpc| {
+        rpc.term >= replacement.term
+            && analysis
+                .sender_entry_term(rpc, index)
+                .is_none_or(|term| term == applied_term)
+    };
+    if carrying_requests().any(may_restore_entry) {
+        return None;
+    }
+    let summary = format!(
+        "lost entry. After a restart, server {server} had an entry {index} that it had replaced."
+    );
+    let cause = format!("server {server} acknowledged entry {index} (term {new_term})");
+    let evidence = format!("server {server} applied entry {index} with term {applied_term}");
+    let diagnosis = Diagnosis::new(summary, PERSIST_ENTRIES_RULE)
+        .cause(replacement.reply_event(cause).with_index(index))
+        .evidence(Event::for_command(apply, evidence).with_index(index))
+        .context(analysis.restart_event(server, replacement.answered?, at))
+        .help("persist the log when entries are replaced, not only when it grows")
+        .help("check that the handler replaces every conflicting entry");
     Some(diagnosis)
 }

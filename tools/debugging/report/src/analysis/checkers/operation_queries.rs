@@ -4,7 +4,7 @@
 
 use crate::analysis::client_requests::{ClientRequest, final_request, return_time};
 use crate::analysis::inference::Analysis;
-use crate::analysis::raft_rpc::{RaftRpc, RpcKind, contains_words};
+use crate::analysis::raft_rpc::{RaftRpc, RpcKind, SentEntry, contains_words};
 use record::{HistoryEntry, OpKind};
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::time::Duration;
@@ -79,6 +79,29 @@ impl Analysis<'_> {
     /// Whether the test found the result of `operation` to be wrong.
     pub(super) fn has_wrong_result(&self, operation: &HistoryEntry) -> bool {
         self.wrong_operation_ids.contains(&operation.id)
+    }
+
+    /// Whether `server` may have sent or received an entry with `write` by `time`.
+    pub(super) fn may_have_write(
+        &self,
+        server: usize,
+        write: &HistoryEntry,
+        time: Duration,
+    ) -> bool {
+        let value = write.call.what.written_value().unwrap_or_default();
+        let may_carry_write = |rpc: &RaftRpc| {
+            let may_be_write =
+                |entry: &SentEntry| entry.command.is_empty() || entry.mentions(value);
+            rpc.may_carry_entries()
+                && (rpc.kind != RpcKind::Append
+                    || !rpc.has_all_entries()
+                    || rpc.entries.iter().any(may_be_write))
+        };
+        self.rpcs.iter().any(|rpc| {
+            let is_involved = (rpc.from == server && rpc.sent <= time)
+                || (rpc.to == server && rpc.has_arrived_by(time));
+            is_involved && rpc.sent >= write.call.at && may_carry_write(rpc)
+        })
     }
 
     /// Whether the value of `write` identifies it in the log entries that were created by `until`.
