@@ -70,7 +70,8 @@ impl RequestIds {
 /// Formats the fields of a request ID, as in "client 7, seq 5".
 pub(super) fn format_id_fields(fields: &[(String, Scalar)]) -> String {
     let formatted = fields.iter().map(|(name, value)| match value {
-        Scalar::Number(number) => format!("{name} {number}"),
+        // A negative integer was sign-extended.
+        Scalar::Number(number) => format!("{name} {}", *number as i128),
         Scalar::Text(text) => format!("{name} {text:?}"),
         other => format!("{name} {other:?}"),
     });

@@ -2,6 +2,7 @@
 
 use super::names::normalize_name;
 use labgob::{Field, Outline, Scalar, Token};
+use std::ops::Range;
 
 /// Stands for an integer that cannot be a term or a log index.
 pub(super) const TOO_LARGE: i64 = i64::MAX;
@@ -20,6 +21,8 @@ pub(super) struct Slot {
     has_number: bool,
     has_none: bool,
     has_children: bool,
+    /// Whether the slot holds the integers of a pair of [`ParallelLists`].
+    is_parallel_list: bool,
 }
 
 /// How a slot is reached from its parent.
@@ -38,6 +41,8 @@ pub(super) enum Cell {
     None,
     /// An integer. A wrapped -1 is -1, and any other integer that no test reaches is [`TOO_LARGE`].
     Number(i64),
+    /// An integer in a reply that serves as an enum.
+    Code(i64),
     Flag(bool),
     /// An enum, with the slot of its variant.
     Variant(usize),
@@ -109,6 +114,7 @@ impl Schema {
             has_number: false,
             has_none: false,
             has_children: false,
+            is_parallel_list: false,
         }])
     }
 
@@ -123,6 +129,7 @@ impl Schema {
         let mut position = 0;
         let mut previous_child = 0;
         let mut enclosing = Vec::new();
+        let parallel_integers = ParallelLists::find(outline).map(|lists| lists.integers.start);
         for token in &outline.tokens {
             match *token {
                 Token::Enter(name) => {
@@ -143,7 +150,14 @@ impl Schema {
                     message.set(slot, Cell::None);
                 }
                 Token::Scalar(field) => {
-                    let cell = to_cell(&outline.fields[field..]);
+                    // A truncated request may lack the other list.
+                    self.0[slot].is_parallel_list |= parallel_integers == Some(field);
+                    let cell = match outline.fields[field].value {
+                        Scalar::Length(length) if self.0[slot].is_parallel_list => {
+                            Cell::List(length)
+                        }
+                        _ => to_cell(&outline.fields[field..]),
+                    };
                     self.0[slot].has_number |= matches!(cell, Cell::Number(_));
                     message.set(slot, cell);
                 }
@@ -178,6 +192,7 @@ impl Schema {
             has_number: false,
             has_none: false,
             has_children: false,
+            is_parallel_list: false,
         };
         self.0.push(slot);
         self.0.len() - 1
@@ -186,7 +201,7 @@ impl Schema {
     /// Returns the value of a slot, or `None` if it is unknown.
     pub(super) fn value(&self, message: &Message, slot: usize) -> Option<Value> {
         match message.cell(slot) {
-            Cell::Number(TOO_LARGE) => return None,
+            Cell::Number(TOO_LARGE | ..-1) => return None,
             Cell::Number(number) => return Some(Value::Number(number)),
             Cell::None => return Some(Value::Nothing),
             _ => {}
@@ -263,6 +278,40 @@ pub(super) fn request_variant(outline: &Outline, may_have_body: bool) -> Option<
     variant
 }
 
+/// A list of integers and another list of the same length, such as the terms and the commands of
+/// some entries. Each is a range of [`Outline::fields`] that begins with the list's length.
+pub(super) struct ParallelLists {
+    pub(super) integers: Range<usize>,
+    pub(super) others: Range<usize>,
+}
+
+impl ParallelLists {
+    pub(super) fn find(outline: &Outline) -> Option<ParallelLists> {
+        let fields = &outline.fields;
+        let starts = outline.tokens.iter().filter_map(|token| match token {
+            Token::Scalar(position) => Some(*position),
+            _ => None,
+        });
+        let ends = starts.clone().skip(1).chain([fields.len()]);
+        let mut lists = starts
+            .zip(ends)
+            .filter(|(start, _)| matches!(fields[*start].value, Scalar::Length(1..)))
+            .map(|(start, end)| start..end);
+        let first = lists.next()?;
+        let second = lists.next()?;
+        let (integers, others) = match (
+            is_byte_list(&fields[first.start..]),
+            is_byte_list(&fields[second.start..]),
+        ) {
+            (true, false) => (first, second),
+            (false, true) => (second, first),
+            _ => return None,
+        };
+        (fields[integers.start].value == fields[others.start].value)
+            .then_some(ParallelLists { integers, others })
+    }
+}
+
 /// Converts the first of `fields`.
 fn to_cell(fields: &[Field]) -> Cell {
     match fields[0].value {
@@ -271,7 +320,8 @@ fn to_cell(fields: &[Field]) -> Cell {
             if minus_one.contains(&number) {
                 Cell::Number(-1)
             } else {
-                Cell::Number(i32::try_from(number).map_or(TOO_LARGE, i64::from))
+                // A negative integer was sign-extended.
+                Cell::Number(i32::try_from(number as i128).map_or(TOO_LARGE, i64::from))
             }
         }
         Scalar::Bool(flag) => Cell::Flag(flag),

@@ -102,3 +102,15 @@ pub(super) fn variant_suggestion(name: &str) -> Option<bool> {
         accepting.contains(&name).then_some(true)
     }
 }
+
+/// Whether two names abbreviate an entry's index and its term, as `pli` and `plt` do.
+pub(super) fn is_abbreviated_pair(index: &str, term: &str) -> bool {
+    let stem = index.strip_suffix('i');
+    (2..=3).contains(&index.len()) && stem.is_some() && stem == term.strip_suffix('t')
+}
+
+/// Whether the name of a reply's integer suggests a status code.
+pub(super) fn suggests_status_code(name: &str) -> bool {
+    let names = ["rc", "ret", "res", "result", "err", "error", "ok", "st"];
+    names.contains(&name) || name.ends_with("code") || name.ends_with("status")
+}

@@ -4,8 +4,8 @@ use super::appends::Numbering;
 use super::cache::RecentCache;
 use super::message::{Cell, Message, Schema, TOO_LARGE};
 use super::names::{
-    contains_any, is_commit_index_name, is_vague_success, normalize_name, suggests_success,
-    variant_suggestion,
+    contains_any, is_commit_index_name, is_vague_success, normalize_name, suggests_status_code,
+    suggests_success, variant_suggestion,
 };
 use super::observations::Observations;
 use super::request_type::RequestType;
@@ -144,7 +144,23 @@ impl Replies {
             let reply = *recent.find_or_insert(|known| *known == bytes, add_reply);
             replies.calls.push((call.rpc, reply));
         }
+        replies.mark_status_codes();
         replies
+    }
+
+    /// Turns the integers of a slot into [`Cell::Code`]s if it has the name of a status code, or a
+    /// negative value that cannot be an index.
+    fn mark_status_codes(&mut self) {
+        for slot in self.schema.integer_slots() {
+            let is_negative = |message: &Message| matches!(message.cell(slot), Cell::Number(..-1));
+            let is_code = suggests_status_code(&self.schema.slot(slot).name)
+                || self.messages.iter().any(is_negative);
+            for message in self.messages.iter_mut().filter(|_| is_code) {
+                if let Cell::Number(code) = message.cell(slot) {
+                    message.set(slot, Cell::Code(code));
+                }
+            }
+        }
     }
 
     /// Whether every reply has a flag with its name from Figure 2.

@@ -3,13 +3,14 @@
 use super::cache::RecentCache;
 use super::column::Column;
 use super::entries::{decode_entries, direct_integers, split_entries, through_first_list};
-use super::message::{Cell, Message, Schema, Value, request_variant};
+use super::message::{Cell, Message, ParallelLists, Schema, Value, is_byte_list, request_variant};
 use super::methods::classify_methods;
 use super::names::{
-    PRE_VOTE_KEYWORDS, contains_any, is_index_term_name, path_words, suggests_sender,
+    PRE_VOTE_KEYWORDS, contains_any, is_abbreviated_pair, is_index_term_name, path_words,
+    suggests_sender,
 };
 use crate::analysis::raft_rpc::{RaftRpc, RpcKind, SentEntry};
-use labgob::Outline;
+use labgob::{Field, Outline, Scalar};
 use labrpc::Outlines;
 use record::{RecordedRpcs, Rpc, Sender};
 use std::sync::Arc;
@@ -130,7 +131,22 @@ fn read_entries(
     is_complete: bool,
     with_commands: bool,
 ) -> (Vec<SentEntry>, Vec<Vec<u64>>) {
+    if let Some(lists) = ParallelLists::find(outline) {
+        let mut entries = decode_entries(&outline.fields[lists.others], with_commands);
+        let integers = split_entries(&outline.fields[lists.integers]).map(direct_integers);
+        let mut integers: Vec<Vec<u64>> = integers.collect();
+        let count = entries.len().min(integers.len());
+        let count = count.saturating_sub(usize::from(!is_complete));
+        entries.truncate(count);
+        integers.truncate(count);
+        return (entries, integers);
+    }
     let fields = through_first_list(outline);
+    let is_list = |field: &Field| matches!(field.value, Scalar::Length(_));
+    if is_byte_list(&fields[fields.iter().position(is_list).unwrap_or(0)..]) {
+        // The other one of two parallel lists was cut off.
+        return Default::default();
+    }
     let mut entries = decode_entries(fields, with_commands);
     if !is_complete {
         // The request was truncated when it was recorded, possibly within its last entry.
@@ -248,6 +264,12 @@ impl RequestType {
         if let Some(slot) = self.schema.find_named(is_index_term_name) {
             return Some(slot);
         }
+        let abbreviated = self.free_slots().into_iter().filter(|slot| {
+            self.find_abbreviated_index(*slot).is_some() && self.may_be_entry_term(*slot)
+        });
+        if let Some(slot) = Column::literal(abbreviated).only_slot() {
+            return Some(slot);
+        }
         let words = |slot: usize| path_words(&self.schema.slot(slot).path);
         let own_word = words(self.columns.term.only_slot()?).next_back()?;
         let mut slots = self.free_slots();
@@ -259,16 +281,28 @@ impl RequestType {
         Column::literal(slots).only_slot()
     }
 
+    /// Returns the slot that is named like `pi` if `term_slot` is named like `pt`.
+    fn find_abbreviated_index(&self, term_slot: usize) -> Option<usize> {
+        let name = |slot: usize| self.schema.slot(slot).name.as_str();
+        let mut slots = self.schema.integer_slots();
+        slots.find(|slot| is_abbreviated_pair(name(*slot), name(term_slot)))
+    }
+
     /// Keeps only the `slots` that seem to describe an entry, unless there are none. Such a slot
     /// has a name that begins like that of the entry's term, as `tip.slot` and `tip.epoch` do. If
     /// that term has no known slot yet, it is one of a pair.
     pub(super) fn prefer_entry_slots(&self, slots: &mut Vec<usize>) {
+        let term_slot = self.columns.index_term.only_slot();
+        let abbreviated = term_slot.and_then(|slot| self.find_abbreviated_index(slot));
+        if let Some(slot) = abbreviated.filter(|slot| slots.contains(slot)) {
+            *slots = vec![slot];
+        }
         let path = |slot: usize| self.schema.slot(slot).path.as_str();
         let affinity = |slot: usize, other: usize| {
             let pairs = path_words(path(slot)).zip(path_words(path(other)));
             pairs.take_while(|(word, other)| word == other).count()
         };
-        let partners = match self.columns.index_term.only_slot() {
+        let partners = match term_slot {
             Some(slot) => vec![slot],
             None => {
                 let mut slots = self.free_slots();
@@ -327,7 +361,7 @@ impl Columns {
         for (_, cell) in message.cells() {
             match cell {
                 Cell::Number(_) | Cell::None => integer_count += 1,
-                Cell::Absent | Cell::Variant(_) => {}
+                Cell::Absent | Cell::Variant(_) | Cell::Code(_) => {}
                 Cell::Flag(_) | Cell::List(_) | Cell::Blob => has_only_integers = false,
             }
             has_flag_set |= cell == Cell::Flag(true);

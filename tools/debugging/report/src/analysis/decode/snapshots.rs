@@ -111,6 +111,9 @@ fn infer_slots(
             }
         }
     }
+    best.0.dedup();
+    best.1.sort_unstable();
+    best.1.dedup();
     best
 }
 
@@ -143,6 +146,13 @@ fn measure_offset(
             offsets.extend(OFFSETS.contains(&offset).then_some(offset));
         }
     }
+    // If indexes count from 0, a lone integer could also be the number of entries.
+    let slot = snapshots.schema.slot(slot);
+    let may_be_length = numbering.index != Some(0)
+        && !slot.path.contains('.')
+        && !is_index_name(RpcKind::Snapshot, &slot.name);
     // Another offset could be a convention, or a bug in nextIndex.
-    numbering.index.filter(|_| offsets.is_empty())
+    numbering
+        .index
+        .filter(|_| offsets.is_empty() && !may_be_length)
 }

@@ -102,12 +102,19 @@ fn every_value_in_every_format_is_read_correctly_or_unknown() {
         // Reading everything as unknown would pass the check above.
         println!("{name}: {known} of {total} values are known");
         // The model's `get_state()` lags and misses many terms, so little can be inferred from it.
-        let min_percent =
-            if ["own names", "one method", "envelope", "flag and hint"].contains(&name) {
-                50
-            } else {
-                90
-            };
+        let min_percent = if [
+            "own names",
+            "one method",
+            "envelope",
+            "flag and hint",
+            "terse",
+        ]
+        .contains(&name)
+        {
+            50
+        } else {
+            90
+        };
         if 100 * known < min_percent * total {
             problems.push(format!("{name}: only {known} of {total} values are known"));
         }

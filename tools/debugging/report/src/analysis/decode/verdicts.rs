@@ -15,10 +15,14 @@ const MIN_EVIDENCE_RATIO: usize = 2;
 /// The evidence that another form is taken to have, even if the run is too short to show any.
 const MIN_RIVAL_EVIDENCE: usize = 2;
 
+/// A form that is not the granting one denies a vote if it answered this many elections that
+/// failed, and was never needed for a victory.
+const MIN_FAILED_ELECTIONS: usize = 4;
+
 /// A reply without its integers, such as `Stored` or `ok: true`.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Form {
-    /// The variants, the flags and the empty `Option`s.
+    /// The variants, the status codes, the flags and the empty `Option`s.
     parts: Vec<String>,
     /// The values of the flags.
     flags: Vec<bool>,
@@ -63,6 +67,10 @@ impl Form {
                 Cell::Variant(variant) => {
                     form.is_enum = true;
                     form.parts.push(schema.slot(variant).path.clone());
+                }
+                Cell::Code(code) => {
+                    form.is_enum = true;
+                    form.parts.push(format!("{path}: {code}"));
                 }
                 Cell::Flag(flag) => {
                     form.flags.push(flag);
@@ -115,6 +123,8 @@ struct Evidence {
     must_reject: usize,
     /// Requests after which the leader backed up.
     backed_up: usize,
+    /// First requests for a vote in a term that had no leader.
+    in_failed_election: usize,
     /// The lowest and the highest distance from a request's last index to the reply's integer.
     distances: Option<(i64, i64)>,
     /// What the name of the form's flag suggests.
@@ -177,8 +187,13 @@ pub(super) fn infer_verdicts(
         .filter(|form| is_accepting(kind, form, &evidence));
     let mut verdicts = Vec::new();
     for (&form, counts) in &evidence {
+        let never_elects =
+            counts.in_failed_election >= MIN_FAILED_ELECTIONS && counts.must_accept == 0;
         let is_rejecting = match accepting {
-            Some(_) => counts.for_rejecting().max(counts.backed_up) > counts.for_accepting(),
+            Some(_) => {
+                never_elects
+                    || counts.for_rejecting().max(counts.backed_up) > counts.for_accepting()
+            }
             None => counts.stale > 0 && counts.for_accepting() == 0,
         };
         let is_same_term = counts.stale == 0 && counts.must_reject + counts.backed_up > 0;
@@ -216,8 +231,9 @@ fn is_accepting(kind: RpcKind, form: &Form, evidence: &EvidenceByForm<'_>) -> bo
     // Neither does one that always follows from the request in the same way.
     let is_predictable =
         !form.has_nonzero_integer || counts.distances.is_some_and(|(low, high)| low == high);
+    let is_constant_vote = kind == RpcKind::Vote && !form.has_nonzero_integer;
     let may_have_verdict_in_integer =
-        form.has_other_integer && !(is_predictable && counts.advanced > 0);
+        form.has_other_integer && !(is_predictable && (counts.advanced > 0 || is_constant_vote));
     let is_distinct = if may_have_verdict_in_integer {
         // The integer is not the verdict if another form rejects a request of the current term.
         // An enum has its verdict in the variant, unless only one variant is in use.
@@ -257,7 +273,13 @@ fn count_votes<'a>(
         candidacies.entry((rpc.from, rpc.term)).or_insert(rpc.sent);
     }
     let mut replies_by_term: BTreeMap<u64, Vec<(usize, &Form)>> = BTreeMap::new();
+    let leader_requests = rpcs.iter().filter(|rpc| rpc.is_from_leader());
+    let led_terms: BTreeSet<Option<u64>> = leader_requests.map(|rpc| rpc.term).collect();
+    let mut asked = BTreeSet::new();
     for &(rpc, form) in calls {
+        if asked.insert((rpc.from, rpc.to, rpc.term)) && !led_terms.contains(&rpc.term) {
+            counts_for(evidence, form).in_failed_election += 1;
+        }
         if let Some((&since, arrived)) = candidacies.get(&(rpc.to, rpc.term)).zip(rpc.arrived)
             && since < arrived
             && rpc.from != rpc.to

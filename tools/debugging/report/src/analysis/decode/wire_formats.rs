@@ -30,7 +30,7 @@ pub(super) struct Encoded {
 pub(super) type WireFormat = fn(&RaftRpc) -> Encoded;
 
 /// The formats, each with its name.
-pub(super) const FORMATS: [(&str, WireFormat); 10] = [
+pub(super) const FORMATS: [(&str, WireFormat); 11] = [
     ("Figure 2", |rpc| {
         figure_2(rpc, |index| index, |index| index)
     }),
@@ -51,6 +51,7 @@ pub(super) const FORMATS: [(&str, WireFormat); 10] = [
     ("one method", one_method),
     ("envelope", envelope),
     ("flag and hint", flag_and_hint),
+    ("terse", terse),
 ];
 
 fn minus_one(index: u64) -> i64 {
@@ -302,6 +303,45 @@ fn flag_and_hint(rpc: &RaftRpc) -> Encoded {
     };
     match to_request(rpc) {
         Request::Parcel(args) => encode("Raft.Ship", &args, &reply),
+        _ => own_names(rpc),
+    }
+}
+
+/// Uses abbreviations, signed indexes from 0, status codes, and one list each for the entries'
+/// terms and their commands.
+fn terse(rpc: &RaftRpc) -> Encoded {
+    let t = rpc.term.unwrap();
+    let index = minus_one(rpc.index.unwrap());
+    let index_term = rpc.index_term.unwrap();
+    let reply = message! {
+        rc: i32 = match to_answer(rpc) {
+            Answer::Fine => 0,
+            Answer::Late(_) => -1,
+            Answer::Nope => -2,
+        },
+        t: u64 = rpc.reply_term.unwrap_or(0),
+    };
+    match rpc.kind {
+        RpcKind::Append => {
+            let args = message! {
+                t: u64 = t,
+                ci: i64 = minus_one(rpc.commit.unwrap()),
+                pi: i64 = index,
+                pt: u64 = index_term,
+                ts: Vec<u64> = entries(rpc).map(|(term, _)| term).collect(),
+                cs: Vec<String> = entries(rpc).map(|(_, command)| command).collect(),
+            };
+            encode("Raft.AE", &args, &reply)
+        }
+        RpcKind::Vote => {
+            let args = message! {
+                id: usize = rpc.from,
+                t: u64 = t,
+                lt: u64 = index_term,
+                li: i64 = index,
+            };
+            encode("Raft.RV", &args, &reply)
+        }
         _ => own_names(rpc),
     }
 }
