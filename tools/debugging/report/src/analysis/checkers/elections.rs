@@ -527,7 +527,9 @@ fn best_possible_log(
         term,
         index: Some(u64::MAX),
     };
-    let from_requests = leader_requests_involving(analysis, server, time).map(|rpc| {
+    let may_change_log = |rpc: &&RaftRpc| rpc.from == server || rpc.may_carry_entries();
+    let requests = leader_requests_involving(analysis, server, time).filter(may_change_log);
+    let from_requests = requests.map(|rpc| {
         if rpc.from == server {
             leader_log(rpc.term)
         } else {

@@ -81,7 +81,13 @@ fn diagnose_changed_command(
         "entries with the same index and term have the same command (Log Matching, Figure 3)";
     let evidence = format!("leader {} sent entry {index} (term {term})", original.from);
     let cause = format!("leader {server} sent entry {index} (term {term}) with another command");
+    let restart = analysis.restart_event(server, original.sent, changed.sent);
     Diagnosis::new(summary, rule)
+        .help_if(
+            restart.is_some(),
+            "check that you restore the same log that was in memory, also after a truncation",
+        )
+        .context(restart)
         .cause(changed.request_event(cause).with_index(index))
         .evidence(original.request_event(evidence).with_index(index))
         .help("in AppendEntries, store each entry at its own index, counting from prevLogIndex")

@@ -488,6 +488,10 @@ pub(super) fn find_leader_without_majority(analysis: &Analysis<'_>) -> Option<Di
                 "clear the votes for each election, and count only votes from the current term, \
                  each voter once",
             )
+            .help_if(
+                has_campaigned,
+                "check that the votes are more than half of all servers",
+            )
             .help_if(!has_campaigned, "step down whenever currentTerm increases")
             .help(
                 "check the role and read the term under the same lock when you become leader or \

@@ -109,6 +109,9 @@ fn add_gaps(request_type: &RequestType, calls: &[&RaftRpc], gaps: &mut Vec<Gap>)
         let schema = &request_type.schema;
         let is_log_position = columns.index.0.len() == 2 && request_type.kind == RpcKind::Vote;
         found.push(match columns.index.only_slot() {
+            Some(_) if request_type.kind == RpcKind::Snapshot && request_type.is_inferred => {
+                missing(index_name, &columns.index)
+            }
             Some(slot) => {
                 let path = &schema.slot(slot).path;
                 (

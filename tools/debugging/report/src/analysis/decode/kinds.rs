@@ -136,6 +136,9 @@ fn observed_term_slots(
         let leader = observations.leader_of(term).filter(|_| is_from_leader);
         leader.is_some_and(|leader| leader != request.from)
             || observations.term_before(request.from, sent) > Some(term)
+            || observations
+                .term_after(request.from, sent)
+                .is_some_and(|after| is_from_leader && after + MAX_UNOBSERVED_TERMS < term)
             || term > newest_term + MAX_UNOBSERVED_TERMS
     };
     let requests = &request_type.requests;
@@ -181,7 +184,8 @@ fn observed_term_slots(
         let is_sender = |request: &Request| term_in(request, slot) == Some(request.from as u64);
         requests.iter().all(is_sender)
     };
-    if !slots.iter().all(|slot| is_always_sender(*slot)) {
+    // A candidate's number is in every RequestVote, but a leader may omit its own.
+    if kind == RpcKind::Vote && !slots.iter().all(|slot| is_always_sender(*slot)) {
         slots.retain(|slot| !is_always_sender(*slot));
     }
     request_type

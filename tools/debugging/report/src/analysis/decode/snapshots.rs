@@ -125,6 +125,12 @@ fn measure_offset(
     numbering: Numbering,
     rpcs: &[RaftRpc],
 ) -> Option<i64> {
+    let field = snapshots.schema.slot(slot);
+    let is_named = field.path.contains('.') || is_index_name(RpcKind::Snapshot, &field.name);
+    // If indexes count from 0, a lone integer could also be the number of entries.
+    if !is_named && numbering.index != Some(0) {
+        return None;
+    }
     let mut offsets = Vec::new();
     for call in &snapshots.calls {
         let request = &snapshots.requests[call.request];
@@ -140,19 +146,13 @@ fn measure_offset(
             && let Some((index, number)) = next.index.zip(snapshots.number(request, slot))
         {
             let offset = index as i64 - number;
-            if Some(offset) == numbering.index {
+            if Some(offset) != numbering.index {
+                offsets.extend(OFFSETS.contains(&offset).then_some(offset));
+            } else if is_named {
                 return numbering.index;
             }
-            offsets.extend(OFFSETS.contains(&offset).then_some(offset));
         }
     }
-    // If indexes count from 0, a lone integer could also be the number of entries.
-    let slot = snapshots.schema.slot(slot);
-    let may_be_length = numbering.index != Some(0)
-        && !slot.path.contains('.')
-        && !is_index_name(RpcKind::Snapshot, &slot.name);
     // Another offset could be a convention, or a bug in nextIndex.
-    numbering
-        .index
-        .filter(|_| offsets.is_empty() && !may_be_length)
+    numbering.index.filter(|_| offsets.is_empty())
 }

@@ -353,6 +353,37 @@ fn vote_with_own_names_can_be_forged_for_a_rival() {
 }
 
 #[test]
+fn snapshot_field_that_may_be_a_length_stays_unknown() {
+    #[derive(Serialize, Deserialize)]
+    struct Snapshot {
+        term: u64,
+        covered: u64,
+        last_term: u64,
+        data: labgob::Bytes,
+    }
+    // The leader continues one entry after the snapshot, as it would if `covered` were an index.
+    let truth = recording_from_script(
+        "1 0>1 append 2 0/0 [1,2] yes; 5 0>2 snapshot 2 1/1 yes; 10 0>2 append 2 2/2 yes",
+    );
+    let snapshot = Snapshot {
+        term: 2,
+        covered: 1,
+        last_term: 1,
+        data: labgob::Bytes::default(),
+    };
+    let (_, minus_one) = FORMATS[1];
+    let with_commit = |rpc: &RaftRpc| RaftRpc {
+        commit: Some(0),
+        ..rpc.clone()
+    };
+    let read = read_back(&truth, |rpc| match rpc.kind {
+        RpcKind::Snapshot => constant("Raft.InstallSnapshot", &snapshot)(rpc),
+        _ => minus_one(&with_commit(rpc)),
+    });
+    assert_eq!((read.rpcs[2].index, read.rpcs[1].index), (Some(2), None));
+}
+
+#[test]
 fn appended_entries_goes_by_names() {
     #[derive(Serialize, Deserialize)]
     struct Args {
