@@ -20,6 +20,7 @@ mod operation_queries;
 mod queries;
 #[cfg(test)]
 pub(super) mod raft_model;
+pub(crate) mod relevance;
 mod replication;
 mod replies;
 mod request_ids;
@@ -39,6 +40,7 @@ use super::inference::Analysis;
 use super::recording::Recording;
 use diagnosis::{Diagnosis, Layer};
 use log_evidence::CheckerInput;
+use relevance::Relevance;
 
 /// A named function that looks for one kind of bug.
 struct Checker {
@@ -65,7 +67,7 @@ macro_rules! checkers {
 }
 
 /// Checkers that prove a violation of Raft's safety rules. One violation tends to cause others, so
-/// the one that is proved first is reported.
+/// of the most [relevant](Relevance) ones, the one that is proved first is reported.
 const SAFETY_CHECKERS: &[Checker] = checkers! {
     terms::find_term_regression:
         "A server accepts an RPC from an older term, or loses its term in a restart.",
@@ -243,10 +245,18 @@ pub(crate) fn diagnose_failure(
         result.diagnosis.layer = has_service.then_some(Layer::Raft);
         result
     };
-    earliest_result(&input, SAFETY_CHECKERS.iter().chain(HEURISTIC_CHECKERS))
-        .map(blame_raft)
-        .or_else(|| first_result(KEY_VALUE_CHECKERS))
-        .or_else(|| first_result(liveness_checkers).map(blame_raft))
+    let other_explanation = || {
+        first_result(KEY_VALUE_CHECKERS).or_else(|| first_result(liveness_checkers).map(blame_raft))
+    };
+    let Some(violation) = best_result(&input, SAFETY_CHECKERS.iter().chain(HEURISTIC_CHECKERS))
+    else {
+        return other_explanation();
+    };
+    // A failure without a focus may be the hunt's report of this very violation.
+    if violation.diagnosis.relevance == Relevance::Harmless && analysis.focus.is_some() {
+        return other_explanation().or(Some(blame_raft(violation)));
+    }
+    Some(blame_raft(violation))
 }
 
 /// Whether the RPCs recorded so far prove that a server violated one of Raft's safety rules.
@@ -259,17 +269,21 @@ pub fn has_safety_violation() -> bool {
     })
 }
 
-/// Returns the earliest provable violation of a safety rule.
+/// Returns the first of the most relevant violations of a safety rule.
 pub(crate) fn first_safety_violation(input: &CheckerInput<'_, '_>) -> Option<CheckerResult> {
-    earliest_result(input, SAFETY_CHECKERS.iter())
+    best_result(input, SAFETY_CHECKERS.iter())
 }
 
-/// Runs all of `checkers`, and returns the result whose evidence was complete first.
-fn earliest_result<'a>(
+/// Runs all of `checkers`, and returns the most relevant result. Of several, it returns the one
+/// whose evidence was complete first.
+fn best_result<'a>(
     input: &CheckerInput<'_, '_>,
     checkers: impl Iterator<Item = &'a Checker>,
 ) -> Option<CheckerResult> {
     checkers
         .filter_map(|checker| checker.run(input))
-        .min_by_key(|result| result.diagnosis.events.iter().map(|event| event.at).max())
+        .min_by_key(|CheckerResult { diagnosis, .. }| {
+            let proved_at = diagnosis.events.iter().map(|event| event.at).max();
+            (diagnosis.relevance, proved_at)
+        })
 }

@@ -1,5 +1,6 @@
 //! The result of a checker, and the text that students read.
 
+use super::relevance::Relevance;
 use crate::analysis::event::{Anchor, Event, format_time, wrap_line};
 use record::Focus;
 use std::fmt;
@@ -35,6 +36,8 @@ pub struct Diagnosis {
     help: Vec<&'static str>,
     /// The code that has the bug, if the recording shows it.
     pub(crate) layer: Option<Layer>,
+    /// How the bug relates to the failure.
+    pub(crate) relevance: Relevance,
 }
 
 /// A part of the solution to Lab 3.
@@ -44,9 +47,9 @@ pub(crate) enum Layer {
     Raft,
     /// The key/value server.
     Server,
-    /// The key/value clerk.
     /// The server's Get handler, and anything in Raft that lets it bypass the log.
     ReadPath,
+    /// The key/value clerk.
     Clerk,
     /// Either the key/value server or the clerk.
     Service,
@@ -63,6 +66,7 @@ impl Diagnosis {
             rule,
             help: Vec::new(),
             layer: None,
+            relevance: Relevance::Unknown,
         }
     }
 
@@ -113,6 +117,12 @@ impl Diagnosis {
     /// Sets the code to look in.
     pub(crate) fn layer(mut self, layer: Option<Layer>) -> Diagnosis {
         self.layer = layer;
+        self
+    }
+
+    /// Sets how the bug relates to the failure.
+    pub(crate) fn with_relevance(mut self, relevance: Relevance) -> Diagnosis {
+        self.relevance = relevance;
         self
     }
 

@@ -2,6 +2,7 @@
 
 use super::diagnosis::Diagnosis;
 use super::elections::find_leader_ignoring_newer_term;
+use super::relevance::{Leaders, Relevance};
 use crate::analysis::event::{Anchor, Event};
 use crate::analysis::facts::{Fact, Role};
 use crate::analysis::inference::Analysis;
@@ -51,7 +52,7 @@ pub(super) fn find_term_regression(analysis: &Analysis<'_>) -> Option<Diagnosis>
         let key = (fact.server, fact.term, fact.incarnation, fact.is_persisted);
         first_facts.get_or_insert_with(key, || fact);
     }
-    suspects.into_iter().find_map(|fact| {
+    let regressions = suspects.into_iter().filter_map(|fact| {
         // Only a request that the server sent or accepted proves that it was in the old term.
         let rpc = fact
             .source
@@ -62,8 +63,14 @@ pub(super) fn find_term_regression(analysis: &Analysis<'_>) -> Option<Diagnosis>
                 || (newer.incarnation < fact.incarnation && newer.is_persisted);
             newer.latest < fact.earliest && must_remember
         })?;
-        Some(diagnose_term_regression(analysis, newer, fact, rpc))
-    })
+        Some((*newer, fact, rpc))
+    });
+    let leaders = LazyCell::new(|| Leaders::new(analysis));
+    let rate = |newer: &Fact<'_>, older: &Fact<'_>| {
+        leaders.rate_lost_term(analysis, older.server, older.term, newer.term)
+    };
+    let (newer, older, rpc) = regressions.min_by_key(|(newer, older, _)| rate(newer, older))?;
+    Some(diagnose_term_regression(analysis, newer, older, rpc).with_relevance(rate(newer, older)))
 }
 
 /// Explains that a server was in the term of `newer`, and later used the term of `older` in `rpc`.
@@ -388,45 +395,66 @@ fn collect_cast_votes<'a>(analysis: &'a Analysis<'_>) -> Vec<CastVote<'a>> {
 /// Finds a server that voted for two different candidates in the same term.
 pub(super) fn find_double_vote(analysis: &Analysis<'_>) -> Option<Diagnosis> {
     let votes = collect_cast_votes(analysis);
-    let mut first_votes = VecMap::default();
-    for vote in &votes {
-        let Some(term) = vote.request.term else {
+    let leaders = LazyCell::new(|| Leaders::new(analysis));
+    // Each server's first vote for each candidate, by voter and term.
+    let mut earlier_votes: VecMap<(usize, u64), Vec<&CastVote<'_>>> = VecMap::default();
+    let mut double_votes = Vec::new();
+    for second in &votes {
+        let Some(term) = second.request.term else {
             continue;
         };
-        let first_vote = *first_votes.get_or_insert_with((vote.voter, term), || vote);
-        if first_vote.request.from == vote.request.from {
+        let earlier = earlier_votes.get_or_insert_with((second.voter, term), Vec::new);
+        let candidate = second.request.from;
+        if earlier.iter().any(|vote| vote.request.from == candidate) {
             continue;
         }
-        let cause = vote.to_event();
-        let evidence = first_vote.to_event();
-        let voter = vote.voter;
-        let restart = analysis.restart_event(voter, evidence.at, cause.at);
-        let has_restarted = restart.is_some();
-        let summary = format!(
-            "double vote. Server {voter} voted for two candidates in term \
-                               {term}."
-        );
-        let rule = "a server votes for at most one candidate in a term (section 5.2)";
-        let diagnosis = Diagnosis::new(summary, rule)
-            .cause(cause)
-            .evidence(evidence)
-            .context(restart)
-            .help_if(
-                has_restarted,
-                "persist currentTerm and votedFor before you reply or request votes, and restore \
-                 them at startup",
-            )
-            .help_if(
-                first_vote.is_for_self(),
-                "a candidate must record its vote for itself in votedFor",
-            )
-            .help(
-                "check and set votedFor under one lock, and clear it only when the term \
-                   increases",
-            );
-        return Some(diagnosis);
+        for &first in earlier.iter() {
+            let candidates = [first.request.from, candidate];
+            let relevance = leaders.rate_double_vote(analysis, term, candidates);
+            double_votes.push((relevance, first, second));
+        }
+        earlier.push(second);
     }
-    None
+    let (relevance, first, second) = double_votes
+        .into_iter()
+        .min_by_key(|(relevance, ..)| *relevance)?;
+    let mut diagnosis = diagnose_double_vote(analysis, first, second)?;
+    if relevance == Relevance::Harmless {
+        let note = "at most one of them became leader, so these votes did no harm this time";
+        diagnosis = diagnosis.note(note.to_string());
+    }
+    Some(diagnosis.with_relevance(relevance))
+}
+
+/// Explains that one server cast both of these votes in one term.
+fn diagnose_double_vote(
+    analysis: &Analysis<'_>,
+    first: &CastVote<'_>,
+    second: &CastVote<'_>,
+) -> Option<Diagnosis> {
+    let cause = second.to_event();
+    let evidence = first.to_event();
+    let voter = second.voter;
+    let term = second.request.term?;
+    let restart = analysis.restart_event(voter, evidence.at, cause.at);
+    let has_restarted = restart.is_some();
+    let summary = format!("double vote. Server {voter} voted for two candidates in term {term}.");
+    let rule = "a server votes for at most one candidate in a term (section 5.2)";
+    let diagnosis = Diagnosis::new(summary, rule)
+        .cause(cause)
+        .evidence(evidence)
+        .context(restart)
+        .help_if(
+            has_restarted,
+            "persist currentTerm and votedFor before you reply or request votes, and restore them \
+             at startup",
+        )
+        .help_if(
+            first.is_for_self(),
+            "a candidate must record its vote for itself in votedFor",
+        )
+        .help("check and set votedFor under one lock, and clear it only when the term increases");
+    Some(diagnosis)
 }
 
 /// Finds a server that acted as the leader without votes from a majority.
@@ -437,69 +465,72 @@ pub(super) fn find_leader_without_majority(analysis: &Analysis<'_>) -> Option<Di
     if !all_vote_requests().any(|rpc| rpc.is_granted == Some(true)) {
         return None;
     }
-    for leader in first_leader_facts(analysis) {
-        let &Fact { server, term, .. } = leader;
+    let is_unelected = |leader: &&Fact<'_>| {
         // Nothing can be proved about a term that appears only in `get_state()`.
-        if leader.source.is_none() && !all_vote_requests().any(|rpc| rpc.term == Some(term)) {
-            continue;
-        }
-        let voters = possible_voters(analysis, leader);
-        if analysis.is_majority(voters.len() + 1) {
-            continue;
-        }
-        if let Some(diagnosis) = diagnose_mislabeled_snapshot(analysis, leader) {
-            return Some(diagnosis);
-        }
-        let names = voters
-            .iter()
-            .map(ToString::to_string)
-            .collect::<Vec<_>>()
-            .join(" and ");
-        let has_campaigned = vote_requests(analysis, leader).next().is_some();
-        let votes = match voters.len() {
-            0 if !has_campaigned => format!("it sent no RequestVote in term {term}"),
-            0 => format!("no other server had voted for it in term {term}"),
-            1 => format!("only server {names} had voted for it in term {term}"),
-            _ => format!("only servers {names} had voted for it in term {term}"),
-        };
-        let summary = format!(
-            "unelected leader. Server {server} acted as leader in term {term} \
+        let is_known_term =
+            leader.source.is_some() || all_vote_requests().any(|rpc| rpc.term == Some(leader.term));
+        is_known_term && !analysis.is_majority(possible_voters(analysis, leader).len() + 1)
+    };
+    let leaders = LazyCell::new(|| Leaders::new(analysis));
+    let leader = first_leader_facts(analysis)
+        .filter(is_unelected)
+        .min_by_key(|leader| leaders.rate_election(leader.term))?;
+    let diagnosis = diagnose_mislabeled_snapshot(analysis, leader)
+        .unwrap_or_else(|| diagnose_unelected_leader(analysis, leader));
+    Some(diagnosis.with_relevance(leaders.rate_election(leader.term)))
+}
+
+/// Explains that too few servers had voted for `leader` when it acted as the leader.
+fn diagnose_unelected_leader(analysis: &Analysis<'_>, leader: &Fact<'_>) -> Diagnosis {
+    let &Fact { server, term, .. } = leader;
+    let voters = possible_voters(analysis, leader);
+    let names = voters
+        .iter()
+        .map(ToString::to_string)
+        .collect::<Vec<_>>()
+        .join(" and ");
+    let has_campaigned = vote_requests(analysis, leader).next().is_some();
+    let votes = match voters.len() {
+        0 if !has_campaigned => format!("it sent no RequestVote in term {term}"),
+        0 => format!("no other server had voted for it in term {term}"),
+        1 => format!("only server {names} had voted for it in term {term}"),
+        _ => format!("only servers {names} had voted for it in term {term}"),
+    };
+    let summary = format!(
+        "unelected leader. Server {server} acted as leader in term {term} \
                                without a majority."
-        );
-        let rule = "a candidate becomes leader only with votes from a majority in its term \
+    );
+    let rule = "a candidate becomes leader only with votes from a majority in its term \
                     (section 5.2)";
-        let cause = match leader.source {
-            Some(rpc) => format!("server {server} sent {} in term {term}", rpc.kind.name()),
-            None => format!(
-                "get_state() on server {server} said that it was leader in term \
+    let cause = match leader.source {
+        Some(rpc) => format!("server {server} sent {} in term {term}", rpc.kind.name()),
+        None => format!(
+            "get_state() on server {server} said that it was leader in term \
                              {term}"
-            ),
-        };
-        let diagnosis = Diagnosis::new(summary, rule)
-            .cause(leader.source_event(cause))
-            .note(votes)
-            .help_if(
-                analysis.is_majority(count_repliers(analysis, leader) + 1),
-                "enough servers had replied, but some refused, so count a reply only if \
+        ),
+    };
+    Diagnosis::new(summary, rule)
+        .cause(leader.source_event(cause))
+        .note(votes)
+        .help_if(
+            analysis.is_majority(count_repliers(analysis, leader) + 1),
+            "enough servers had replied, but some refused, so count a reply only if \
                  `vote_granted` is true",
-            )
-            .help_if(
-                has_campaigned,
-                "clear the votes for each election, and count only votes from the current term, \
+        )
+        .help_if(
+            has_campaigned,
+            "clear the votes for each election, and count only votes from the current term, \
                  each voter once",
-            )
-            .help_if(
-                has_campaigned,
-                "check that the votes are more than half of all servers",
-            )
-            .help_if(!has_campaigned, "step down whenever currentTerm increases")
-            .help(
-                "check the role and read the term under the same lock when you become leader or \
+        )
+        .help_if(
+            has_campaigned,
+            "check that the votes are more than half of all servers",
+        )
+        .help_if(!has_campaigned, "step down whenever currentTerm increases")
+        .help(
+            "check the role and read the term under the same lock when you become leader or \
                    build a request",
-            );
-        return Some(diagnosis);
-    }
-    None
+        )
 }
 
 /// Explains a claim to leadership that is only an InstallSnapshot with the wrong term. That is the

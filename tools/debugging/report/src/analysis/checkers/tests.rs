@@ -15,7 +15,7 @@ use crate::analysis::test_fixtures::{
     MILLISECOND, expand_script, parse_millis, parse_number, recording_from_script,
 };
 use labgob::Scalar;
-use record::{HistoryEntry, Invocation, OpKind};
+use record::{Focus, HistoryEntry, Invocation, OpKind};
 use std::collections::BTreeSet;
 use std::time::Duration;
 
@@ -237,4 +237,49 @@ fn liveness_checkers_are_skipped_when_a_server_thread_panicked() {
     let text = diagnose(false).unwrap().to_string();
     assert!(text.contains("returned index 2"), "{text}");
     assert!(diagnose(true).is_none());
+}
+
+/// Diagnoses a script whose failure concerns `server`.
+fn diagnose_failure_of(server: usize, script: &str) -> String {
+    let mut recording = recording_from_script(script);
+    recording.end = Duration::from_secs(1);
+    recording.focus = Some(Focus::Server(server));
+    let result = diagnose_failure(&Analysis::new(&recording), false);
+    result.unwrap().diagnosis.to_string()
+}
+
+/// Servers 0 and 2 both lead term 15, because server 1 votes for both.
+const TWO_LEADERS: &str = "500 0>1 vote 15 0/0 yes; 505 0>1 append 15 0/0 yes; \
+    530 2>1 vote 15 0/0 yes; 535 2>1 append 15 0/0 yes";
+
+#[test]
+fn violation_that_elected_the_two_leaders_beats_earlier_ones() {
+    let earlier_violations = [
+        "10 0>1 vote 1 0/0 yes; 12 down 1; 14 up 1; 20 2>1 vote 1 0/0 yes",
+        "10 0>1 vote 1 0/0 yes; 15 0>1 append 1 0/0 yes; 20 2>1 vote 1 0/0 yes; \
+         25 2>1 append 1 0/0 yes",
+        "10 0>1 vote 2 0/0 yes; 20 2>1 vote 3 0/0 no; 25 2>1 append 3 0/0 yes",
+        "10 0>2 vote 4 0/0 yes; 20 1>2 vote 3 0/0 yes",
+    ];
+    for earlier in earlier_violations {
+        assert!(!diagnose_failure_of(2, earlier).contains("term 15"));
+        let text = diagnose_failure_of(2, &format!("{earlier}; {TWO_LEADERS}"));
+        let expected = "Why: double vote. Server 1 voted for two candidates in term 15.\n";
+        assert!(text.starts_with(expected), "{earlier}\n{text}");
+    }
+}
+
+#[test]
+fn lost_term_beats_the_double_vote_that_it_allowed() {
+    let script = format!("{TWO_LEADERS}; 510 down 1; 515 up 1; 520 1>2 vote 3 0/0 no");
+    let text = diagnose_failure_of(2, &script);
+    assert!(text.starts_with("Why: term lost. Server 1"), "{text}");
+}
+
+#[test]
+fn harmless_double_vote_explains_a_failure_only_if_nothing_else_does() {
+    let double_vote = "10 0>1 vote 1 0/0 yes; 20 2>1 vote 1 0/0 yes";
+    assert!(diagnose_failure_of(0, double_vote).contains("did no harm"));
+    let text = diagnose_failure_of(0, &format!("{double_vote}; 100*30+10 0>1 vote 4++ 0/0 no"));
+    assert!(text.contains("only 10 ms later"), "{text}");
 }

@@ -419,3 +419,27 @@ fn term_that_always_equals_the_senders_number_is_still_found() {
         (RpcKind::Append, Some(2))
     );
 }
+
+#[test]
+fn snapshot_index_is_not_taken_for_a_term_that_equals_the_leaders_number() {
+    // Server 1 leads term 1, and later the term that equals the index of its snapshot.
+    for index in 2..12 {
+        let mut truth = recording_from_script(&format!(
+            "5 1>0 append 1 0/0 [1] yes; 10 1>2 snapshot 1 {index}/1 yes; \
+             3005 1>0 append {index} 1/1 yes"
+        ));
+        for (millis, term) in [(4, 1), (20, 1), (3004, index)] {
+            let at = millis * MILLISECOND;
+            let is_leader = true;
+            let state = ServerState { term, is_leader };
+            truth.servers.record_state(at, at, 1, state);
+        }
+        for (name, format) in FORMATS {
+            let term = read_back(&truth, format).rpcs[1].term;
+            assert!(
+                term.is_none_or(|term| term == 1),
+                "{name}, index {index}: {term:?}"
+            );
+        }
+    }
+}

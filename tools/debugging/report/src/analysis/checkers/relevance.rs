@@ -1,0 +1,106 @@
+//! Decides which of several violations of Raft's rules best explains a failure.
+//!
+//! A solution with one bug often breaks a rule several times before any harm is done. The first
+//! violation is then a poor explanation, because it has nothing to do with what the test saw.
+
+use crate::analysis::facts::Role;
+use crate::analysis::inference::Analysis;
+use crate::analysis::raft_rpc::RpcKind;
+use record::Focus;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// How a violation relates to the failure. The best explanation sorts first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Relevance {
+    /// The test saw two leaders in one term, and the violation helped to elect them.
+    LedToFailure,
+    /// The recording does not show whether the violation led to the failure.
+    Unknown,
+    /// The violation had no effect.
+    Harmless,
+}
+
+/// The servers that acted as the leader of each term.
+pub(super) struct Leaders {
+    by_term: BTreeMap<u64, BTreeSet<usize>>,
+    /// The last term in which the server that the failure concerns was one of several leaders.
+    failed_term: Option<u64>,
+}
+
+impl Leaders {
+    pub(super) fn new(analysis: &Analysis<'_>) -> Leaders {
+        let mut by_term: BTreeMap<u64, BTreeSet<usize>> = BTreeMap::new();
+        for fact in &analysis.facts {
+            if fact.role == Role::Leader {
+                by_term.entry(fact.term).or_default().insert(fact.server);
+            }
+        }
+        let is_focus = |server: &usize| analysis.focus == Some(Focus::Server(*server));
+        let failed_term = by_term
+            .iter()
+            .rfind(|(_, leaders)| leaders.len() > 1 && leaders.iter().any(is_focus))
+            .map(|(term, _)| *term);
+        Leaders {
+            by_term,
+            failed_term,
+        }
+    }
+
+    fn has_led(&self, server: usize, term: u64) -> bool {
+        let leaders = self.by_term.get(&term);
+        leaders.is_some_and(|leaders| leaders.contains(&server))
+    }
+
+    /// Rates a violation by which a server became the leader of `term`.
+    pub(super) fn rate_election(&self, term: u64) -> Relevance {
+        if self.failed_term == Some(term) {
+            Relevance::LedToFailure
+        } else {
+            Relevance::Unknown
+        }
+    }
+
+    /// Rates one server's votes for both `candidates` in `term`.
+    pub(super) fn rate_double_vote(
+        &self,
+        analysis: &Analysis<'_>,
+        term: u64,
+        candidates: [usize; 2],
+    ) -> Relevance {
+        if candidates.iter().all(|server| self.has_led(*server, term)) {
+            self.rate_election(term)
+        } else if analysis.is_complete {
+            Relevance::Harmless
+        } else {
+            Relevance::Unknown
+        }
+    }
+
+    /// Rates a server's return from `newer_term` to `older_term`, which may let it vote again in
+    /// any term in between.
+    pub(super) fn rate_lost_term(
+        &self,
+        analysis: &Analysis<'_>,
+        server: usize,
+        older_term: u64,
+        newer_term: u64,
+    ) -> Relevance {
+        let lost_terms = older_term + 1..=newer_term;
+        let Some(term) = self.failed_term.filter(|term| lost_terms.contains(term)) else {
+            return Relevance::Unknown;
+        };
+        let has_voted_for = |leader: &usize| {
+            *leader == server
+                || analysis.rpcs.iter().any(|rpc| {
+                    (rpc.kind, rpc.term) == (RpcKind::Vote, Some(term))
+                        && (rpc.from, rpc.to) == (*leader, server)
+                        && rpc.is_accepted()
+                })
+        };
+        if self.by_term[&term].iter().all(has_voted_for) {
+            Relevance::LedToFailure
+        } else {
+            Relevance::Unknown
+        }
+    }
+}
