@@ -30,6 +30,7 @@ pub(crate) mod rule_counts;
 mod service_evidence;
 #[cfg(test)]
 mod soundness_tests;
+mod split_votes;
 mod terms;
 #[cfg(test)]
 mod tests;
@@ -181,7 +182,7 @@ const LIVENESS_CHECKERS: &[Checker] = checkers! {
         "Candidates keep winning elections, but none acts as leader.",
     elections::find_wrongly_denied_votes:
         "A server denies its vote without a reason, term after term.",
-    elections::find_repeated_split_votes:
+    split_votes::find_repeated_split_votes:
         "Most servers become candidates at the same time, term after term.",
     catch_up::find_follower_rejecting_matching_log:
         "A follower keeps rejecting AppendEntries although its log matches.",

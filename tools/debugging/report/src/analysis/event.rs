@@ -129,8 +129,8 @@ impl RaftRpc {
             number: self.number,
             is_reply: true,
         };
-        Event::new(self.answered.unwrap_or(self.sent), anchor, description)
-            .in_handler_of(self.number)
+        let at = self.answered.or(self.arrived).unwrap_or(self.sent);
+        Event::new(at, anchor, description).in_handler_of(self.number)
     }
 }
 

@@ -13,6 +13,7 @@
 //! | `9 saves 1` | Server 1 persists a snapshot. |
 //! | `9 state 1 4` | `get_state()` on server 1 returns term 4. |
 //! | `9 shutdown begins` | The test stops the cluster. |
+//! | `0 servers 5` | The cluster has five servers instead of three. |
 //! | `0 without snapshots` | The servers take no snapshots in this test. |
 //! | `12 0>1 append 3 6/2 yes` | Server 0 sends AppendEntries to server 1 in term 3. |
 //! | `500*30+2 0>1 vote 4++ 1/1 no` | 30 RPCs, 2 ms apart, in terms 4, 5, ... (`--` counts down). |
@@ -32,6 +33,7 @@
 //! | `=5` | The receiver's commit index is 5. |
 //! | `+9` | The request is delayed by 9 ms. |
 //! | `~9` | The handler stalls for 9 ms. |
+//! | `running` | The handler has not returned when the test ends. |
 //! | `piece` | The request carries only one chunk of a snapshot. |
 //! | `short` | The request consists of just two integers. |
 //!
@@ -71,6 +73,13 @@ pub(crate) fn recording_from_script(script: &str) -> Recording {
                 servers.record_service_event(parse_service_event(at, &words[1..]));
             }
             "saves" => servers.record_snapshot(at, parse_number(words[2]), None),
+            "servers" => {
+                let count = parse_number(words[2]);
+                for server in servers.count..count {
+                    servers.record_lifecycle(at, server, true);
+                }
+                servers.count = count;
+            }
             "shutdown" => servers.stopped_at = Some(at),
             "without" => servers.has_snapshots = false,
             "start" | "apply" => {
@@ -230,6 +239,14 @@ fn parse_rpc(sent: Duration, words: &[&str]) -> RaftRpc {
     let arrived = sent + delay;
     let answered = arrived + stall + MILLISECOND;
     rpc.arrived = Some(arrived);
+    if options.contains(&"running") {
+        return RaftRpc {
+            has_reply: false,
+            is_granted: None,
+            reply_term: None,
+            ..rpc
+        };
+    }
     rpc.answered = Some(answered);
     rpc.ended = Some(answered + MILLISECOND);
     rpc

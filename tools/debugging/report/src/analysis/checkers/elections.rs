@@ -10,8 +10,7 @@ use crate::analysis::raft_rpc::{RaftRpc, RpcKind};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-/// Two messages that are sent within this time count as simultaneous. Servers with random timeouts
-/// rarely start elections this close together, and never in [`MIN_REPEATED_ROUNDS`] terms in a row.
+/// Two messages that are sent within this time count as simultaneous.
 const SIMULTANEOUS_SEND_WINDOW: Duration = Duration::from_millis(10);
 
 /// A lower bound for the election timeout of any reasonable solution.
@@ -19,10 +18,6 @@ const MIN_ELECTION_TIMEOUT: Duration = Duration::from_millis(75);
 
 /// A candidate that stays in one term for this long is stuck. The tests wait 5 s for a leader.
 const MIN_STUCK_CANDIDATE_TIME: Duration = Duration::from_secs(4);
-
-/// Split votes that are further apart than this do not form a streak. All servers may have been
-/// paused in between, which makes their timers expire together.
-const MAX_SPLIT_VOTE_INTERVAL: Duration = Duration::from_millis(600);
 
 /// A server may ignore candidates for this long after its last contact with a leader.
 const MAX_LEADER_LEASE: Duration = Duration::from_secs(1);
@@ -390,72 +385,6 @@ fn had_time_to_lead(analysis: &Analysis<'_>, win: &RaftRpc) -> bool {
     };
     analysis.incarnations.running_at(winner, deadline) == win.sender_incarnation
         && !analysis.rpcs.iter().any(shows_newer_term)
-}
-
-/// The start of the election in one term.
-#[derive(Default)]
-struct ElectionRound<'a> {
-    /// The term's first RequestVote, and the first one of each candidate that started at the same
-    /// time.
-    simultaneous_requests: Vec<&'a RaftRpc>,
-    has_leader: bool,
-}
-
-/// Finds a series of terms in which most servers became candidates at the same time, which suggests
-/// that their election timeouts are not random enough.
-pub(super) fn find_repeated_split_votes(analysis: &Analysis<'_>) -> Option<Diagnosis> {
-    let mut rounds: BTreeMap<u64, ElectionRound<'_>> = BTreeMap::new();
-    for rpc in analysis
-        .rpcs
-        .iter()
-        .filter(|rpc| rpc.sender_incarnation.is_some())
-    {
-        if rpc.is_from_leader() {
-            rounds.entry(rpc.term?).or_default().has_leader = true;
-        } else if rpc.kind == RpcKind::Vote {
-            let requests = &mut rounds.entry(rpc.term?).or_default().simultaneous_requests;
-            let is_simultaneous_rival = requests.iter().all(|other| {
-                other.from != rpc.from && rpc.sent <= other.sent + SIMULTANEOUS_SEND_WINDOW
-            });
-            if is_simultaneous_rival {
-                requests.push(rpc);
-            }
-        }
-    }
-    let rounds: Vec<(u64, ElectionRound<'_>)> = rounds.into_iter().collect();
-    let is_split = |round: &ElectionRound<'_>| {
-        let candidates = round.simultaneous_requests.len();
-        !round.has_leader && candidates >= 2 && analysis.is_majority(candidates)
-    };
-    let start_time = |round: &ElectionRound<'_>| round.simultaneous_requests[0].sent;
-    let streak = rounds
-        .chunk_by(|(_, round), (_, next)| {
-            is_split(round)
-                && is_split(next)
-                && start_time(next) < start_time(round) + MAX_SPLIT_VOTE_INTERVAL
-        })
-        .max_by_key(|streak| streak.len())?;
-    if streak.len() < MIN_REPEATED_ROUNDS {
-        return None;
-    }
-
-    let (first_term, first_round) = streak.first()?;
-    let (last_term, _) = streak.last()?;
-    let requests = &first_round.simultaneous_requests;
-    let candidates: Vec<String> = requests.iter().map(|rpc| rpc.from.to_string()).collect();
-    let summary = "split votes. Most servers became candidates at the same time, term after term.";
-    let rule = "election timeouts are random, so that split votes are rare (section 5.2)";
-    let cause = format!(
-        "servers {} all sent RequestVote in term {first_term}",
-        candidates.join(", ")
-    );
-    let diagnosis = Diagnosis::new(summary.to_string(), rule)
-        .cause(requests[0].request_event(cause))
-        .note(format!(
-            "this happened in every term up to {last_term}, and no candidate won"
-        ))
-        .help("pick a new random timeout for each election, from a range of at least 150 ms");
-    Some(diagnosis)
 }
 
 /// The term and index of a log's last entry. The derived order is the paper's "more up-to-date".

@@ -15,6 +15,9 @@ use std::time::Duration;
 /// How long a handler that is not stalled takes to return after it has woken the applier.
 const MAX_RETURN_TIME: Duration = Duration::from_millis(1);
 
+/// How long a handler that is not stalled takes to wake the applier.
+const MAX_HANDLING_TIME: Duration = Duration::from_millis(5);
+
 const PERSIST_ENTRIES_RULE: &str =
     "a server persists its log before it acknowledges or commits entries (Figure 2, State)";
 
@@ -652,10 +655,16 @@ fn check_applied_entry(
         let rpcs = analysis.rpcs.iter();
         rpcs.filter(|rpc| rpc.is_from_leader() && rpc.to == server && rpc.has_arrived_by(at))
     };
+    // A wrong apply ends the test at once, often before the handler that caused it has returned.
+    let is_running = |rpc: &RaftRpc| {
+        rpc.answered.is_none()
+            && rpc.commit >= Some(index)
+            && rpc.arrived >= Some(at.saturating_sub(MAX_HANDLING_TIME))
+    };
     let append = received_requests()
-        .filter(|rpc| rpc.kind == RpcKind::Append && rpc.is_accepted())
+        .filter(|rpc| rpc.kind == RpcKind::Append && (rpc.is_accepted() || is_running(rpc)))
         .filter(|rpc| rpc.last_index() >= Some(index))
-        .max_by_key(|rpc| (rpc.term, Reverse(rpc.answered)))?;
+        .max_by_key(|rpc| (rpc.term, rpc.is_accepted(), Reverse(rpc.answered)))?;
     let leader_entry_term = analysis.sender_entry_term(append, index)?;
     // If the handler was still running, the server may have applied the entry before it saw the
     // request. But a handler that was about to return had already advanced commitIndex.
@@ -700,13 +709,18 @@ fn check_applied_entry(
         "conflicting entry. Server {server} applied an entry that it should \
                            have replaced."
     );
+    let verb = if is_running(append) {
+        "received"
+    } else {
+        "accepted"
+    };
     let cause = format!(
-        "server {server} accepted AppendEntries from leader {}, whose entry {index} has term \
+        "server {server} {verb} AppendEntries from leader {}, whose entry {index} has term \
          {leader_entry_term}",
         append.from
     );
     let evidence = format!("server {server} applied entry {index} with term {applied_term}");
-    let restart = analysis.restart_event(server, append.answered?, at);
+    let restart = analysis.restart_event(server, append.answered.unwrap_or(at), at);
     let carried_entry = append.index < Some(index);
     let rule = if restart.is_some() && carried_entry {
         PERSIST_ENTRIES_RULE
@@ -720,6 +734,10 @@ fn check_applied_entry(
         .cause(append.reply_event(cause).with_index(index))
         .evidence(Event::for_command(apply, evidence).with_index(index))
         .help_if(restart.is_some(), PERSIST_ENTRIES_HELP)
+        .help_if(
+            is_running(append),
+            "advance commitIndex only after the consistency check has passed",
+        )
         .help_if(
             !carried_entry,
             "check prevLogIndex and prevLogTerm in every AppendEntries, even a heartbeat",
