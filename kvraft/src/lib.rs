@@ -12,6 +12,48 @@
 //! | [`KVServer::kill`] | stops the server and its threads |
 //!
 //! Students write `client.rs`, `server.rs` and `common.rs`.
+//!
+//! # Example
+//!
+//! A clerk uses a cluster of three servers. This needs a finished part 3A.
+//!
+//! ```no_run
+//! use kvraft::{make_clerk, start_kv_server};
+//! use labrpc::{Network, Server, make_service};
+//! use raft::Persister;
+//! use std::sync::Arc;
+//!
+//! let net = Network::new();
+//! let connect = |from: &str, to: usize| {
+//!     let name = format!("{from} to {to}");
+//!     let end = net.make_end(&name);
+//!     net.connect(&name, to);
+//!     net.enable(&name, true);
+//!     end
+//! };
+//!
+//! let mut servers = Vec::new();
+//! for me in 0..3 {
+//!     let peers = (0..3).map(|to| connect(&format!("server {me}"), to)).collect();
+//!     let kv = start_kv_server(peers, me, Arc::new(Persister::new()), None);
+//!     // Each server answers the RPCs of both clerks and Raft peers.
+//!     let mut server = Server::new();
+//!     server.add_service(make_service(kv.clone()));
+//!     server.add_service(make_service(kv.raft()));
+//!     net.add_server(me, server);
+//!     servers.push(kv);
+//! }
+//!
+//! // The clerk finds the leader, and retries each operation until it succeeds.
+//! let mut clerk = make_clerk((0..3).map(|to| connect("clerk", to)).collect());
+//! clerk.put("greeting", "hello");
+//! clerk.append("greeting", ", Raft");
+//! assert_eq!(clerk.get("greeting"), "hello, Raft");
+//!
+//! for kv in &servers {
+//!     kv.kill();
+//! }
+//! ```
 #![forbid(unsafe_code)]
 #![allow(
     missing_docs,
