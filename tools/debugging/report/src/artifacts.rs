@@ -35,7 +35,7 @@ impl fmt::Display for Artifacts {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Artifacts::Drawn { log, picture } => write!(f, "  log: {log}\n  picture: {picture}"),
-            Artifacts::NotDrawn { why } => write!(f, "  no picture: {why}"),
+            Artifacts::NotDrawn { why } => write!(f, "  no failure report: {why}"),
         }
     }
 }

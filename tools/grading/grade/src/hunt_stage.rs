@@ -113,7 +113,7 @@ fn run_and_confirm_failure(run_trial: &dyn Fn() -> TrialOutcome) -> TrialOutcome
         Some(repeated) if first_line(&repeated) == first_line(message) => first_outcome,
         _ => TrialOutcome {
             warning: Some(format!(
-                "a trial failed once but not when repeated, so it costs no points: {}",
+                "a run failed once but not when repeated, so it costs no points: {}",
                 first_line(message)
             )),
             ..TrialOutcome::default()
@@ -130,9 +130,9 @@ pub fn summarize_search(result: &SearchResult, requested: Duration) -> String {
     let trials = result.runs;
     let seconds = result.took.as_secs_f64();
     if result.failure.is_some() {
-        return format!("trial {} failed after {seconds:.1} s", trials + 1);
+        return format!("run {} failed after {seconds:.1} s", trials + 1);
     }
-    let mut summary = format!("no failures in {trials} trials ({seconds:.1} s)");
+    let mut summary = format!("no failures in {trials} runs ({seconds:.1} s)");
     if result.took < requested {
         let requested = requested.as_secs();
         summary += &format!("; there was no time for the full {requested} s");

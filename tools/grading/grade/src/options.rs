@@ -117,7 +117,7 @@ pub struct Options {
     /// otherwise the value of --seeds.
     #[arg(long, value_name = "N")]
     long_seeds: Option<u32>,
-    /// After the tests, hunt for bugs with short simulated trials for this many seconds (see
+    /// After the tests, hunt for bugs with short simulated runs for this many seconds (see
     /// docs/hunt.md).
     #[arg(long, value_name = "SECONDS", value_parser = value_parser!(u64).range(1..))]
     hunt: Option<u64>,

@@ -72,7 +72,7 @@ fn parse_breakpoint(text: &str) -> Result<DebuggerStop, &'static str> {
 
 /// The entry point of a hunt binary.
 ///
-/// The exit code is 0 if all trials passed, 1 if one failed, and 2 if the hunt could not run.
+/// The exit code is 0 if all runs passed, 1 if one failed, and 2 if the hunt could not run.
 pub fn main(target: &'static HuntTarget) -> ExitCode {
     if harness::is_child() {
         return harness::run(std::slice::from_ref(&target.test));

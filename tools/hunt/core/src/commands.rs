@@ -100,7 +100,7 @@ fn print_failure(runner: &TrialRunner, failure: &Failure) {
     );
     match report_location {
         Some(location) => println!("{location}"),
-        None => println!("  no picture: replaying this seed gave a different run"),
+        None => println!("  no failure report: replaying this seed gave a different run"),
     }
 }
 

@@ -24,9 +24,9 @@ pub fn hunt_failure_instructions(part: Part, failure: &Failure) -> String {
         format!("{label}, with seed {}:\n  {}\n", trial.seed, trial.scenario)
     };
     let smallest = &failure.smallest;
-    let mut text = describe("The first trial that failed", &failure.first);
+    let mut text = describe("The first run that failed", &failure.first);
     if smallest.scenario != failure.first.scenario {
-        text += &describe("The smallest trial that failed in the same way", smallest);
+        text += &describe("The smallest run that failed in the same way", smallest);
     }
 
     let lab_arg = format!("LAB={part}");
@@ -38,7 +38,7 @@ pub fn hunt_failure_instructions(part: Part, failure: &Failure) -> String {
     text += &format!(
         "See docs/hunt.md for how to read a scenario.\n\
          To try this scenario with many seeds on your own Linux machine, run:\n  {hunt_command}\n\
-         To replay only this trial, run:\n  {replay_command}\n\
+         To replay only this run, use:\n  {replay_command}\n\
          {SEED_PORTABILITY_NOTE}\n\
          If neither command fails, try all scenarios with: make hunt {lab_arg}"
     );

@@ -222,7 +222,7 @@ test                              result seconds     RPCs operations points
 10 restarts one client            FAIL                                    0
     it: \"hung\"\u{fffd}[2J
 hunt                              FAIL       2.0                         -2
-    trial 8 failed after 2.0 s
+    run 8 failed after 2.0 s
     Election Safety: two leaders
 3 of 7.5 points
 The hunt found a bug, so 2 points were deducted from the last tests that earned any.
@@ -296,7 +296,7 @@ fn a_clean_or_skipped_hunt_costs_no_points() {
     for (scoreboard, summary, stage_count) in [
         (
             scoreboard_with_hunt(90, 20, None),
-            "no failures in 90 trials (20.0 s)\n",
+            "no failures in 90 runs (20.0 s)\n",
             3,
         ),
         (
