@@ -4,13 +4,12 @@
 use map::{assert_no_problems, read_file, tracked_files};
 use std::collections::BTreeSet;
 
-const PAGES: [&str; 8] = [
+const PAGES: [&str; 7] = [
     "README.md",
     "course/README.md",
     "course/docs/autograders.md",
     "course/docs/class.md",
     "course/docs/grading-policies.md",
-    "course/docs/instructor.md",
     "course/docs/options.md",
     "course/docs/security.md",
 ];

@@ -79,7 +79,7 @@ fn format_points_row(group: &[GradedTest]) -> String {
         label += &format!(" to {}", test_number(last));
     }
     if first.is_extra_credit {
-        label += ", extra credit";
+        label += ", bonus tests";
     }
     format!("| {label} | {} | {} |", first.points, total_points(group))
 }
@@ -100,7 +100,7 @@ fn assignments_state_the_points_of_each_test() {
     }
 }
 
-/// Formats a part's points as the instructor guide shows them.
+/// Formats a part's points as `course/README.md` shows them.
 fn describe_points(part: Part) -> String {
     let total = total_points(part.tests());
     if part == Part::Lab3A {
@@ -113,10 +113,10 @@ fn describe_points(part: Part) -> String {
 
 #[test]
 fn instructor_guide_states_the_test_count_and_points_of_each_part() {
-    let text = read_file("course/docs/instructor.md");
+    let text = read_file("course/README.md");
     let mut row_count = 0;
     for line in text.lines() {
-        let [names, _topic, counts, points, _submission] = table_cells(line)[..] else {
+        let [names, _topic, _time, counts, points, _submission] = table_cells(line)[..] else {
             continue;
         };
         let parts: Result<Vec<Part>, _> = names

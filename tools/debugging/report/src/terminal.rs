@@ -146,7 +146,7 @@ pub fn format_event_history(
     }
     if history.needs_naming_hints {
         text += "\nSome RPCs could not be read, so fewer bugs can be diagnosed. See \
-                 docs/reading-failures.md.";
+                 docs/reference/diagnoses.md.";
         for gap in &analysis.gaps {
             text += "\n";
             text += &wrap_line("  ", &format!("{gap}."));

@@ -17,7 +17,7 @@ pub(crate) enum FaultTiming {
 ///
 /// Each row gives the variant, its name in scenarios, its [`FaultTiming`], the longest message
 /// delay that it causes in milliseconds, its two sampling weights, and its description in
-/// docs/faults.md.
+/// docs/reference/faults.md.
 ///
 /// The retired faults follow the table. Scenarios may still name them, and get `adaptive` instead.
 macro_rules! faults {
@@ -67,7 +67,7 @@ macro_rules! faults {
                 }
             }
 
-            /// The fault's description for students, as it appears in docs/faults.md.
+            /// The fault's description for students, as it appears in docs/reference/faults.md.
             pub fn description(self) -> &'static str {
                 match self {
                     $(Fault::$variant => $description,)*

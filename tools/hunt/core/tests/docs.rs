@@ -16,7 +16,7 @@ fn read_workspace_file(file: &str) -> String {
 
 #[test]
 fn hunt_manual_describes_every_fault() {
-    let page = read_workspace_file("docs/faults.md");
+    let page = read_workspace_file("docs/reference/faults.md");
     let row = |fault: Fault| format!("| `{}` | {} |", fault.name(), fault.description());
     let missing: Vec<String> = Fault::ALL
         .into_iter()
@@ -25,7 +25,7 @@ fn hunt_manual_describes_every_fault() {
         .collect();
     assert!(
         missing.is_empty(),
-        "docs/faults.md lacks these rows:\n{}",
+        "docs/reference/faults.md lacks these rows:\n{}",
         missing.join("\n")
     );
 }

@@ -11,7 +11,8 @@ use std::collections::BTreeMap;
 use std::num::NonZeroU64;
 use std::path::PathBuf;
 
-/// A `LAB_*` environment variable. A test checks that `docs/variables.md` has a matching row.
+/// A `LAB_*` environment variable. A test checks that `docs/variables.md` has a matching row, or
+/// `course/docs/architecture.md` if the variable is for maintainers.
 pub struct Variable {
     /// The variable's name.
     pub name: &'static str,
@@ -23,7 +24,7 @@ pub struct Variable {
     pub meaning: &'static str,
     /// Whether the variable requires `LAB_SIM=1`.
     pub is_for_simulations: bool,
-    /// Whether the variable is documented in the section for maintainers.
+    /// Whether the variable is only for maintainers, so that the students' manual omits it.
     pub is_for_maintainers: bool,
     apply: ApplyVariableFn,
 }
@@ -108,8 +109,8 @@ pub const VARIABLES: &[Variable] = &[
     },
     Variable {
         name: "LAB_STEPS",
-        meaning: "Adds timed [steps](play.md) to the test, such as crashing a server.",
-        values: "steps, such as '1.5 crash 1; 2.5 restart 1'",
+        meaning: "Adds timed [steps](play.md#steps) to the test, such as crashing a server.",
+        values: "steps, such as `'1.5 crash 1; 2.5 restart 1'`",
         default: "none",
         is_for_simulations: true,
         is_for_maintainers: false,
@@ -135,7 +136,7 @@ pub const VARIABLES: &[Variable] = &[
     },
     Variable {
         name: "LAB_PICTURE",
-        meaning: "Writes the [HTML report](reading-failures.md) for tests that pass, too.",
+        meaning: "Writes the [failure report](reading-failures.md) for tests that pass, too.",
         values: "1",
         default: "only for tests that fail",
         is_for_simulations: false,

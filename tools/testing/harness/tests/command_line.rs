@@ -274,9 +274,15 @@ fn very_long_output_line_is_forwarded() {
 
 #[test]
 fn docs_list_every_environment_variable() {
-    let path = lab::workspace_root().unwrap().join("docs/variables.md");
-    let docs = std::fs::read_to_string(path).unwrap();
-    for is_maintainers_table in [false, true] {
+    let workspace = lab::workspace_root().unwrap();
+    for (page, is_maintainers_table) in [
+        ("docs/variables.md", false),
+        ("course/docs/architecture.md", true),
+    ] {
+        if is_maintainers_table && !workspace.join("course").exists() {
+            continue; // The handout has no pages for maintainers.
+        }
+        let docs = std::fs::read_to_string(workspace.join(page)).unwrap();
         let mut rows = String::new();
         for variable in harness::VARIABLES {
             if variable.is_for_maintainers == is_maintainers_table {
@@ -293,7 +299,7 @@ fn docs_list_every_environment_variable() {
         }
         assert!(
             docs.contains(&format!("| --- |\n{rows}\n")),
-            "docs/variables.md must have a table with exactly these rows:\n{rows}"
+            "{page} must have a table with exactly these rows:\n{rows}"
         );
     }
 }

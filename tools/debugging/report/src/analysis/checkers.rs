@@ -46,7 +46,7 @@ struct Checker {
     /// survey prints it.
     name: &'static str,
     check: fn(&CheckerInput<'_, '_>) -> Option<Diagnosis>,
-    /// The line that describes the bug in docs/reading-failures.md.
+    /// The line that describes the bug in docs/reference/diagnoses.md.
     #[cfg(test)]
     manual_entry: &'static str,
 }

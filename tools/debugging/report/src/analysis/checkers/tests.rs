@@ -212,7 +212,7 @@ fn each_checker_gives_the_expected_diagnosis_for_its_scripts() {
 fn manual_lists_every_checker() {
     let path = concat!(
         env!("CARGO_MANIFEST_DIR"),
-        "/../../../docs/reading-failures.md"
+        "/../../../docs/reference/diagnoses.md"
     );
     let manual = std::fs::read_to_string(path).unwrap();
     let missing: Vec<String> = all_checkers()
@@ -221,7 +221,7 @@ fn manual_lists_every_checker() {
         .collect();
     assert!(
         missing.is_empty(),
-        "add these lines to docs/reading-failures.md:\n{}",
+        "add these lines to docs/reference/diagnoses.md:\n{}",
         missing.join("\n")
     );
 }
