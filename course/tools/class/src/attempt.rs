@@ -7,28 +7,32 @@ use crate::matching::Claim;
 use crate::submission::Submission;
 use grade::lab::Lab;
 
-/// An upload that is, or may be, by a given student.
+/// A row of the ledger: an upload that a given student made, or may have made.
 pub struct Attempt {
-    /// The upload's index in the export. The members of a group share it.
+    /// The upload's index among all uploads of the class. The members of a group share it.
     pub id: usize,
     pub submission: Submission,
     /// The upload's name in the ledger.
     pub file: String,
+    /// Why the upload is attributed to the student.
     pub claim: Claim,
-    /// The names of the students whose upload it may be, if the claim is not certain.
+    /// The names of all students who may have made the upload, for use if the claim is not certain.
     pub possible_authors: String,
-    /// The line of the corrections that gives this upload or its account to the student.
+    /// The number of the correction line that assigns this upload, or its account, to the student.
     pub assigned_on_line: Option<usize>,
-    /// The last line that says whether this upload counts.
+    /// The last correction line that says whether this upload counts.
     pub verdict: Option<Verdict>,
-    /// A line that said whether an earlier upload with this name counts.
+    /// The number of a correction line that says whether a file with this name counts, but that was
+    /// written before this upload arrived.
     pub outdated_verdict_line: Option<usize>,
-    /// How late the instructor says that it is.
+    /// The number of days late, if a correction sets it.
     pub days_late: Option<Corrected<u32>>,
     /// The lateness after any extension.
     pub late: LateFinding,
-    /// Whether the lateness is unknown only because the extension is a date.
+    /// Whether the lateness is unknown only because the extension is a date, which cannot be
+    /// subtracted from a number of days late.
     pub needs_extension_in_days: bool,
+    /// Whether Moodle's worksheet says that the student uploaded files without submitting them.
     pub is_draft: bool,
     /// Whether it is a commit whose author also committed to another student's clone.
     pub may_be_by_staff: bool,
@@ -41,9 +45,9 @@ pub enum Decision {
     Counts,
     /// Another upload is newer, or arrived with it and has the solution.
     Superseded,
-    /// It is a late commit that left the solution as it was.
+    /// It is a late commit that did not change the solution.
     Unchanged,
-    /// The instructor gave another account's upload to the student.
+    /// The instructor assigned another account's upload to the student.
     Overridden,
     /// The instructor chose another upload.
     NotChosen,
@@ -53,18 +57,18 @@ pub enum Decision {
     Inactive,
     /// The late policy does not accept it.
     TooLate,
-    /// It depends on the answer to a question.
+    /// It has not been decided yet, or it depends on the instructor's answer to a question.
     Undecided,
 }
 
 impl Attempt {
-    /// Returns whether a correction gives this submission to the student.
+    /// Returns whether a correction assigns this upload to the student.
     pub fn is_assigned(&self) -> bool {
         self.assigned_on_line.is_some()
     }
 
     /// Returns whether nothing has ruled this attempt in or out yet.
-    pub fn is_open(&self) -> bool {
+    pub fn is_undecided(&self) -> bool {
         self.decision == Decision::Undecided
     }
 
@@ -77,8 +81,8 @@ impl Attempt {
         solution.is_some() && solution == other.submission.read_solution(lab)
     }
 
-    /// Returns whether the facts show that this upload came after `other`. If neither came after
-    /// the other, their order is unknown.
+    /// Returns whether this upload is known to have come after `other`. If this is false in both
+    /// directions, their order is unknown.
     pub fn is_newer_than(&self, other: &Attempt) -> bool {
         let a = &self.submission;
         let b = &other.submission;
@@ -114,14 +118,15 @@ impl Attempt {
     }
 }
 
-/// Returns those of the `candidates` than which none is newer. These are indexes into `attempts`.
+/// Returns the newest of the `candidates`, which are indexes into `attempts`. Returns several if
+/// their order is unknown.
 pub fn find_newest(attempts: &[Attempt], candidates: &[usize]) -> Vec<usize> {
     let is_newest = |&index: &usize| {
         let is_newer = |&other: &usize| attempts[other].is_newer_than(&attempts[index]);
         !candidates.iter().any(is_newer)
     };
     let newest: Vec<usize> = candidates.iter().copied().filter(is_newest).collect();
-    // If the facts contradict each other, they order nothing.
+    // If each candidate seems older than another, the evidence is contradictory, so all are tied.
     if newest.is_empty() {
         candidates.to_vec()
     } else {
@@ -130,7 +135,7 @@ pub fn find_newest(attempts: &[Attempt], candidates: &[usize]) -> Vec<usize> {
 }
 
 /// Returns the indexes of the attempts that satisfy `is_match`.
-pub fn select(attempts: &[Attempt], is_match: impl Fn(&Attempt) -> bool) -> Vec<usize> {
+pub fn indexes_where(attempts: &[Attempt], is_match: impl Fn(&Attempt) -> bool) -> Vec<usize> {
     let indexes = 0..attempts.len();
     indexes.filter(|&i| is_match(&attempts[i])).collect()
 }

@@ -55,7 +55,7 @@ impl<'a> GradeExport<'a> {
         normalize_name(self.cell(student, self.total_column)) == "zeroed"
     }
 
-    /// Returns the time of the student's latest submission, or else why it is unknown.
+    /// Returns the time of the student's latest submission. The error says why it is unknown.
     pub fn time(&self, student: usize) -> Result<Timestamp, String> {
         let text = self.cell(student, self.time_column);
         parse_time_with_offset(text).ok_or_else(|| {
@@ -73,7 +73,8 @@ impl<'a> GradeExport<'a> {
     }
 }
 
-/// Returns the index of the highest version that the account `email` submitted to Autolab.
+/// Returns the index in `submissions` of the highest version that the account `email` submitted to
+/// Autolab.
 pub fn find_latest(submissions: &[Submission], email: &str) -> Option<usize> {
     let email = normalize_id(email);
     (0..submissions.len())

@@ -8,10 +8,10 @@
 use crate::attempt::Attempt;
 use crate::autolab_export::{GradeExport, account_email, find_latest};
 use crate::autolab_problems::Problems;
-use crate::corrections::Subjects;
+use crate::corrections::ClassData;
 use crate::grades::{Grade, Status, round};
 use crate::lateness::{Lateness, days_late};
-use crate::ledger::{Ledger, Record};
+use crate::ledger::{Ledger, StudentRecord};
 use crate::ledger_view::abbreviate;
 use crate::table_reader::{Row, Table};
 use crate::table_writer::{escape_formula, to_csv};
@@ -68,22 +68,22 @@ impl Caveat {
     }
 }
 
-/// Converts the grades of a class that uses Autolab.
+/// Converts a class's grades into the file that Autolab imports.
 pub struct AutolabImport<'a> {
-    subjects: &'a Subjects<'a>,
+    data: &'a ClassData<'a>,
     export: Option<GradeExport<'a>>,
     problems: Problems,
 }
 
 /// The rows to import, and the students to whom each caveat applies.
 #[derive(Default)]
-struct Sheet {
+struct ImportTable {
     rows: Vec<Row>,
     caveats: BTreeMap<Caveat, Vec<String>>,
 }
 
 /// The submission that receives a student's scores in Autolab.
-enum Target<'a> {
+enum TargetSubmission<'a> {
     /// Autolab creates an empty submission, which is on time.
     New,
     Attempt(&'a Attempt),
@@ -91,12 +91,12 @@ enum Target<'a> {
     Unlisted,
 }
 
-impl Target<'_> {
+impl TargetSubmission<'_> {
     fn lateness(&self) -> Lateness {
         match self {
-            Target::New => Lateness::ON_TIME,
-            Target::Attempt(attempt) => attempt.late.lateness,
-            Target::Unlisted => Lateness::Unknown,
+            TargetSubmission::New => Lateness::ON_TIME,
+            TargetSubmission::Attempt(attempt) => attempt.late.lateness,
+            TargetSubmission::Unlisted => Lateness::Unknown,
         }
     }
 }
@@ -104,16 +104,16 @@ impl Target<'_> {
 impl<'a> AutolabImport<'a> {
     /// Returns `None` if neither the submissions nor the roster are from Autolab.
     pub fn new(
-        subjects: &'a Subjects<'a>,
+        data: &'a ClassData<'a>,
         export: Option<GradeExport<'a>>,
         options: &Options,
     ) -> Result<Option<AutolabImport<'a>>> {
-        let mut emails = subjects.submissions.iter().filter_map(account_email);
+        let mut emails = data.submissions.iter().filter_map(account_email);
         if export.is_none() && emails.next().is_none() {
             return Ok(None);
         }
         Ok(Some(AutolabImport {
-            subjects,
+            data,
             export,
             problems: Problems::new(options, export)?,
         }))
@@ -122,7 +122,7 @@ impl<'a> AutolabImport<'a> {
     /// Returns the file, or `None` if there is nothing that Autolab could import.
     pub fn to_csv(&self, ledger: &Ledger, grades: &[Grade]) -> Result<Option<Vec<u8>>> {
         let table = Table {
-            rows: self.build_sheet(ledger, grades).rows,
+            rows: self.build_table(ledger, grades).rows,
             separator: b',',
             ..Table::default()
         };
@@ -132,7 +132,7 @@ impl<'a> AutolabImport<'a> {
         to_csv(&table).map(Some)
     }
 
-    /// Names the file, which is at `path`, and lists everything that it does not express.
+    /// Returns lines for the instructor that give the file's `path`, and list the caveats.
     pub fn describe(&self, path: &Path, ledger: &Ledger, grades: &[Grade]) -> Vec<String> {
         let missing = self.problems.missing();
         if !missing.is_empty() {
@@ -142,14 +142,14 @@ impl<'a> AutolabImport<'a> {
                 "  Grade with the assessment's --part, --tests and --extra.".into(),
             ];
         }
-        let sheet = self.build_sheet(ledger, grades);
+        let sheet = self.build_table(ledger, grades);
         let mut heading = "There is no file for Autolab, because it would be empty.".to_string();
         let mut notes = Vec::new();
         if !sheet.rows.is_empty() {
             heading = format!("For Autolab's \"Bulk import grades\": {}", path.display());
             notes = self.problems.describe();
             notes.push("It has unscaled points, to which Autolab applies its late penalty.".into());
-            if self.subjects.policy.has_penalty {
+            if self.data.policy.has_penalty {
                 notes.push(format!(
                     "It assumes the same deadline there, {LATE_PENALTY_PERCENT_PER_DAY}% a day, \
                      and no grace days."
@@ -166,8 +166,8 @@ impl<'a> AutolabImport<'a> {
         lines
     }
 
-    fn build_sheet(&self, ledger: &Ledger, grades: &[Grade]) -> Sheet {
-        let mut sheet = Sheet::default();
+    fn build_table(&self, ledger: &Ledger, grades: &[Grade]) -> ImportTable {
+        let mut sheet = ImportTable::default();
         for (student, (record, grade)) in ledger.records.iter().zip(grades).enumerate() {
             let mut caveats = Vec::new();
             let row = self.build_row(student, record, grade, &mut caveats);
@@ -184,7 +184,7 @@ impl<'a> AutolabImport<'a> {
     fn build_row(
         &self,
         student: usize,
-        record: &Record,
+        record: &StudentRecord,
         grade: &Grade,
         caveats: &mut Vec<Caveat>,
     ) -> Option<Row> {
@@ -234,31 +234,31 @@ impl<'a> AutolabImport<'a> {
     fn find_target<'r>(
         &self,
         student: usize,
-        record: &'r Record,
+        record: &'r StudentRecord,
         email: &str,
         caveats: &mut Vec<Caveat>,
-    ) -> Target<'r> {
-        let Some(id) = find_latest(self.subjects.submissions, email) else {
+    ) -> TargetSubmission<'r> {
+        let Some(id) = find_latest(self.data.submissions, email) else {
             if self.export.is_some_and(|e| e.has_submission(student)) {
                 caveats.push(Caveat::SubmissionNotDownloaded);
-                return Target::Unlisted;
+                return TargetSubmission::Unlisted;
             }
-            return Target::New;
+            return TargetSubmission::New;
         };
         if record.counted().is_none_or(|counted| counted.id != id) {
             caveats.push(Caveat::OtherVersion);
         }
         let Some(attempt) = record.attempts.iter().find(|attempt| attempt.id == id) else {
-            return Target::Unlisted;
+            return TargetSubmission::Unlisted;
         };
         caveats.extend(self.compare_lateness(record, attempt));
-        Target::Attempt(attempt)
+        TargetSubmission::Attempt(attempt)
     }
 
     /// Returns why Autolab may count the days late of `attempt` differently from the ledger.
-    fn compare_lateness(&self, record: &Record, attempt: &Attempt) -> Option<Caveat> {
+    fn compare_lateness(&self, record: &StudentRecord, attempt: &Attempt) -> Option<Caveat> {
         let lateness = attempt.late.lateness;
-        let deadline = self.subjects.policy.deadline.as_ref();
+        let deadline = self.data.policy.deadline.as_ref();
         let Some((time, deadline)) = attempt.submission.time.zip(deadline) else {
             let is_corrected =
                 matches!(lateness, Lateness::Days(_)) || record.corrections.extension.is_some();
@@ -276,20 +276,21 @@ impl<'a> AutolabImport<'a> {
         (days_late(shifted.ok()?, deadline) != days).then_some(Caveat::InLastMinute)
     }
 
-    /// Returns a score for each graded problem. With the late policy, their sum becomes the grade's
-    /// points after Autolab's penalty. Without it, their sum is the grade's points.
+    /// Returns a score for each graded problem. With `--late-rule`, the scores are chosen so that
+    /// their sum equals the grade's points after Autolab has applied its own penalty. Otherwise
+    /// their sum equals the grade's points.
     fn compute_scores(
         &self,
-        record: &Record,
+        record: &StudentRecord,
         grade: &Grade,
-        target: &Target<'_>,
+        target: &TargetSubmission<'_>,
         caveats: &mut Vec<Caveat>,
     ) -> Option<Vec<f64>> {
         let Some((mut scores, points)) = self.test_scores(grade).zip(grade.points) else {
             caveats.push(Caveat::NoGrade);
             return None;
         };
-        let has_penalty = self.subjects.policy.has_penalty;
+        let has_penalty = self.data.policy.has_penalty;
         let total = if has_penalty {
             total_before_penalty(points, target.lateness())
         } else {
@@ -318,7 +319,8 @@ impl<'a> AutolabImport<'a> {
         Some(scores)
     }
 
-    /// Returns the tests' score for each graded problem. They are zero if nothing was submitted.
+    /// Returns the score that the tests gave for each graded problem. All scores are zero if
+    /// nothing was submitted.
     fn test_scores(&self, grade: &Grade) -> Option<Vec<f64>> {
         let graded = &self.problems.graded;
         let Some(scores) = grade.test_scores() else {
@@ -330,7 +332,7 @@ impl<'a> AutolabImport<'a> {
 }
 
 /// Returns the address under which Autolab knows a student.
-fn find_email(record: &Record) -> Option<String> {
+fn find_email(record: &StudentRecord) -> Option<String> {
     // A file that the instructor assigned may come from another student's account.
     let own_attempts = record.attempts.iter().filter(|one| !one.is_assigned());
     let mut accounts = own_attempts

@@ -10,7 +10,7 @@ pub struct Problems {
     pub all: Vec<String>,
     /// The problems for which this run has scores.
     pub graded: Vec<&'static str>,
-    /// Whether `all` is what the grade export lists, and not just what the options imply.
+    /// Whether `all` was read from the grade export. Otherwise it was inferred from the options.
     is_from_export: bool,
 }
 
@@ -37,8 +37,8 @@ impl Problems {
         graded.filter(is_missing).collect()
     }
 
-    /// Spreads one score per graded problem over the cells of all problems. Autolab keeps its own
-    /// score for an empty cell.
+    /// Returns a cell for each problem of the assessment, given a score for each graded problem.
+    /// The other cells are empty, which makes Autolab keep its existing scores.
     pub fn to_cells(&self, scores: &[f64]) -> Vec<String> {
         let to_cell = |problem: &String| {
             let mut scores = self.graded.iter().zip(scores);

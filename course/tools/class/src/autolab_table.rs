@@ -3,7 +3,8 @@
 use crate::identifier::normalize_name;
 use crate::table_reader::Row;
 
-/// The HTML entities that Rails puts into the output of a template, which the export is.
+/// The HTML entities in the export, and their replacements. Autolab renders the export with a Rails
+/// template, which escapes these characters.
 const HTML_ENTITIES: [(&str, &str); 5] = [
     // These are the quotes around a cell.
     ("&quot;", ""),
@@ -13,7 +14,7 @@ const HTML_ENTITIES: [(&str, &str); 5] = [
     ("&amp;", "&"),
 ];
 
-/// Restores names such as O'Brien, if the table with this header row is a grade export.
+/// Decodes the HTML entities in all cells, as in `O&#39;Brien`, if the table is a grade export.
 pub fn decode_entities(rows: &mut [Row], header_row: usize) {
     if find_time_and_total(&rows[header_row]).is_none() {
         return;

@@ -6,12 +6,12 @@ use crate::autolab_import::AutolabImport;
 use crate::cli::Arguments;
 use crate::configuration::Configuration;
 use crate::console::{Console, list_changes};
-use crate::corrections::{Corrections, Reading, Subjects};
+use crate::corrections::{ClassData, Corrections, Semantics};
 use crate::corrections_table::{CORRECTIONS_FILE, CorrectionsTable};
 use crate::grade_book::GradeBook;
 use crate::grade_history::GradeHistory;
-use crate::grades::{Grade, Scheme, Status};
-use crate::intake::{Collected, Intake};
+use crate::grades::{Grade, GradingScheme, Status};
+use crate::intake::{CollectedUploads, Intake};
 use crate::journal::Journal;
 use crate::ledger::Ledger;
 use crate::ledger_view::{self, abbreviate};
@@ -57,7 +57,7 @@ pub fn run(
     let roster = settings.roster.as_deref().map(Roster::read).transpose()?;
     let to_grade_book = |roster| GradeBook::new(roster, settings.column.as_deref());
     let grade_book = roster.as_ref().map(to_grade_book).transpose()?;
-    let scheme = Scheme::new(&options, &settings, grade_book.as_ref())?;
+    let scheme = GradingScheme::new(&options, &settings, grade_book.as_ref())?;
 
     let lab = options.part.lab();
     let excluded = arguments.out.iter().chain(&settings.roster);
@@ -69,16 +69,16 @@ pub fn run(
         lab,
         legacy_ledger: results.as_ref().and_then(LegacyLedger::read),
     };
-    let Collected {
+    let CollectedUploads {
         class,
         found,
-        described_runs,
+        roster_as_of_runs,
     } = intake.collect(&mut journal)?;
-    let subjects = Subjects {
+    let data = ClassData {
         class: &class,
         submissions: &found.submissions,
         claims: &class.match_submissions(&found.submissions),
-        described_runs: &described_runs,
+        roster_as_of_runs: &roster_as_of_runs,
         folder,
         policy: &policy,
     };
@@ -87,17 +87,20 @@ pub fn run(
         results.protect_users_files(folder, &names)?;
     }
     shutdown.check()?;
-    let table = update_corrections(arguments, results.as_ref(), &subjects, &mut journal)?;
-    let ledger = build_ledger(&table, &subjects, grade_book.as_ref(), lab, &mut journal)?;
+    let table = update_corrections(arguments, results.as_ref(), &data, &mut journal)?;
+    let ledger = build_ledger(&table, &data, grade_book.as_ref(), lab, &mut journal)?;
     let ledger_table = ledger_view::table(&ledger, &policy);
     console.print(&ledger_view::summary(&ledger, &found, folder, &policy))?;
     if let Some(results) = &results {
         results.save_settings(&settings)?;
         results.save_journal(&journal)?;
-        results.write(LEDGER_FILE, to_csv(&spreadsheet_table(&ledger_table))?)?;
+        results.write_output(LEDGER_FILE, to_csv(&spreadsheet_table(&ledger_table))?)?;
     }
     if arguments.list {
-        if let Some(advice) = grade_book.as_ref().and_then(|book| scheme.advice(book)) {
+        if let Some(advice) = grade_book
+            .as_ref()
+            .and_then(|book| scheme.scale_advice(book))
+        {
             console.print_line(advice)?;
         }
         console.print(&format!("\n{}", to_aligned_text(&ledger_table)))?;
@@ -120,14 +123,14 @@ pub fn run(
     for solution in regraded.iter().filter_map(|&i| solutions[i].as_ref()) {
         runs.discard(solution)?;
     }
-    console.print_lines(&describe_doubtful_results(&runs, &ledger, &solutions))?;
+    console.print_lines(&describe_untrusted_results(&runs, &ledger, &solutions))?;
     let read_log = |solution: &Option<Solution>| runs.read_log(solution.as_ref()?);
     let autolab_export = roster.as_ref().and_then(GradeExport::from_roster);
     let mut output = Output {
         results,
         ledger: &ledger,
         grade_book: grade_book.as_ref(),
-        autolab: AutolabImport::new(&subjects, autolab_export, &options)?,
+        autolab: AutolabImport::new(&data, autolab_export, &options)?,
         scheme: &scheme,
         policy: &policy,
         assignment: format!("Lab {}", options.part),
@@ -144,11 +147,12 @@ pub fn run(
     finish(arguments, &output, history.as_ref(), console)
 }
 
-/// Reads the corrections, and adds the values of `--is`. It saves them only if they are valid.
+/// Reads the corrections, and adds a line for each file in `--is`. The new lines are saved only if
+/// they are valid.
 fn update_corrections(
     arguments: &Arguments,
     results: Option<&ResultsFolder>,
-    subjects: &Subjects<'_>,
+    data: &ClassData<'_>,
     journal: &mut Journal,
 ) -> Result<CorrectionsTable> {
     let mut table = CorrectionsTable::parse(b"")?;
@@ -158,15 +162,16 @@ fn update_corrections(
         legacy_assignments = results.read_legacy_assignments(&arguments.folder)?;
         table.add_assignments(&legacy_assignments)?;
         let is_legacy = results.lacks_journal() || table.has_legacy_header();
-        // In a folder of an earlier release, the lines are about the uploads in its ledger.
+        // If an earlier release left a ledger, the lines refer to that ledger. They are therefore
+        // dated to the previous run.
         let run = journal.run - u32::from(LegacyLedger::read(results).is_some());
         journal.observe_lines(table.keys(), run, is_legacy);
-        Corrections::resolve(&table, subjects, journal, Reading::Current)?;
+        Corrections::resolve(&table, data, journal, Semantics::Current)?;
     }
     if !arguments.is.is_empty() {
         table.add_assignments(&arguments.is)?;
         journal.observe_lines(table.keys(), journal.run, false);
-        if let Err(error) = Corrections::resolve(&table, subjects, journal, Reading::Current) {
+        if let Err(error) = Corrections::resolve(&table, data, journal, Semantics::Current) {
             bail!("--is: {}", error.root_cause());
         }
     }
@@ -179,28 +184,23 @@ fn update_corrections(
     Ok(table)
 }
 
-/// Builds the ledger, with a question wherever a line of an earlier release has changed its effect.
+/// Builds the ledger. It asks a question wherever a correction that was written for an earlier
+/// release now selects a different upload.
 fn build_ledger(
     table: &CorrectionsTable,
-    subjects: &Subjects<'_>,
+    data: &ClassData<'_>,
     grade_book: Option<&GradeBook<'_>>,
     lab: Lab,
     journal: &mut Journal,
 ) -> Result<Ledger> {
     let has_legacy_lines = journal.lines.values().any(|line| line.is_legacy);
-    let mut build = |reading| -> Result<Ledger> {
-        let corrections = Corrections::resolve(table, subjects, journal, reading)?;
-        Ok(Ledger::build(
-            subjects,
-            &corrections,
-            grade_book,
-            lab,
-            journal,
-        ))
+    let mut build = |semantics| -> Result<Ledger> {
+        let corrections = Corrections::resolve(table, data, journal, semantics)?;
+        Ok(Ledger::build(data, &corrections, grade_book, lab, journal))
     };
-    let mut ledger = build(Reading::Current)?;
+    let mut ledger = build(Semantics::Current)?;
     if has_legacy_lines {
-        ledger.compare_with_legacy(&build(Reading::Legacy)?);
+        ledger.compare_with_legacy(&build(Semantics::Legacy)?);
     }
     let asks_what_counts = |(_, question): &(&str, &Question)| question.column == Some("counts");
     if table.column("counts").is_none() && ledger.questions().iter().any(asks_what_counts) {
@@ -251,8 +251,8 @@ fn find_students_to_regrade(
     Ok(students)
 }
 
-/// Lists the students whose stored results are not reused, although they have scores.
-fn describe_doubtful_results(
+/// Lists the students who are graded again because their stored scores cannot be trusted.
+fn describe_untrusted_results(
     runs: &TestRuns,
     ledger: &Ledger,
     solutions: &[Option<Solution>],
@@ -261,7 +261,7 @@ fn describe_doubtful_results(
     for (record, solution) in ledger.records.iter().zip(solutions) {
         if solution
             .as_ref()
-            .is_some_and(|one| runs.has_doubtful_log(one))
+            .is_some_and(|one| runs.has_only_untrusted_log(one))
         {
             names.push(record.name.clone());
         }
@@ -332,7 +332,7 @@ fn run_tests(
         for &student in &job.students {
             output.logs[student] = Some(log.clone());
             output.write_feedback(student)?;
-            lines.push(progress(&output.grade(student)));
+            lines.push(describe_result(&output.grade(student)));
         }
         output.write_tables()?;
         finished_count += 1;
@@ -388,7 +388,7 @@ fn plan_jobs(output: &Output<'_>) -> Result<Vec<Job>> {
     Ok(jobs)
 }
 
-fn progress(grade: &Grade) -> String {
+fn describe_result(grade: &Grade) -> String {
     match grade.points {
         Some(points) => format!("{}: {points} points", grade.student),
         None => format!("{}: no score, {}", grade.student, grade.reason),
@@ -405,8 +405,8 @@ fn estimate_time_left(elapsed: Duration, finished_count: usize, total: usize) ->
     }
 }
 
-/// Prints the report and the changes. Fails if any grade is missing for a reason that the
-/// instructor has to fix.
+/// Prints the report, and the grades that changed since the last run. Fails if the grader failed on
+/// a submission, or if a question is still open.
 fn finish(
     arguments: &Arguments,
     output: &Output<'_>,

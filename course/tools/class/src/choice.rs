@@ -1,34 +1,35 @@
 //! Chooses the upload that counts. No other code makes that choice.
 
-use crate::attempt::{Attempt, Decision, find_newest, select};
+use crate::attempt::{Attempt, Decision, find_newest, indexes_where};
 use crate::corrections::describe_line;
 use crate::lateness::{LateFinding, Lateness};
 use crate::lms;
 use crate::question::Question;
 use grade::lab::Lab;
 
-/// What the choice among one student's uploads depends on, besides the uploads.
-pub struct Chooser<'a> {
+/// Chooses among one student's uploads.
+pub struct UploadChooser<'a> {
     pub student: &'a str,
     pub lab: Lab,
     /// Whether lateness affects the student's grade.
     pub has_penalty: bool,
-    /// The upload that the instructor chose.
+    /// The index of the attempt that the instructor chose.
     pub chosen: Option<usize>,
     pub overriding_line: Option<OverridingLine>,
 }
 
-/// A line that put one account's uploads in the place of the student's other ones.
+/// A correction line that assigns an account to the student, and thereby rules out the student's
+/// uploads from other accounts.
 #[derive(Clone, Copy)]
 pub struct OverridingLine {
     pub number: usize,
-    /// The last run whose uploads the line's author knew.
+    /// The last run whose uploads the instructor had seen when writing the line.
     pub known_run: u32,
 }
 
-impl Chooser<'_> {
-    /// Returns the attempt whose tests are run, and records a decision for each attempt. That is
-    /// the instructor's choice, or else the newest upload that the late policy accepts.
+impl UploadChooser<'_> {
+    /// Records a decision for each attempt, and returns the index of the attempt to test. That
+    /// attempt is the instructor's choice, or else the newest one that the late policy accepts.
     ///
     /// # Errors
     /// Returns a question if the facts do not settle a choice that could change the grade.
@@ -41,8 +42,8 @@ impl Chooser<'_> {
             None => (self.find_newest_accepted(attempts)?, Decision::Superseded),
         };
         for (index, attempt) in attempts.iter_mut().enumerate() {
-            if attempt.is_open() {
-                attempt.decision = if self.is_refused(attempt) {
+            if attempt.is_undecided() {
+                attempt.decision = if self.is_too_late(attempt) {
                     Decision::TooLate
                 } else if Some(index) == counted {
                     Decision::Counts
@@ -68,11 +69,13 @@ impl Chooser<'_> {
         })
     }
 
-    fn is_refused(&self, attempt: &Attempt) -> bool {
+    /// Returns whether the late policy is in use and does not accept `attempt`.
+    fn is_too_late(&self, attempt: &Attempt) -> bool {
         self.has_penalty && attempt.late.lateness.is_too_late()
     }
 
-    /// Fails if the instructor's choice is out of date, or gives zero although another might not.
+    /// Fails if another upload has appeared since the instructor chose, or if the chosen one is
+    /// missing or may be another student's. Also fails if it is too late while another one is not.
     fn check_instructors_choice(&self, attempts: &[Attempt], index: usize) -> Result<(), Question> {
         let chosen = &attempts[index];
         let Some(verdict) = &chosen.verdict else {
@@ -80,8 +83,8 @@ impl Chooser<'_> {
         };
         let line = describe_line(verdict.line);
         let is_rival = |other: &&Attempt| {
-            let is_available = other.is_open() || other.decision == Decision::Overridden;
-            other.id != chosen.id && is_available && !self.is_refused(other)
+            let is_available = other.is_undecided() || other.decision == Decision::Overridden;
+            other.id != chosen.id && is_available && !self.is_too_late(other)
         };
         let is_new = |other: &&Attempt| {
             let is_assigned_later = other.assigned_on_line > Some(verdict.line)
@@ -93,9 +96,9 @@ impl Chooser<'_> {
             let problem = format!("{line} chose {}, but {} is new", chosen.file, new.file);
             return Err(Question::about_choice(problem, &new.file));
         }
-        check_presence(chosen)?;
-        check_claim(chosen)?;
-        if self.is_refused(chosen) && rivals.next().is_some() {
+        check_not_missing(chosen)?;
+        check_author_is_known(chosen)?;
+        if self.is_too_late(chosen) && rivals.next().is_some() {
             let lateness = chosen.late.lateness;
             let problem = format!("{line} chose {}, which is {lateness}", chosen.file);
             let question = Question::about_file(problem, &chosen.file, "no", "counts");
@@ -105,15 +108,15 @@ impl Chooser<'_> {
     }
 
     fn find_newest_accepted(&self, attempts: &mut [Attempt]) -> Result<Option<usize>, Question> {
-        let open = select(attempts, Attempt::is_open);
+        let open = indexes_where(attempts, Attempt::is_undecided);
         self.check_ownership(attempts, &open)?;
-        let accepted = select(attempts, |one| one.is_open() && !self.is_refused(one));
+        let accepted = indexes_where(attempts, |one| one.is_undecided() && !self.is_too_late(one));
         self.check_overridden(attempts, accepted.is_empty())?;
         if accepted.is_empty() {
             // The student earns nothing, but still gets feedback on the newest submission.
             let present = open.iter().find(|&&i| !attempts[i].submission.is_missing());
             return match (present, open.first()) {
-                (None, Some(&index)) => check_presence(&attempts[index]).map(|()| None),
+                (None, Some(&index)) => check_not_missing(&attempts[index]).map(|()| None),
                 _ => Ok(present.copied()),
             };
         }
@@ -122,7 +125,7 @@ impl Chooser<'_> {
         let index = self.skip_unchanged_commits(attempts, newest, accepted.clone());
         let attempt = &attempts[index];
         let mut earlier = accepted.iter().map(|&other| &attempts[other]);
-        let doubt = if let Some(line) = attempt.outdated_verdict_line {
+        let uncertainty = if let Some(line) = attempt.outdated_verdict_line {
             format!("has changed since {} was written", describe_line(line))
         } else if attempt.is_draft {
             "is a draft that was not submitted in Moodle".to_string()
@@ -141,7 +144,7 @@ impl Chooser<'_> {
         } else {
             return Ok(Some(index));
         };
-        let problem = format!("{} {doubt}", attempt.file);
+        let problem = format!("{} {uncertainty}", attempt.file);
         Err(Question::about_choice(problem, &attempt.file))
     }
 
@@ -149,7 +152,7 @@ impl Chooser<'_> {
     fn check_ownership(&self, attempts: &[Attempt], open: &[usize]) -> Result<(), Question> {
         let mut unassigned = Vec::new();
         for attempt in open.iter().map(|&index| &attempts[index]) {
-            check_claim(attempt)?;
+            check_author_is_known(attempt)?;
             if !attempt.is_assigned() && !attempt.submission.is_missing() {
                 unassigned.push(attempt);
             }
@@ -169,15 +172,16 @@ impl Chooser<'_> {
         }
     }
 
-    /// Fails if an overridden upload is newer than the line that overrides it, or if it is needed
-    /// because none of the overriding ones is accepted.
+    /// Fails if an overridden upload may have to count after all. That is the case if it arrived
+    /// after the overriding line was written, or if `is_needed` says that no other upload is
+    /// accepted.
     fn check_overridden(&self, attempts: &[Attempt], is_needed: bool) -> Result<(), Question> {
         let Some(line) = self.overriding_line else {
             return Ok(());
         };
         let source = describe_line(line.number);
         for attempt in attempts {
-            if attempt.decision != Decision::Overridden || self.is_refused(attempt) {
+            if attempt.decision != Decision::Overridden || self.is_too_late(attempt) {
                 continue;
             }
             let problem = if attempt.submission.identity.first_run > line.known_run {
@@ -201,7 +205,7 @@ impl Chooser<'_> {
     /// Chooses among attempts whose order is unknown. Fails if they could get different grades.
     fn break_tie(&self, attempts: &[Attempt], tied: &[usize]) -> Result<usize, Question> {
         for &index in tied {
-            check_presence(&attempts[index])?;
+            check_not_missing(&attempts[index])?;
         }
         let mut rivals = tied.to_vec();
         if rivals.len() > 1 {
@@ -226,8 +230,10 @@ impl Chooser<'_> {
         }
     }
 
-    /// Goes back from a late commit to the first one with the same solution. A commit can change a
-    /// source file that this lab does not grade.
+    /// If the attempt at `index` is a late commit, returns the index of an `earlier` commit with
+    /// the same solution, going back until one is on time or the solution differs. Otherwise
+    /// returns `index`. This keeps a commit to an ungraded source file from making the solution
+    /// late.
     fn skip_unchanged_commits(
         &self,
         attempts: &mut [Attempt],
@@ -257,8 +263,8 @@ impl Chooser<'_> {
         }
     }
 
-    /// Returns whether `attempt` may be a second file of the attempt `other`. Canvas numbers files,
-    /// not attempts.
+    /// Returns whether `attempt` may be just an extra file that was uploaded together with `other`.
+    /// Canvas's export does not show which files were uploaded together.
     fn may_be_attachment(&self, attempt: &Attempt, other: &Attempt) -> bool {
         let is_from_canvas = |one: &Attempt| *one.submission.system == lms::CANVAS;
         attempt.id != other.id
@@ -270,14 +276,14 @@ impl Chooser<'_> {
     }
 }
 
-fn check_presence(attempt: &Attempt) -> Result<(), Question> {
+fn check_not_missing(attempt: &Attempt) -> Result<(), Question> {
     match &attempt.submission.missing_because {
         Some(cause) => Err(Question::about_missing(&attempt.file, cause)),
         None => Ok(()),
     }
 }
 
-fn check_claim(attempt: &Attempt) -> Result<(), Question> {
+fn check_author_is_known(attempt: &Attempt) -> Result<(), Question> {
     if attempt.claim.is_certain {
         return Ok(());
     }

@@ -52,7 +52,7 @@ impl Layout {
         let email = Some(Column::Identifier(Kind::Email));
         if !columns.contains(&email)
             && let Some(index) = (0..columns.len())
-                .find(|&index| columns[index].is_none() && has_unique(body, index, is_email))
+                .find(|&index| columns[index].is_none() && has_unique_values(body, index, is_email))
         {
             columns[index] = email;
         }
@@ -60,7 +60,10 @@ impl Layout {
         let is_participant = |cell: &str| moodle::participant_number(cell).is_some();
         if let Some(maximum_column) = moodle_maximum_column {
             moodle::identify_columns(&mut columns, maximum_column, body);
-        } else if columns.len() > 1 && columns[0].is_none() && has_unique(body, 0, is_participant) {
+        } else if columns.len() > 1
+            && columns[0].is_none()
+            && has_unique_values(body, 0, is_participant)
+        {
             // A worksheet that uses a scale instead of points has no maximum.
             columns[0] = Some(Column::Identifier(Kind::Id));
             columns[1] = columns[1].or(Some(Column::Identifier(Kind::Name)));
@@ -98,7 +101,7 @@ fn count_identifying(columns: &[Option<Column>]) -> usize {
 }
 
 /// Returns whether a column has values, and they are all different and all valid.
-fn has_unique(rows: &[Row], column: usize, is_valid: fn(&str) -> bool) -> bool {
+fn has_unique_values(rows: &[Row], column: usize, is_valid: fn(&str) -> bool) -> bool {
     let mut seen = HashSet::new();
     let cells = rows.iter().map(|row| cell(row, column));
     let mut values = cells.filter(|cell| !cell.is_empty());

@@ -68,8 +68,9 @@ impl Configuration {
     }
 }
 
-/// Fails if the results folder belongs to another part, whose corrections and deadline would apply.
-/// `stored_args` are the options after `--` of the last run that graded.
+/// Fails if the results folder was used for another part of the lab, because that part's
+/// corrections and deadline would be applied to this one. `stored_args` are the options after `--`
+/// of the last run that graded.
 fn check_part(
     arguments: &Arguments,
     options: &Options,

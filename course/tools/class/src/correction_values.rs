@@ -53,26 +53,26 @@ pub fn parse_extension(text: &str, policy: &LatePolicy) -> Result<Extension> {
     }
     let parse = |text: &str| parse_deadline(text, &policy.zone);
     // The parser for `--due` would take the 26 in 3.12.26 for a year of the first century.
-    let mut readings: Vec<ZonedDateTime> = match parse(text).filter(|time| time.year() >= 2000) {
+    let mut candidates: Vec<ZonedDateTime> = match parse(text).filter(|time| time.year() >= 2000) {
         Some(time) => vec![time],
         None => {
-            let readings = spreadsheet_date::list_readings(text);
-            readings.iter().filter_map(|text| parse(text)).collect()
+            let candidates = spreadsheet_date::list_interpretations(text);
+            candidates.iter().filter_map(|text| parse(text)).collect()
         }
     };
     if let Some(deadline) = &policy.deadline
-        && !readings.is_empty()
+        && !candidates.is_empty()
     {
-        let is_ambiguous = readings.len() > 1;
-        readings.retain(|until| {
+        let is_ambiguous = candidates.len() > 1;
+        candidates.retain(|until| {
             let is_too_far = f64::from(days_late(until.timestamp(), deadline)) > MAX_DAYS;
             until >= deadline && !(is_ambiguous && is_too_far)
         });
-        if readings.is_empty() {
+        if candidates.is_empty() {
             bail!("this is before the deadline, {}", format_time(deadline));
         }
     }
-    match &readings[..] {
+    match &candidates[..] {
         [] => bail!("expected a whole number of days, or a date such as 2026-12-03"),
         [until] => Ok(Extension::Until(until.clone())),
         [first, second, ..] => bail!(

@@ -45,24 +45,25 @@ pub struct StudentCorrections {
     pub comment: Option<Corrected<String>>,
 }
 
-/// The uploads that the `file` cell of a line names.
+/// The uploads that the `file` cell of a line refers to, as indexes into
+/// [`ClassData::submissions`].
 #[derive(Clone, Debug)]
 pub struct NamedUploads {
     /// The uploads that had this name when the line was written. A folder can hold several.
-    pub bound: Vec<usize>,
-    /// The uploads that have got this name since.
+    pub known: Vec<usize>,
+    /// The uploads with this name that arrived after the line was written.
     pub later: Vec<usize>,
-    /// The last run whose uploads the line's author knew.
+    /// The last run whose uploads the instructor had seen when writing the line.
     pub known_run: u32,
 }
 
-/// A line that says whose a file and the other uploads of its account are.
+/// A line that assigns a file, and the other uploads of its account, to some students.
 #[derive(Clone, Debug)]
 pub struct Assignment {
     pub file: NamedUploads,
     /// The owners. An empty list discards the uploads.
     pub students: Vec<usize>,
-    /// Whether these uploads take the place of the owners' other ones.
+    /// Whether the owners' uploads from other accounts no longer count.
     pub overrides: bool,
     pub line: usize,
 }
@@ -71,9 +72,10 @@ pub struct Assignment {
 #[derive(Clone, Debug)]
 pub struct Verdict {
     pub file: NamedUploads,
-    /// The students for whom it holds. An empty list means all owners.
+    /// The students to whom the line applies. An empty list means all owners of the upload.
     pub students: Vec<usize>,
     pub counts: bool,
+    /// Whether the line was written for a release without the `counts` and `owner` columns.
     pub is_legacy: bool,
     pub line: usize,
 }
@@ -86,10 +88,12 @@ pub struct DaysLate {
     pub line: usize,
 }
 
+/// The upload that a `days late` cell refers to.
 #[derive(Clone, Debug)]
 pub enum LateSubject {
     File(NamedUploads),
-    /// The upload that was the student's newest. `key` is the line's key in the journal.
+    /// The line names no file, so it refers to the student's newest upload at the time of writing.
+    /// `key` is the line's key in the journal.
     Student {
         student: usize,
         key: String,
@@ -103,54 +107,59 @@ pub struct Corrections {
     pub verdicts: Vec<Verdict>,
     pub days_late: Vec<DaysLate>,
     pub students: HashMap<usize, StudentCorrections>,
-    /// What the instructor should know about a line, by its number.
+    /// The notices for the instructor, by line number.
     pub notices: BTreeMap<usize, Vec<String>>,
 }
 
-/// The data that corrections refer to.
-pub struct Subjects<'a> {
+/// The students, their uploads and the late policy, before any corrections are applied.
+pub struct ClassData<'a> {
     pub class: &'a Class<'a>,
     pub submissions: &'a [Submission],
-    /// The claims on each submission, according to the export and the roster.
+    /// For each submission, the students who may have made it according to the export and the
+    /// roster.
     pub claims: &'a [Vec<Claim>],
-    /// For each student, the last run whose uploads the roster describes.
-    pub described_runs: &'a [u32],
+    /// For each student, the last run whose uploads are reflected in the student's row of the
+    /// roster. The row says nothing about uploads that appeared in later runs.
+    pub roster_as_of_runs: &'a [u32],
     pub folder: &'a Path,
     pub policy: &'a LatePolicy,
 }
 
-/// How to read a legacy line that names both a student and a file.
+/// The meaning of a line that was written for an earlier release, and names both a student and a
+/// file.
 #[derive(Clone, Copy, PartialEq)]
-pub enum Reading {
+pub enum Semantics {
     Current,
-    /// As in releases up to 1b70bc3c, where it always assigned the file's whole account.
+    /// As in releases up to 1b70bc3c, in which such a line always assigned the file's whole
+    /// account.
     Legacy,
 }
 
 impl Corrections {
-    /// Checks every line of `table`, all of which the `journal` must have observed.
+    /// Parses every line of `table`, and looks up its students and files. The lines must already
+    /// have been passed to [`Journal::observe_lines`].
     pub fn resolve(
         table: &CorrectionsTable,
-        subjects: &Subjects<'_>,
+        data: &ClassData<'_>,
         journal: &Journal,
-        reading: Reading,
+        semantics: Semantics,
     ) -> Result<Corrections> {
         let mut corrections = Corrections::default();
         for number in table.skipped_line_numbers() {
-            corrections.notify(number, "it is ignored, because it is above the header");
+            corrections.add_notice(number, "it is ignored, because it is above the header");
         }
         for line in table.lines() {
             let seen = line.key.as_ref().and_then(|key| journal.lines.get(key));
             let seen = seen.cloned().unwrap_or_default();
-            let cells = Cells::parse(&line, subjects, &seen);
+            let cells = ParsedLine::parse(&line, data, &seen);
             cells
-                .and_then(|cells| corrections.add(&line, cells, subjects, &seen, reading))
+                .and_then(|cells| corrections.add(&line, cells, data, &seen, semantics))
                 .with_context(|| describe_line(line.number))?;
         }
         Ok(corrections)
     }
 
-    fn notify(&mut self, line: usize, text: impl Into<String>) {
+    fn add_notice(&mut self, line: usize, text: impl Into<String>) {
         let notices = self.notices.entry(line).or_default();
         let text = text.into();
         if !notices.contains(&text) {
@@ -161,10 +170,10 @@ impl Corrections {
     fn add(
         &mut self,
         line: &Line<'_>,
-        cells: Cells,
-        subjects: &Subjects<'_>,
+        cells: ParsedLine,
+        data: &ClassData<'_>,
         seen: &SeenLine,
-        reading: Reading,
+        semantics: Semantics,
     ) -> Result<()> {
         let students = cells.owners.as_ref().filter(|_| cells.students.is_none());
         let students = students.or(cells.students.as_ref());
@@ -181,8 +190,12 @@ impl Corrections {
             cells.days_late.is_some() || cells.counts.is_some() || cells.owners.is_some();
         if let Some(file) = &cells.file {
             let is_legacy = seen.is_legacy && !cells.uses_new_columns();
-            let reading = if is_legacy { reading } else { Reading::Current };
-            self.add_file(line.number, &cells, file, subjects, is_legacy, reading)?;
+            let semantics = if is_legacy {
+                semantics
+            } else {
+                Semantics::Current
+            };
+            self.add_file(line.number, &cells, file, data, is_legacy, semantics)?;
         } else {
             ensure!(
                 !cells.uses_new_columns(),
@@ -205,13 +218,13 @@ impl Corrections {
         let names_both = cells.students.is_some() && cells.file.is_some();
         let names_one = cells.students.is_some() || cells.file.is_some();
         if new.comment.is_some() && students.is_empty() && !names_both {
-            self.notify(line.number, "no student gets its comment");
+            self.add_notice(line.number, "no student gets its comment");
         } else if names_one
             && !(names_both || is_about_upload || changes_grade)
             && new.comment.is_none()
             && line.get("notes").is_none()
         {
-            self.notify(line.number, "it has no correction");
+            self.add_notice(line.number, "it has no correction");
         }
         if let Some(Extension::Until(until)) = new.extension.as_ref().map(|one| &one.value)
             && until.hour() == 0
@@ -221,16 +234,16 @@ impl Corrections {
                 "the extension ends as the day starts, {}",
                 format_time(until)
             );
-            self.notify(line.number, text);
+            self.add_notice(line.number, text);
         }
         for student in students {
             let old = self.students.remove(&student).unwrap_or_default();
             let new = new.clone();
             let merged = StudentCorrections {
-                extension: self.replace("extension", old.extension, new.extension),
-                excused: self.replace("excused", old.excused, new.excused),
-                adjustment: self.replace("adjustment", old.adjustment, new.adjustment),
-                comment: self.replace("comment", old.comment, new.comment),
+                extension: self.merge_cell("extension", old.extension, new.extension),
+                excused: self.merge_cell("excused", old.excused, new.excused),
+                adjustment: self.merge_cell("adjustment", old.adjustment, new.adjustment),
+                comment: self.merge_cell("comment", old.comment, new.comment),
             };
             self.students.insert(student, merged);
         }
@@ -241,15 +254,15 @@ impl Corrections {
     fn add_file(
         &mut self,
         line: usize,
-        cells: &Cells,
+        cells: &ParsedLine,
         file: &NamedUploads,
-        subjects: &Subjects<'_>,
+        data: &ClassData<'_>,
         is_legacy: bool,
-        reading: Reading,
+        semantics: Semantics,
     ) -> Result<()> {
         let mut counts = cells.counts;
         ensure!(
-            counts != Some(true) || file.bound.len() < 2,
+            counts != Some(true) || file.known.len() < 2,
             "the file holds several uploads. Name one of them, as the ledger does."
         );
         let assign = |students: &[usize], overrides| Assignment {
@@ -261,19 +274,19 @@ impl Corrections {
         if let Some(owners) = &cells.owners {
             self.assignments.push(assign(owners, false));
         } else if let Some(students) = &cells.students {
-            let id = file.bound.first().or(file.later.first());
-            let claims = id.into_iter().flat_map(|&id| &subjects.claims[id]);
+            let id = file.known.first().or(file.later.first());
+            let claims = id.into_iter().flat_map(|&id| &data.claims[id]);
             let claims = claims.filter(|claim| claim.is_certain);
             let authors: Vec<usize> = claims.map(|claim| claim.student).collect();
             let are_authors = !authors.is_empty() && students.iter().all(|s| authors.contains(s));
             let says_more = cells.days_late.is_some() || counts.is_some();
-            if reading == Reading::Legacy || !are_authors {
+            if semantics == Semantics::Legacy || !are_authors {
                 self.assignments.push(assign(students, true));
             } else if students.is_empty() {
                 counts = Some(false);
             } else if !says_more {
                 // Naming all authors of one upload can only mean that this upload counts.
-                let is_choice = students.len() == authors.len() && file.bound.len() < 2;
+                let is_choice = students.len() == authors.len() && file.known.len() < 2;
                 self.assignments.push(assign(students, !is_choice));
                 counts = is_choice.then_some(true);
             }
@@ -298,8 +311,9 @@ impl Corrections {
         Ok(())
     }
 
-    /// Returns the `new` cell if it is filled, and reports that it replaces the `old` one.
-    fn replace<T>(
+    /// Returns the `new` cell if it is filled, and otherwise the `old` one. If both are filled, it
+    /// adds a notice that the old one is ignored.
+    fn merge_cell<T>(
         &mut self,
         column: &str,
         old: Option<Corrected<T>>,
@@ -313,14 +327,14 @@ impl Corrections {
             if column == "adjustment" {
                 text += ". To apply both, write their sum in one line";
             }
-            self.notify(old.line, text);
+            self.add_notice(old.line, text);
         }
         new.or(old)
     }
 }
 
 /// The values of one line.
-struct Cells {
+struct ParsedLine {
     students: Option<Vec<usize>>,
     file: Option<NamedUploads>,
     owners: Option<Vec<usize>>,
@@ -329,21 +343,21 @@ struct Cells {
     for_student: StudentCorrections,
 }
 
-impl Cells {
-    fn parse(line: &Line<'_>, subjects: &Subjects<'_>, seen: &SeenLine) -> Result<Cells> {
+impl ParsedLine {
+    fn parse(line: &Line<'_>, data: &ClassData<'_>, seen: &SeenLine) -> Result<ParsedLine> {
         line.check_width()?;
-        let find_students = |text: &str| find_students(text, subjects.class);
+        let find_students = |text: &str| find_students(text, data.class);
         let parse_points =
             |text: &str| parse_number(text).context("expected a number of points, such as -2.5");
-        Ok(Cells {
+        Ok(ParsedLine {
             students: parse_cell(line, "student", find_students)?,
-            file: parse_cell(line, "file", |text| find_uploads(text, subjects, seen))?,
+            file: parse_cell(line, "file", |text| find_uploads(text, data, seen))?,
             owners: parse_cell(line, "owner", find_students)?,
             counts: parse_cell(line, "counts", parse_yes_or_no)?,
             days_late: parse_cell(line, "days late", parse_days)?,
             for_student: StudentCorrections {
                 extension: parse_corrected(line, "extension", |text| {
-                    parse_extension(text, subjects.policy)
+                    parse_extension(text, data.policy)
                 })?,
                 excused: parse_corrected(line, "excused", parse_yes_or_no)?,
                 adjustment: parse_corrected(line, "adjustment", parse_points)?,
@@ -379,10 +393,11 @@ fn parse_corrected<T>(
     }))
 }
 
-/// Finds the uploads that `file` named when the line was written.
-fn find_uploads(file: &str, subjects: &Subjects<'_>, seen: &SeenLine) -> Result<NamedUploads> {
-    let uploads = subjects.submissions;
-    let folder = subjects.folder;
+/// Finds the uploads that `file` refers to, and splits them by whether they existed when the line
+/// was written.
+fn find_uploads(file: &str, data: &ClassData<'_>, seen: &SeenLine) -> Result<NamedUploads> {
+    let uploads = data.submissions;
+    let folder = data.folder;
     // Editors and file systems encode accents in different ways.
     let is_file = |name: String| name.nfc().eq(file.nfc());
     let is_listed = |upload: &Submission| {
@@ -410,7 +425,7 @@ fn find_uploads(file: &str, subjects: &Subjects<'_>, seen: &SeenLine) -> Result<
 
     let known_run = seen.last_known_run(named.iter().map(|&id| &uploads[id]));
     let identity = |id: usize| uploads[id].identity;
-    let (mut bound, later): (Vec<usize>, Vec<usize>) = named
+    let (mut known, later): (Vec<usize>, Vec<usize>) = named
         .into_iter()
         .partition(|&id| identity(id).first_run <= known_run);
     // Of the versions of one path, keep the one that was there at the time.
@@ -419,10 +434,10 @@ fn find_uploads(file: &str, subjects: &Subjects<'_>, seen: &SeenLine) -> Result<
         let is_same_path = uploads[id].main_path() == uploads[other].main_path();
         is_same_path && uploads[other].commit.is_none() && recency(other) > recency(id)
     };
-    let versions = bound.clone();
-    bound.retain(|&id| !versions.iter().any(|&other| is_replaced_by(id, other)));
+    let versions = known.clone();
+    known.retain(|&id| !versions.iter().any(|&other| is_replaced_by(id, other)));
     Ok(NamedUploads {
-        bound,
+        known,
         later,
         known_run,
     })

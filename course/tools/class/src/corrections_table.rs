@@ -29,7 +29,7 @@ const COLUMN_NAMES: [&str; 10] = [
     "notes",
 ];
 
-/// The columns that make up what a line says about an upload.
+/// The columns that identify a line about an upload. They form the line's key in the journal.
 const UPLOAD_COLUMNS: [&str; 5] = ["student", "file", "days late", "counts", "owner"];
 
 /// The corrections file as the instructor saved it.
@@ -100,7 +100,7 @@ impl CorrectionsTable {
             rows.push(row);
         }
         // Repeating a command must not answer a question about uploads that arrived since.
-        if !self.already_has(&rows) {
+        if !self.ends_with_assignments(&rows) {
             self.table.rows.extend(rows);
         }
         if !assignments.is_empty() {
@@ -123,8 +123,8 @@ impl CorrectionsTable {
         })
     }
 
-    /// Returns whether the lines that name a file already end with these `rows` from `--is`.
-    fn already_has(&self, rows: &[Row]) -> bool {
+    /// Returns whether the table's last assignments are the same as these `rows` from `--is`.
+    fn ends_with_assignments(&self, rows: &[Row]) -> bool {
         let key = |row| self.line(row, 0).upload_cells();
         let mut lines = self.lines();
         lines.retain(|line| line.get("file").is_some());
@@ -136,7 +136,8 @@ impl CorrectionsTable {
         old.ends_with(&rows.iter().map(key).collect::<Vec<_>>())
     }
 
-    /// Returns whether the file has the columns of a release in which `file` had other meanings.
+    /// Returns whether the file lacks the `counts` and `owner` columns, as it did in releases up to
+    /// 1b70bc3c.
     pub fn has_legacy_header(&self) -> bool {
         self.column("counts").is_none() && self.column("owner").is_none()
     }
@@ -220,7 +221,8 @@ impl Line<'_> {
         Ok(())
     }
 
-    /// Joins the cells about an upload, in a form that saving in a spreadsheet does not change.
+    /// Joins the cells in [`UPLOAD_COLUMNS`]. They are normalized, so that the result stays the
+    /// same if a spreadsheet reformats them.
     fn upload_cells(&self) -> String {
         let normalize = |column| {
             let text = self.get(column).unwrap_or_default();

@@ -35,8 +35,8 @@ pub struct Discovery {
     pub ignored_files: Vec<PathBuf>,
 }
 
-/// Searches `folder` and its sections, except for the `excluded` paths. Times without an offset are
-/// in `zone`.
+/// Searches `folder`, including any subfolders for the course's sections, but not the `excluded`
+/// paths. Times without an offset are in `zone`.
 pub fn find_submissions(
     folder: &Path,
     excluded: &[PathBuf],
@@ -49,20 +49,20 @@ pub fn find_submissions(
         .with_context(|| format!("cannot find {}", folder.display()))?;
     let excluded = excluded.iter().filter_map(|path| path.canonicalize().ok());
     let ancestors = real_folder.ancestors().map(Path::to_path_buf);
-    let mut search = Search {
+    let mut scanner = FolderScanner {
         roster,
         zone,
         visited: excluded.chain(ancestors).collect(),
         has_late_folder: false,
         found: Discovery::default(),
     };
-    search.visit(folder, "", false)?;
+    scanner.visit(folder, "", false)?;
 
-    let mut found = search.found;
+    let mut found = scanner.found;
     distinguish_sections(&mut found.submissions);
     for mut submission in mem::take(&mut found.submissions) {
         let is_by_hand = *submission.system == lms::BY_HAND;
-        if is_by_hand && search.has_late_folder && submission.late_mark.is_none() {
+        if is_by_hand && scanner.has_late_folder && submission.late_mark.is_none() {
             let mark = LateFinding::new(Lateness::ON_TIME, "not in the late folder");
             submission.late_mark = Some(mark);
         }
@@ -88,7 +88,7 @@ fn distinguish_sections(submissions: &mut [Submission]) {
     }
 }
 
-struct Search<'a> {
+struct FolderScanner<'a> {
     roster: Option<&'a Roster>,
     zone: &'a TimeZone,
     /// The real paths that were already read or are excluded. A symbolic link may lead back to one.
@@ -97,7 +97,7 @@ struct Search<'a> {
     found: Discovery,
 }
 
-impl Search<'_> {
+impl FolderScanner<'_> {
     fn visit(&mut self, folder: &Path, section: &str, is_late: bool) -> Result<()> {
         let mut entries =
             list_folder(folder).with_context(|| format!("cannot read {}", folder.display()))?;
@@ -119,21 +119,24 @@ impl Search<'_> {
             entries = others;
         }
         // A folder with one archive is either a student's folder or a section with one student.
-        let expects_sections =
-            self.roster.is_some() || entries.iter().any(|path| self.count_inside(path) > 1);
+        let expects_sections = self.roster.is_some()
+            || entries
+                .iter()
+                .any(|path| self.count_submissions_in(path) > 1);
         for path in entries {
             let name = file_name(&path);
-            let is_students = self.is_named_after_student(&path);
-            let is_small_section =
-                || expects_sections && self.count_inside(&path) == 1 && !has_lab_files(&path);
-            if !is_students && (self.is_section(&path) || is_small_section()) {
+            let is_named_after_student = self.is_named_after_student(&path);
+            let is_small_section = || {
+                expects_sections && self.count_submissions_in(&path) == 1 && !has_lab_files(&path)
+            };
+            if !is_named_after_student && (self.is_section(&path) || is_small_section()) {
                 if has_late_in_name(&path) {
                     self.has_late_folder = true;
                     self.visit(&path, section, true)?;
                 } else {
                     self.visit(&path, &name, is_late)?;
                 }
-            } else if is_students
+            } else if is_named_after_student
                 || path.is_dir()
                 || is_archive(&name)
                 || self.roster.is_some() && has_lab_files(&path)
@@ -171,8 +174,8 @@ impl Search<'_> {
             && self.detect_format(path, &entries).is_none()
     }
 
-    /// Returns the format of the possible submissions among `entries`. Sections and files that are
-    /// named after students may lie next to them.
+    /// Returns the export format that the names of the `entries` fit, if any. Folders for sections,
+    /// and files that are named after students, do not have to fit it.
     fn detect_format(&self, folder: &Path, entries: &[PathBuf]) -> Option<ExportFormat> {
         let names: Vec<String> = entries.iter().map(|path| file_name(path)).collect();
         let fits = |format: &ExportFormat| {
@@ -191,15 +194,17 @@ impl Search<'_> {
                 .filter(|e| !is_allowed(*e))
                 .count();
             let match_count = names.iter().filter(|n| format.pattern.is_match(n)).count();
-            // Taking files for a format that marks late ones would declare all of them on time.
+            // If the system marks late files, a wrong guess would declare all files on time. Such a
+            // format therefore has to fit without exceptions.
             stray_count == 0 || !format.system.marks_late && stray_count < match_count
         };
         let fixed_format = EXPORT_FORMATS.iter().find(|format| fits(format)).cloned();
         fixed_format.or_else(|| github_classroom_format(folder, entries).filter(fits))
     }
 
-    /// Counts the submissions in a folder, without following links. An export counts as two.
-    fn count_inside(&self, path: &Path) -> usize {
+    /// Counts the submissions in a folder, without following links. An export counts as two,
+    /// because callers only distinguish none, one and several.
+    fn count_submissions_in(&self, path: &Path) -> usize {
         let entries = if path.is_symlink() {
             Vec::new()
         } else {
@@ -214,7 +219,9 @@ impl Search<'_> {
         }
         entries
             .iter()
-            .map(|entry| self.count_inside(entry) + usize::from(is_archive(&file_name(entry))))
+            .map(|entry| {
+                self.count_submissions_in(entry) + usize::from(is_archive(&file_name(entry)))
+            })
             .sum()
     }
 
@@ -222,7 +229,7 @@ impl Search<'_> {
     fn is_section(&self, path: &Path) -> bool {
         let is_late_folder =
             || file_name(path).eq_ignore_ascii_case("late") && !has_lab_files(path);
-        path.is_dir() && (self.count_inside(path) > 1 || is_late_folder())
+        path.is_dir() && (self.count_submissions_in(path) > 1 || is_late_folder())
     }
 }
 
@@ -255,24 +262,24 @@ fn read_named_entry(path: PathBuf, section: &str) -> Vec<Submission> {
         strip_extension(&name)
     };
     let author = Author(vec![Identifier::new(Kind::Any, account)]);
-    let mut whole = Submission::new(&lms::BY_HAND, account.to_string(), vec![author]);
-    whole.section = section.to_string();
+    let mut unsplit = Submission::new(&lms::BY_HAND, account.to_string(), vec![author]);
+    unsplit.section = section.to_string();
     let Some(versions) = SubmittyVersion::read_all(&path) else {
-        whole.paths = vec![path];
-        return vec![whole];
+        unsplit.paths = vec![path];
+        return vec![unsplit];
     };
-    let to_submission = |version| read_submitty_version(&whole, version);
+    let to_submission = |version| read_submitty_version(&unsplit, version);
     versions.iter().map(to_submission).collect()
 }
 
-fn read_submitty_version(whole: &Submission, version: &SubmittyVersion) -> Submission {
+fn read_submitty_version(unsplit: &Submission, version: &SubmittyVersion) -> Submission {
     let mut submission = Submission {
         system: &lms::SUBMITTY,
         time: SubmissionTime::new(version.time, "Submitty's time"),
         paths: vec![version.folder.clone()],
         sequence: version.number,
         is_inactive: version.is_inactive,
-        ..whole.clone()
+        ..unsplit.clone()
     };
     if !version.folder.exists() {
         submission.missing_because = Some("only Submitty's history lists it".to_string());
@@ -337,7 +344,8 @@ fn read_export(
     Ok(submissions)
 }
 
-/// Returns the submission that the authors of the `active` one made at another `time`.
+/// Returns a missing upload for an entry in Gradescope's history, which the authors of the `active`
+/// submission made at another `time`.
 fn from_gradescope_history(active: &Submission, time: Timestamp) -> Submission {
     let name = format!("{}'s upload of {time:.0}", to_file_name(&active.account));
     Submission {
@@ -416,7 +424,8 @@ fn github_classroom_format(folder: &Path, entries: &[PathBuf]) -> Option<ExportF
     })
 }
 
-/// Returns the words that the names of all clones start with, if there are several clones.
+/// Returns the prefix that the names of all clones share, up to its last hyphen. Returns `None` if
+/// there are fewer than two clones.
 fn common_clone_prefix(entries: &[PathBuf]) -> Option<String> {
     let mut names = entries
         .iter()

@@ -1,4 +1,4 @@
-//! Saves the instructor's edits to files that each run writes again.
+//! Keeps a copy of any generated file that the instructor has edited, before a run overwrites it.
 
 use crate::stable_hash::hash_contents;
 use crate::submission::{file_name, list_folder};
@@ -14,14 +14,14 @@ const CHECKSUMS_DIR: &str = ".checksums";
 /// The folder with the copies of edited files.
 const EDITS_DIR: &str = "discarded-edits";
 
-/// Records the `content` that the file `name` in `results` was given.
+/// Records the checksum of the `content` that was written to the file `name` in `results`.
 pub fn save_checksum(results: &Path, name: &str, content: &[u8]) -> Result<()> {
     write_atomically(&results.join(CHECKSUMS_DIR).join(name), checksum(content))
 }
 
 /// Prepares the file `name` in `results` to be replaced or removed. If it has changed since a run
 /// wrote it, a copy is kept.
-pub fn rescue(results: &Path, name: &str) -> Result<()> {
+pub fn back_up_if_edited(results: &Path, name: &str) -> Result<()> {
     let path = results.join(name);
     let checksum_path = results.join(CHECKSUMS_DIR).join(name);
     let Ok(expected) = fs::read_to_string(&checksum_path) else {

@@ -1,4 +1,5 @@
-//! Recognizes the zip file that an export came in, which is easily left among the submissions.
+//! Recognizes an export's own zip file, which instructors often leave next to the unpacked
+//! submissions.
 
 use crate::lms::{EXPORT_FORMATS, ExportFormat};
 use crate::submission::file_name;
@@ -19,7 +20,7 @@ pub fn is_unpacked_export(path: &Path, siblings: &[PathBuf]) -> Result<bool> {
         return Ok(false);
     }
     let members = list_zip(path).unwrap_or_default();
-    let is_unpacked = |member: &Member| {
+    let is_unpacked = |member: &ZipEntry| {
         let metadata = path.with_file_name(&member.path).metadata();
         metadata.is_ok_and(|metadata| metadata.len() == member.size)
     };
@@ -34,7 +35,7 @@ pub fn is_unpacked_export(path: &Path, siblings: &[PathBuf]) -> Result<bool> {
     };
     // A student's own zip file may hold one archive, and may have been unpacked too.
     let is_collected =
-        |member: &&Member| is_archive(&file_name(&member.path)) && is_unpacked(member);
+        |member: &&ZipEntry| is_archive(&file_name(&member.path)) && is_unpacked(member);
     let is_collection = members.iter().filter(is_collected).count() > 1;
     if !is_collection && !EXPORT_FORMATS.iter().any(is_export_of_siblings) {
         return Ok(false);
@@ -49,12 +50,12 @@ pub fn is_unpacked_export(path: &Path, siblings: &[PathBuf]) -> Result<bool> {
 }
 
 /// A file in a zip archive.
-struct Member {
+struct ZipEntry {
     path: PathBuf,
     size: u64,
 }
 
-fn list_zip(path: &Path) -> Option<Vec<Member>> {
+fn list_zip(path: &Path) -> Option<Vec<ZipEntry>> {
     let mut archive = ZipArchive::new(File::open(path).ok()?).ok()?;
     let mut members = Vec::new();
     for index in 0..archive.len() {
@@ -62,7 +63,7 @@ fn list_zip(path: &Path) -> Option<Vec<Member>> {
         let path = file.enclosed_name()?;
         if file.is_file() && !path.starts_with("__MACOSX") {
             let size = file.size();
-            members.push(Member { path, size });
+            members.push(ZipEntry { path, size });
         }
     }
     Some(members)

@@ -2,7 +2,7 @@
 
 use grade::Reason;
 
-/// What starts the diagnosis in a stored failure message, which has no line breaks.
+/// The text that precedes the diagnosis in a stored failure message, which has no line breaks.
 const DIAGNOSIS_MARKER: &str = " Why: ";
 
 /// The cause of a failure, without the names and numbers of one run.

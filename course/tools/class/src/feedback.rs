@@ -2,7 +2,7 @@
 
 use crate::grades::{Grade, Status};
 use crate::identifier::Kind;
-use crate::ledger::{Ledger, Record};
+use crate::ledger::{Ledger, StudentRecord};
 use crate::lms;
 use crate::roster::Roster;
 use anyhow::Result;
@@ -12,7 +12,7 @@ use zip::write::{SimpleFileOptions, ZipWriter};
 
 /// Returns the grader's `log`, followed by the calculation of the grade. Returns `None` if there is
 /// nothing to tell the student yet.
-pub fn feedback_text(record: &Record, grade: &Grade, log: Option<&str>) -> Option<String> {
+pub fn feedback_text(record: &StudentRecord, grade: &Grade, log: Option<&str>) -> Option<String> {
     let outcome = match (grade.book_grade, grade.status) {
         (Some(book_grade), _) => book_grade.to_string(),
         (None, Status::Excused) => "excused".to_string(),
@@ -63,10 +63,10 @@ pub fn moodle_archive(
             continue;
         };
         // Moodle gives a group's file to all members, who must not see each other's grades.
-        let is_shared = |other: &Record| number_in_export(other) == Some(number);
+        let is_shared = |other: &StudentRecord| number_in_export(other) == Some(number);
         let is_for_group =
             participant.is_none() && ledger.records.iter().filter(|one| is_shared(one)).count() > 1;
-        let differs_for = |(other, other_grade): (&Record, &Grade)| {
+        let differs_for = |(other, other_grade): (&StudentRecord, &Grade)| {
             is_shared(other) && feedback_text(other, other_grade, log).as_ref() != Some(&text)
         };
         if is_for_group && ledger.records.iter().zip(grades).any(differs_for) {
@@ -91,7 +91,7 @@ pub fn moodle_archive(
 }
 
 /// Returns the number of the participant or the group that uploaded the submission to Moodle.
-fn number_in_export(record: &Record) -> Option<&str> {
+fn number_in_export(record: &StudentRecord) -> Option<&str> {
     let submission = &record.counted()?.submission;
     let author = submission.authors.first()?;
     let is_from_moodle = *submission.system == lms::MOODLE;

@@ -39,7 +39,8 @@ pub struct Commit {
     pub time: Timestamp,
     /// The author's name and email address.
     pub author: String,
-    /// For each commit before this one in the list, whether it is an ancestor.
+    /// For each earlier commit in the result of [`Commit::list`], whether it is an ancestor of this
+    /// one.
     ancestors: Vec<bool>,
     /// Whether the clone is shallow and lacks the commits before this one.
     pub lacks_parents: bool,
@@ -48,8 +49,8 @@ pub struct Commit {
 }
 
 impl Commit {
-    /// Lists the commits of a clone's current branch, oldest first. Returns `None` if the folder
-    /// has no history that git can read.
+    /// Lists the commits on a clone's current branch that change a file which may be graded, oldest
+    /// first. Returns `None` if the folder has no history that git can read.
     pub fn list(clone: &Path) -> Option<Vec<Commit>> {
         let git_dir = clone.join(".git").canonicalize().ok()?;
         let head = resolve_head(&git_dir)?;
@@ -112,8 +113,8 @@ impl Commit {
     }
 }
 
-/// Runs git on the objects in `git_dir`, whose names are as long as `hash`. The `args` must end
-/// with a list of paths, which may be empty.
+/// Runs git on the objects in `git_dir`. `hash` is any of their hashes, and shows whether the clone
+/// uses SHA-1 or SHA-256. The `args` must end with a list of paths, which may be empty.
 fn run_git(git_dir: &Path, hash: &str, args: &[&str]) -> Result<Vec<u8>> {
     let repository = tempfile::tempdir()?;
     let own_dir = repository.path();

@@ -16,7 +16,7 @@ const EMPTY_MARKS: [&str; 4] = ["", "needsgrading", "needsmarking", "inprogress"
 
 /// The existing contents of a student's cell in the grade book.
 #[derive(Clone, Debug, PartialEq)]
-pub enum Mark {
+pub enum ExistingGrade {
     Empty,
     Number(f64),
     Excused,
@@ -80,9 +80,9 @@ impl<'a> GradeBook<'a> {
     }
 
     /// Returns the existing contents of a student's cell.
-    pub fn mark(&self, student: usize) -> Mark {
+    pub fn existing_grade(&self, student: usize) -> ExistingGrade {
         if GradeExport::from_roster(self.roster).is_some_and(|export| export.is_excused(student)) {
-            return Mark::Excused;
+            return ExistingGrade::Excused;
         }
         let row = &self.roster.table.rows[self.roster.students[student].row];
         let text = self.column.map_or("", |column| cell(row, column));
@@ -90,13 +90,13 @@ impl<'a> GradeBook<'a> {
         // Blackboard adds the previous grade to its placeholders, as in "Needs Grading(7.00)".
         let word = word.trim_end_matches(|c: char| c.is_ascii_digit());
         if let Some(number) = parse_number(text) {
-            Mark::Number(number)
+            ExistingGrade::Number(number)
         } else if EXCUSED_MARKS.contains(&word) {
-            Mark::Excused
+            ExistingGrade::Excused
         } else if EMPTY_MARKS.contains(&word) {
-            Mark::Empty
+            ExistingGrade::Empty
         } else {
-            Mark::Unrecognized(text.to_string())
+            ExistingGrade::Unrecognized(text.to_string())
         }
     }
 
@@ -134,14 +134,14 @@ impl<'a> GradeBook<'a> {
     }
 
     fn new_header(&self, title: &str) -> String {
-        match self.brightspace_end() {
+        match self.brightspace_end_column() {
             Some(_) => format!("{title} Points Grade"),
             None => title.to_string(),
         }
     }
 
     /// Returns the column that must stay the last one in Brightspace's grade book.
-    fn brightspace_end(&self) -> Option<usize> {
+    fn brightspace_end_column(&self) -> Option<usize> {
         let is_end = |name: &String| normalize_name(name) == "endoflineindicator";
         header(self.roster).iter().position(is_end)
     }
@@ -149,7 +149,7 @@ impl<'a> GradeBook<'a> {
     /// Adds a column to `table`, and returns its index.
     fn add_column(&self, table: &mut Table, title: &str, maximum: f64) -> usize {
         let width = table.rows.iter().map(Vec::len).max().unwrap_or_default();
-        let column = self.brightspace_end().unwrap_or(width);
+        let column = self.brightspace_end_column().unwrap_or(width);
         for (index, row) in table.rows.iter_mut().enumerate() {
             let is_header = self.roster.layout.header_row == Some(index);
             let text = if is_header {

@@ -12,7 +12,7 @@ use std::time::Duration;
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// A grader process that has ended.
-pub struct Finished {
+pub struct FinishedProcess {
     pub status: ExitStatus,
     /// Its standard output and standard error, interleaved.
     pub output: String,
@@ -22,7 +22,7 @@ pub struct Finished {
 /// for it to clean up.
 ///
 /// The output stays in memory, so a full disk cannot truncate it.
-pub fn run(mut command: Command, shutdown: &Shutdown) -> io::Result<Finished> {
+pub fn run(mut command: Command, shutdown: &Shutdown) -> io::Result<FinishedProcess> {
     let (reader, writer) = io::pipe()?;
     // A grader that was killed may leave a child that keeps the pipe open, so reads must not block.
     rustix::io::ioctl_fionbio(&reader, true)?;
@@ -46,7 +46,7 @@ fn collect_output(
     child: &mut Child,
     mut reader: PipeReader,
     shutdown: &Shutdown,
-) -> io::Result<Finished> {
+) -> io::Result<FinishedProcess> {
     let mut bytes = Vec::new();
     let mut is_terminating = false;
     loop {
@@ -58,7 +58,7 @@ fn collect_output(
         }
         if let Some(status) = status {
             let output = String::from_utf8_lossy(&bytes).into_owned();
-            return Ok(Finished { status, output });
+            return Ok(FinishedProcess { status, output });
         }
         if shutdown.is_requested() && !is_terminating {
             terminate(child);

@@ -4,7 +4,7 @@
 use crate::attempt::{Attempt, Decision};
 use crate::grade_book::GradeBook;
 use crate::lateness::Lateness;
-use crate::ledger::Record;
+use crate::ledger::StudentRecord;
 use crate::settings::Settings;
 use anyhow::{Result, ensure};
 use grade::{GradingResult, LATE_PENALTY_PERCENT_PER_DAY, MAX_LATE_DAYS, Options, Reason};
@@ -13,7 +13,7 @@ use grade::{GradingResult, LATE_PENALTY_PERCENT_PER_DAY, MAX_LATE_DAYS, Options,
 pub const BUILD_STAGE: &str = "the build";
 
 /// How points become a grade.
-pub struct Scheme {
+pub struct GradingScheme {
     /// The points for all tests, including extra credit.
     pub all_points: f64,
     /// The points for full marks, which exclude extra credit.
@@ -27,12 +27,12 @@ pub struct Scheme {
     has_late_penalty: bool,
 }
 
-impl Scheme {
+impl GradingScheme {
     pub fn new(
         options: &Options,
         settings: &Settings,
         grade_book: Option<&GradeBook<'_>>,
-    ) -> Result<Scheme> {
+    ) -> Result<GradingScheme> {
         let all_points: f64 = options.selected_tests()?.iter().map(|test| test.1).sum();
         let full_marks = options.max_regular_points()?;
         let scale = match (settings.full_marks, settings.out_of) {
@@ -48,7 +48,7 @@ impl Scheme {
             .filter(|book| settings.full_marks.is_some() && book.rejects_grades_above_maximum())
             .and_then(GradeBook::maximum);
         let chosen_maximum = settings.full_marks.or(settings.out_of);
-        Ok(Scheme {
+        Ok(GradingScheme {
             all_points,
             full_marks,
             scale,
@@ -59,7 +59,7 @@ impl Scheme {
     }
 
     /// Returns advice if the scale does not fit the grade book's maximum.
-    pub fn advice(&self, grade_book: &GradeBook<'_>) -> Option<String> {
+    pub fn scale_advice(&self, grade_book: &GradeBook<'_>) -> Option<String> {
         let maximum = grade_book.maximum()?;
         let full_grade = self.to_grade(self.full_marks);
         if full_grade != maximum && self.full_marks > 0.0 {
@@ -132,7 +132,7 @@ pub struct Grade {
 
 impl Grade {
     /// Computes a grade. `log` is the grader's output for the submission that counts, if it ran.
-    pub fn compute(record: &Record, log: Option<&str>, scheme: &Scheme) -> Grade {
+    pub fn compute(record: &StudentRecord, log: Option<&str>, scheme: &GradingScheme) -> Grade {
         let mut grade = Grade {
             student: record.name.clone(),
             emails: record.emails.clone(),
@@ -175,7 +175,12 @@ impl Grade {
     }
 
     /// Sets the points, the grade and the steps, and adds `notes` for the score table.
-    fn calculate(&mut self, record: &Record, scheme: &Scheme, notes: &mut Vec<String>) {
+    fn calculate(
+        &mut self,
+        record: &StudentRecord,
+        scheme: &GradingScheme,
+        notes: &mut Vec<String>,
+    ) {
         let results = self.test_results.as_ref();
         let mut points = round(results.map_or(0.0, GradingResult::total_points));
         if let Some(attempt) = record.counted() {
@@ -241,8 +246,8 @@ impl Grade {
         build.chain(self.test_findings(false)).collect()
     }
 
-    /// Returns why an instructor should read the submission: it did not build, or a test doubts
-    /// that its servers replicate through RPCs.
+    /// Returns the reason why an instructor should read the submission, if there is one. Either it
+    /// did not build, or a test suspects that its servers do not replicate through RPCs.
     pub fn review_request(&self) -> Option<String> {
         let mut findings = self.test_findings(true).chain(self.failures());
         let finding = findings.find(|one| one.reason.look || one.stage == BUILD_STAGE)?;
@@ -288,8 +293,8 @@ impl Finding<'_> {
 }
 
 /// Explains which submission was graded, if the student has several.
-fn describe_choice(record: &Record) -> Option<String> {
-    // A row for the versions that a download lacks can stand for any number of them.
+fn describe_choice(record: &StudentRecord) -> Option<String> {
+    // Count only downloaded uploads, because one row for missing versions can stand for several.
     let is_listed = |attempt: &&Attempt| attempt.submission.identity.fingerprint.is_some();
     let count = record.attempts.iter().filter(is_listed).count();
     let has = |decision| record.attempts.iter().any(|a| a.decision == decision);

@@ -6,6 +6,7 @@ use unicode_normalization::UnicodeNormalization;
 /// The longest name of a file in the results folder, which leaves room for a suffix.
 const MAX_FILE_NAME_BYTES: usize = 150;
 
+/// The kind of an [`Identifier`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Kind {
     Email,

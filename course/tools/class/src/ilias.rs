@@ -20,7 +20,7 @@ struct Upload {
     path: PathBuf,
     /// The name without the prefix and the number.
     original_name: String,
-    /// Counts the uploads with this name, starting at 1.
+    /// The position of this upload among those with the same name, starting at 1.
     number: u32,
     lateness: Lateness,
     is_archive: bool,
@@ -62,7 +62,8 @@ fn split_number(name: &str) -> Option<(String, u32)> {
     Some((format!("{stem}.{extension}"), number.parse().ok()?))
 }
 
-/// Turns `members`, which has one entry for each student's folder in `parent`, into submissions.
+/// Splits each student's folder in `parent` into one submission per upload. `members` has one entry
+/// for each folder.
 pub fn split_uploads(parent: &Path, mut members: Vec<Submission>) -> Vec<Submission> {
     if is_team_folder(parent) {
         let authors: Vec<_> = members.iter().flat_map(|m| m.authors.clone()).collect();
@@ -81,10 +82,10 @@ fn is_team_folder(folder: &Path) -> bool {
     })
 }
 
-fn split_student_folder(whole: &Submission) -> Vec<Submission> {
-    let folder = &whole.paths[0];
+fn split_student_folder(unsplit: &Submission) -> Vec<Submission> {
+    let folder = &unsplit.paths[0];
     let Ok(entries) = list_folder(folder) else {
-        return vec![whole.clone()];
+        return vec![unsplit.clone()];
     };
     if entries.is_empty() {
         return Vec::new();
@@ -92,7 +93,7 @@ fn split_student_folder(whole: &Submission) -> Vec<Submission> {
     let mut uploads: Vec<Upload> = entries.into_iter().filter_map(Upload::from_path).collect();
     uploads.sort_by_key(Upload::order);
     if uploads.is_empty() {
-        return vec![whole.clone()];
+        return vec![unsplit.clone()];
     }
 
     let mut submissions = Vec::new();
@@ -117,7 +118,7 @@ fn split_student_folder(whole: &Submission) -> Vec<Submission> {
             export_entry: Some(folder.clone()),
             late_mark: Some(late_mark(&parts)),
             sequence: -(newer_count as i64),
-            ..whole.clone()
+            ..unsplit.clone()
         });
     }
     submissions

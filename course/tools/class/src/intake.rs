@@ -24,16 +24,17 @@ pub struct Intake<'a> {
 }
 
 /// The students and their uploads.
-pub struct Collected<'a> {
+pub struct CollectedUploads<'a> {
     pub class: Class<'a>,
     pub found: Discovery,
-    /// For each student, the last run whose uploads the roster describes.
-    pub described_runs: Vec<u32>,
+    /// For each student, the last run whose uploads are reflected in the student's row of the
+    /// roster.
+    pub roster_as_of_runs: Vec<u32>,
 }
 
 impl<'a> Intake<'a> {
     /// Starts a run in the `journal`, and records the uploads there.
-    pub fn collect(&self, journal: &mut Journal) -> Result<Collected<'a>> {
+    pub fn collect(&self, journal: &mut Journal) -> Result<CollectedUploads<'a>> {
         let folder = self.folder;
         let mut found = find_submissions(folder, &self.excluded, self.roster, self.zone, self.lab)?;
         let uploads = &mut found.submissions;
@@ -42,7 +43,7 @@ impl<'a> Intake<'a> {
             "{} contains no submissions. Each one must be an archive or a folder.",
             folder.display()
         );
-        // The runs of an earlier release count as one.
+        // An earlier release did not number its runs, so reserve one number for all of them.
         journal.run += 1 + u32::from(self.legacy_ledger.is_some());
         journal.identify(uploads, folder);
         if let Some(ledger) = &self.legacy_ledger {
@@ -52,12 +53,12 @@ impl<'a> Intake<'a> {
         }
         roster_uploads::add_skipped_versions(uploads, journal, folder);
         let class = Class::new(self.roster, uploads);
-        let described_runs = roster_uploads::reconcile(&class, uploads, journal, folder);
+        let roster_as_of_runs = roster_uploads::reconcile(&class, uploads, journal, folder);
         journal.remember(uploads, folder);
-        Ok(Collected {
+        Ok(CollectedUploads {
             class,
             found,
-            described_runs,
+            roster_as_of_runs,
         })
     }
 }

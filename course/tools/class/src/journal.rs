@@ -1,7 +1,7 @@
 //! What earlier runs saw: every upload, and when each correction and each roster time appeared.
 //!
-//! This binds an answer to the uploads that existed when it was given. It also keeps an upload in
-//! the ledger after a later download has replaced it.
+//! The journal lets a correction apply only to the uploads that existed when it was written. It
+//! also keeps an upload in the ledger after a later download has replaced it.
 
 use crate::identifier::{Author, normalize_name};
 use crate::lateness::LateFinding;
@@ -18,13 +18,13 @@ pub const JOURNAL_FILE: &str = "journal.json";
 #[derive(Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Journal {
-    /// The number of the current run. In the file, it is that of the last one.
+    /// The number of the current run. In the stored file, it is the number of the last run.
     pub run: u32,
-    /// The part that `--list` was last given.
+    /// The part of the lab that `--part` named in the last run with `--list`.
     pub listed_part: Option<String>,
     last_serial: u32,
     uploads: Vec<SeenUpload>,
-    /// The lines of the corrections that are about uploads, by their contents.
+    /// The correction lines that are about uploads, by a key that is derived from their contents.
     pub lines: BTreeMap<String, SeenLine>,
     /// The time of each student's last upload according to the roster, by the student's name.
     pub roster_times: BTreeMap<String, SeenTime>,
@@ -36,15 +36,17 @@ pub struct Journal {
 pub struct SeenLine {
     /// The first run that read the line.
     pub first_run: u32,
-    /// Whether it was written for a release in which the `file` column had other meanings.
+    /// Whether it was written for a release without the `counts` and `owner` columns.
     pub is_legacy: bool,
-    /// For `days late` without a file: the serial numbers of its uploads, by the student's name.
+    /// If the line sets `days late` without naming a file, the serial numbers of the uploads to
+    /// which it applies, by the student's name.
     pub targets: BTreeMap<String, Vec<u32>>,
 }
 
 impl SeenLine {
-    /// Returns the last run whose uploads the line's author can have had in mind. That is the run
-    /// before the line appeared, unless that run knew none of the `uploads` that the line is about.
+    /// Returns the last run whose uploads the instructor had seen when writing the line. That is
+    /// normally the run before the line appeared. If all `uploads` that the line refers to are
+    /// newer than that, the instructor must have written it for the run in which it appeared.
     pub fn last_known_run<'a>(&self, mut uploads: impl Iterator<Item = &'a Submission>) -> u32 {
         if uploads.any(|upload| upload.identity.first_run < self.first_run) {
             self.first_run - 1
@@ -54,7 +56,8 @@ impl SeenLine {
     }
 }
 
-/// A time in the roster, and the last run whose uploads it describes.
+/// The time of a student's last upload according to the roster. `run` is the last run whose uploads
+/// that time reflects.
 #[derive(Clone, Serialize, Deserialize)]
 pub struct SeenTime {
     pub time: String,
@@ -116,7 +119,7 @@ impl SeenUpload {
         }
     }
 
-    /// Returns the upload as a missing one.
+    /// Converts the upload back to a [`Submission`], which is marked as missing.
     fn restore(&self, folder: &Path) -> Submission {
         let system = COURSE_SYSTEMS.iter().find(|one| one.name == self.system);
         let system = system.unwrap_or(&lms::BY_HAND);
@@ -143,7 +146,9 @@ impl SeenUpload {
 }
 
 impl Journal {
-    /// Gives each of the `uploads` in `folder` its identity, and adds those that have disappeared.
+    /// Sets the [`Identity`] of each of the `uploads` in `folder`, by matching them with those of
+    /// earlier runs. Also adds the uploads of earlier runs that have disappeared, marked as
+    /// missing.
     pub fn identify(&mut self, uploads: &mut Vec<Submission>, folder: &Path) {
         let seen = self.uploads.iter().filter(|one| one.fingerprint.is_some());
         let mut gone: Vec<Submission> = seen.map(|one| one.restore(folder)).collect();
@@ -190,12 +195,12 @@ impl Journal {
             false
         });
         for mention in mentioned {
-            self.add_mention(uploads, mention, folder);
+            self.add_missing_upload(uploads, mention, folder);
         }
     }
 
     /// Adds an upload that no download contained, unless `uploads` has one with its name.
-    pub fn add_mention(
+    pub fn add_missing_upload(
         &mut self,
         uploads: &mut Vec<Submission>,
         mut new: Submission,
@@ -226,7 +231,8 @@ impl Journal {
         self.uploads = uploads.iter().map(to_stored).collect();
     }
 
-    /// Forgets all lines but those with these `keys`, and records the new ones as seen in `run`.
+    /// Records the correction lines with these `keys`, and forgets all others. Lines that are new
+    /// are dated to `run`.
     pub fn observe_lines(&mut self, keys: Vec<String>, run: u32, is_legacy: bool) {
         self.lines.retain(|key, _| keys.contains(key));
         for key in keys {
@@ -243,8 +249,8 @@ fn has_same_path(old: &Submission, new: &Submission) -> bool {
     old.main_path() == new.main_path() && old.version == new.version
 }
 
-/// Returns whether `new`, which has the same contents as `old`, is that upload in another place. A
-/// student may also have uploaded the same file again.
+/// Returns whether `new` is the upload `old` under another path, given that their contents are
+/// equal. Otherwise the student uploaded the same file again.
 fn was_moved(old: &Submission, new: &Submission) -> bool {
     let old_path = old.main_path();
     let new_path = new.main_path();

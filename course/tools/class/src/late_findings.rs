@@ -1,9 +1,9 @@
 //! Works out how late each of a student's uploads is.
 
-use crate::attempt::{Attempt, Decision, find_newest, select};
+use crate::attempt::{Attempt, Decision, find_newest, indexes_where};
 use crate::correction_values::Extension;
 use crate::corrections::{
-    Corrected, Corrections, DaysLate, LateSubject, NamedUploads, Subjects, describe_line,
+    ClassData, Corrected, Corrections, DaysLate, LateSubject, NamedUploads, describe_line,
 };
 use crate::journal::{Journal, SeenLine};
 use crate::lateness::{LateFinding, Lateness, days_late, format_time};
@@ -12,35 +12,39 @@ use crate::roster_uploads::OUTDATED_ROSTER;
 use grade::lab::Lab;
 use jiff::ZonedDateTime;
 
-/// What the lateness of one student's uploads depends on, besides the uploads.
-pub struct LateFinder<'a> {
-    pub subjects: &'a Subjects<'a>,
+/// Works out the lateness of one student's uploads.
+pub struct LatenessFinder<'a> {
+    pub data: &'a ClassData<'a>,
     pub corrections: &'a Corrections,
     pub student: usize,
     pub lab: Lab,
-    /// The upload that the instructor chose.
+    /// The index of the attempt that the instructor chose.
     pub chosen: Option<usize>,
 }
 
-impl LateFinder<'_> {
+impl LatenessFinder<'_> {
     /// Sets the lateness of all `attempts`. The `journal` records which uploads each `days late`
-    /// line is about, so that the line stays with them.
-    pub fn fill_in(&self, attempts: &mut [Attempt], journal: &mut Journal) {
+    /// line applies to, so that later runs do not apply the line to newer uploads.
+    pub fn set_lateness(&self, attempts: &mut [Attempt], journal: &mut Journal) {
         let newest = match self.chosen {
             Some(index) => vec![index],
-            None => find_newest(attempts, &select(attempts, Attempt::is_open)),
+            None => find_newest(attempts, &indexes_where(attempts, Attempt::is_undecided)),
         };
-        // The line that each attempt might be meant by, although it was about another upload.
-        let mut doubtful_lines = vec![None; attempts.len()];
+        // For each attempt, a line that was written for another upload but seems to describe this
+        // one. The lateness of such an attempt is unknown.
+        let mut outdated_lines = vec![None; attempts.len()];
         for line in &self.corrections.days_late {
-            let (targets, doubtful) = match &line.subject {
+            let (targets, possible_targets) = match &line.subject {
                 LateSubject::File(file) => (
                     self.find_targets_of_file(attempts, file),
-                    select(attempts, |attempt| file.later.contains(&attempt.id)),
+                    indexes_where(attempts, |attempt| file.later.contains(&attempt.id)),
                 ),
                 LateSubject::Student { student, key } if *student == self.student => {
                     let seen = journal.lines.entry(key.clone()).or_default();
-                    (self.bind(attempts, line, seen), newest.clone())
+                    (
+                        self.find_targets_of_student(attempts, line, seen),
+                        newest.clone(),
+                    )
                 }
                 LateSubject::Student { .. } => continue,
             };
@@ -50,22 +54,22 @@ impl LateFinder<'_> {
                     line: line.line,
                 });
             }
-            for index in doubtful {
-                doubtful_lines[index] = Some(line.line);
+            for index in possible_targets {
+                outdated_lines[index] = Some(line.line);
             }
         }
 
         let corrections = self.corrections.students.get(&self.student);
         let extension = corrections.and_then(|one| one.extension.as_ref());
-        for (index, doubtful_line) in doubtful_lines.into_iter().enumerate() {
+        for (index, outdated_line) in outdated_lines.into_iter().enumerate() {
             attempts[index].late = if let Some(days) = &attempts[index].days_late {
                 LateFinding::new(Lateness::Days(days.value), days.source())
-            } else if let Some(line) = doubtful_line {
+            } else if let Some(line) = outdated_line {
                 let source = format!("{} was about another upload", describe_line(line));
                 attempts[index].late = LateFinding::new(Lateness::Unknown, source);
                 continue;
             } else {
-                self.read_export(attempts, index, newest.contains(&index))
+                self.lateness_from_export(attempts, index, newest.contains(&index))
             };
             if let Some(extension) = extension {
                 self.apply_extension(&mut attempts[index], extension);
@@ -75,7 +79,7 @@ impl LateFinder<'_> {
 
     /// Returns the newest of the uploads that `file` names, and any that arrived with them.
     fn find_targets_of_file(&self, attempts: &[Attempt], file: &NamedUploads) -> Vec<usize> {
-        let named = select(attempts, |attempt| file.bound.contains(&attempt.id));
+        let named = indexes_where(attempts, |attempt| file.known.contains(&attempt.id));
         let newest = find_newest(attempts, &named);
         let came_with = |attempt: &Attempt, target: &Attempt| {
             let upload = &attempt.submission;
@@ -85,25 +89,31 @@ impl LateFinder<'_> {
                 && upload.has_same_account(&target.submission)
                 && upload.identity.first_run <= file.known_run
         };
-        select(attempts, |attempt| {
+        indexes_where(attempts, |attempt| {
             let mut targets = newest.iter().map(|&index| &attempts[index]);
             targets.any(|target| target.id == attempt.id || came_with(attempt, target))
         })
     }
 
-    /// Returns the uploads that were the student's newest when a `line` without a file was written.
-    fn bind(&self, attempts: &[Attempt], line: &DaysLate, seen: &mut SeenLine) -> Vec<usize> {
-        let name = &self.subjects.class.members[self.student].name;
+    /// Returns the attempts to which a `line` without a file applies, and records them in `seen`.
+    /// They are the student's newest uploads at the time when the line was written.
+    fn find_targets_of_student(
+        &self,
+        attempts: &[Attempt],
+        line: &DaysLate,
+        seen: &mut SeenLine,
+    ) -> Vec<usize> {
+        let name = &self.data.class.members[self.student].name;
         let serial = |attempt: &Attempt| attempt.submission.identity.serial;
         if let Some(serials) = seen.targets.get(name) {
-            return select(attempts, |attempt| serials.contains(&serial(attempt)));
+            return indexes_where(attempts, |attempt| serials.contains(&serial(attempt)));
         }
         let known_run = seen.last_known_run(attempts.iter().map(|one| &one.submission));
-        let known = select(attempts, |attempt| {
+        let known = indexes_where(attempts, |attempt| {
             let is_discarded_later = attempt.decision == Decision::Discarded
                 && attempt.verdict.as_ref().is_some_and(|v| v.line > line.line);
             attempt.submission.identity.first_run <= known_run
-                && (attempt.is_open() || is_discarded_later)
+                && (attempt.is_undecided() || is_discarded_later)
         });
         let mut targets = find_newest(attempts, &known);
         if let Some(chosen) = self.chosen.filter(|chosen| targets.contains(chosen)) {
@@ -115,7 +125,7 @@ impl LateFinder<'_> {
                 other.has_solution(self.lab)
                     && first.is_some_and(|first| !first.has_same_code(other, self.lab))
             };
-            // The run asks which of them counts, and the line waits for the answer.
+            // The run asks which of them counts, so the line has no target until that is answered.
             if solutions.any(differs) {
                 targets.clear();
             }
@@ -128,10 +138,15 @@ impl LateFinder<'_> {
     }
 
     /// Returns an attempt's lateness before any extension, from the most reliable source.
-    fn read_export(&self, attempts: &[Attempt], index: usize, is_newest: bool) -> LateFinding {
+    fn lateness_from_export(
+        &self,
+        attempts: &[Attempt],
+        index: usize,
+        is_newest: bool,
+    ) -> LateFinding {
         let submission = &attempts[index].submission;
         if let Some(time) = submission.time
-            && let Some(deadline) = &self.subjects.policy.deadline
+            && let Some(deadline) = &self.data.policy.deadline
         {
             let days = days_late(time.timestamp, deadline);
             if days > 0 && submission.commit.as_ref().is_some_and(|c| c.lacks_parents) {
@@ -164,14 +179,15 @@ impl LateFinder<'_> {
         })
     }
 
-    /// Returns what the worksheet, which describes the last upload, implies for an attempt.
+    /// Returns the lateness that Moodle's worksheet implies for an attempt. The worksheet describes
+    /// only the student's last upload.
     fn read_moodle_status(
         &self,
         attempts: &[Attempt],
         index: usize,
         is_newest: bool,
     ) -> Option<LateFinding> {
-        let student = &self.subjects.class.roster?.students[self.student];
+        let student = &self.data.class.roster?.students[self.student];
         let status = student.moodle_status.as_ref()?.late.clone();
         let attempt = &attempts[index];
         let is_late = status.lateness.is_late();
@@ -181,7 +197,7 @@ impl LateFinder<'_> {
         if attempt.submission.is_missing() || !(is_from_moodle(attempt) || is_late && is_newest) {
             return None;
         }
-        if attempt.submission.identity.first_run > self.subjects.described_runs[self.student] {
+        if attempt.submission.identity.first_run > self.data.roster_as_of_runs[self.student] {
             return Some(LateFinding::new(Lateness::Unknown, OUTDATED_ROSTER));
         }
         let is_other_version = |other: &Attempt| {
@@ -202,7 +218,7 @@ impl LateFinder<'_> {
         if before == Lateness::ON_TIME || extension.value == Extension::Days(0) {
             return;
         }
-        // The instructor's number of days replaces the time, which may be wrong.
+        // If the instructor set the days late, ignore the upload's time, which may be wrong.
         let is_corrected = attempt.days_late.is_some();
         let time = attempt.submission.timestamp().filter(|_| !is_corrected);
         let (extra_days, mut length) = match &extension.value {
@@ -233,7 +249,7 @@ impl LateFinder<'_> {
 
     /// Returns how many days after the deadline `until` is, if that is a whole number.
     fn to_whole_days(&self, until: &ZonedDateTime) -> Option<u32> {
-        let deadline = self.subjects.policy.deadline.as_ref()?;
+        let deadline = self.data.policy.deadline.as_ref()?;
         (until.time() == deadline.time()).then(|| days_late(until.timestamp(), deadline))
     }
 }

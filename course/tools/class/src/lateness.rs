@@ -21,7 +21,7 @@ const SECONDS_PER_DAY: i64 = 24 * 60 * 60;
 /// How late a submission is.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
 pub enum Lateness {
-    /// The number of days that had started since the deadline. Zero means on time.
+    /// The number of days after the deadline, rounded up. Zero means on time.
     Days(u32),
     /// The submission is late, but the export does not show by how much.
     LateByUnknownDays,
@@ -88,7 +88,7 @@ impl LatePolicy {
     }
 }
 
-/// Counts the days that had started at `time` since `deadline`. These are calendar days in the
+/// Returns how many days `time` is after `deadline`, rounded up. These are calendar days in the
 /// deadline's zone, so a day on which the clocks change has 23 or 25 hours.
 pub fn days_late(time: Timestamp, deadline: &ZonedDateTime) -> u32 {
     let seconds_late = time.as_second() - deadline.timestamp().as_second();

@@ -4,13 +4,13 @@
 //! or ambiguous, the ledger records a [`Question`], and the grade stays empty.
 
 use crate::attempt::{Attempt, Decision};
-use crate::choice::{Chooser, OverridingLine};
+use crate::choice::{OverridingLine, UploadChooser};
 use crate::corrections::{
-    Assignment, Corrections, LateSubject, StudentCorrections, Subjects, Verdict, describe_line,
+    Assignment, ClassData, Corrections, LateSubject, StudentCorrections, Verdict, describe_line,
 };
-use crate::grade_book::{GradeBook, Mark};
+use crate::grade_book::{ExistingGrade, GradeBook};
 use crate::journal::Journal;
-use crate::late_findings::LateFinder;
+use crate::late_findings::LatenessFinder;
 use crate::lateness::{LateFinding, Lateness};
 use crate::lms;
 use crate::matching::Claim;
@@ -25,7 +25,7 @@ use std::path::Path;
 #[derive(Default)]
 pub struct Ledger {
     /// One record per student, in the order of the class.
-    pub records: Vec<Record>,
+    pub records: Vec<StudentRecord>,
     /// The submissions that belong to no student.
     pub unowned: Vec<UnownedSubmission>,
     /// The lines of the corrections that have no effect or an unusual one, each with the reason.
@@ -33,7 +33,7 @@ pub struct Ledger {
 }
 
 /// The ledger's entries for one student.
-pub struct Record {
+pub struct StudentRecord {
     pub name: String,
     pub emails: Vec<String>,
     /// The student's uploads, newest first as far as their order is known.
@@ -42,13 +42,13 @@ pub struct Record {
     counted: Option<usize>,
     /// The line of the corrections that chose the attempt that counts.
     pub chosen_on_line: Option<usize>,
-    /// The source of the decision, if the student is excused.
+    /// If the student is excused, a phrase that says by what, such as "the grade book".
     pub excused_by: Option<String>,
     pub question: Option<Question>,
     pub corrections: StudentCorrections,
 }
 
-impl Record {
+impl StudentRecord {
     /// Returns the attempt whose tests are run.
     pub fn counted(&self) -> Option<&Attempt> {
         self.counted.map(|index| &self.attempts[index])
@@ -71,35 +71,37 @@ pub struct UnownedSubmission {
     /// Why it has no owner.
     pub source: String,
     pub is_discarded: bool,
-    /// One upload of each account has the question, because the answer holds for all of them.
+    /// The question of who made the upload. Only one upload of each account has it, because the
+    /// answer applies to the whole account.
     pub question: Option<Question>,
 }
 
 impl Ledger {
     /// Builds the ledger. It reads the solutions for `lab` only to compare competing submissions.
     pub fn build(
-        subjects: &Subjects<'_>,
+        data: &ClassData<'_>,
         corrections: &Corrections,
         grade_book: Option<&GradeBook<'_>>,
         lab: Lab,
         journal: &mut Journal,
     ) -> Ledger {
-        let ownership = Ownership::new(subjects, corrections);
-        let ids = 0..subjects.submissions.len();
-        let builder = Builder {
-            subjects,
+        let ownership = Ownership::new(data, corrections);
+        let ids = 0..data.submissions.len();
+        let builder = LedgerBuilder {
+            data,
             corrections,
             lab,
             claims: ids.map(|id| ownership.claims(id)).collect(),
             ownership,
-            staff: find_authors_of_several_clones(subjects.submissions),
+            staff: find_authors_of_several_clones(data.submissions),
         };
         let build_record = |student| {
-            let mark = grade_book.map_or(Mark::Empty, |book| book.mark(student));
-            builder.build_record(student, mark, journal)
+            let existing_grade =
+                grade_book.map_or(ExistingGrade::Empty, |book| book.existing_grade(student));
+            builder.build_record(student, existing_grade, journal)
         };
-        let students = 0..subjects.class.members.len();
-        let records: Vec<Record> = students.map(build_record).collect();
+        let students = 0..data.class.members.len();
+        let records: Vec<StudentRecord> = students.map(build_record).collect();
         Ledger {
             notices: builder.list_notices(&records),
             unowned: builder.list_unowned(),
@@ -107,11 +109,11 @@ impl Ledger {
         }
     }
 
-    /// Asks about each student for whom another upload counts than in `legacy`, which is the ledger
-    /// with the meanings that earlier releases gave to the corrections.
+    /// Adds a question for each student for whom this ledger and `legacy` count different uploads.
+    /// `legacy` is the ledger that results from reading the corrections as earlier releases did.
     pub fn compare_with_legacy(&mut self, legacy: &Ledger) {
         for (record, old) in self.records.iter_mut().zip(&legacy.records) {
-            let counted_id = |record: &Record| record.counted().map(|attempt| attempt.id);
+            let counted_id = |record: &StudentRecord| record.counted().map(|attempt| attempt.id);
             let verdict = record.counted().and_then(|one| one.verdict.as_ref());
             let is_confirmed = verdict.is_some_and(|verdict| !verdict.is_legacy);
             let was_undecided = old.question.is_some() && old.counted.is_none();
@@ -144,8 +146,8 @@ impl Ledger {
     }
 }
 
-struct Builder<'a> {
-    subjects: &'a Subjects<'a>,
+struct LedgerBuilder<'a> {
+    data: &'a ClassData<'a>,
     corrections: &'a Corrections,
     lab: Lab,
     ownership: Ownership<'a>,
@@ -155,32 +157,37 @@ struct Builder<'a> {
     staff: HashSet<&'a str>,
 }
 
-impl Builder<'_> {
-    fn build_record(&self, student: usize, mark: Mark, journal: &mut Journal) -> Record {
-        let member = &self.subjects.class.members[student];
+impl LedgerBuilder<'_> {
+    fn build_record(
+        &self,
+        student: usize,
+        existing_grade: ExistingGrade,
+        journal: &mut Journal,
+    ) -> StudentRecord {
+        let member = &self.data.class.members[student];
         let corrections = self.corrections.students.get(&student);
         let corrections = corrections.cloned().unwrap_or_default();
         let excused_by = match &corrections.excused {
-            _ if mark == Mark::Excused => Some("the grade book".to_string()),
+            _ if existing_grade == ExistingGrade::Excused => Some("the grade book".to_string()),
             Some(excused) if excused.value => Some(excused.source()),
             _ => None,
         };
         let mut attempts = self.collect_attempts(student);
         let overriding_line = self.apply_override(student, &mut attempts);
         let chosen = find_instructors_choice(&mut attempts, overriding_line);
-        let late_finder = LateFinder {
-            subjects: self.subjects,
+        let lateness_finder = LatenessFinder {
+            data: self.data,
             corrections: self.corrections,
             student,
             lab: self.lab,
             chosen,
         };
-        late_finder.fill_in(&mut attempts, journal);
+        lateness_finder.set_lateness(&mut attempts, journal);
 
-        let chooser = Chooser {
+        let chooser = UploadChooser {
             student: &member.name,
             lab: self.lab,
-            has_penalty: self.subjects.policy.has_penalty,
+            has_penalty: self.data.policy.has_penalty,
             chosen,
             overriding_line,
         };
@@ -195,7 +202,7 @@ impl Builder<'_> {
             question = Some(about_lateness);
         }
         let verdict = chosen.and_then(|index| attempts[index].verdict.as_ref());
-        let mut record = Record {
+        let mut record = StudentRecord {
             name: member.name.clone(),
             emails: member.emails.clone(),
             chosen_on_line: verdict.map(|verdict| verdict.line),
@@ -205,7 +212,7 @@ impl Builder<'_> {
             excused_by,
             corrections,
         };
-        if let Mark::Unrecognized(text) = mark
+        if let ExistingGrade::Unrecognized(text) = existing_grade
             && record.corrections.excused.is_none()
             && record.question.is_none()
             && record.would_get_grade()
@@ -225,8 +232,9 @@ impl Builder<'_> {
                 attempts.push(self.build_attempt(id, claim));
             }
         }
-        // The upload that only the roster seemed to know was among the unmatched ones.
-        let is_unmatched = |one: &Attempt| self.subjects.claims[one.id].is_empty();
+        // If a correction assigned an unmatched upload to the student, that is the upload which the
+        // roster mentions. Drop the placeholder for it.
+        let is_unmatched = |one: &Attempt| self.data.claims[one.id].is_empty();
         if attempts.iter().any(is_unmatched) {
             attempts.retain(|attempt| attempt.submission.roster_student.is_none());
         }
@@ -240,8 +248,8 @@ impl Builder<'_> {
     }
 
     fn build_attempt(&self, id: usize, claim: &Claim) -> Attempt {
-        let submission = &self.subjects.submissions[id];
-        let class = self.subjects.class;
+        let submission = &self.data.submissions[id];
+        let class = self.data.class;
         let is_for_student = |verdict: &&Verdict| {
             verdict.students.is_empty() || verdict.students.contains(&claim.student)
         };
@@ -251,7 +259,7 @@ impl Builder<'_> {
             .iter()
             .rev()
             .filter(is_for_student);
-        let verdict = verdicts.clone().find(|one| one.file.bound.contains(&id));
+        let verdict = verdicts.clone().find(|one| one.file.known.contains(&id));
         let outdated_verdict = verdicts.find(|one| one.file.later.contains(&id));
         let status = class
             .roster
@@ -262,7 +270,7 @@ impl Builder<'_> {
         Attempt {
             id,
             submission: submission.clone(),
-            file: submission.display_path(self.subjects.folder),
+            file: submission.display_path(self.data.folder),
             claim: claim.clone(),
             possible_authors: names.join(" or "),
             assigned_on_line: self.ownership.assignment(id).map(|one| one.line),
@@ -281,17 +289,19 @@ impl Builder<'_> {
         }
     }
 
-    /// Rules out the attempts that are not from the account that was last given to the student.
+    /// Finds the last line that assigns an account to the student in place of all others, and marks
+    /// the attempts from the other accounts as overridden. Returns that line.
     fn apply_override(&self, student: usize, attempts: &mut [Attempt]) -> Option<OverridingLine> {
         let find_covered = |line: &Assignment| {
-            let is_covered = |one: &&Attempt| one.is_open() && self.ownership.covers(line, one.id);
+            let is_covered =
+                |one: &&Attempt| one.is_undecided() && self.ownership.covers(line, one.id);
             let account = &attempts.iter().find(is_covered)?.submission.account;
             Some(account.clone())
         };
         let (line, account) = (self.corrections.assignments.iter().rev())
             .filter(|line| line.overrides && line.students.contains(&student))
             .find_map(|line| Some((line, find_covered(line)?)))?;
-        for attempt in attempts.iter_mut().filter(|attempt| attempt.is_open()) {
+        for attempt in attempts.iter_mut().filter(|attempt| attempt.is_undecided()) {
             if !attempt.is_assigned() || attempt.submission.account != account {
                 attempt.decision = Decision::Overridden;
             }
@@ -303,20 +313,20 @@ impl Builder<'_> {
     }
 
     fn list_unowned(&self) -> Vec<UnownedSubmission> {
-        let folder = self.subjects.folder;
+        let folder = self.data.folder;
         let mut unowned: Vec<UnownedSubmission> = Vec::new();
-        for (id, submission) in self.subjects.submissions.iter().enumerate() {
+        for (id, submission) in self.data.submissions.iter().enumerate() {
             if !self.claims[id].is_empty() {
                 continue;
             }
             let mut verdicts = self.corrections.verdicts.iter().rev();
-            let verdict = verdicts.find(|verdict| verdict.file.bound.contains(&id));
+            let verdict = verdicts.find(|verdict| verdict.file.known.contains(&id));
             let verdict_line = verdict.filter(|one| !one.counts).map(|one| one.line);
             let discarding_line = verdict_line.or(self.ownership.assignment(id).map(|a| a.line));
             let source = match discarding_line {
                 Some(line) => describe_line(line),
                 None if submission.authors.is_empty() => "the export names no author".to_string(),
-                None if self.subjects.claims[id].is_empty() => {
+                None if self.data.claims[id].is_empty() => {
                     "it matches no student on the roster".to_string()
                 }
                 None => "the students with this name have other submissions".to_string(),
@@ -344,16 +354,16 @@ impl Builder<'_> {
     }
 
     /// Returns the notices about the corrections, including each line that changes no grade.
-    fn list_notices(&self, records: &[Record]) -> Vec<String> {
+    fn list_notices(&self, records: &[StudentRecord]) -> Vec<String> {
         let mut notices = self.corrections.notices.clone();
-        let mut notify = |line: usize, text: &str| {
+        let mut add_notice = |line: usize, text: &str| {
             let texts = notices.entry(line).or_default();
             if !texts.iter().any(|other| other == text) {
                 texts.push(text.to_string());
             }
         };
         let attempts = || records.iter().flat_map(|record| &record.attempts);
-        let has_penalty = self.subjects.policy.has_penalty;
+        let has_penalty = self.data.policy.has_penalty;
         for line in &self.corrections.days_late {
             let is_applied = |attempt: &Attempt| {
                 let matters = matches!(
@@ -365,29 +375,30 @@ impl Builder<'_> {
             let is_waiting = matches!(line.subject, LateSubject::Student { student, .. }
                 if records[student].question.is_some());
             if !has_penalty {
-                notify(
+                add_notice(
                     line.line,
                     "its \"days late\" costs nothing without --late-rule",
                 );
             } else if !is_waiting && !attempts().any(is_applied) {
                 let text = "its \"days late\" is ignored, because its upload does not count or a \
                             later line replaces it";
-                notify(line.line, text);
+                add_notice(line.line, text);
             }
         }
         for verdict in &self.corrections.verdicts {
-            let has_it = |one: &Attempt| one.verdict.as_ref().map(|v| v.line) == Some(verdict.line);
+            let has_this_verdict =
+                |one: &Attempt| one.verdict.as_ref().map(|v| v.line) == Some(verdict.line);
             let is_applied = if verdict.counts {
                 let mut choices = records.iter().map(|record| record.chosen_on_line);
                 choices.any(|line| line == Some(verdict.line))
             } else {
-                let mut named = verdict.file.bound.iter();
-                attempts().any(has_it) || named.any(|&id| self.claims[id].is_empty())
+                let mut named = verdict.file.known.iter();
+                attempts().any(has_this_verdict) || named.any(|&id| self.claims[id].is_empty())
             };
             if !is_applied {
                 let text = "what it says about which upload counts is ignored, because a later \
                             line replaces it or the upload is not the student's";
-                notify(verdict.line, text);
+                add_notice(verdict.line, text);
             }
         }
         for line in &self.corrections.assignments {
@@ -395,14 +406,14 @@ impl Builder<'_> {
                 let last = self.ownership.assignment(id);
                 last.is_some_and(|last| last.students == line.students)
             };
-            if !line.file.bound.iter().any(is_in_effect) && !line.file.bound.is_empty() {
-                notify(line.line, "a later line gives its file another owner");
+            if !line.file.known.iter().any(is_in_effect) && !line.file.known.is_empty() {
+                add_notice(line.line, "a later line gives its file another owner");
             }
         }
         for record in records {
             let corrections = &record.corrections;
             if let Some(extension) = corrections.extension.as_ref().filter(|_| !has_penalty) {
-                notify(
+                add_notice(
                     extension.line,
                     "its \"extension\" changes nothing without --late-rule",
                 );
@@ -417,7 +428,7 @@ impl Builder<'_> {
                 .into_iter()
                 .chain(not_excused.map(|e| e.line))
             {
-                notify(line, &text);
+                add_notice(line, &text);
             }
         }
         format_notices(&notices)
@@ -433,7 +444,8 @@ fn format_notices(notices: &BTreeMap<usize, Vec<String>>) -> Vec<String> {
     lines
 }
 
-/// Returns the attempt that the last line with a choice names, and reopens it if it was ruled out.
+/// Returns the index of the attempt that the instructor chose last. If that attempt was ruled out,
+/// it becomes undecided again.
 fn find_instructors_choice(
     attempts: &mut [Attempt],
     overriding_line: Option<OverridingLine>,

@@ -4,7 +4,7 @@ use crate::attempt::{Attempt, Decision};
 use crate::corrections::describe_line;
 use crate::discover::Discovery;
 use crate::lateness::{LatePolicy, Lateness, format_time};
-use crate::ledger::{Ledger, Record};
+use crate::ledger::{Ledger, StudentRecord};
 use crate::lms::COURSE_SYSTEMS;
 use crate::submission::{Submission, relative_path};
 use crate::table_reader::Row;
@@ -90,7 +90,7 @@ pub fn table(ledger: &Ledger, policy: &LatePolicy) -> Vec<Row> {
 }
 
 /// Returns whether an attempt counts, and why.
-fn describe_decision(record: &Record, attempt: &Attempt) -> (&'static str, String) {
+fn describe_decision(record: &StudentRecord, attempt: &Attempt) -> (&'static str, String) {
     let is_excused = record.excused_by.is_some();
     let (counts, reason) = match attempt.decision {
         Decision::Counts | Decision::Undecided if is_excused => ("no", "excused"),
@@ -121,7 +121,7 @@ fn describe_decision(record: &Record, attempt: &Attempt) -> (&'static str, Strin
     (counts, text)
 }
 
-fn describe_corrections(record: &Record) -> String {
+fn describe_corrections(record: &StudentRecord) -> String {
     let mut notes = Vec::new();
     if let Some(source) = &record.excused_by {
         notes.push(format!("excused ({source})"));
@@ -160,12 +160,13 @@ pub fn summary(ledger: &Ledger, found: &Discovery, folder: &Path, policy: &LateP
             lines.push(format!("Submissions ({}): {count}", system.name));
         }
     }
-    let names = |is_match: &dyn Fn(&Record) -> bool| -> Vec<String> {
+    let names = |is_match: &dyn Fn(&StudentRecord) -> bool| -> Vec<String> {
         let records = ledger.records.iter().filter(|record| is_match(record));
         records.map(|record| record.name.clone()).collect()
     };
-    let is_late = |record: &Record| record.counted().is_some_and(|a| a.late.lateness.is_late());
-    let has_no_time = |record: &Record| {
+    let is_late =
+        |record: &StudentRecord| record.counted().is_some_and(|a| a.late.lateness.is_late());
+    let has_no_time = |record: &StudentRecord| {
         policy.deadline.is_some()
             && record
                 .counted()

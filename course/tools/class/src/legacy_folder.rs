@@ -15,7 +15,8 @@ use std::path::Path;
 /// How releases up to 5a1d6b8 noted a late penalty in the score table.
 const PENALTY_PHRASE: &str = ", which costs ";
 
-/// The largest difference between points and an unscaled grade, which has two decimals.
+/// A grade in the old grade book is taken to be unscaled if it is this close to a student's points.
+/// The tolerance allows for rounding.
 const MAX_ROUNDING_ERROR: f64 = 0.051;
 
 /// The columns of the ledger in releases up to 1b70bc3c.
@@ -69,7 +70,8 @@ pub fn check_settings(
     Ok(())
 }
 
-/// The ledger of a release that kept no journal. It shows which uploads the corrections are about.
+/// The ledger of a release that kept no journal. It shows which uploads existed when the
+/// corrections were written.
 pub struct LegacyLedger<'a> {
     results: &'a ResultsFolder,
     rows: Vec<Row>,
@@ -121,8 +123,9 @@ impl<'a> LegacyLedger<'a> {
         }
     }
 
-    /// Dates the roster's time for each student with an upload in this ledger to the run before the
-    /// current one, because the roster may not have been downloaded again since.
+    /// Dates the roster's `times` to the run before the current one, for each student who has an
+    /// upload in this ledger. The instructor may not have downloaded the roster again since that
+    /// run.
     pub fn backdate_roster_times(&self, journal: &mut Journal, times: Vec<(&str, String)>) {
         for (student, time) in times {
             let has_upload = |row: &Row| {
@@ -137,7 +140,7 @@ impl<'a> LegacyLedger<'a> {
     }
 }
 
-/// Returns the rows of a table in the results folder, without the first one.
+/// Returns the rows of a table in the results folder, without the header.
 fn read_rows(results: &ResultsFolder, name: &str) -> Vec<Row> {
     let bytes = fs::read(results.path.join(name)).unwrap_or_default();
     let width = |rows: &[Row]| rows.first().map_or(0, Vec::len);

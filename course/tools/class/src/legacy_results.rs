@@ -1,7 +1,8 @@
 //! Decides whether a test result from an earlier release can be reused.
 //!
 //! Releases up to 1b70bc3c could blame a submission for a failure of the machine, and stored that
-//! result like any other. The phrases below are theirs, so they must not follow today's wording.
+//! result like any other. The phrases below are what those releases printed, so do not update them
+//! when a message is reworded.
 
 use grade::{GradingResult, TestScore};
 
@@ -21,7 +22,7 @@ const MACHINE_FAILURE_PHRASES: [&str; 10] = [
     "simulation: ",
 ];
 
-/// The phrases that show that a stage which can cost points did not run.
+/// The phrases that show that the grader skipped a stage in which a submission can lose points.
 const SKIPPED_STAGE_PHRASES: [&str; 3] = [
     "the grader failed",
     "the grader cannot hunt",
@@ -29,7 +30,7 @@ const SKIPPED_STAGE_PHRASES: [&str; 3] = [
 ];
 
 /// Returns whether `log` has scores that no failure of the machine can have affected.
-pub fn is_sound(log: &str) -> bool {
+pub fn is_trustworthy(log: &str) -> bool {
     let Some(result) = GradingResult::parse(log) else {
         return false;
     };

@@ -9,6 +9,17 @@
 //! 3. The [`workers`] run the tests on each submission that counts and has no stored result.
 //! 4. [`grades`] computes each grade from the test results, the ledger and the [`settings`], and
 //!    [`output`] writes the tables and the feedback.
+//!
+//! The modules share these terms:
+//!
+//! - An *export* or *download* is the set of files that the instructor got from a course system.
+//! - An *upload* is one version of a student's or a group's work. Its type is
+//!   [`submission::Submission`]. An *attempt* is an upload as it appears in one student's record.
+//! - An *account* is the author of an upload as the export names it. A *claim* links an upload to a
+//!   student on the roster.
+//! - An upload *counts* if the student's grade is based on it.
+//! - A *line* is a line of `corrections.csv`.
+//! - A *run* is one invocation of `grade folder`. A results folder numbers its runs from 1.
 #![forbid(unsafe_code)]
 
 mod attempt;

@@ -123,7 +123,7 @@ impl<'a> Matcher<'a> {
             .filter(|submission| submission.system == system)
             .flat_map(|submission| &submission.authors)
             .collect();
-        // An author with many uploads must not outvote the others.
+        // Count each author once, however many uploads the author has.
         let mut labels = HashSet::new();
         authors.retain(|author| labels.insert(author.label()));
         let has_prefix = |author: &&Author| author.get(Kind::Name).is_some_and(|n| n.contains('-'));
@@ -143,8 +143,9 @@ impl<'a> Matcher<'a> {
         matcher
     }
 
-    /// Returns whether identifiers of this kind lead most authors to a student with the same name.
-    /// If not, the export's numbers or logins may coincide with those of other students.
+    /// Returns whether, for most `authors`, the identifier of this kind matches exactly one
+    /// student, whose name agrees with the author's. If not, the export and the roster use
+    /// different numbers or logins, and any match is a coincidence.
     fn identifies_most(&self, kind: Kind, authors: &[&Author]) -> bool {
         let mut total = 0;
         let mut confirmed = 0;

@@ -10,24 +10,26 @@ use crate::lms::Column;
 use crate::table_reader::{Row, cell, parse_number};
 use anyhow::{Result, ensure};
 
-/// The shortest word for "participant", in bytes. It distinguishes them from IDs such as `s123`.
+/// The length of the shortest translation of "participant". It distinguishes a cell such as
+/// "Participant 123" from an ID such as `s123`.
 const MIN_PARTICIPANT_WORD_BYTES: usize = 7;
 
 /// The normalized headers of the column with the maximum grade.
 const MAXIMUM_HEADERS: &str =
     "maximumgrade bestwertung calificacionmaxima notemaximale notamaxima valutazionemassima";
 
-/// The starts of the words for days.
+/// Prefixes of the word for "day" in various languages.
 const DAY_WORDS: &str = "day dag dia día die egun giorn gün jour tag zi ημέρ ден дн يوم أيام دن \
                          日 天 일";
 
-/// The starts of the words for hours, minutes and seconds.
+/// Prefixes of the words for "hour", "minute" and "second" in various languages.
 const SHORT_UNIT_WORDS: &str = "hour heur hor ora ordu ore oră saat stund timm uren uur valand ώρ \
                                 годин ч. час ساع گھنٹ 時間 小时 시 \
                                 min dk λεπτ мин хв دقي دقا منٹ 分 분 \
                                 sec seg sek sn δευτ сек ثان ثوان سیکنڈ 秒 초";
 
-/// The words for a draft. A draft in another language is taken for a submission.
+/// The word for "draft" in various languages. A draft in any other language is treated as
+/// submitted.
 const DRAFT_WORDS: &str = "draft entwurf brouillon borrador esborrany bozza rascunho concept \
                            utkast kladde luonnos szkic robocza koncept taslak черновик чернетка \
                            下書き 草稿 초안";
@@ -125,8 +127,8 @@ pub fn identify_columns(columns: &mut [Option<Column>], maximum_column: usize, r
     }
 }
 
-/// Finds the status among the three columns before the grade. If none of them has a duration, no
-/// submission is late, so a wrong choice cannot hide a late one.
+/// Finds the status among the three columns before the grade, preferring a column that contains a
+/// duration. If none does, no submission is late, so choosing the wrong column is harmless.
 fn find_status(columns: &[Option<Column>], grade_column: usize, rows: &[&Row]) -> Option<usize> {
     let is_text = |column: usize| {
         let mut cells = rows.iter().map(|row| cell(row, column));

@@ -2,8 +2,8 @@
 
 use crate::autolab_import::AutolabImport;
 use crate::feedback::{feedback_text, moodle_archive};
-use crate::grade_book::{GradeBook, Mark};
-use crate::grades::{Grade, Scheme};
+use crate::grade_book::{ExistingGrade, GradeBook};
+use crate::grades::{Grade, GradingScheme};
 use crate::lateness::LatePolicy;
 use crate::ledger::Ledger;
 use crate::ledger_view::abbreviate;
@@ -17,14 +17,14 @@ use anyhow::Result;
 use handin::Solution;
 use jiff::ZonedDateTime;
 
-/// The state of a run, from which all output files are derived.
+/// Writes the output files, and holds the data from which they are derived.
 pub struct Output<'a> {
     pub results: &'a ResultsFolder,
     pub ledger: &'a Ledger,
     pub grade_book: Option<&'a GradeBook<'a>>,
     /// `None` if the class does not use Autolab.
     pub autolab: Option<AutolabImport<'a>>,
-    pub scheme: &'a Scheme,
+    pub scheme: &'a GradingScheme,
     pub policy: &'a LatePolicy,
     /// The assignment's name, such as "Lab 3A".
     pub assignment: String,
@@ -57,8 +57,8 @@ impl Output<'_> {
         let grades = self.grades();
         let date = ZonedDateTime::now().strftime("%-d %B %Y");
         let title = format!("{}, {date}", self.assignment);
-        results.write(SCORES_FILE, score_export::to_csv(&grades))?;
-        results.write(WORKBOOK_FILE, score_export::to_workbook(&grades, &title)?)?;
+        results.write_output(SCORES_FILE, score_export::to_csv(&grades))?;
+        results.write_output(WORKBOOK_FILE, score_export::to_workbook(&grades, &title)?)?;
         let autolab_csv = match &self.autolab {
             Some(autolab) => autolab.to_csv(self.ledger, &grades)?,
             None => score_export::to_autolab_csv(&grades).map(String::into_bytes),
@@ -67,7 +67,7 @@ impl Output<'_> {
         if let Some(book) = self.grade_book {
             let values: Vec<Option<f64>> = grades.iter().map(|grade| grade.book_grade).collect();
             let csv = book.to_csv(&self.assignment, self.scheme.new_column_maximum, &values)?;
-            results.write(GRADE_BOOK_FILE, csv)?;
+            results.write_output(GRADE_BOOK_FILE, csv)?;
         }
         let report = Report::new(&ReportInput {
             title: &title,
@@ -77,10 +77,12 @@ impl Output<'_> {
             scheme: self.scheme,
             policy: self.policy,
             destination: self.describe_destination(),
-            advice: self.grade_book.and_then(|book| self.scheme.advice(book)),
+            advice: self
+                .grade_book
+                .and_then(|book| self.scheme.scale_advice(book)),
             edits: results.list_discarded_edits(),
         });
-        results.write(REPORT_FILE, report.to_html())?;
+        results.write_output(REPORT_FILE, report.to_html())?;
         Ok(report)
     }
 
@@ -105,7 +107,8 @@ impl Output<'_> {
         let Some(archive) = moodle_archive(self.ledger, roster, &self.grades(), &self.logs)? else {
             return Ok(Vec::new());
         };
-        self.results.write(MOODLE_FEEDBACK_FILE, archive.bytes)?;
+        self.results
+            .write_output(MOODLE_FEEDBACK_FILE, archive.bytes)?;
         let path = self.results.path.join(MOODLE_FEEDBACK_FILE);
         let mut notes = vec![format!("Feedback for Moodle: {}", path.display())];
         if !archive.missing_students.is_empty() {
@@ -117,7 +120,7 @@ impl Output<'_> {
         Ok(notes)
     }
 
-    /// Names the file for Autolab, and lists what it cannot express.
+    /// Returns lines for the instructor about the file that Autolab imports, and its caveats.
     pub fn describe_autolab_import(&self) -> Vec<String> {
         let path = self.results.path.join(AUTOLAB_FILE);
         match &self.autolab {
@@ -134,11 +137,11 @@ impl Output<'_> {
         let mut replaced = Vec::new();
         let mut kept = Vec::new();
         for (student, grade) in self.grades().iter().enumerate() {
-            let old = match book.mark(student) {
-                Mark::Empty => continue,
-                Mark::Number(number) => number.to_string(),
-                Mark::Excused => "excused".to_string(),
-                Mark::Unrecognized(text) => text,
+            let old = match book.existing_grade(student) {
+                ExistingGrade::Empty => continue,
+                ExistingGrade::Number(number) => number.to_string(),
+                ExistingGrade::Excused => "excused".to_string(),
+                ExistingGrade::Unrecognized(text) => text,
             };
             match grade.book_grade.map(|new| new.to_string()) {
                 Some(new) if new == old => {}
@@ -162,7 +165,7 @@ impl Output<'_> {
                 ));
             }
         }
-        lines.extend(self.scheme.advice(book));
+        lines.extend(self.scheme.scale_advice(book));
         lines
     }
 }

@@ -7,12 +7,13 @@ use crate::corrections_table::{CORRECTIONS_FILE, NO_STUDENT};
 pub struct Question {
     pub problem: String,
     pub fix: String,
-    /// The column of the corrections that takes the answer, unless an option does.
+    /// The column of the corrections in which the answer goes. It is `None` if the answer is given
+    /// with `--is`.
     pub column: Option<&'static str>,
 }
 
 impl Question {
-    /// Asks whose `file` is.
+    /// Asks who made `file`.
     pub fn about_owner(problem: String, file: &str) -> Question {
         let assignment = format!("{file}=STUDENT").replace('\'', r"'\''");
         let fix = format!(

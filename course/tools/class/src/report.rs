@@ -4,7 +4,7 @@
 use crate::attempt::Decision;
 use crate::corrections_table::CORRECTIONS_FILE;
 use crate::failure_summary::{Cause, find_diagnosis};
-use crate::grades::{BUILD_STAGE, Grade, Scheme, Status, round};
+use crate::grades::{BUILD_STAGE, Grade, GradingScheme, Status, round};
 use crate::lateness::LatePolicy;
 use crate::ledger::Ledger;
 use crate::ledger_view::abbreviate;
@@ -33,7 +33,7 @@ pub struct ReportInput<'a> {
     pub grades: &'a [Grade],
     pub ledger: &'a Ledger,
     pub solutions: &'a [Option<Solution>],
-    pub scheme: &'a Scheme,
+    pub scheme: &'a GradingScheme,
     pub policy: &'a LatePolicy,
     /// Where the grades for the course system are.
     pub destination: String,
@@ -61,7 +61,8 @@ struct Section {
     rows: Vec<Vec<Cell>>,
     /// Whether the instructor has to act on it.
     is_urgent: bool,
-    /// Whether the terminal leaves it out, because it is long or the run prints it elsewhere.
+    /// Whether only the HTML report has this section, because it is long or the run prints it
+    /// elsewhere.
     is_only_on_page: bool,
 }
 
@@ -174,7 +175,7 @@ impl Report {
 }
 
 /// Describes the sorted `points` of the students who have a score.
-fn summarize(points: &[f64], student_count: usize, scheme: &Scheme) -> String {
+fn summarize(points: &[f64], student_count: usize, scheme: &GradingScheme) -> String {
     let count = points.len();
     let mut summary = format!("{count} of {student_count} students have a score.");
     if count > 0 {
@@ -251,7 +252,7 @@ fn overview(input: &ReportInput<'_>, summary: &str) -> Section {
     }
 }
 
-fn score_distribution(points: &[f64], scheme: &Scheme) -> Section {
+fn score_distribution(points: &[f64], scheme: &GradingScheme) -> Section {
     let full_marks = scheme.full_marks;
     let to_row = |label: String, is_in_range: &dyn Fn(f64) -> bool| {
         let count = points.iter().filter(|p| is_in_range(**p)).count();
@@ -327,7 +328,7 @@ fn common_failures(grades: &[Grade]) -> Section {
     }
 }
 
-fn grade_table(grades: &[Grade], scheme: &Scheme) -> Section {
+fn grade_table(grades: &[Grade], scheme: &GradingScheme) -> Section {
     let to_cell =
         |number: Option<f64>| Cell::Label(number.map_or(String::new(), |n| n.to_string()));
     let rows = grades.iter().map(|grade| {

@@ -43,14 +43,15 @@ pub struct ResultsFolder {
 }
 
 impl ResultsFolder {
-    /// Returns whether the grades are still those of a release that did not store its settings.
+    /// Returns whether the folder was last graded by a release that did not store its settings.
     pub fn has_grades_without_settings(&self) -> bool {
-        self.starts_with(OPTIONS_FILE, "[") && !self.path.join(TEST_RUNS_DIR).exists()
+        self.file_starts_with(OPTIONS_FILE, "[") && !self.path.join(TEST_RUNS_DIR).exists()
     }
 
     /// Returns whether only releases that kept no journal have used this folder.
     pub fn lacks_journal(&self) -> bool {
-        let is_used = self.starts_with(OPTIONS_FILE, "[") || self.path.join(SETTINGS_FILE).exists();
+        let is_used =
+            self.file_starts_with(OPTIONS_FILE, "[") || self.path.join(SETTINGS_FILE).exists();
         is_used && !self.path.join(JOURNAL_FILE).exists()
     }
 
@@ -71,7 +72,7 @@ impl ResultsFolder {
     }
 
     pub fn save_journal(&self, journal: &Journal) -> Result<()> {
-        self.store(JOURNAL_FILE, serde_json::to_string(journal)?)
+        self.write_state(JOURNAL_FILE, serde_json::to_string(journal)?)
     }
 
     pub fn read_settings(&self) -> Result<Option<Settings>> {
@@ -88,12 +89,12 @@ impl ResultsFolder {
     }
 
     pub fn save_settings(&self, settings: &Settings) -> Result<()> {
-        self.store(SETTINGS_FILE, serde_json::to_string_pretty(settings)?)
+        self.write_state(SETTINGS_FILE, serde_json::to_string_pretty(settings)?)
     }
 
     /// Returns the options after `--` of the last run that graded anything.
     pub fn read_grader_args(&self) -> Result<Option<Vec<OsString>>> {
-        if !self.starts_with(OPTIONS_FILE, "[") {
+        if !self.file_starts_with(OPTIONS_FILE, "[") {
             return Ok(None);
         }
         let text = fs::read_to_string(self.path.join(OPTIONS_FILE))?;
@@ -120,7 +121,7 @@ impl ResultsFolder {
 
     /// Returns the `--is` values that an earlier release stored for files in `submissions`.
     pub fn read_legacy_assignments(&self, submissions: &Path) -> Result<Vec<String>> {
-        if !self.starts_with(OPTIONS_FILE, "[") {
+        if !self.file_starts_with(OPTIONS_FILE, "[") {
             return Ok(Vec::new());
         }
         let bytes = self.read(LEGACY_ASSIGNMENTS_FILE)?.unwrap_or_default();
@@ -132,10 +133,11 @@ impl ResultsFolder {
         Ok(text.lines().filter(file_exists).map(String::from).collect())
     }
 
-    /// Saves corrections that include any legacy assignments.
+    /// Saves the corrections, and removes the file of legacy assignments, which `table` must
+    /// include.
     pub fn save_corrections(&self, table: &CorrectionsTable) -> Result<()> {
-        self.store(CORRECTIONS_FILE, table.to_csv()?)?;
-        if self.starts_with(OPTIONS_FILE, "[") {
+        self.write_state(CORRECTIONS_FILE, table.to_csv()?)?;
+        if self.file_starts_with(OPTIONS_FILE, "[") {
             self.remove(LEGACY_ASSIGNMENTS_FILE)?;
         }
         Ok(())
@@ -164,10 +166,10 @@ impl ResultsFolder {
             ];
             replaced.extend(names.map(String::from));
         }
-        if !self.starts_with(OPTIONS_FILE, "[") {
+        if !self.file_starts_with(OPTIONS_FILE, "[") {
             replaced.extend([SOURCES_DIR, OPTIONS_FILE].map(String::from));
             // The first release wrote only scores.csv and the students' feedback.
-            if !self.starts_with(SCORES_FILE, "hand-in,") {
+            if !self.file_starts_with(SCORES_FILE, "hand-in,") {
                 let tables = [SCORES_FILE, AUTOLAB_FILE, GRADE_BOOK_FILE, WORKBOOK_FILE];
                 replaced.extend(tables.into_iter().chain([REPORT_FILE]).map(String::from));
                 replaced.extend(students.iter().map(|name| feedback_file_name(name)));
@@ -233,7 +235,7 @@ impl ResultsFolder {
         if runs.invalidated_by.is_some() {
             self.remove(SOURCES_DIR)?;
         }
-        self.store(OPTIONS_FILE, &runs.configuration)?;
+        self.write_state(OPTIONS_FILE, &runs.configuration)?;
         fs::create_dir_all(&runs.dir)?;
         Ok(runs)
     }
@@ -267,9 +269,9 @@ impl ResultsFolder {
     }
 
     /// Writes a file that is only output. If the instructor has edited it, a copy is kept.
-    pub fn write(&self, name: &str, content: impl AsRef<[u8]>) -> Result<()> {
-        edits::rescue(&self.path, name)?;
-        self.store(name, &content)?;
+    pub fn write_output(&self, name: &str, content: impl AsRef<[u8]>) -> Result<()> {
+        edits::back_up_if_edited(&self.path, name)?;
+        self.write_state(name, &content)?;
         edits::save_checksum(&self.path, name, content.as_ref())
     }
 
@@ -278,21 +280,21 @@ impl ResultsFolder {
     }
 
     /// Writes a file that later runs read.
-    fn store(&self, name: &str, content: impl AsRef<[u8]>) -> Result<()> {
+    fn write_state(&self, name: &str, content: impl AsRef<[u8]>) -> Result<()> {
         write_atomically(&self.path.join(name), content)
     }
 
     /// Writes a file, or removes an outdated one if there is no `content`.
     pub fn write_or_remove(&self, name: &str, content: Option<impl AsRef<[u8]>>) -> Result<()> {
         match content {
-            Some(content) => self.write(name, content),
+            Some(content) => self.write_output(name, content),
             None => self.remove(name),
         }
     }
 
     /// Removes a file or a folder, if it exists.
     pub fn remove(&self, name: &str) -> Result<()> {
-        edits::rescue(&self.path, name)?;
+        edits::back_up_if_edited(&self.path, name)?;
         remove_if_present(&self.path.join(name))
     }
 
@@ -305,7 +307,7 @@ impl ResultsFolder {
         }
     }
 
-    fn starts_with(&self, name: &str, prefix: &str) -> bool {
+    fn file_starts_with(&self, name: &str, prefix: &str) -> bool {
         fs::read(self.path.join(name)).is_ok_and(|bytes| bytes.starts_with(prefix.as_bytes()))
     }
 }

@@ -45,7 +45,7 @@ impl Student {
             && self.name_spellings == other.name_spellings
     }
 
-    fn fact_count(&self) -> usize {
+    fn identifying_value_count(&self) -> usize {
         self.identifiers.len() + self.name_spellings.len()
     }
 }
@@ -85,8 +85,8 @@ impl Roster {
         }
         // A single word below rows with more information is a label such as "Total".
         while let [first, .., last] = &students[..]
-            && first.fact_count() > 1
-            && last.fact_count() == 1
+            && first.identifying_value_count() > 1
+            && last.identifying_value_count() == 1
             && !last.name.contains(|c: char| c.is_ascii_digit())
         {
             students.pop();
@@ -260,7 +260,8 @@ fn make_names_unique(students: &mut [Student]) {
     }
 }
 
-/// Returns the first kind of identifier in which the `namesakes` all differ, or else their numbers.
+/// Returns a distinct suffix for each of the `namesakes`. The suffixes are the first identifiers in
+/// which they all differ, or else the numbers from 1.
 fn distinct_suffixes(students: &[Student], namesakes: &[usize]) -> Vec<String> {
     let suffixes_at = |position: usize| -> Vec<String> {
         let suffix = |(number, &index): (usize, &usize)| {

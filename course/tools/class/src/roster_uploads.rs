@@ -1,7 +1,8 @@
 //! Compares the uploads with a roster that describes them: Moodle's worksheet or Autolab's export.
 //!
-//! Such a roster describes each student's last upload as of its download. If only the roster or
-//! only the uploads have changed since an earlier run, one of the two is out of date.
+//! Such a roster describes each student's last upload at the time when the roster was downloaded.
+//! If only the roster or only the uploads have changed since an earlier run, the other is out of
+//! date.
 
 use crate::autolab_export::{GradeExport, account_email};
 use crate::identifier::{normalize_id, to_file_name};
@@ -15,21 +16,21 @@ use jiff::Timestamp;
 use std::collections::BTreeMap;
 use std::path::Path;
 
-/// The source of the lateness of an upload that the roster does not describe.
+/// The ledger's explanation for the unknown lateness of an upload that is newer than the roster.
 pub const OUTDATED_ROSTER: &str = "the roster describes another upload, so download it again";
 
 /// Adds the uploads that only the roster mentions, and the times from Autolab's export.
 ///
-/// Returns for each student the last run whose uploads the roster describes.
+/// Returns, for each student, the last run whose uploads are reflected in the student's row.
 pub fn reconcile(
     class: &Class<'_>,
     uploads: &mut Vec<Submission>,
     journal: &mut Journal,
     folder: &Path,
 ) -> Vec<u32> {
-    let mut described_runs = vec![journal.run; class.members.len()];
+    let mut roster_as_of_runs = vec![journal.run; class.members.len()];
     let Some(roster) = class.roster else {
-        return described_runs;
+        return roster_as_of_runs;
     };
     let export = GradeExport::from_roster(roster);
     let claims = class.match_submissions(uploads);
@@ -55,31 +56,31 @@ pub fn reconcile(
         if let Some(time) = &time {
             let newest_run = own.iter().map(|&id| uploads[id].identity.first_run).max();
             let new = SeenTime::new(time, journal.run, has_upload);
-            let described_run = bind_time(journal, &student.name, new, newest_run);
-            described_runs[index] = described_run.unwrap_or(0);
-            lacks_upload |= has_upload && described_run.is_none();
+            let as_of_run = record_roster_time(journal, &student.name, new, newest_run);
+            roster_as_of_runs[index] = as_of_run.unwrap_or(0);
+            lacks_upload |= has_upload && as_of_run.is_none();
         }
         if let Some((export, email)) = export.zip(student.email()) {
             let email = Some(normalize_id(email));
             let own = uploads.iter_mut().filter(|one| account_email(one) == email);
-            add_autolab_time(own.collect(), export.time(index), described_runs[index]);
+            add_autolab_time(own.collect(), export.time(index), roster_as_of_runs[index]);
         }
         if lacks_upload {
             let time = time.as_deref().unwrap_or("an unknown time");
             let name = to_file_name(&format!("{}'s upload of {time}", student.name));
-            let mention = Submission {
+            let placeholder = Submission {
                 paths: vec![folder.join(name)],
                 missing_because: Some("only the roster lists it".to_string()),
                 roster_student: Some(index),
                 ..Submission::new(system, student.name.clone(), Vec::new())
             };
-            journal.add_mention(uploads, mention, folder);
+            journal.add_missing_upload(uploads, placeholder, folder);
         }
     }
-    described_runs
+    roster_as_of_runs
 }
 
-/// Returns the name and the time of the last upload of each student for whom the roster has one.
+/// Returns each student's name with the time of their last upload, if the roster has that time.
 pub fn list_times(roster: &Roster) -> Vec<(&str, String)> {
     let students = roster.students.iter().enumerate();
     let times = students.filter_map(|(i, student)| Some((&*student.name, read_time(roster, i)?)));
@@ -93,10 +94,12 @@ fn read_time(roster: &Roster, student: usize) -> Option<String> {
     }
 }
 
-/// Returns the last run whose uploads the `new` time for a student describes, or `None` if it
-/// describes an upload that is newer than all of them. `newest_run` is the run in which the
-/// student's newest upload appeared.
-fn bind_time(
+/// Records the roster's `new` time for a student, and returns the last run whose uploads that time
+/// reflects. `newest_run` is the run in which the student's newest upload appeared.
+///
+/// Returns `None` if the time has changed although no upload has appeared since, which means that
+/// the download lacks the student's last upload.
+fn record_roster_time(
     journal: &mut Journal,
     student: &str,
     new: SeenTime,
@@ -115,14 +118,15 @@ fn bind_time(
     Some(journal.run)
 }
 
-/// Gives a student's `time` to the highest of the `versions` that `described_run` knew.
+/// Sets the time of the highest of a student's `versions` that existed in `as_of_run`. Newer
+/// versions get an unknown lateness, because the roster predates them.
 fn add_autolab_time(
     mut versions: Vec<&mut Submission>,
     time: Result<Timestamp, String>,
-    described_run: u32,
+    as_of_run: u32,
 ) {
     versions.retain(|version| version.identity.fingerprint.is_some());
-    let is_described = |version: &Submission| version.identity.first_run <= described_run;
+    let is_described = |version: &Submission| version.identity.first_run <= as_of_run;
     let described = versions.iter().filter(|version| is_described(version));
     let latest = described.map(|version| version.sequence).max();
     for version in versions {
@@ -142,8 +146,8 @@ fn add_autolab_time(
     }
 }
 
-/// Adds one upload for each gap in the version numbers of an Autolab account, because *Download
-/// Final Submissions* has only the highest version.
+/// Adds a missing upload for each gap in the version numbers of an Autolab account, because
+/// *Download Final Submissions* has only the highest version.
 pub fn add_skipped_versions(uploads: &mut Vec<Submission>, journal: &mut Journal, folder: &Path) {
     let mut versions = BTreeMap::new();
     for upload in uploads.iter().filter(|one| account_email(one).is_some()) {
@@ -154,12 +158,12 @@ pub fn add_skipped_versions(uploads: &mut Vec<Submission>, journal: &mut Journal
         if previous < 1 || versions.contains_key(&(account.clone(), previous)) {
             continue;
         }
-        let mention = Submission {
+        let placeholder = Submission {
             paths: vec![folder.join(format!("{account} before version {version}"))],
             sequence: previous,
             missing_because: Some("the download has only a later version".to_string()),
             ..Submission::new(&lms::AUTOLAB, account.clone(), upload.authors.clone())
         };
-        journal.add_mention(uploads, mention, folder);
+        journal.add_missing_upload(uploads, placeholder, folder);
     }
 }

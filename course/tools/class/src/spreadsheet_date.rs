@@ -23,8 +23,9 @@ const WEEKDAY_STARTS: [&str; 7] = ["mon", "tue", "wed", "thu", "fri", "sat", "su
 /// The positions of the year, the month and the day in each order that locales use.
 const FIELD_ORDERS: [[usize; 3]; 3] = [[2, 0, 1], [2, 1, 0], [0, 1, 2]];
 
-/// Returns every way to read `text`, such as `12/3/2026 5:00 PM`, in the syntax of `--due`.
-pub fn list_readings(text: &str) -> Vec<String> {
+/// Returns each time that `text`, such as `12/3/2026 5:00 PM`, can mean in some locale. The times
+/// are in the syntax of `--due`.
+pub fn list_interpretations(text: &str) -> Vec<String> {
     let text = text.to_lowercase();
     let words: Vec<&str> = text.split_whitespace().collect();
     let clock_start = words.iter().position(|word| word.contains(':'));
@@ -37,11 +38,11 @@ pub fn list_readings(text: &str) -> Vec<String> {
         Some(time) => vec![time.strftime(" %H:%M:%S").to_string()],
         None => Vec::new(),
     };
-    let mut readings = Vec::new();
+    let mut interpretations = Vec::new();
     for date in list_dates(&date.join(" ")) {
-        readings.extend(clock.iter().map(|clock| format!("{date}{clock}")));
+        interpretations.extend(clock.iter().map(|clock| format!("{date}{clock}")));
     }
-    readings
+    interpretations
 }
 
 fn parse_clock(text: &str) -> Option<Time> {

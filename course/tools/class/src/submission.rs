@@ -16,7 +16,8 @@ pub const GRADESCOPE_METADATA_FILE: &str = "submission_metadata.yml";
 /// One version of a student's or a group's work: an archive, a set of source files, or a commit.
 #[derive(Clone, Debug)]
 pub struct Submission {
-    /// The authors' labels. Without a roster, this is the student's name.
+    /// The name of the account that made the upload, which is usually the joined labels of its
+    /// authors. Without a roster, this is also the student's name.
     pub account: String,
     pub authors: Vec<Author>,
     /// The archive, the folder or the loose files, oldest first. There is at least one, even if the
@@ -40,12 +41,13 @@ pub struct Submission {
     pub is_inactive: bool,
     /// Why the export lacks the submitted files, if it does.
     pub missing_because: Option<String>,
-    /// The student, if only that student's row in the roster mentions the upload.
+    /// If this is a placeholder for an upload that only the roster mentions, the index of the
+    /// student in whose row it appears.
     pub roster_student: Option<usize>,
     pub identity: Identity,
 }
 
-/// Follows an upload from one run to the next. Runs are numbered from 1 in each results folder.
+/// Identifies an upload across runs. Runs are numbered from 1 in each results folder.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Identity {
     /// A number that no other upload has or will have.

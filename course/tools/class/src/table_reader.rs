@@ -29,8 +29,9 @@ pub struct Table {
     pub has_byte_order_mark: bool,
 }
 
-/// Parses a table. A workbook has several sheets and a text can be split at several separators, so
-/// this returns the first of the candidates to which `score` gives the highest value.
+/// Parses a table. The candidates are the sheets of a workbook, or the results of splitting a text
+/// at each common separator. Returns the candidate with the highest `score`, and the first one in a
+/// tie.
 pub fn parse_table(bytes: &[u8], score: impl Fn(&[Row]) -> usize) -> Result<Table> {
     for (magic, format) in UNSUPPORTED_FORMATS {
         if bytes.starts_with(magic) {

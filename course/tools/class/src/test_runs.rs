@@ -33,13 +33,13 @@ impl TestRuns {
         let log = read_scored_log(&self.path(solution, LOG_EXTENSION));
         log.or_else(|| {
             let log = self.read_legacy_log(solution)?;
-            (!self.uses_work_dir && legacy_results::is_sound(&log)).then_some(log)
+            (!self.uses_work_dir && legacy_results::is_trustworthy(&log)).then_some(log)
         })
     }
 
-    /// Returns whether the only score for `solution` is one that an earlier release may have got
+    /// Returns whether the only stored score for `solution` is from an earlier release and may be
     /// wrong.
-    pub fn has_doubtful_log(&self, solution: &Solution) -> bool {
+    pub fn has_only_untrusted_log(&self, solution: &Solution) -> bool {
         self.read_legacy_log(solution).is_some() && self.read_log(solution).is_none()
     }
 

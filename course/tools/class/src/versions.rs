@@ -18,15 +18,15 @@ use std::path::{Path, PathBuf};
 /// How many digits of a commit's hash the ledger shows.
 const SHORT_HASH_DIGITS: usize = 8;
 
-/// Returns the uploads in `whole`, with their fingerprints.
-pub fn split(whole: Submission, lab: Lab) -> Vec<Submission> {
-    if whole.is_missing() {
-        return vec![whole];
+/// Splits an entry into its uploads, and computes their fingerprints.
+pub fn split(unsplit: Submission, lab: Lab) -> Vec<Submission> {
+    if unsplit.is_missing() {
+        return vec![unsplit];
     }
-    let mut uploads = if *whole.system == lms::ILIAS && whole.export_entry.is_some() {
-        vec![whole]
+    let mut uploads = if *unsplit.system == lms::ILIAS && unsplit.export_entry.is_some() {
+        vec![unsplit]
     } else {
-        split_commits(&whole, lab).unwrap_or_else(|| split_files(whole))
+        split_commits(&unsplit, lab).unwrap_or_else(|| split_files(unsplit))
     };
     for upload in &mut uploads {
         upload.identity.fingerprint = Some(compute_fingerprint(upload));
@@ -47,17 +47,17 @@ fn compute_fingerprint(upload: &Submission) -> u64 {
 }
 
 /// Returns an upload for each commit, and one for any changes that were not committed. Returns
-/// `None` if `whole` is not a clone with such commits.
-fn split_commits(whole: &Submission, lab: Lab) -> Option<Vec<Submission>> {
-    let can_be_clone = [&lms::BY_HAND, &lms::GITHUB_CLASSROOM].contains(&whole.system);
+/// `None` if `unsplit` is not a clone with such commits.
+fn split_commits(unsplit: &Submission, lab: Lab) -> Option<Vec<Submission>> {
+    let can_be_clone = [&lms::BY_HAND, &lms::GITHUB_CLASSROOM].contains(&unsplit.system);
     // The instructor's `late` folder overrides a commit's time, which the student can forge.
-    if !can_be_clone || whole.is_marked_late() {
+    if !can_be_clone || unsplit.is_marked_late() {
         return None;
     }
-    let mut commits = Commit::list(&whole.paths[0])?;
+    let mut commits = Commit::list(&unsplit.paths[0])?;
     let head = commits.last_mut()?;
     let committed = head.read_solution(lab).ok()?;
-    let is_clean = without_crlf(committed) == without_crlf(whole.read_solution(lab));
+    let is_clean = without_crlf(committed) == without_crlf(unsplit.read_solution(lab));
     head.is_checked_out = is_clean;
 
     let mut uploads = Vec::new();
@@ -66,13 +66,13 @@ fn split_commits(whole: &Submission, lab: Lab) -> Option<Vec<Submission>> {
             time: SubmissionTime::new(Some(commit.time), "the commit's time"),
             version: Some(commit.hash.chars().take(SHORT_HASH_DIGITS).collect()),
             commit: Some(commit),
-            ..whole.clone()
+            ..unsplit.clone()
         });
     }
     if !is_clean {
         uploads.push(Submission {
             version: Some("uncommitted".to_string()),
-            ..whole.clone()
+            ..unsplit.clone()
         });
     }
     Some(uploads)
@@ -85,28 +85,28 @@ fn without_crlf(solution: Option<Solution>) -> Vec<String> {
 }
 
 /// Returns an upload for each archive, and for each version of the source files outside them.
-fn split_files(whole: Submission) -> Vec<Submission> {
-    let files = list_solution_files(&whole.paths).into_iter();
+fn split_files(unsplit: Submission) -> Vec<Submission> {
+    let files = list_solution_files(&unsplit.paths).into_iter();
     let (archives, sources): (Vec<_>, Vec<_>) = files.partition(|p| is_archive(&file_name(p)));
-    let mut versions = split_source_versions(&whole, &sources);
+    let mut versions = split_source_versions(&unsplit, &sources);
     if versions.len() == 1 {
         // A folder stays whole, because the grader finds modules by their paths in it.
-        versions[0] = whole.paths.clone();
+        versions[0] = unsplit.paths.clone();
         versions[0].retain(|path| !archives.contains(path));
     }
     versions.extend(archives.into_iter().map(|archive| vec![archive]));
     if versions.len() < 2 {
-        return vec![whole];
+        return vec![unsplit];
     }
     let to_upload = |paths: Vec<PathBuf>| {
-        let numbers = paths.iter().filter_map(|p| canvas_file_number(&whole, p));
-        let holder = whole.paths.iter().find(|own| paths[0].starts_with(own));
+        let numbers = paths.iter().filter_map(|p| canvas_file_number(&unsplit, p));
+        let holder = unsplit.paths.iter().find(|own| paths[0].starts_with(own));
         let folder = holder.filter(|path| path.is_dir()).cloned();
         Submission {
-            sequence: numbers.max().unwrap_or(whole.sequence),
-            export_entry: whole.export_entry.clone().or(folder),
+            sequence: numbers.max().unwrap_or(unsplit.sequence),
+            export_entry: unsplit.export_entry.clone().or(folder),
             paths,
-            ..whole.clone()
+            ..unsplit.clone()
         }
     };
     versions.into_iter().map(to_upload).collect()
@@ -114,14 +114,17 @@ fn split_files(whole: Submission) -> Vec<Submission> {
 
 /// Groups source files into versions. A new version starts at each file that replaces another, as
 /// `raft (1).rs` replaces `raft.rs`, and it keeps the files that it does not replace.
-fn split_source_versions(whole: &Submission, sources: &[PathBuf]) -> Vec<Vec<PathBuf>> {
+fn split_source_versions(unsplit: &Submission, sources: &[PathBuf]) -> Vec<Vec<PathBuf>> {
     let Some(first) = sources.first() else {
         return Vec::new();
     };
     if sources.iter().any(|path| path.parent() != first.parent()) {
         return vec![sources.to_vec()];
     }
-    let mut files: Vec<SourceFile> = sources.iter().map(|p| SourceFile::new(whole, p)).collect();
+    let mut files: Vec<SourceFile> = sources
+        .iter()
+        .map(|p| SourceFile::new(unsplit, p))
+        .collect();
     files.sort_by_key(|file| file.number);
 
     let mut versions = Vec::new();
@@ -151,10 +154,10 @@ struct SourceFile {
 }
 
 impl SourceFile {
-    fn new(whole: &Submission, path: &Path) -> SourceFile {
+    fn new(unsplit: &Submission, path: &Path) -> SourceFile {
         let full_name = file_name(path);
         let from_canvas = lms::split_canvas_name(&full_name);
-        let from_canvas = from_canvas.filter(|_| *whole.system == lms::CANVAS);
+        let from_canvas = from_canvas.filter(|_| *unsplit.system == lms::CANVAS);
         let name = from_canvas.map_or(&*full_name, |(_, name)| name);
         let name = name.to_lowercase();
         let stem = name.trim_end_matches(".txt").trim_end_matches(".rs");
@@ -170,9 +173,9 @@ impl SourceFile {
     }
 }
 
-fn canvas_file_number(whole: &Submission, path: &Path) -> Option<i64> {
+fn canvas_file_number(unsplit: &Submission, path: &Path) -> Option<i64> {
     let (number, _) = lms::split_canvas_name(&file_name(path))?;
-    (*whole.system == lms::CANVAS).then_some(number)
+    (*unsplit.system == lms::CANVAS).then_some(number)
 }
 
 /// Lists the archives and the source files among `paths` and below them, except for build output.

@@ -1,6 +1,6 @@
 //! Runs the grader on several submissions at a time.
 
-use crate::grader_process::{self, Finished};
+use crate::grader_process::{self, FinishedProcess};
 use crate::shutdown::Shutdown;
 use anyhow::{Context, Result, anyhow, bail};
 use grade::{CLASS_RUN_ENV_VAR, GradingResult};
@@ -34,7 +34,7 @@ impl Grader<'_> {
     pub fn prepare(&self) -> Result<()> {
         let mut command = self.command("prepare");
         command.args(&self.args);
-        let Finished { status, output } =
+        let FinishedProcess { status, output } =
             grader_process::run(command, self.shutdown).context("cannot run the grader")?;
         self.shutdown.check()?;
         if !status.success() {
@@ -107,7 +107,7 @@ impl Grader<'_> {
 
 /// Returns a grader's output, whose last line is either the scores or the reason why there are
 /// none. Scores do not count unless the grader exited with code 0.
-fn to_log(Finished { status, output }: Finished) -> String {
+fn to_log(FinishedProcess { status, output }: FinishedProcess) -> String {
     let has_scores = GradingResult::parse(&output).is_some();
     let has_explained_failure = status.code() == Some(1) && !has_scores && !output.is_empty();
     if status.success() && has_scores || has_explained_failure {

@@ -1,4 +1,4 @@
-//! An answer stays with the upload that it was about, and no answer is dropped in silence.
+//! A correction keeps applying to the upload that it was written for, and none is silently ignored.
 
 use super::uploads::worksheet;
 use super::{LATE_RULE, TWO_STUDENTS, TestClass, assert_contains};

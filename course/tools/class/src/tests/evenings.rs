@@ -1,8 +1,9 @@
-//! Plays random evenings of grading with classes whose true grades are known.
+//! Simulates random grading sessions, called evenings, with classes whose true grades are known.
 //!
-//! An evening is: list, correct, perhaps grade, download again, perhaps list, correct, and grade.
-//! Every run must give each student the true grade or ask about that student. The instructor then
-//! answers the questions, after which every grade must be true.
+//! In an evening, the instructor lists the class, adds corrections and may grade. The instructor
+//! then downloads again, may list, adds more corrections, and grades. Every run must give each
+//! student the true grade or ask about that student. Once the instructor has answered the
+//! questions, every grade must be the true one.
 //!
 //! `EVENINGS=10000` plays more of them, and `FIRST_EVENING=SEED` sets the first seed.
 
@@ -14,7 +15,7 @@ use super::TestClass;
 use crate::lms::COURSE_SYSTEMS;
 use crate::results_folder::ResultsFolder;
 use clap::Parser;
-use downloads::Downloads;
+use downloads::Downloader;
 use grade::Options;
 use grade::lab::Lab;
 use handin::Solution;
@@ -28,7 +29,7 @@ use world::{DEADLINE, HOUR, Team};
 /// Enough for five evenings with each course system.
 const DEFAULT_EVENING_COUNT: u64 = 50;
 
-/// How often the instructor answers before all questions must be settled.
+/// The number of rounds of answers after which no question may remain.
 const MAX_ANSWER_ROUNDS: usize = 4;
 
 /// How many grades the runs gave, and how many they asked about.
@@ -71,7 +72,7 @@ impl Evening<'_> {
             tally,
             transcript: String::new(),
         };
-        let downloads = Downloads::new(system, &mut rng);
+        let downloads = Downloader::new(system, &mut rng);
         let mut instructor = Instructor::new(rng.random(), downloads.hides_order());
 
         let first_time = rng.random_range(0..120) * HOUR;

@@ -12,7 +12,7 @@ use std::fs;
 pub const MOODLE_GRADE_COLUMN: usize = 4;
 
 /// How one instructor downloads from one system.
-pub struct Downloads {
+pub struct Downloader {
     system: &'static CourseSystem,
     /// Whether the export has all attempts, if the system offers the choice.
     has_all_attempts: bool,
@@ -22,9 +22,9 @@ pub struct Downloads {
     has_loose_files: bool,
 }
 
-impl Downloads {
-    pub fn new(system: &'static CourseSystem, rng: &mut SmallRng) -> Downloads {
-        Downloads {
+impl Downloader {
+    pub fn new(system: &'static CourseSystem, rng: &mut SmallRng) -> Downloader {
+        Downloader {
             system,
             has_all_attempts: rng.random(),
             is_merged: rng.random(),

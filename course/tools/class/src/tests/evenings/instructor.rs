@@ -114,13 +114,13 @@ impl Instructor {
         }
     }
 
-    /// Prefers some new uploads to the chosen ones, but writes nothing down. Only a question can
-    /// bring that out.
+    /// Changes the instructor's mind in favor of some new uploads, without writing a correction.
+    /// The grader can learn of this only by asking a question.
     pub fn reconsider(&mut self, teams: &mut [Team]) {
         for team in teams.iter_mut().filter(|team| team.chosen.is_some()) {
             let mut new = team.candidates();
             new.retain(|&i| team.is_accepted(i) && !self.seen.contains(&team.uploads[i].number));
-            // A question about the chosen upload's lateness would not bring it out.
+            // A question about the chosen upload's lateness would not reveal the new choice.
             if let Some(&index) = new.last()
                 && self.rng.random_bool(0.5)
             {
