@@ -5,7 +5,8 @@ use store_server::control::LinkState;
 
 /// The state of the link between each pair of servers.
 pub struct Network {
-    /// Indexed by sender and then receiver. Only a server that is cut off has no link to itself.
+    /// Indexed by sender and then receiver. A server's link to itself records whether it is cut
+    /// off, and is false if it is.
     is_linked: Vec<Vec<bool>>,
     max_delay: Vec<Vec<Duration>>,
 }

@@ -10,7 +10,7 @@ mod status;
 
 use crate::supervisor::{Notice, ProcessState, Supervisor};
 use anyhow::{Context, Result, bail, ensure};
-use clerks::Clerks;
+use clerks::ClerkProcesses;
 use client::Client;
 use demo::Demo;
 use harness::record::actions::Action;
@@ -30,9 +30,9 @@ const STARTUP_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long the prompt waits for an operation before it accepts the next command.
 const OPERATION_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// How long `build` watches a restarted server once the store answers again. In that time, the
-/// server applies its log, which is when new code usually fails on old data.
-const RESTART_INTERVAL: Duration = Duration::from_secs(1);
+/// How long `build` keeps watching a restarted server after the store has answered again. In that
+/// time, the server applies its log, which is when new code usually fails on old data.
+const RESTART_WATCH_TIME: Duration = Duration::from_secs(1);
 
 /// How often a wait checks whether a server or the clerk has failed.
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
@@ -53,7 +53,7 @@ pub fn run(
     };
     wait_for_startup(supervisor, deadline, || Ok(!is_starting()))?;
 
-    let mut clerks = Clerks::new(supervisor.config.server_binary.clone(), peers);
+    let mut clerks = ClerkProcesses::new(supervisor.config.server_binary.clone(), peers);
     let client = Client::start(clerks.start()?);
     if wait_for_startup(supervisor, deadline, || client.is_idle())? {
         // The leader can answer before it has reported its election.
@@ -63,7 +63,7 @@ pub fn run(
     let mut printer = notices::Printer::new(supervisor.config.snapshot_threshold);
     let has_answered = client.is_idle()?;
     for notice in notices.try_iter() {
-        // `explain_silence` mentions the disk itself.
+        // `explain_no_answer` mentions the disk itself.
         if has_answered || !matches!(notice, Notice::SlowDisk(_)) {
             printer.print(&notice);
         }
@@ -72,7 +72,7 @@ pub fn run(
         println!("The store answers.");
     } else {
         println!("No answer after {} s.", STARTUP_TIMEOUT.as_secs());
-        println!("{}", status::explain_silence(supervisor));
+        println!("{}", status::explain_no_answer(supervisor));
     }
     thread::spawn(move || {
         for notice in notices {
@@ -108,8 +108,10 @@ fn start_servers(supervisor: &Arc<Supervisor>) -> Result<()> {
     Ok(())
 }
 
-/// Waits until `is_ready`, and returns false if the deadline passes first. Fails if a server exits,
-/// unless only a minority of the local servers cannot use their data.
+/// Waits until `is_ready`, and returns false if the deadline passes first.
+///
+/// Fails if a server exits. A server that exits because it cannot use its data is tolerated, as
+/// long as a majority of the local servers remains.
 fn wait_for_startup(
     supervisor: &Supervisor,
     deadline: Instant,
@@ -145,7 +147,7 @@ fn wait_for_startup(
 /// The state of the prompt.
 struct Session<'a> {
     supervisor: &'a Arc<Supervisor>,
-    clerks: Clerks,
+    clerks: ClerkProcesses,
     client: Client,
     demo: Option<Demo>,
 }
@@ -195,7 +197,7 @@ impl Session<'_> {
             if Instant::now() >= deadline {
                 let seconds = OPERATION_TIMEOUT.as_secs();
                 println!("No answer after {seconds} s. The clerk keeps trying in the background.");
-                println!("{}", status::explain_silence(self.supervisor));
+                println!("{}", status::explain_no_answer(self.supervisor));
                 break;
             }
             sleep(Duration::from_millis(1));
@@ -204,12 +206,12 @@ impl Session<'_> {
     }
 
     fn perform(&self, action: &Action) {
-        let confirmation = prompt::confirm(action, |server| self.supervisor.is_up(server));
+        let confirmation = prompt::confirmation_for(action, |server| self.supervisor.is_up(server));
         match self.supervisor.perform(action) {
             Ok(()) => {
                 println!("{confirmation}");
                 if let Some(demo) = &self.demo {
-                    demo.note_step(action);
+                    demo.report_on(action);
                 }
             }
             Err(error) => println!("{error:#}"),
@@ -255,13 +257,13 @@ impl Session<'_> {
         let supervisor = self.supervisor;
         let state = || supervisor.views()[server].state;
         wait_until(STARTUP_TIMEOUT, || state() != ProcessState::Starting);
-        // A new leader commits, and so applies, the old entries only along with a new one.
+        // A new leader commits old entries only together with a new one, so submit a read.
         let reader = Client::start(self.clerks.start()?);
         let has_exited = || state() == ProcessState::Exited;
         wait_until(OPERATION_TIMEOUT, || {
             has_exited() || reader.is_idle().unwrap_or(true)
         });
-        wait_until(RESTART_INTERVAL, has_exited);
+        wait_until(RESTART_WATCH_TIME, has_exited);
         let exit = supervisor.unexpected_exit(server);
         Ok(exit.is_none_or(|exit| exit.has_unusable_data()))
     }

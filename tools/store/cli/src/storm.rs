@@ -34,8 +34,9 @@ const NOT_JUDGED_EXIT_CODE: i32 = 2;
 
 /// Fails if a storm in `folder` would delete server data or logs that no earlier storm created.
 ///
-/// Call this before the secret is created. Every run leaves a file `secret`, and `make serve` also
-/// leaves a file `code`, so a folder with only the first has been used by storms alone.
+/// Call this before the secret is created. Both commands leave a file named `secret`, but only
+/// `make serve` leaves one named `code`. A folder with `secret` and without `code` has therefore
+/// been used only by storms.
 pub fn protect_users_data(folder: &Path, servers: usize) -> Result<()> {
     if folder.join("secret").exists() && !folder.join("code").exists() {
         return Ok(());
@@ -79,7 +80,7 @@ pub fn run(
         storm.clients.have_finished()
     })?;
 
-    let Check {
+    let HistoryCheck {
         operations,
         has_timed_out,
     } = storm.check_history()?;
@@ -115,7 +116,7 @@ fn start_empty_servers(supervisor: &Arc<Supervisor>) -> Result<()> {
 }
 
 /// A check of the history that found no violation.
-struct Check {
+struct HistoryCheck {
     operations: usize,
     has_timed_out: bool,
 }
@@ -180,14 +181,14 @@ impl Storm<'_> {
     }
 
     /// Fails if the history is not linearizable.
-    fn check_history(&self) -> Result<Check> {
+    fn check_history(&self) -> Result<HistoryCheck> {
         let history = self.clients.history();
         let (result, operations) = history.check(CHECK_TIMEOUT);
         ensure!(
             result != CheckResult::Illegal,
             failure::report_violation(&self.supervisor.config, self.notices, history)
         );
-        Ok(Check {
+        Ok(HistoryCheck {
             operations,
             has_timed_out: result == CheckResult::Unknown,
         })

@@ -43,7 +43,7 @@ impl ClusterConfig {
     }
 }
 
-/// Something that a server did on its own.
+/// An event at a server that the supervisor reports to the user.
 pub enum Notice {
     Elected {
         server: usize,
@@ -70,7 +70,8 @@ pub struct UnexpectedExit {
 }
 
 impl UnexpectedExit {
-    /// Whether the server refused its data. Neither the student's code nor a restart affects that.
+    /// Whether the server exited because its data is damaged, missing or from another cluster. The
+    /// student's code did not cause that, and a restart does not fix it.
     pub fn has_unusable_data(self) -> bool {
         self.status.code() == Some(control::UNUSABLE_DATA_EXIT_CODE)
     }
@@ -120,7 +121,7 @@ pub enum ProcessState {
     Exited,
 }
 
-/// A snapshot of the supervisor's knowledge about one server.
+/// What the supervisor currently knows about one server.
 pub struct ServerView {
     pub state: ProcessState,
     /// The latest status of the current process, if there is one.
@@ -138,12 +139,12 @@ pub struct Supervisor {
 }
 
 struct Cluster {
-    slots: Vec<Slot>,
+    slots: Vec<ProcessSlot>,
     network: Network,
     first_unexpected_exit: Option<UnexpectedExit>,
 }
 
-enum Slot {
+enum ProcessSlot {
     Up(Process),
     Down,
     Exited(UnexpectedExit),
@@ -167,7 +168,7 @@ impl Supervisor {
         let (notices, receiver) = channel();
         let now = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default();
         let cluster = Cluster {
-            slots: config.addresses.iter().map(|_| Slot::Down).collect(),
+            slots: config.addresses.iter().map(|_| ProcessSlot::Down).collect(),
             network: Network::new(config.addresses.len()),
             first_unexpected_exit: None,
         };
@@ -186,7 +187,7 @@ impl Supervisor {
 
     /// Whether a server has a process, which may be paused.
     pub fn is_up(&self, server: usize) -> bool {
-        matches!(self.cluster.lock().slots[server], Slot::Up(_))
+        matches!(self.cluster.lock().slots[server], ProcessSlot::Up(_))
     }
 
     /// Returns the first unexpected exit, even if that server was restarted later.
@@ -197,7 +198,7 @@ impl Supervisor {
     /// Returns a server's unexpected exit, unless it has been restarted since.
     pub fn unexpected_exit(&self, server: usize) -> Option<UnexpectedExit> {
         match self.cluster.lock().slots[server] {
-            Slot::Exited(exit) => Some(exit),
+            ProcessSlot::Exited(exit) => Some(exit),
             _ => None,
         }
     }
@@ -206,7 +207,7 @@ impl Supervisor {
     pub fn slow_disk(&self) -> Option<SlowDisk> {
         let cluster = self.cluster.lock();
         let reports = cluster.slots.iter().filter_map(|slot| match slot {
-            Slot::Up(process) => process.slow_disk,
+            ProcessSlot::Up(process) => process.slow_disk,
             _ => None,
         });
         reports.max_by_key(|report| report.sync_time)
@@ -224,18 +225,18 @@ impl Supervisor {
     /// Returns a view of each server.
     pub fn views(&self) -> Vec<ServerView> {
         let cluster = self.cluster.lock();
-        let view = |(server, slot): (usize, &Slot)| ServerView {
+        let view = |(server, slot): (usize, &ProcessSlot)| ServerView {
             state: match slot {
                 _ if !self.config.local_servers.contains(&server) => ProcessState::Remote,
-                Slot::Up(process) if process.pauses > 0 => ProcessState::Paused,
-                Slot::Up(process) if process.status.is_none() => ProcessState::Starting,
-                Slot::Up(_) => ProcessState::Running,
-                Slot::Down => ProcessState::Down,
-                Slot::Exited(_) => ProcessState::Exited,
+                ProcessSlot::Up(process) if process.pauses > 0 => ProcessState::Paused,
+                ProcessSlot::Up(process) if process.status.is_none() => ProcessState::Starting,
+                ProcessSlot::Up(_) => ProcessState::Running,
+                ProcessSlot::Down => ProcessState::Down,
+                ProcessSlot::Exited(_) => ProcessState::Exited,
             },
             status: match slot {
-                Slot::Up(process) => process.status,
-                Slot::Down | Slot::Exited(_) => None,
+                ProcessSlot::Up(process) => process.status,
+                ProcessSlot::Down | ProcessSlot::Exited(_) => None,
             },
             links: cluster.network.links_from(server),
         };
@@ -258,7 +259,7 @@ impl Supervisor {
             Action::Crash(server) => self.kill(cluster, server),
             Action::Restart(server) => {
                 self.kill(cluster, server);
-                cluster.slots[server] = Slot::Up(self.spawn(server)?);
+                cluster.slots[server] = ProcessSlot::Up(self.spawn(server)?);
                 record::server_started(server);
             }
             Action::CrashAt(server, CrashPoint::BeforeSave) => {
@@ -332,13 +333,13 @@ impl Supervisor {
             match event {
                 Event::Status(status) => self.update_status(server, process_id, status),
                 Event::LargeSaves(saves) => self.notify(Notice::LargeSaves { server, saves }),
-                Event::SlowDisk(sync_time) => self.update_disk(server, process_id, sync_time),
+                Event::SlowDisk(sync_time) => self.update_slow_disk(server, process_id, sync_time),
             }
         }
         let cluster = &mut *self.cluster.lock();
         if cluster.find_process(server, process_id).is_some() {
             self.reap(cluster, server);
-            if matches!(cluster.slots[server], Slot::Down) {
+            if matches!(cluster.slots[server], ProcessSlot::Down) {
                 self.notify(Notice::Crashed { server });
             }
         }
@@ -360,7 +361,7 @@ impl Supervisor {
         }
     }
 
-    fn update_disk(&self, server: usize, process_id: u32, sync_time: Option<Duration>) {
+    fn update_slow_disk(&self, server: usize, process_id: u32, sync_time: Option<Duration>) {
         let report = sync_time.map(|sync_time| SlowDisk { server, sync_time });
         if let Some(process) = self.cluster.lock().find_process(server, process_id) {
             process.slow_disk = report;
@@ -371,7 +372,7 @@ impl Supervisor {
     }
 
     fn kill(&self, cluster: &mut Cluster, server: usize) {
-        if let Slot::Up(process) = &mut cluster.slots[server] {
+        if let ProcessSlot::Up(process) = &mut cluster.slots[server] {
             process.is_told_to_crash = true;
             process.signal(Signal::KILL);
             self.reap(cluster, server);
@@ -380,7 +381,8 @@ impl Supervisor {
 
     /// Waits for a dying process and empties its slot. Reports an unexpected exit.
     fn reap(&self, cluster: &mut Cluster, server: usize) {
-        let Slot::Up(mut process) = std::mem::replace(&mut cluster.slots[server], Slot::Down)
+        let ProcessSlot::Up(mut process) =
+            std::mem::replace(&mut cluster.slots[server], ProcessSlot::Down)
         else {
             return;
         };
@@ -390,13 +392,13 @@ impl Supervisor {
             return;
         }
         let exit = UnexpectedExit { server, status };
-        cluster.slots[server] = Slot::Exited(exit);
+        cluster.slots[server] = ProcessSlot::Exited(exit);
         cluster.first_unexpected_exit.get_or_insert(exit);
         self.notify(Notice::Exited(exit));
     }
 
     fn pause(self: &Arc<Supervisor>, cluster: &mut Cluster, server: usize, duration: Duration) {
-        let Slot::Up(process) = &mut cluster.slots[server] else {
+        let ProcessSlot::Up(process) = &mut cluster.slots[server] else {
             return;
         };
         process.pauses += 1;
@@ -424,13 +426,13 @@ impl Cluster {
     /// Returns a server's process, unless it has exited or been replaced.
     fn find_process(&mut self, server: usize, process_id: u32) -> Option<&mut Process> {
         match &mut self.slots[server] {
-            Slot::Up(process) if process.child.id() == process_id => Some(process),
+            ProcessSlot::Up(process) if process.child.id() == process_id => Some(process),
             _ => None,
         }
     }
 
     fn arm_crash(&mut self, server: usize, command: &Control) {
-        if let Slot::Up(process) = &mut self.slots[server] {
+        if let ProcessSlot::Up(process) = &mut self.slots[server] {
             process.is_told_to_crash = true;
             process.send(command);
         }
@@ -443,7 +445,7 @@ impl Cluster {
             for (to, link) in links.iter().enumerate() {
                 record::link_changed(from, to, *link != LinkState::Down);
             }
-            if let Slot::Up(process) = slot
+            if let ProcessSlot::Up(process) = slot
                 && process.links != links
             {
                 process.send(&Control::SetLinks(links.clone()));

@@ -6,7 +6,8 @@
 //! caller -> callee   the caller's proof
 //! ```
 //!
-//! The members are the identity of a server's cluster, which this module treats as plain bytes.
+//! "Members" is the encoded list that identifies a server's cluster (see [`crate::membership`]).
+//! This module treats it as plain bytes.
 //!
 //! A proof is an HMAC-SHA-256 of the prover's role and all the other values. It is therefore
 //! useless in the other direction, to another server, or on another connection. The traffic after

@@ -1,8 +1,9 @@
 //! Lends clerks to Redis clients, one command at a time.
 //!
 //! A clerk retries until it succeeds, and cannot be stopped. The pool therefore holds a command
-//! back while no leader is reachable, because until then the command can still be dropped. Reusing
-//! clerks also bounds the servers' duplicate-detection table, which has one entry per clerk.
+//! back while no leader is reachable, because a command can be canceled only until a clerk has it.
+//! Reusing clerks also bounds the servers' duplicate-detection table, which has one entry per
+//! clerk.
 
 use kvraft::{Clerk, make_clerk};
 use labrpc::ClientEnd;
@@ -120,7 +121,8 @@ impl ClerkPool {
                 return Err(NoClerk::NoLeader);
             }
             self.clerk_returned.wait_for(state, POLL_INTERVAL);
-            // A busy store still runs the commands of a client that left, as Redis would.
+            // Cancel a command only if it is waiting for a leader. If the store is merely busy, it
+            // runs the commands of a client that has left, as Redis would.
             if leaderless_since.is_some() && MutexGuard::unlocked(state, &is_abandoned) {
                 return Err(NoClerk::Abandoned);
             }

@@ -25,7 +25,8 @@ pub fn wal_path(folder: &Path, server: usize) -> PathBuf {
     folder.join(format!("server-{server}"))
 }
 
-/// Returns the path of the file which shows that a server has run in this folder.
+/// Returns the path of a server's marker file, which records how much of its log was synced. The
+/// file also shows that the server has run in this folder.
 pub fn marker_path(folder: &Path, server: usize) -> PathBuf {
     wal::marker_path(&wal_path(folder, server))
 }
@@ -91,7 +92,7 @@ pub fn load_or_create_secret(folder: &Path) -> Result<[u8; 32]> {
 /// never run. Each server checks its own files when it starts.
 pub fn prepare(folder: &Path, local_servers: Range<usize>, server_count: usize) -> Result<()> {
     check_cluster_size(folder, server_count)?;
-    check_machines(folder, local_servers.len(), server_count)?;
+    check_same_deployment(folder, local_servers.len(), server_count)?;
     if local_servers.clone().any(|server| has_run(folder, server)) {
         return Ok(());
     }
@@ -138,8 +139,9 @@ pub fn check_cluster_size(folder: &Path, server_count: usize) -> Result<()> {
 }
 
 /// Fails if a cluster on several machines would use the folder of a cluster on one machine, or the
-/// other way round. Unlike the handshake, this also protects data that has no IDs yet.
-fn check_machines(folder: &Path, local_count: usize, server_count: usize) -> Result<()> {
+/// other way round. The handshake detects this too, but not for logs in format 1, which have no
+/// data ID.
+fn check_same_deployment(folder: &Path, local_count: usize, server_count: usize) -> Result<()> {
     let name = folder.display();
     let stored = (0..server_count).filter(|server| has_run(folder, *server));
     let stored_count = stored.count();
@@ -199,7 +201,7 @@ pub fn check_not_wiped(folder: &Path, server: usize) -> Result<()> {
 /// Opens a server's write-ahead log, and returns it with a persister that holds its contents.
 pub fn open_wal(folder: &Path, server: usize, server_count: usize) -> Result<(Persister, Wal)> {
     check_not_wiped(folder, server)?;
-    let owner = wal::owner_title(server, server_count);
+    let owner = wal::owner_name(server, server_count);
     wal::open(&wal_path(folder, server), &owner)
 }
 

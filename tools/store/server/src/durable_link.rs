@@ -1,4 +1,5 @@
-//! Keeps a server's messages from overtaking its saves, which [`GroupCommit`] writes in batches.
+//! Delays each message that a server sends until its earlier saves are on the disk. This is needed
+//! because [`GroupCommit`] writes saves after they have returned.
 
 use crate::group_commit::GroupCommit;
 use crate::link::Link;
@@ -6,23 +7,26 @@ use labrpc::{Answer, ClientEnd, Transport};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-/// How long `send` itself waits for a save, before it leaves the wait to the returned closure. This
-/// is far below any timeout of Raft. On a fast disk, it saves a thread switch, and lets a leader
-/// collect more entries for its next request.
+/// How long `send` blocks its caller for a pending save. After that, the closure that `send`
+/// returns does the waiting.
+///
+/// This is far below any of Raft's timeouts. On a fast disk, it avoids a thread switch, and lets a
+/// leader collect more entries for its next request.
 const MAX_SEND_WAIT: Duration = Duration::from_millis(2);
 
 /// A request that has waited this long for the disk is dropped. Each one holds a thread, and a
 /// leader keeps sending heartbeats while its disk hangs.
 const DISK_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// Creates endpoints for the process of a server, which [`wrap`] its links.
+/// Creates a server's endpoints, by applying [`wrap`] to each of its `links`.
 pub fn endpoints(links: &[Arc<Link>], saves: &Arc<GroupCommit>) -> Vec<ClientEnd> {
     let new_endpoint = |link| ClientEnd::over(wrap(link, saves));
     links.iter().map(new_endpoint).collect()
 }
 
-/// Makes a request to another server, or a reply of this server's own handlers, wait until this
-/// server's earlier saves are on the disk.
+/// Returns a transport that holds messages back until this server's earlier saves are on the disk.
+/// On a link to another server, the request waits. On the link to this server itself, the reply
+/// waits.
 pub fn wrap(link: &Arc<Link>, saves: &Arc<GroupCommit>) -> Arc<dyn Transport> {
     Arc::new(DurableLink {
         link: link.clone(),

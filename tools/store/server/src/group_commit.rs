@@ -17,7 +17,7 @@ use std::time::{Duration, Instant};
 const COMPACTION_SLACK_BYTES: u64 = 16 << 20;
 
 /// For this long after a write, its duration counts as the disk's current speed.
-const SYNC_TIME_LIFETIME: Duration = Duration::from_secs(5);
+const SYNC_TIME_MAX_AGE: Duration = Duration::from_secs(5);
 
 thread_local! {
     /// Whether this thread is inside [`GroupCommit::sync_after`], and so writes its own saves.
@@ -69,7 +69,8 @@ impl GroupCommit {
         }
     }
 
-    /// Queues a change to a persister, whose contents are still those of `before`.
+    /// Queues a change for writing. `before` is the persister, which must not have applied the
+    /// change yet.
     pub fn queue(&self, before: &Persister, change: &Change<'_>) {
         let live_bytes = (before.raft_state_size() + before.snapshot_size()) as u64;
         let mut state = self.state.lock();
@@ -98,8 +99,8 @@ impl GroupCommit {
         }
     }
 
-    /// Returns the number of the latest save, unless other threads put it on the disk within
-    /// `timeout`.
+    /// Waits up to `timeout` for other threads to write all queued saves. If some remain, returns
+    /// the sequence number of the last one, for [`GroupCommit::sync_until`].
     pub(crate) fn pending_save(&self, timeout: Duration) -> Option<u64> {
         let mut state = self.state.lock();
         let save = state.queued_saves;
@@ -131,7 +132,7 @@ impl GroupCommit {
         let since_start = state.write_started.elapsed();
         if state.wal.is_none() {
             state.write_time.max(since_start)
-        } else if since_start < state.write_time + SYNC_TIME_LIFETIME {
+        } else if since_start < state.write_time + SYNC_TIME_MAX_AGE {
             state.write_time
         } else {
             Duration::ZERO
@@ -147,8 +148,9 @@ impl GroupCommit {
         reply
     }
 
-    /// Writes saves before any message waits for them, for as long as the process runs. This lets a
-    /// leader write to its disk while its followers write to theirs.
+    /// Writes each save as soon as it is queued, for as long as the process runs. Without this, a
+    /// save would be written only once a message waited for it. This lets a leader write to its
+    /// disk while its followers write to theirs.
     pub fn sync_forever(&self) -> ! {
         loop {
             let mut state = self.state.lock();

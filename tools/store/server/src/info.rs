@@ -33,7 +33,11 @@ pub(crate) fn hello(protocol: Protocol, client_id: usize) -> Reply {
 }
 
 /// Returns the `requested` sections of `INFO`, or all of them if the client named none.
-pub(crate) fn info(requested: &[Vec<u8>], statistics: &Statistics, held_clients: usize) -> Reply {
+pub(crate) fn info(
+    requested: &[Vec<u8>],
+    statistics: &Statistics,
+    blocked_clients: usize,
+) -> Reply {
     let connected_clients = statistics.connected_clients.load(Ordering::Relaxed);
     let total_clients = statistics.total_clients.load(Ordering::Relaxed);
     let total_commands = statistics.total_commands.load(Ordering::Relaxed);
@@ -52,7 +56,7 @@ pub(crate) fn info(requested: &[Vec<u8>], statistics: &Statistics, held_clients:
             "Clients",
             vec![
                 format!("connected_clients:{connected_clients}"),
-                format!("blocked_clients:{held_clients}"),
+                format!("blocked_clients:{blocked_clients}"),
                 format!("maxclients:{MAX_CLIENTS}"),
             ],
         ),
@@ -89,7 +93,8 @@ fn resident_bytes() -> Option<usize> {
     Some(pages * rustix::param::page_size())
 }
 
-/// Returns the settings that match a pattern. It lists only those that are true of this store.
+/// Returns the reply to `CONFIG GET`. The store reports only those Redis settings that have a
+/// meaningful value here.
 pub(crate) fn config(patterns: &[Vec<u8>], max_command_bytes: usize) -> Reply {
     let settings = [
         ("appendfsync", "always".to_string()),

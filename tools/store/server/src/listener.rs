@@ -17,9 +17,9 @@ use std::time::Duration;
 
 /// How many more connections are accepted when all client slots are taken, so that clients cannot
 /// lock Raft out. A peer gives up its slot as soon as it has authenticated.
-const PEER_HEADROOM: usize = 500;
+const RESERVED_PEER_SLOTS: usize = 500;
 
-/// How long a connection in the headroom may take to show that it comes from a peer.
+/// How long a connection in a reserved slot may take to show that it comes from a peer.
 const GREETING_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// How long to wait after `accept` fails, which it does if there are too many open files.
@@ -92,7 +92,7 @@ pub fn accept_connections(
     let acceptor = Arc::new(Acceptor {
         peers,
         saves,
-        headroom_used: AtomicUsize::new(0),
+        reserved_slots_used: AtomicUsize::new(0),
         shared: Shared {
             clerks,
             statistics: Statistics::default(),
@@ -119,7 +119,7 @@ pub fn accept_connections(
 struct Acceptor {
     peers: Arc<Peers>,
     saves: Option<Arc<GroupCommit>>,
-    headroom_used: AtomicUsize,
+    reserved_slots_used: AtomicUsize,
     shared: Shared,
 }
 
@@ -128,10 +128,10 @@ impl Acceptor {
         socket.set_nodelay(true)?;
         let connected_clients = &self.shared.statistics.connected_clients;
         let client_slot = Slot::take(connected_clients, MAX_CLIENTS);
-        let mut headroom_slot = None;
+        let mut reserved_slot = None;
         if client_slot.is_none() {
-            headroom_slot = Slot::take(&self.headroom_used, PEER_HEADROOM);
-            if headroom_slot.is_none() {
+            reserved_slot = Slot::take(&self.reserved_slots_used, RESERVED_PEER_SLOTS);
+            if reserved_slot.is_none() {
                 return reject_client(&socket);
             }
             socket.set_read_timeout(Some(GREETING_TIMEOUT))?;
@@ -141,7 +141,7 @@ impl Acceptor {
             Ok(Request::Words(words)) if words[0] == PEER_GREETING => {
                 self.peers.authenticate(&words, &mut stream)?;
                 drop(client_slot);
-                drop(headroom_slot);
+                drop(reserved_slot);
                 self.peers.serve_requests(stream, self.saves.as_deref())
             }
             _ if client_slot.is_none() => reject_client(stream.get_ref()),

@@ -43,12 +43,13 @@ const STATUS_INTERVAL: Duration = Duration::from_millis(20);
 /// How many events can wait for a supervisor that does not read, as after Ctrl-Z.
 const MAX_QUEUED_EVENTS: usize = 16;
 
-/// The time of a sync is reported once it reaches this, and then whenever it changes by as much. An
-/// election needs two syncs in a row, and a timeout can be as short as 150 ms.
+/// A sync that takes this long is reported to the supervisor. It is reported again whenever the
+/// time changes by this much. An election needs two syncs in a row, and an election timeout can be
+/// as short as 150 ms.
 const SLOW_SYNC_TIME: Duration = Duration::from_millis(100);
 
-/// How long a server waits before it crashes ahead of a save. Messages that it sent too early can
-/// leave in this time, which exposes the bug.
+/// How long a server waits before it crashes in front of a save. If the student's code sent a
+/// message before saving, that message can leave in this time, which exposes the bug.
 const CRASH_DELAY: Duration = Duration::from_millis(2);
 
 struct Arguments {
@@ -248,7 +249,7 @@ fn control_loop(
     Ok(())
 }
 
-/// Kills this process, which keeps exactly the saves that have returned.
+/// Kills this process, after writing all saves that have returned to the disk.
 fn crash(saves: &GroupCommit) {
     saves.sync();
     kill_process(getpid(), Signal::KILL).expect("a process may kill itself");

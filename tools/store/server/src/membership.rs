@@ -20,18 +20,18 @@ const OTHER_CLUSTER_ADVICE: &str = "\
     All servers need data from the same cluster, so check DATA on each machine.\n\
     To start over with an empty store, stop all servers and delete the data of all of them.";
 
-/// What one server knows about its cluster.
+/// The data IDs of a cluster's servers, as far as one of them knows.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Members {
-    /// The server that has this knowledge.
+    /// The server that keeps this list.
     server: usize,
     /// The data ID of each server, as far as it is known.
     data_ids: Vec<Option<u64>>,
 }
 
 impl Members {
-    /// Whether the server has never met another one.
-    fn is_new(&self) -> bool {
+    /// Whether the server has never completed a handshake with another one.
+    fn knows_only_itself(&self) -> bool {
         self.data_ids.iter().flatten().count() == 1
     }
 
@@ -44,11 +44,13 @@ impl Members {
 
 /// The result of comparing this server's cluster with that of another server.
 #[derive(Debug)]
-pub(crate) enum Verdict {
+pub(crate) enum MembershipCheck {
     SameCluster,
-    /// The other server must be ignored. There is a message unless that was already reported.
+    /// The other server must be ignored. Holds a message for the user, unless it was already
+    /// printed.
     Refuse(Option<String>),
-    /// This server cannot continue.
+    /// This server must exit, because it is the one that does not belong, or it cannot store its
+    /// list.
     Leave(anyhow::Error),
 }
 
@@ -59,7 +61,7 @@ enum Refusal {
     OtherCluster,
 }
 
-/// A server's stored knowledge of its cluster.
+/// A server's list of members, and the file that stores it.
 pub struct Membership {
     path: PathBuf,
     state: Mutex<State>,
@@ -71,8 +73,8 @@ struct State {
 }
 
 impl Membership {
-    /// Loads the file at `path`. If there is none for the data in `wal`, the server knows only
-    /// itself.
+    /// Loads the list of members from `path`. If the file is missing, or does not belong to the
+    /// data in `wal`, the server starts with a list that has only itself.
     pub fn load(path: PathBuf, wal: &Wal, server: usize, server_count: usize) -> Result<Self> {
         let name = path.display();
         let mut members = Members {
@@ -104,7 +106,7 @@ impl Membership {
     }
 
     /// Compares the clusters. If they are the same, stores the IDs that only `theirs` has.
-    pub(crate) fn meet(&self, theirs: &Members) -> Verdict {
+    pub(crate) fn check_and_merge(&self, theirs: &Members) -> MembershipCheck {
         let state = &mut *self.state.lock();
         if !state.members.agrees_with(theirs) {
             return state.refuse(theirs);
@@ -117,28 +119,28 @@ impl Membership {
         if merged != state.members {
             let json = serde_json::to_vec(&merged).expect("numbers can be encoded");
             if let Err(error) = durable_file::write(&self.path, &json) {
-                return Verdict::Leave(error);
+                return MembershipCheck::Leave(error);
             }
             state.members = merged;
         }
-        Verdict::SameCluster
+        MembershipCheck::SameCluster
     }
 }
 
 impl State {
-    fn refuse(&mut self, theirs: &Members) -> Verdict {
+    fn refuse(&mut self, theirs: &Members) -> MembershipCheck {
         let me = self.members.server;
         let other = theirs.server;
-        // If it stayed, it could form an empty cluster with other servers that lost their data.
-        if self.members.is_new() {
-            return Verdict::Leave(anyhow!(
+        // If this server stayed, it could form an empty cluster with others that lost their data.
+        if self.members.knows_only_itself() {
+            return MembershipCheck::Leave(anyhow!(
                 "server {me} cannot join, because server {other} knew it with other data.\n\
                  Its data was deleted or replaced, or server {other} has an older cluster's data.\n\
                  If DATA names the wrong folder, correct it.\n\
                  {LOST_DATA_ADVICE}"
             ));
         }
-        let refusal = if theirs.is_new() {
+        let refusal = if theirs.knows_only_itself() {
             Refusal::LostData
         } else {
             Refusal::OtherCluster
@@ -146,9 +148,9 @@ impl State {
         let is_reported = self.refused.insert(other, refusal) == Some(refusal);
         let server_count = self.members.data_ids.len();
         let refusals = self.refused.values();
-        let strangers = refusals.filter(|refusal| **refusal == Refusal::OtherCluster);
-        if server_count.saturating_sub(strangers.count()) <= server_count / 2 {
-            return Verdict::Leave(anyhow!(
+        let other_cluster_members = refusals.filter(|refusal| **refusal == Refusal::OtherCluster);
+        if server_count.saturating_sub(other_cluster_members.count()) <= server_count / 2 {
+            return MembershipCheck::Leave(anyhow!(
                 "server {me} cannot join, because its data belongs to another cluster.\n\
                  {OTHER_CLUSTER_ADVICE}"
             ));
@@ -163,7 +165,7 @@ impl State {
                  {OTHER_CLUSTER_ADVICE}"
             ),
         };
-        Verdict::Refuse((!is_reported).then_some(message))
+        MembershipCheck::Refuse((!is_reported).then_some(message))
     }
 }
 
@@ -186,8 +188,14 @@ mod tests {
 
     fn connect(a: &Membership, b: &Membership) {
         let members_of_a = a.members();
-        assert!(matches!(a.meet(&b.members()), Verdict::SameCluster));
-        assert!(matches!(b.meet(&members_of_a), Verdict::SameCluster));
+        assert!(matches!(
+            a.check_and_merge(&b.members()),
+            MembershipCheck::SameCluster
+        ));
+        assert!(matches!(
+            b.check_and_merge(&members_of_a),
+            MembershipCheck::SameCluster
+        ));
     }
 
     /// Returns a cluster in which server 2 has heard of server 0 only through server 1.
@@ -205,14 +213,18 @@ mod tests {
         data_dir::remove_server(folder.path(), 0);
         let empty = start(&folder, 0);
         let witness = start(&folder, 2);
-        assert!(matches!(empty.meet(&witness.members()), Verdict::Leave(_)));
-        let Verdict::Refuse(Some(message)) = witness.meet(&empty.members()) else {
+        assert!(matches!(
+            empty.check_and_merge(&witness.members()),
+            MembershipCheck::Leave(_)
+        ));
+        let MembershipCheck::Refuse(Some(message)) = witness.check_and_merge(&empty.members())
+        else {
             panic!("the empty server was not reported");
         };
         assert!(message.contains("server 0, which came back without its data"));
         assert!(matches!(
-            witness.meet(&empty.members()),
-            Verdict::Refuse(None)
+            witness.check_and_merge(&empty.members()),
+            MembershipCheck::Refuse(None)
         ));
         connect(&witness, &original);
     }
@@ -222,10 +234,13 @@ mod tests {
         let (_folder, ours) = start_cluster();
         let (_other_folder, theirs) = start_cluster();
         let before = ours[0].members();
-        let meet = |server: usize| ours[0].meet(&theirs[server].members());
-        assert!(matches!(meet(1), Verdict::Refuse(Some(_))));
-        assert!(matches!(meet(1), Verdict::Refuse(None)));
-        assert!(matches!(meet(2), Verdict::Leave(_)));
+        let check_and_merge = |server: usize| ours[0].check_and_merge(&theirs[server].members());
+        assert!(matches!(
+            check_and_merge(1),
+            MembershipCheck::Refuse(Some(_))
+        ));
+        assert!(matches!(check_and_merge(1), MembershipCheck::Refuse(None)));
+        assert!(matches!(check_and_merge(2), MembershipCheck::Leave(_)));
         assert_eq!(ours[0].members(), before);
     }
 

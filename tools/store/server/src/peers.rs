@@ -4,7 +4,7 @@
 //! and the arguments. The response is an array of the reply, or is empty if no handler ran.
 
 use crate::group_commit::GroupCommit;
-use crate::membership::{Members, Membership, Verdict};
+use crate::membership::{Members, Membership, MembershipCheck};
 use crate::resp::{protocol_error, read_array, write_array};
 use crate::{auth, control};
 use labrpc::Server;
@@ -34,7 +34,8 @@ pub struct Peers {
     pub secret: [u8; 32],
     /// The number of the server in this process, or `None` if the process has only clerks.
     pub me: Option<usize>,
-    /// The start of the challenge that [`Peers::find_itself`] sent, until it arrives here.
+    /// The first bytes of the challenge that [`Peers::find_itself`] sent. They are cleared when
+    /// that connection arrives in this process.
     pub sought: Mutex<Option<[u8; 8]>>,
     /// The RPC handlers in this process, once its server has started.
     pub own: OnceLock<Server>,
@@ -47,7 +48,7 @@ pub struct Peers {
 impl Peers {
     /// Returns a server's title, such as "server 1 of 3".
     pub fn title(&self, server: usize) -> String {
-        crate::wal::owner_title(server, self.addresses.len())
+        crate::wal::owner_name(server, self.addresses.len())
     }
 
     /// Returns a server's name in the handshake. It includes all addresses, because machines with
@@ -94,7 +95,7 @@ impl Peers {
         let challenge: auth::Challenge = rand::random();
         let mut members = None;
         if self.me == Some(server) {
-            // Another machine may answer, which must not take this server for a member.
+            // Send no members, because another machine may answer and would store them.
             *self.sought.lock() = challenge.first_chunk().copied();
         } else {
             members = self.membership.as_ref().map(Membership::members);
@@ -117,15 +118,15 @@ impl Peers {
         let (Some(membership), Some(theirs)) = (&self.membership, theirs) else {
             return Ok(());
         };
-        match membership.meet(&theirs) {
-            Verdict::SameCluster => Ok(()),
-            Verdict::Refuse(message) => {
+        match membership.check_and_merge(&theirs) {
+            MembershipCheck::SameCluster => Ok(()),
+            MembershipCheck::Refuse(message) => {
                 if let Some(message) = message {
                     control::print_message(&message);
                 }
                 Err(ErrorKind::ConnectionRefused.into())
             }
-            Verdict::Leave(error) => control::exit_for_unusable_data(&error),
+            MembershipCheck::Leave(error) => control::exit_for_unusable_data(&error),
         }
     }
 

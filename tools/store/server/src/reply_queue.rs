@@ -14,7 +14,8 @@ use std::time::{Duration, Instant};
 /// The queue is full once it holds this many bytes.
 pub(crate) const MAX_UNREAD_BYTES: usize = 64 << 20;
 
-/// A client that reads nothing from a full queue for this long is assumed to be still sending.
+/// If a client reads nothing from a full queue for this long, it is assumed to be blocked on
+/// sending its pipeline, so the session stops waiting for it.
 const READ_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// How long a session tries to write a reply itself, before it starts a thread for that.

@@ -43,7 +43,7 @@ struct Gate {
 }
 
 impl Gate {
-    fn pass<T>(&self, attempt: impl FnOnce() -> T) -> T {
+    fn run_attempt<T>(&self, attempt: impl FnOnce() -> T) -> T {
         let mut clerk = self.clerk.lock();
         if self.was_slow.swap(false, Ordering::SeqCst) {
             let clerk = clerk.get_or_insert_with(|| make_clerk(self.ends.clone()));
@@ -71,6 +71,6 @@ impl Transport for GatedLink {
             return link.send(svc_meth, args);
         }
         let method = svc_meth.to_string();
-        Box::new(move || self.gate.pass(|| link.send(&method, args)()))
+        Box::new(move || self.gate.run_attempt(|| link.send(&method, args)()))
     }
 }

@@ -9,14 +9,14 @@ const LARGE_STATE_BYTES: usize = 256 << 10;
 /// A snapshot is large if it exceeds the snapshot threshold by this factor.
 const LARGE_SNAPSHOT_FACTOR: usize = 64;
 
-/// How many large saves in a row are reported. A few are normal after a large command.
-const REPORTED_STREAK: usize = 20;
+/// A report is made after this many large saves in a row. A few are normal after a large command.
+const MIN_REPORTED_STREAK: usize = 20;
 
 /// Watches the saves of one server.
 pub struct SaveMonitor {
     large_snapshot_bytes: usize,
-    large_states: usize,
-    large_snapshots: usize,
+    large_state_streak: usize,
+    large_snapshot_streak: usize,
 }
 
 impl SaveMonitor {
@@ -25,8 +25,8 @@ impl SaveMonitor {
         let threshold = snapshot_threshold.unwrap_or(usize::MAX);
         SaveMonitor {
             large_snapshot_bytes: threshold.saturating_mul(LARGE_SNAPSHOT_FACTOR),
-            large_states: 0,
-            large_snapshots: 0,
+            large_state_streak: 0,
+            large_snapshot_streak: 0,
         }
     }
 
@@ -34,17 +34,17 @@ impl SaveMonitor {
     pub fn observe(&mut self, change: &Change<'_>) -> Option<LargeSaves> {
         match change {
             Change::Append(_) => {
-                self.large_states = 0;
+                self.large_state_streak = 0;
                 None
             }
             Change::State(state) => {
                 let is_large = state.len() >= LARGE_STATE_BYTES;
-                extend_streak(&mut self.large_states, is_large)
+                extend_streak(&mut self.large_state_streak, is_large)
                     .then_some(LargeSaves::WholeLog(state.len()))
             }
             Change::StateAndSnapshot(_, snapshot) => {
                 let is_large = snapshot.len() >= self.large_snapshot_bytes;
-                extend_streak(&mut self.large_snapshots, is_large)
+                extend_streak(&mut self.large_snapshot_streak, is_large)
                     .then_some(LargeSaves::Snapshots(snapshot.len()))
             }
         }
@@ -54,7 +54,7 @@ impl SaveMonitor {
 /// Extends or resets a streak, and returns whether it has just become long enough to report.
 fn extend_streak(streak: &mut usize, is_large: bool) -> bool {
     *streak = if is_large { *streak + 1 } else { 0 };
-    *streak == REPORTED_STREAK
+    *streak == MIN_REPORTED_STREAK
 }
 
 #[cfg(test)]

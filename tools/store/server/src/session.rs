@@ -34,9 +34,11 @@ pub(crate) struct Session<'a> {
     id: usize,
     name: Vec<u8>,
     protocol: Protocol,
-    /// Whether the client sent `MULTI`, but no `EXEC` or `DISCARD` yet. The commands in between
-    /// are rejected instead of `MULTI`. Some libraries send them without waiting for its reply, and
-    /// others would take an error to mean that there is no transaction to end.
+    /// Whether the client sent `MULTI`, but no `EXEC` or `DISCARD` yet.
+    ///
+    /// The store has no transactions, but it accepts `MULTI` and rejects the commands that follow.
+    /// Some libraries send those commands without waiting for the reply to `MULTI`. Others would
+    /// take an error to mean that there is no transaction to end.
     is_in_transaction: bool,
     /// Whether a command in the current pipeline timed out. The others then fail without waiting.
     has_timed_out: bool,
@@ -106,8 +108,8 @@ impl<'a> Session<'a> {
         }
     }
 
-    /// Runs a command. Without room for its reply, only `QUIT` and the commands that delimit a
-    /// transaction run.
+    /// Runs a command. If the reply queue is full (`has_room` is false), the command is rejected,
+    /// unless it is `QUIT` or it starts or ends a transaction.
     fn answer(&mut self, words: &[Vec<u8>], has_room: bool) -> Reply {
         let command = match command::parse(&words[0], &words[1..]) {
             Ok(command) => command,
@@ -151,8 +153,8 @@ impl<'a> Session<'a> {
                 info::hello(self.protocol, self.id)
             }
             Command::Info { sections } => {
-                let held_clients = self.shared.clerks.waiting_count();
-                info::info(sections, &self.shared.statistics, held_clients)
+                let blocked_clients = self.shared.clerks.waiting_count();
+                info::info(sections, &self.shared.statistics, blocked_clients)
             }
             Command::ConfigGet { patterns } => {
                 info::config(patterns, self.shared.max_command_bytes)

@@ -1,8 +1,11 @@
 //! The write-ahead log, which makes a server's `Persister` durable.
 //!
-//! The file starts with a title line. One record follows for each batch of saves, and zeros
-//! follow the last record. A crash can tear only the last record, and only before it is synced, so
-//! no message depends on it. Any other damage is an error. The marker tells the two apart.
+//! The file starts with a title line. One record follows for each batch of saves, and zeros follow
+//! the last record.
+//!
+//! A crash can tear only the last record, and only before it is synced, so no message depends on a
+//! torn record. Any other damage is an error. A second file, the marker, records how much of the
+//! log was synced, which distinguishes a torn record from a damaged one.
 
 mod marker;
 mod record;
@@ -30,8 +33,8 @@ const PREALLOCATED_BYTES: usize = 256 << 10;
 /// would cost a few percent of the throughput.
 const MARKER_INTERVAL: Duration = Duration::from_millis(10);
 
-/// How many updates of the marker can follow each other faster than that.
-const MARKER_BURST_UPDATES: u32 = 100;
+/// How many updates of the marker are allowed in a burst, before [`MARKER_INTERVAL`] applies.
+const MAX_MARKER_BURST: u32 = 100;
 
 /// What to do about a server that has lost some or all of its data.
 pub(crate) const LOST_DATA_ADVICE: &str = "\
@@ -40,7 +43,7 @@ pub(crate) const LOST_DATA_ADVICE: &str = "\
     To start over with an empty store, stop all servers and delete the data of all of them.";
 
 /// Returns the name of a file's owner, such as "server 1 of 3".
-pub(crate) fn owner_title(server: usize, server_count: usize) -> String {
+pub(crate) fn owner_name(server: usize, server_count: usize) -> String {
     format!("server {server} of {server_count}")
 }
 
@@ -105,7 +108,7 @@ fn recover(path: &Path, owner: &str, bytes: &[u8]) -> Result<(Title, Persister)>
 }
 
 /// Applies the intact records to a new persister, and returns it with the offset at which they end.
-/// Fails with the evidence if no crash explains the rest of the file.
+/// Fails, with a description of the damage, if a crash cannot explain the rest of the file.
 fn replay(file: &[u8], first_record: usize) -> Result<(Persister, usize)> {
     let persister = Persister::new();
     let mut rest = &file[first_record..];
@@ -148,9 +151,11 @@ fn replay(file: &[u8], first_record: usize) -> Result<(Persister, usize)> {
     Ok((persister, end))
 }
 
-/// Fails with the evidence if the marker shows that more than `intact_bytes` were synced.
+/// Fails if the marker shows that more than `intact_bytes` were synced, or that the file is an
+/// outdated copy.
 fn check_marker(path: &Path, title: &Title, intact_bytes: u64) -> Result<()> {
-    // The marker of other data says nothing about this file. The other servers reject such a file.
+    // Ignore a marker with another data ID. If this file is the wrong one, the other servers reject
+    // it.
     let Some(marker) = Marker::read(path).filter(|marker| marker.data_id == title.data_id) else {
         return Ok(());
     };
@@ -176,7 +181,8 @@ pub struct Wal {
     path: PathBuf,
     log: LogFile,
     marker_file: File,
-    /// When the marker's next update would be due if all updates were evenly spaced.
+    /// The state of the marker's rate limiter. Each update moves it [`MARKER_INTERVAL`] ahead, and
+    /// updates are skipped while it is too far in the future.
     marker_due: Instant,
 }
 
@@ -208,7 +214,7 @@ impl Wal {
 
     fn update_marker(&mut self) -> Result<()> {
         let now = Instant::now();
-        if self.marker_due > now + MARKER_INTERVAL * MARKER_BURST_UPDATES {
+        if self.marker_due > now + MARKER_INTERVAL * MAX_MARKER_BURST {
             return Ok(());
         }
         self.marker_due = self.marker_due.max(now) + MARKER_INTERVAL;
@@ -218,7 +224,7 @@ impl Wal {
     }
 }
 
-/// One generation of the log.
+/// One generation of the log. Each compaction and each restart writes a new one.
 struct LogFile {
     title: Title,
     file: File,

@@ -7,16 +7,16 @@ use std::sync::Arc;
 use store_server::clerk_process::RemoteClerk;
 use store_server::peers::Peers;
 
-/// The parent of the clerks' processes.
-pub struct Clerks {
+/// The running clerk processes, which are killed when this is dropped.
+pub struct ClerkProcesses {
     server_binary: PathBuf,
     peers: Arc<Peers>,
     children: Vec<Child>,
 }
 
-impl Clerks {
-    pub fn new(server_binary: PathBuf, peers: Arc<Peers>) -> Clerks {
-        Clerks {
+impl ClerkProcesses {
+    pub fn new(server_binary: PathBuf, peers: Arc<Peers>) -> ClerkProcesses {
+        ClerkProcesses {
             server_binary,
             peers,
             children: Vec::new(),
@@ -43,7 +43,7 @@ impl Clerks {
     }
 }
 
-impl Drop for Clerks {
+impl Drop for ClerkProcesses {
     fn drop(&mut self) {
         self.stop_all();
     }

@@ -1,25 +1,25 @@
-//! Shows the prompt sign, and keeps it below the messages of other threads.
+//! Shows the prompt, and redraws it after another thread has printed a message.
 
 use parking_lot::Mutex;
 use std::io::{IsTerminal, Write, stdin, stdout};
 
-const PROMPT_SIGN: &str = "> ";
+const PROMPT: &str = "> ";
 
 /// Moves the cursor to the start of its line, and erases the line.
 const ERASE_LINE: &str = "\r\x1b[K";
 
 static IS_PROMPT_SHOWN: Mutex<bool> = Mutex::new(false);
 
-/// Shows the prompt sign, but only in a terminal, so that scripts can match whole lines.
+/// Shows the prompt, but only in a terminal, so that scripts can match whole lines.
 pub fn show_prompt() {
     if stdin().is_terminal() && stdout().is_terminal() {
         let mut is_shown = IS_PROMPT_SHOWN.lock();
         *is_shown = true;
-        write_now(&format!("{ERASE_LINE}{PROMPT_SIGN}"));
+        write_now(&format!("{ERASE_LINE}{PROMPT}"));
     }
 }
 
-/// Records that the user has ended the line with the prompt sign.
+/// Records that the user has pressed Enter, so the cursor is no longer on the prompt's line.
 pub fn leave_prompt() {
     *IS_PROMPT_SHOWN.lock() = false;
 }
@@ -28,7 +28,7 @@ pub fn leave_prompt() {
 pub fn print(message: &str) {
     let is_shown = IS_PROMPT_SHOWN.lock();
     if *is_shown {
-        write_now(&format!("{ERASE_LINE}{message}\n{PROMPT_SIGN}"));
+        write_now(&format!("{ERASE_LINE}{message}\n{PROMPT}"));
     } else {
         println!("{message}");
     }

@@ -37,8 +37,8 @@ impl Demo {
         !self.thread.is_finished()
     }
 
-    /// Asks for a report about a step that was just performed.
-    pub fn note_step(&self, action: &Action) {
+    /// Asks the client to report the effect of an action that was just performed.
+    pub fn report_on(&self, action: &Action) {
         // If the client has stopped, it has already said why.
         let _ = self.steps.send(format!("`{action}`"));
     }

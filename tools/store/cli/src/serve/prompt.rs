@@ -1,4 +1,4 @@
-//! Parses the lines that the user types, and words the confirmations.
+//! Parses the lines that the user types, and formats the confirmation of each action.
 
 use anyhow::{Context, Result, bail};
 use harness::record::actions::{Action, Steps};
@@ -100,7 +100,7 @@ fn parse_actions(
 }
 
 /// Returns the confirmation for a step that is about to be performed.
-pub fn confirm(action: &Action, is_up: impl Fn(usize) -> bool) -> String {
+pub fn confirmation_for(action: &Action, is_up: impl Fn(usize) -> bool) -> String {
     match action {
         Action::Crash(server) | Action::CrashAt(server, _) | Action::Pause(server, _)
             if !is_up(*server) =>

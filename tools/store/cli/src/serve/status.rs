@@ -100,7 +100,7 @@ pub fn format_bytes(bytes: usize) -> String {
 
 /// Returns the most likely reason why the store does not answer. It suspects the student's code
 /// only if the supervisor can rule out the other causes.
-pub fn explain_silence(supervisor: &Supervisor) -> String {
+pub fn explain_no_answer(supervisor: &Supervisor) -> String {
     let views = supervisor.views();
     let count = |state| views.iter().filter(|view| view.state == state).count();
     let running = count(ProcessState::Running);

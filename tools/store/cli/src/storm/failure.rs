@@ -8,7 +8,8 @@ use report::{Analysis, EventHistory, Recording, ReportInput};
 use std::sync::mpsc::Receiver;
 use std::time::Duration;
 
-/// A linearizability failure lists the faults injected this long before the bad operation.
+/// The message for a linearizability failure lists the faults that were injected within this time
+/// before the bad operation returned.
 const FAULT_WINDOW: Duration = Duration::from_secs(3);
 
 /// How many log lines are shown for each server.

@@ -16,7 +16,7 @@ pub(super) const MAX_TITLE_BYTES: usize = 200;
 pub(super) struct Title {
     /// A random number, chosen when the server's data was created.
     pub(super) data_id: u64,
-    /// How many times a file with this data has been written from the start.
+    /// How many times the log has been rewritten. Each compaction and each restart increases it.
     pub(super) generation: u64,
     /// A name such as "server 1 of 3".
     pub(super) owner: String,
