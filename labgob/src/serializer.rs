@@ -12,14 +12,14 @@ type Result<T = ()> = std::result::Result<T, bincode::Error>;
 /// The largest unsigned integer that bincode encodes as a single byte.
 pub(crate) const MAX_SINGLE_BYTE_INTEGER: u8 = 250;
 
-/// The room that is left after a long byte string, so that a few more fields do not double the
-/// size of the buffer.
-const SPARE_BYTES: usize = 64;
+/// The extra capacity that is reserved after a long byte string, so that appending a few more
+/// fields does not double the size of the buffer.
+const SPARE_CAPACITY_BYTES: usize = 64;
 
 /// Appends values to a buffer.
-pub(crate) struct Output(pub(crate) Vec<u8>);
+pub(crate) struct OutputBuffer(pub(crate) Vec<u8>);
 
-impl Output {
+impl OutputBuffer {
     fn write_primitive(&mut self, value: impl Serialize) -> Result {
         DefaultOptions::new().serialize_into(&mut self.0, &value)
     }
@@ -31,13 +31,13 @@ impl Output {
         }
     }
 
-    fn begin_collection(&mut self, len: Option<usize>) -> Result<&mut Output> {
+    fn begin_collection(&mut self, len: Option<usize>) -> Result<&mut OutputBuffer> {
         let len = len.ok_or(bincode::ErrorKind::SequenceMustHaveLength)?;
         self.write_varint(len as u64)?;
         Ok(self)
     }
 
-    fn begin_variant(&mut self, index: u32) -> Result<&mut Output> {
+    fn begin_variant(&mut self, index: u32) -> Result<&mut OutputBuffer> {
         self.write_varint(index.into())?;
         Ok(self)
     }
@@ -62,7 +62,7 @@ macro_rules! serialize_primitives {
     };
 }
 
-impl Serializer for &mut Output {
+impl Serializer for &mut OutputBuffer {
     type Ok = ();
     type Error = bincode::Error;
     type SerializeSeq = Self;
@@ -106,7 +106,7 @@ impl Serializer for &mut Output {
     fn serialize_bytes(self, bytes: &[u8]) -> Result {
         self.write_varint(bytes.len() as u64)?;
         if bytes.len() > self.0.capacity() {
-            self.0.reserve(bytes.len() + SPARE_BYTES);
+            self.0.reserve(bytes.len() + SPARE_CAPACITY_BYTES);
         }
         self.0.extend_from_slice(bytes);
         Ok(())
@@ -215,7 +215,7 @@ impl Serializer for &mut Output {
 /// Each row gives a trait and its methods, with the type of a field's name if they take one.
 macro_rules! serialize_parts {
     ($($trait:ident: $($method:ident($($name:ty)?))*;)*) => {
-        $(impl ser::$trait for &mut Output {
+        $(impl ser::$trait for &mut OutputBuffer {
             type Ok = ();
             type Error = bincode::Error;
 

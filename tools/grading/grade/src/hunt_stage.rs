@@ -2,7 +2,8 @@
 //!
 //! The hunt runs many short simulated trials, each with different faults, until one fails or time
 //! runs out. See docs/hunt.md. Only a reproducible wrong result or lack of progress costs points.
-//! If there is none, a short audit follows, whose findings are only shown.
+//! If the hunt finds neither, a few trials are repeated with stricter checks. This is called the
+//! audit, and its findings are shown to the student but cost no points.
 
 use crate::reaper;
 use crate::time_budget::MAX_SHRINK_TIME;

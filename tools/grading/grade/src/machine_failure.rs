@@ -8,7 +8,7 @@ use rustix::process::Signal;
 use std::os::unix::process::ExitStatusExt;
 use std::process::ExitStatus;
 
-const THREADS_EXHAUSTED: &str = "other processes were using up the thread limit";
+const THREADS_EXHAUSTED_CAUSE: &str = "other processes were using up the thread limit";
 
 /// The messages with which Rust's runtime aborts after a failed allocation, a stack overflow or a
 /// nested panic.
@@ -30,13 +30,14 @@ pub struct SystemLimits {
 
 /// If the machine may have caused `failure`, returns a phrase that completes "it failed while ...".
 ///
-/// The submission can print anything, so the test's `output` alone never blames the machine.
+/// The submission can print anything, so a message in the test's `output` counts only if the exit
+/// status or one of the `limits` confirms it.
 pub fn describe_cause(failure: &TestFailure, output: &str, limits: SystemLimits) -> Option<String> {
     match failure {
         TestFailure::Failed {
             lacks_threads: true,
             ..
-        } => return Some(THREADS_EXHAUSTED.to_string()),
+        } => return Some(THREADS_EXHAUSTED_CAUSE.to_string()),
         TestFailure::Ended { status: None } => {
             return Some("the grader lost track of its process".to_string());
         }
@@ -60,10 +61,10 @@ pub fn describe_cause(failure: &TestFailure, output: &str, limits: SystemLimits)
     }
 }
 
-/// Describes an exit status that the submission cannot have caused.
+/// If the submission cannot have caused this exit status, describes what did.
 fn describe_exit_status(status: ExitStatus, output: &str) -> Option<String> {
     if status.code() == Some(harness::OTHERS_HAVE_THREADS_CODE) {
-        return Some(THREADS_EXHAUSTED.to_string());
+        return Some(THREADS_EXHAUSTED_CAUSE.to_string());
     }
     let signal = status.signal()?;
     if signal == Signal::ABORT.as_raw() && contains_any(output, &ABORT_MESSAGES) {

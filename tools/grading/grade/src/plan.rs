@@ -4,9 +4,10 @@
 //! seeds fail (`--seeds`).
 //!
 //! A run can also be inconclusive. In real time, that happens if there is too little time for the
-//! test or if it fails while the machine is busy. In simulation, it happens if a seed takes too
-//! long. The test is then rerun with the other clock. If that run is inconclusive too, the
-//! submission gets no score at all, because a problem with the machine must never cost points.
+//! test or if the machine may have made it fail. In simulation, it happens if a seed takes too
+//! long. The test is then rerun with the other clock. If that run is inconclusive too, or if the
+//! machine may have made a simulation fail, the submission gets no score at all. A problem with the
+//! machine must never cost points.
 
 use crate::options::{Clock, Options, fallback_seed_count};
 use crate::results::{PassedRun, Reason};

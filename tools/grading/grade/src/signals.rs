@@ -3,8 +3,10 @@
 use signal_hook::consts::{SIGHUP, SIGINT, SIGTERM};
 use std::fs;
 
-/// Returns the signals that should stop grading. A handler must not undo `nohup`, so this leaves
-/// out the signals that the process ignores, and `SIGHUP` if the system does not list them.
+/// Returns the signals that should stop grading.
+///
+/// Installing a handler would undo `nohup`, so this leaves out any signal that the process ignores.
+/// If the system does not say which signals are ignored, it leaves out `SIGHUP`.
 pub fn termination_signals() -> Vec<i32> {
     let status = fs::read_to_string("/proc/self/status").unwrap_or_default();
     signals_not_ignored_in(&status)

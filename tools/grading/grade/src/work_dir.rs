@@ -43,7 +43,7 @@ struct DirLock(File);
 
 impl Drop for DirLock {
     fn drop(&mut self) {
-        // Closing the file is not enough while a child that is just starting has a copy of it.
+        // Closing the file would not release the lock while a newly forked child still has it open.
         let _ = flock(&self.0, FlockOperation::Unlock);
     }
 }

@@ -9,8 +9,9 @@ use std::time::Duration;
 /// The number of events of each kind that are kept.
 const EVENT_CAPACITY: usize = 60_000;
 
-/// The number of snapshots that are kept, and the size limit for the Raft state of each.
+/// The number of snapshot saves that are kept.
 const SNAPSHOT_CAPACITY: usize = 10_000;
+/// A snapshot save keeps Raft's state only if it is at most this large.
 const MAX_RAFT_STATE_BYTES: usize = 2000;
 
 /// The largest cluster that can be recorded. Every test uses fewer servers.
@@ -41,7 +42,7 @@ pub struct ClusterEvents {
     links: [[bool; MAX_SERVERS]; MAX_SERVERS],
     /// The partitions of the network after each change to a link.
     pub groups: Ring<PartitionChange>,
-    /// The changes in which running servers cannot send requests to which, each with its time.
+    /// Each change to the set of blocked links between running servers, with its time.
     pub blocked_links: Ring<(Duration, LinkSet)>,
     current_faults: NetworkFaults,
     /// The changes of the network's fault settings, each with its time.

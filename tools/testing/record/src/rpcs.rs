@@ -157,7 +157,8 @@ pub struct RecordedRpcs {
     senders: BTreeMap<String, Sender>,
     /// The path of each method's handler function, keyed by the method's index.
     handler_paths: BTreeMap<u8, &'static str>,
-    /// The functions that outline each method's messages, keyed by the method's index.
+    /// The functions that return the structure of each method's messages (see [`labgob::outline`]),
+    /// keyed by the method's index.
     outlines: BTreeMap<u8, Outlines>,
 }
 

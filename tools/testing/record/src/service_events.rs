@@ -11,7 +11,7 @@ pub struct ServiceEvent {
     pub at: Duration,
     /// The server's number.
     pub server: usize,
-    /// The thread that converted the value.
+    /// The thread that encoded or decoded the value.
     pub thread: ThreadId,
     /// Whether the value was encoded, as opposed to decoded.
     pub is_encoding: bool,
@@ -19,7 +19,7 @@ pub struct ServiceEvent {
     pub type_name: &'static str,
     /// The [`digest`] of the encoded value, without its length prefix.
     pub digest: u64,
-    /// The source file that converted the value.
+    /// The source file that called labgob.
     pub file: &'static str,
     /// The line in that file.
     pub line: u32,

@@ -1,8 +1,8 @@
-//! Decides whether a failed build has any evidence against the submission.
+//! Decides whether the output of a failed build shows that the submission is at fault.
 //!
-//! Only two things are evidence: an error that the compiler found in the source code, and a limit
-//! of the grader that the compiler exceeded. Anything else, such as a signal, a full disk, a linker
-//! failure or no message at all, is a failure of the machine.
+//! Only two things count against the submission: an error that the compiler found in the source
+//! code, and the compiler exceeding one of the grader's limits. Anything else, such as a signal, a
+//! full disk, a linker failure or no message at all, is treated as a failure of the machine.
 
 use super::cargo_messages;
 use super::sandboxed_cargo::COMPILER_MEMORY_BYTES;
@@ -13,7 +13,7 @@ use crate::sandbox::{self, MAX_COMPILER_FILE_BYTES};
 const OUT_OF_MEMORY_MESSAGES: [&str; 3] = ["memory allocation of", "out of memory", "bad_alloc"];
 
 /// Known failures of the machine. Each pair is a text in the build's output and its description.
-const MACHINE_FAILURES: [(&str, &str); 8] = [
+const KNOWN_MACHINE_FAILURES: [(&str, &str); 8] = [
     ("No space left on device", "the disk is full"),
     ("Disk quota exceeded", "the disk quota is used up"),
     (
@@ -61,8 +61,8 @@ impl BuildFailure {
 
     /// Classifies the `output` of a compiler that failed without finding an error in the source.
     ///
-    /// If it exceeded one of the grader's limits, `explain` turns a clause that names the limit
-    /// into the message for the student.
+    /// If the compiler exceeded one of the grader's limits, `explain` is called with a clause that
+    /// names the limit, and returns the message for the student.
     pub fn from_crash(output: &str, explain: impl FnOnce(&str) -> String) -> BuildFailure {
         let cause = match CompilerLimit::find_exceeded(output) {
             Some(limit) => match limit.describe_lower_system_limit() {
@@ -81,7 +81,7 @@ impl BuildFailure {
 /// Returns a clause that explains why the build that printed `output` failed, given that no
 /// submission caused it.
 pub fn describe_machine_failure(output: &str) -> &'static str {
-    let known = MACHINE_FAILURES
+    let known = KNOWN_MACHINE_FAILURES
         .iter()
         .find(|(text, _)| output.contains(text));
     match known {
@@ -131,7 +131,8 @@ impl CompilerLimit {
         }
     }
 
-    /// Describes a limit of the system that the compiler may have reached before the grader's own.
+    /// If the system's own limit on this resource is lower than the grader's, describes that limit.
+    /// The compiler may then have failed without exceeding the grader's limit.
     fn describe_lower_system_limit(self) -> Option<String> {
         match self {
             CompilerLimit::Memory => sandbox::describe_lower_memory_limit(COMPILER_MEMORY_BYTES),
