@@ -1,9 +1,10 @@
 //! The audits, which check that a crash at any moment of a trial would have done no harm.
 //!
 //! During a trial, the cluster keeps a copy of a server's persisted state after every save. After
-//! the trial, the audits start throwaway servers from those copies, and compare what they remember
-//! with what the real servers had promised. A bug therefore shows up without a crash at just the
-//! right moment.
+//! the trial, the audits start extra servers from those copies, which are called throwaway servers.
+//! They compare what each one restored with what the real server had promised, such as a vote that
+//! it granted or an entry that it acknowledged. A persistence bug is therefore found even if no
+//! server crashed at just the right moment.
 
 mod append;
 mod finding;

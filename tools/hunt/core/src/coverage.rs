@@ -1,17 +1,19 @@
 //! Counts what the rules and the audits checked, so that a hunt that passes can say what it could
 //! not check.
 //!
-//! One trial may have too little to go by, so only the totals of a hunt are reported.
+//! A single short trial may give a check nothing to examine, so only the totals of a hunt are
+//! reported.
 
 use harness::TestPass;
 use judge::{Examination, RuleCounts};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// A check is reported as blind if it ran in fewer than one of this many trials.
+/// The hunt warns about a check that ran less often than once in this many trials.
 const MAX_TRIALS_PER_CHECK: u64 = 5;
 
-/// A gap in the reading of the RPCs is reported if more than one of this many trials had it.
+/// The hunt warns about something that it could not recognize in the RPCs if that happened more
+/// often than once in this many trials.
 const MAX_TRIALS_PER_GAP: u64 = 2;
 
 /// A check that cannot run in every trial or for every solution.
@@ -74,7 +76,7 @@ impl Check {
 pub(crate) struct Coverage {
     /// How often each check that applies to the trial ran.
     counts: BTreeMap<Check, u64>,
-    /// What was unknown about the RPCs.
+    /// One sentence for each thing that could not be recognized in the solution's RPCs.
     gaps: Vec<String>,
 }
 
@@ -152,7 +154,8 @@ impl CoverageTotals {
         }
     }
 
-    /// Returns a warning if the hunt was blind to anything, and then a line with the counts.
+    /// Returns a warning if there is anything that the hunt could rarely check, and then a line
+    /// with the counts.
     pub(crate) fn describe(&self) -> Vec<String> {
         let trials = self.trials;
         let mut problems = String::new();

@@ -1,7 +1,9 @@
 //! Holds messages and threads until their server changes, for the `adaptive` fault.
 //!
-//! Most subtle bugs need something old to meet something new, such as a reply from an earlier term
-//! and a newly elected leader. Each hold therefore waits for a [`Change`]. It is recorded as a
+//! To hold a message is to delay its delivery, and to hold a thread is to stall it.
+//!
+//! Most subtle bugs need stale data to arrive after a change, as when a reply from an earlier term
+//! reaches a newly elected leader. Each hold therefore waits for a [`Change`]. It is recorded as a
 //! `hold` or `stall` step, whose duration is filled in when it is released.
 
 mod changes;
@@ -79,8 +81,8 @@ pub(crate) fn set_target(server: usize, change: Change) {
     with_holds(|holds| holds.set_target(server, change));
 }
 
-/// Announces [`Change::Progresses`] for the target, and goes back to spreading the holds over all
-/// servers.
+/// Releases the holds that wait for [`Change::Progresses`] on the targeted server, and goes back to
+/// spreading the holds over all servers.
 pub(crate) fn end_target() {
     with_holds(Holds::end_target);
 }

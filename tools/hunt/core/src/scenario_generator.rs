@@ -22,8 +22,8 @@ use std::str::FromStr;
 const SERVER_COUNT_CHOICES: [usize; 20] =
     [3, 3, 3, 3, 3, 3, 3, 3, 3, 3, 3, 3, 3, 5, 5, 5, 5, 5, 5, 7];
 
-/// One in this many trials gets an additional server, so that half of the servers are not a
-/// majority. A grader's trials never do.
+/// One in this many trials has an even number of servers, which tests that exactly half of them do
+/// not count as a majority. A grader's trials never do.
 const EVEN_CLUSTER_ONE_IN: u32 = 8;
 
 /// The numbers of clients to choose from in a hunt without snapshots. Few clients are needed to
@@ -144,7 +144,7 @@ impl Scenario {
     /// Like [`Scenario::generate`], but always with three, five or seven servers.
     pub fn generate_for_grading(seed: u64, snapshots: bool) -> Scenario {
         let rng = &mut StdRng::seed_from_u64(seed);
-        Scenario::generate_basic(&FaultWeights::default(), rng, snapshots)
+        Scenario::generate_with_odd_cluster(&FaultWeights::default(), rng, snapshots)
     }
 
     /// Like [`Scenario::generate`], but with custom weights for the faults.
@@ -154,7 +154,7 @@ impl Scenario {
         snapshots: bool,
     ) -> Scenario {
         let rng = &mut StdRng::seed_from_u64(seed);
-        let mut scenario = Scenario::generate_basic(weights, rng, snapshots);
+        let mut scenario = Scenario::generate_with_odd_cluster(weights, rng, snapshots);
         if scenario.servers < 7 && rng.random_ratio(1, EVEN_CLUSTER_ONE_IN) {
             scenario.servers += 1;
         }
@@ -162,7 +162,11 @@ impl Scenario {
     }
 
     /// Generates a scenario with an odd number of servers.
-    fn generate_basic(weights: &FaultWeights, rng: &mut StdRng, snapshots: bool) -> Scenario {
+    fn generate_with_odd_cluster(
+        weights: &FaultWeights,
+        rng: &mut StdRng,
+        snapshots: bool,
+    ) -> Scenario {
         // An occasional trial measures election timeouts. Other faults would distort the result.
         if rng.random_ratio(1, 200) {
             return Scenario {
@@ -212,7 +216,8 @@ impl Scenario {
             self.clients = self.clients.max(3);
         }
         if self.has_fault(Fault::Adaptive) {
-            // Its moves take long, it wants a client that only reads, and it stalls threads itself.
+            // This fault's moves take a long time, it needs an extra client that only reads, and it
+            // stalls threads by itself.
             self.millis *= 3;
             self.clients += 1;
             if self.strategy == Strategy::SlowPlaces {

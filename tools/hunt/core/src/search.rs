@@ -22,8 +22,9 @@ pub struct Search {
     pub first_seed: u64,
     /// How long to search for a failing trial.
     pub time: Duration,
-    /// How long to spend shrinking a failure, in addition to `time`. It is converted to a number of
-    /// trials, which can take longer on a busy machine, except in [`Search::run_for_grading`].
+    /// How long to spend shrinking a failure, in addition to `time`. This is converted to an amount
+    /// of simulated work, so shrinking can take longer on a busy machine.
+    /// [`Search::run_for_grading`] also enforces it as a limit on real time.
     pub shrinking: Duration,
     /// The number of trials to run in parallel.
     pub workers: usize,

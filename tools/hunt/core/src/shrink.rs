@@ -57,7 +57,7 @@ pub(crate) struct Shrinker<'a> {
 }
 
 impl Shrinker<'_> {
-    /// Allows as much more work as an idle machine does in about `time`.
+    /// Adds to `work_left` the work that an idle machine does in about `time`.
     pub(crate) fn extend(&self, time: Duration) {
         let work = (time.as_secs_f64() * WORK_PER_SECOND as f64) as u64;
         self.work_left
@@ -71,8 +71,9 @@ impl Shrinker<'_> {
 
     /// Ends the fault phase as early as possible without changing the seed.
     ///
-    /// A trial is the same until its faults end, so a binary search with one trial per probe finds
-    /// the moment at which the damage is done.
+    /// With the same seed, a shorter trial is identical to a longer one until its faults end. A
+    /// binary search with one trial per step therefore finds the moment at which the damage is
+    /// done.
     pub(crate) fn cut_off_tail(&self, failure: &mut Failure) {
         let mut passing_millis = 0;
         while failure.smallest.scenario.millis - passing_millis > MIN_SHRUNK_DURATION_MS

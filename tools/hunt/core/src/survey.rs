@@ -31,7 +31,7 @@ pub(crate) fn run_survey(
             scope.spawn(worker);
         }
     });
-    // One trial says nothing about what a hunt is blind to.
+    // A single trial is too few to show which checks rarely run.
     if seeds.end - seeds.start > 1 {
         for paragraph in runner.describe_coverage() {
             eprintln!("{paragraph}");

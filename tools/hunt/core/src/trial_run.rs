@@ -325,7 +325,7 @@ impl TrialRun {
 
     fn stop_and_audit(self, service_audit: Option<&ServiceAudit>) {
         let copies = self.cluster.take_disk_copies();
-        // This stays `None` in a grader's trials, unless their findings cost no points.
+        // This stays `None` in the grader's trials that can cost points, which skip the audits.
         let mut examination = None;
         harness::check_raft_rules(|| {
             let saves: Vec<Save> = copies

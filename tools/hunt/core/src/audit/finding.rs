@@ -68,10 +68,10 @@ struct BrokenPromise {
     summary: String,
     /// What a crash would lose, such as "its vote in term 3".
     loss: String,
-    /// What the real server did. The phrase continues "server 1 ...".
+    /// What the real server did, as a phrase that completes "server 1 ...".
     promise: String,
     promised_at: Duration,
-    /// What the throwaway server did. The phrase continues "it ...".
+    /// What the throwaway server did, as a phrase that completes "it ...".
     behavior: String,
     rule: &'static str,
 }
@@ -229,10 +229,10 @@ pub(super) fn lost_entry(
         .help("check that RequestVote carries the index and term of the last entry")
 }
 
-/// A restart of all servers, as the service audit imitates it.
+/// A crash and restart of all servers, which the service audit simulates with throwaway servers.
 #[derive(Clone, Copy)]
 pub(super) struct Restart<'a> {
-    /// The time of the imagined crash.
+    /// The moment of the trial at which the servers are assumed to have crashed.
     pub(super) crashed_at: Duration,
     /// The persisted state of the server that was elected after the restart.
     pub(super) leader_state: &'a DiskCopy,

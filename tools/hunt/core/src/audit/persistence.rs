@@ -24,7 +24,7 @@ const ELECTION_WAIT_TIMEOUT: Duration = Duration::from_millis(2500);
 
 /// How long a throwaway server gets to report the term that it restored. It must be less than an
 /// election timeout, so that the server has not started a new term.
-const PUBLICATION_TIMEOUT: Duration = Duration::from_millis(50);
+const RESTORED_TERM_TIMEOUT: Duration = Duration::from_millis(50);
 
 /// How long a throwaway server's RPCs take to fail.
 const RPC_FAILURE_DELAY: Duration = Duration::from_millis(100);
@@ -57,18 +57,18 @@ fn audit_batch<'a>(
     let (request_sender, requests) = unbounded();
     let mut waiting = Vec::new();
     for (id, (copy, promises)) in subjects.enumerate() {
-        let endpoint = ClientEnd::over(Arc::new(DeadEnd {
+        let endpoint = ClientEnd::over(Arc::new(InterceptingTransport {
             probe_id: id,
             requests: request_sender.clone(),
         }));
         let Some(server) = cluster.start_throwaway(copy, vec![endpoint; cluster.n]) else {
             continue;
         };
-        let probe = Probe {
+        let probe = AuditedServer {
             id,
             copy,
             promises,
-            initial_term: wait_for_restored_term(PUBLICATION_TIMEOUT, || Some(server.term()))
+            initial_term: wait_for_restored_term(RESTORED_TERM_TIMEOUT, || Some(server.term()))
                 .unwrap_or(0),
             server,
         };
@@ -98,7 +98,7 @@ fn audit_batch<'a>(
 }
 
 /// A throwaway server, and the promises that it must keep.
-struct Probe<'a> {
+struct AuditedServer<'a> {
     id: usize,
     copy: &'a DiskCopy,
     promises: &'a Promises,
@@ -107,16 +107,17 @@ struct Probe<'a> {
     initial_term: u64,
 }
 
-impl Probe<'_> {
+impl AuditedServer<'_> {
     fn may_have_lost_term(&self) -> bool {
         let promise = self.promises.term;
         promise.is_some_and(|promise| self.initial_term < promise.term)
     }
 
-    /// A correct solution passes, because it persists a term before it acts in that term.
+    /// Fails the trial if the server restarted in an older term than it had promised. A correct
+    /// solution passes, because it persists a term before it acts in that term.
     ///
-    /// A server may publish its restored state late, so the initial term alone proves nothing. Its
-    /// first election must confirm it.
+    /// `get_state` may report the restored term late, so a low initial term alone proves nothing.
+    /// The term of the server's first election must confirm it.
     fn check_term(&self, candidacy: Candidacy, coverage: &mut Coverage) {
         let Some(promise) = self.promises.term.filter(|_| self.may_have_lost_term()) else {
             return;
@@ -131,6 +132,7 @@ impl Probe<'_> {
         coverage.count(Check::Terms);
     }
 
+    /// Fails the trial if the server grants a second vote in a term in which it had already voted.
     /// A correct solution passes, because it persists a vote before it replies.
     fn check_vote(&self, vote_format: &VoteFormat, coverage: &mut Coverage) {
         let vote = self.promises.vote;
@@ -150,8 +152,9 @@ impl Probe<'_> {
         coverage.count(Check::Votes);
     }
 
-    /// A correct solution passes, because it persists an entry before anything depends on that, and
-    /// keeps it until a newer leader overwrites it.
+    /// Fails the trial if the server's RequestVote shows that it lacks an entry that it had
+    /// promised. A correct solution passes, because it persists an entry before anything depends on
+    /// it, and keeps it until a newer leader overwrites it.
     fn check_log(&self, candidacy: Candidacy, coverage: &mut Coverage) {
         let (Some(entry), Some(last_index)) = (self.promises.entry, candidacy.last_log_index)
         else {
@@ -173,12 +176,12 @@ struct InterceptedRequest {
 }
 
 /// A transport that hands every request to the audit, and lets the RPC fail.
-struct DeadEnd {
+struct InterceptingTransport {
     probe_id: usize,
     requests: Sender<InterceptedRequest>,
 }
 
-impl Transport for DeadEnd {
+impl Transport for InterceptingTransport {
     fn send(self: Arc<Self>, svc_meth: &str, args: Vec<u8>) -> Answer {
         // An error only means that the audit of this server is over.
         let _ = self.requests.send(InterceptedRequest {

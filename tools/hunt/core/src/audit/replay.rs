@@ -17,11 +17,13 @@ pub(super) enum Replay {
     SkippedSnapshot,
     /// It restored a snapshot, but never applied the command that follows it.
     SkippedEntriesAfterSnapshot,
+    /// The recording does not show what it did.
     Unknown,
 }
 
-/// Compares the values that a server `decoded` after its restart with the `real` run's events up to
-/// the crash. The server must have committed a new entry, so that its replay is complete.
+/// Works out how a server rebuilt its state. `decoded` has the digests of the values that it
+/// decoded after its restart, and `real` has the trial's events up to the crash. The server must
+/// have committed a new entry, so that its replay is complete.
 pub(super) fn check_replay(real: &[ServiceEvent], decoded: &[u64], has_snapshot: bool) -> Replay {
     let Some(first_command) = real.iter().find(|event| !event.is_encoding) else {
         return Replay::Unknown;

@@ -12,7 +12,7 @@ const BASE_SAMPLE_SIZE: usize = 12;
 
 const COPIES_PER_EXTRA_SAMPLE: usize = 40;
 
-/// The number of crashes that the service audit imitates in each trial.
+/// The number of crashes that the service audit simulates in each trial.
 const CRASH_MOMENT_COUNT: usize = 4;
 
 /// A save counts as the work of a stalled thread if it happens this soon after the stall ended.
@@ -34,14 +34,14 @@ impl StallEnds {
 
     /// Whether a thread of the copy's server was released just before the save. Such a thread may
     /// have combined old state with new.
-    fn precede(&self, copy: &DiskCopy) -> bool {
+    fn has_release_just_before(&self, copy: &DiskCopy) -> bool {
         self.0.iter().any(|(server, end)| {
             *server == copy.server && (*end..*end + MAX_TIME_AFTER_STALL).contains(&copy.at)
         })
     }
 }
 
-/// A class of saves that probably ran the same code.
+/// A class of saves that probably ran the same code. The sample is spread over all classes.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 struct Stratum {
     circumstances: Circumstances,
@@ -69,7 +69,7 @@ pub(super) fn choose_copies(
                 circumstances: promises.circumstances,
                 state_size_change: copy.size.state.cmp(&previous.state),
                 has_new_snapshot_size: copy.size.snapshot != previous.snapshot,
-                follows_stall: stalls.precede(copy),
+                follows_stall: stalls.has_release_just_before(copy),
             };
             strata.entry(stratum).or_default().push(position);
         }
@@ -89,8 +89,8 @@ pub(super) struct CrashMoment {
 
 /// Chooses the moments for the service audit, in chronological order.
 ///
-/// Each is the last moment at which a server has a particular snapshot, or any moment in a trial
-/// without snapshots. Snapshots that were saved just after a stall are preferred.
+/// Each moment is just before a server replaces its snapshot. In a trial without snapshots, it is
+/// just before any save. Snapshots that were saved just after a stall are preferred.
 pub(super) fn choose_crash_moments(copies: &[DiskCopy], stalls: &StallEnds) -> Vec<CrashMoment> {
     let has_snapshots = copies.iter().any(|copy| copy.size.snapshot > 0);
     let mut after_stall = Vec::new();
@@ -102,7 +102,7 @@ pub(super) fn choose_crash_moments(copies: &[DiskCopy], stalls: &StallEnds) -> V
         if has_snapshots && first_copy.size.snapshot == copy.size.snapshot {
             continue;
         }
-        if stalls.precede(first_copy) {
+        if stalls.has_release_just_before(first_copy) {
             after_stall.push(position);
         } else {
             others.push(position);

@@ -32,7 +32,7 @@ const SETTLING_TIME: Duration = Duration::from_millis(20);
 
 /// What the service audit needs to know about a trial.
 pub struct ServiceAudit {
-    /// A key that gets no puts.
+    /// A key to which the clients only append.
     pub key: &'static str,
     /// All appends to that key, in the order in which they returned.
     pub appends: Vec<AcknowledgedAppend>,

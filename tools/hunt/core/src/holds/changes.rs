@@ -7,7 +7,8 @@
 use cluster::{Endpoint, Route};
 use std::time::Duration;
 
-/// A leader is never silent for this long.
+/// A leader sends AppendEntries at least this often, so one after a longer gap is taken to mean a
+/// new leader.
 const MAX_LEADER_SILENCE: Duration = Duration::from_millis(240);
 
 /// An event on a server that a held message or thread may wait for.
@@ -97,9 +98,9 @@ impl ChangeDetector {
         now: Duration,
     ) -> Option<Change> {
         let previous = self.servers[from].last_leader.replace((leader, now));
-        let is_familiar =
+        let is_same_leader =
             previous.is_some_and(|(known, at)| known == leader && now <= at + MAX_LEADER_SILENCE);
-        (!is_familiar).then_some(Change::FollowsNewLeader)
+        (!is_same_leader).then_some(Change::FollowsNewLeader)
     }
 
     fn count_and_classify(&mut self, method: &str) -> MethodKind {

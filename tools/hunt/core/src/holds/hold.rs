@@ -14,7 +14,7 @@ pub(super) struct Hold {
     pub(super) since: Duration,
     /// The longest time that the hold may last.
     pub(super) limit: Duration,
-    /// When to release it. The awaited change moves this forward.
+    /// When to release it. The awaited change makes this earlier.
     pub(super) deadline: Duration,
     /// The index of the hold's step in the recording.
     pub(super) step_index: usize,

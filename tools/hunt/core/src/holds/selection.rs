@@ -8,7 +8,8 @@ use rand::RngExt;
 use rand::rngs::StdRng;
 use std::collections::BTreeMap;
 
-// Each trial picks one value from each list.
+// Each trial picks one value from each list. A "point" is a preemption point, which is a place in
+// the code at which the simulator can stall a thread.
 
 /// Roughly the fraction of messages that are held.
 const MESSAGE_RATE_CHOICES: [f64; 4] = [0.0, 0.02, 0.04, 0.08];
@@ -19,10 +20,10 @@ const LONG_HOLD_RATE_CHOICES: [f64; 4] = [0.0, 0.0, 2.0, 3.0];
 /// Roughly the number of short thread holds per second.
 const SHORT_HOLD_RATE_CHOICES: [f64; 4] = [5.0, 20.0, 20.0, 60.0];
 
-/// One in this many of the points at which a thread may have stale data is used.
+/// Of the points at which a thread may have stale data, one in this many can hold threads.
 const STALE_POINT_ODDS_CHOICES: [u32; 3] = [1, 2, 2];
 
-/// One in this many of the other points is used.
+/// Of the other points, one in this many can hold threads.
 const OTHER_POINT_ODDS_CHOICES: [u32; 2] = [5, 20];
 
 /// Each kind of message gets one of these weights.
@@ -43,8 +44,8 @@ pub(super) enum HoldLength {
 struct MessageKind {
     method: String,
     is_reply: bool,
-    /// Whether the message revealed a change of its sender.
-    is_news: bool,
+    /// Whether the message revealed a [`Change`](super::Change) other than a plain reply.
+    reveals_change: bool,
     /// A rough summary of the payload.
     shape: u32,
 }
@@ -100,12 +101,12 @@ impl Selector {
         rng: &mut StdRng,
         message: &Message,
         method: &str,
-        is_news: bool,
+        reveals_change: bool,
     ) -> MessageFrequency {
         let kind = MessageKind {
             method: method.to_string(),
             is_reply: message.is_reply(),
-            is_news,
+            reveals_change,
             shape: payload_shape(message),
         };
         let next_id = self.message_kinds.len();

@@ -16,8 +16,8 @@ use std::time::Duration;
 
 const MAX_MESSAGE_HOLD: Duration = Duration::from_millis(2500);
 
-/// This must stay below the checkers' threshold for a slow server, or they would blame the solution
-/// for our stall.
+/// The longest hold of a thread. It must stay below the checkers' `MAX_REACTION_TIME`, or they
+/// would blame the solution for a stall that the hunt caused.
 const MAX_THREAD_HOLD: Duration = Duration::from_millis(1000);
 
 const MAX_HELD_THREADS: usize = 5;
@@ -135,10 +135,10 @@ impl Holds {
             return reaction;
         };
 
-        let is_news = changes.iter().any(|(_, change)| *change != Change::Replies);
-        let frequency = self
-            .selector
-            .count_message(&mut self.rng, &message, method, is_news);
+        let reveals_change = changes.iter().any(|(_, change)| *change != Change::Replies);
+        let frequency =
+            self.selector
+                .count_message(&mut self.rng, &message, method, reveals_change);
         let order = self.take_order(route, frequency);
         let rng = &mut self.rng;
         if order.is_none() && !self.selector.selects_message(rng, frequency) {
@@ -161,8 +161,8 @@ impl Holds {
         reaction
     }
 
-    /// Returns the reason to hold the next message on `route`, if the nemesis or the target has
-    /// one.
+    /// Returns an order to hold the current message on `route`, if the nemesis has left one, or if
+    /// the target selects the message.
     fn take_order(&mut self, route: Route, frequency: MessageFrequency) -> Option<HoldOrder> {
         if let Some(position) = self.orders.iter().position(|order| order.route == route) {
             return Some(self.orders.remove(position));

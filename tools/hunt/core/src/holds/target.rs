@@ -32,9 +32,10 @@ pub(super) struct Target {
     reacquire_probability: f64,
     other_point_probability: f64,
     message_probability: f64,
-    /// Each point gets one chance, so that a rarely reached one is as likely to be used as any.
+    /// The points that a thread has already reached. Only the first visit to each can be held, so
+    /// that a rare point is as likely to be used as a common one.
     visited_points: BTreeSet<usize>,
-    /// Each kind of message gets one chance too.
+    /// The kinds of messages that have already been seen. Only the first of each kind can be held.
     seen_message_kinds: BTreeSet<usize>,
     held_message_count: usize,
 }

@@ -1,5 +1,6 @@
-//! The `adaptive` fault, which has no script. It makes a random sequence of simple moves while
-//! messages and threads are held, and prefers the moves that bring about what they wait for.
+//! The `adaptive` fault, which has no script. It makes a random sequence of moves, such as
+//! replacing the leader, while messages and threads are held. It prefers the moves that cause the
+//! changes for which the holds are waiting. One such sequence is called an episode.
 
 use super::moves::Move;
 use super::{EVENT_WAIT_TIMEOUT, Nemesis, ProgressCheck};
@@ -11,8 +12,8 @@ use rand::RngExt;
 use rand::seq::IndexedRandom;
 use std::time::{Duration, Instant};
 
-/// The largest number of moves between two moments without any faults. Each trial picks one of
-/// these. Short episodes expose a server that is stuck, and long ones build up unusual states.
+/// The largest number of moves in an episode. Each trial picks one of these. Short episodes expose
+/// a server that is stuck, and long ones build up unusual states.
 const MAX_MOVES_CHOICES: [usize; 4] = [3, 6, 14, 28];
 
 /// How long a new operation gets before the check for pending work begins.
@@ -63,8 +64,9 @@ impl Nemesis<'_> {
         self.cluster.set_workload_mode(WorkloadMode::Quiet);
         holds::begin_holding();
         self.wait_for_leader_after(0);
-        let suspect = self.make_moves(move_count, &weights);
-        // Even a short time with all servers connected repairs much, so it is often left out.
+        let lagging_server = self.make_moves(move_count, &weights);
+        // Even a short time with all servers connected can repair the damage, so this is often
+        // skipped.
         if percent(50) {
             self.heal();
             self.run_for(5..120);
@@ -74,7 +76,7 @@ impl Nemesis<'_> {
             && self.cluster.scenario.allows_progress_check()
         {
             self.cluster.clear_faults();
-            self.check_pending_work(check_progress, suspect);
+            self.check_pending_work(check_progress, lagging_server);
         }
         self.heal();
         if !self.cluster.scenario.has_quiet_clients() {
@@ -116,8 +118,12 @@ impl Nemesis<'_> {
     /// Waits until all servers are up, and checks that the clients' work completes.
     ///
     /// Clients cannot notice a server that is stuck unless a majority needs it. A minority that does
-    /// not include `suspect` is therefore often isolated for the check.
-    fn check_pending_work(&mut self, check_progress: ProgressCheck<'_>, suspect: Option<usize>) {
+    /// not include `lagging_server` is therefore often isolated for the check.
+    fn check_pending_work(
+        &mut self,
+        check_progress: ProgressCheck<'_>,
+        lagging_server: Option<usize>,
+    ) {
         let are_all_up = |cluster: &CheckedCluster| (0..cluster.n).all(|i| cluster.is_up(i));
         self.run_until(Instant::now() + EVENT_WAIT_TIMEOUT, are_all_up);
         if self.is_over {
@@ -126,12 +132,12 @@ impl Nemesis<'_> {
         // The Raft hunt has no clients on the network, and sees what each server applies.
         let has_service = self.cluster.client_count() > 0;
         let isolates_minority = if has_service {
-            suspect.is_some() || percent(80)
+            lagging_server.is_some() || percent(80)
         } else {
             percent(50)
         };
         let isolated = if isolates_minority {
-            self.choose_minority(suspect)
+            self.choose_minority(lagging_server)
         } else {
             Vec::new()
         };

@@ -11,7 +11,7 @@ use rand::RngExt;
 use std::time::Duration;
 
 /// The numbers of commands that an isolated leader may get. They are later overwritten.
-const DOOMED_COMMAND_COUNTS: [usize; 4] = [1, 3, 8, 30];
+const BURST_SIZE_CHOICES: [usize; 4] = [1, 3, 8, 30];
 
 const CRASH_POINTS: [CrashPoint; 4] = [
     CrashPoint::BeforeSave,
@@ -25,6 +25,8 @@ pub(super) enum Move {
     ReplaceLeader,
     /// Makes this follower fall behind.
     Starve(usize),
+    /// Lets a lagging follower decide whether the leader has a majority, and then replaces the
+    /// leader.
     MakeFollowerDecisive,
     SlowLeadersLinks,
     ReelectFormerLeader,
@@ -64,9 +66,9 @@ impl Nemesis<'_> {
         }
     }
 
-    /// Sends most clients away from an old leader's minority, because clients that keep waiting
-    /// there give the new leader nothing to do. The reading client stays, so that it can read what
-    /// the old leader believes, and often one writing client stays too.
+    /// Disconnects most clients from an old leader's minority, because clients that keep waiting
+    /// there give the new leader nothing to do. Client 0, which only reads, stays connected so that
+    /// it can expose a stale read. Often one writing client stays too.
     pub(super) fn disconnect_most_clients_from(&self, minority: &[usize]) {
         let staying_count = if percent(50) { 2 } else { 1 };
         self.cluster.disconnect_clients(|client, server| {
@@ -133,7 +135,7 @@ impl Nemesis<'_> {
         }
         self.cluster.set_workload_mode(WorkloadMode::Rush {
             server: leader,
-            commands: pick(&DOOMED_COMMAND_COUNTS, &mut rand::rng()),
+            commands: pick(&BURST_SIZE_CHOICES, &mut rand::rng()),
         });
         self.run_for(2..20);
         self.cluster.set_workload_mode(WorkloadMode::Quiet);

@@ -67,8 +67,8 @@ pub(super) fn find_skipped_or_repeated_entry(analysis: &Analysis<'_>) -> Option<
     })
 }
 
-/// Finds a key/value server that lost the write that the test missed, because it restored a
-/// snapshot from before that write.
+/// Finds a key/value server that lost a write because it restored a snapshot from before that
+/// write. Only the write whose value the test found missing is considered.
 ///
 /// A service may decode an old snapshot and then ignore it, so this is reported only for a write
 /// that is really missing.
@@ -166,7 +166,8 @@ fn diagnose_jump_at_start(analysis: &Analysis<'_>, jump: Jump<'_>) -> Diagnosis 
     }
 }
 
-/// Explains that a server applied an entry right after `previous`, which is not the one before it.
+/// Explains that a server applied an entry right after `previous`, although their indexes are not
+/// consecutive.
 fn diagnose_jump_after_command(
     analysis: &Analysis<'_>,
     jump: Jump<'_>,

@@ -23,7 +23,8 @@ struct MissedWrite<'a> {
     write: &'a HistoryEntry,
     /// The last snapshot that the server had restored when it answered.
     restored: Option<&'a ServiceEvent>,
-    /// When the server applied the write, if it did so after that snapshot and before it answered.
+    /// The event in which the server applied the write, if it did so after that snapshot and before
+    /// it answered.
     applied: Option<&'a ServiceEvent>,
 }
 
@@ -113,8 +114,9 @@ impl MissedWrite<'_> {
             .blame_service(analysis, layer)
     }
 
-    /// Returns the first command that the server had applied when it answered, and that follows the
-    /// write in the log. Returns `None` if the server may have got the write unseen.
+    /// Returns the first command that follows the write in the log, and that the server had applied
+    /// when it answered. Returns `None` if this solution's snapshots are not visible in the
+    /// recording, because the server may then have got the write in one.
     fn find_newer_command<'a>(&self, analysis: &'a Analysis<'_>) -> Option<&'a ServiceEvent> {
         let logs = analysis.applied_logs();
         let commands = analysis.commands_of_write(self.write);
@@ -143,7 +145,8 @@ impl MissedWrite<'_> {
         diagnosis.context(snapshot_events(analysis, self.restored).next())
     }
 
-    /// Explains that the server caught up with the write, in `event`, only while the get waited.
+    /// Explains that the get read its value too early. The server got the write, in `event`, only
+    /// after the get had arrived.
     fn diagnose_early_read(&self, event: &ServiceEvent, action: &str) -> Diagnosis {
         let summary = format!(
             "early read. Server {} did not read the value at the Get's place in the log.",
@@ -237,7 +240,8 @@ pub(super) fn find_unanswered_applied_request(analysis: &Analysis<'_>) -> Option
             if incarnation(arrived) != incarnation(analysis.end) {
                 return None;
             }
-            // The gets of one key look alike, so the server must have applied all of them.
+            // The commands for gets of one key cannot be told apart, so require that the server
+            // applied all of them.
             let commands = match &operation.call.what {
                 OpKind::Get(key) => analysis.commands_sent_by(server, key, arrived),
                 _ => analysis.commands_of_write(operation),

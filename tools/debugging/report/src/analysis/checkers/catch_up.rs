@@ -9,11 +9,12 @@ use crate::analysis::inference::Analysis;
 use crate::analysis::raft_rpc::{RaftRpc, RpcKind};
 use std::time::Duration;
 
-/// A follower explains a failure only if it was still behind this close to it.
+/// A lagging follower explains a failure only if it last rejected a request within this time before
+/// the failure.
 const MAX_TIME_SINCE_REQUEST: Duration = Duration::from_secs(1);
 
-/// Returns the requests that one leader sent to one follower in one term and that got a reply, for
-/// each follower of the newest leader.
+/// Returns, for each follower, the requests from the newest leader that it answered without showing
+/// a newer term.
 fn answered_requests<'a>(analysis: &'a Analysis<'_>) -> Vec<Vec<&'a RaftRpc>> {
     let leader_requests = || {
         let rpcs = analysis.complete_rpcs().unwrap_or_default();
@@ -55,7 +56,7 @@ fn final_rejections<'a>(
 /// Whether the follower that rejected `rejected` may have had the entry at its `prevLogIndex` at
 /// some point.
 pub(super) fn may_have_prev_entry(analysis: &Analysis<'_>, rejected: &RaftRpc) -> bool {
-    // Whatever is unknown about a snapshot may be what delivered the entry.
+    // If a snapshot's index or term is unknown, assume that it matches the entry.
     let may_deliver_entry = |rpc: &RaftRpc| {
         rpc.is_snapshot_for(rejected.to)
             && rpc.receiver_incarnation.is_some()
@@ -122,7 +123,7 @@ fn may_have_committed(
         .any(|(rpc, commit)| {
             commit >= index && !(rpc.kind == RpcKind::Append && rpc.is_granted == Some(false))
         });
-    // As a leader that lacked the previous entry, it cannot have committed this one.
+    // The follower may have committed the entry as a leader, but only if it had the previous entry.
     let may_have_prev_entry = |rpc: &RaftRpc| {
         let prev_term = analysis.sender_entry_term(rpc, index - 1);
         rpc.term >= rejected.index_term && (prev_term.is_none() || prev_term == rejected.index_term)
@@ -137,7 +138,8 @@ fn may_have_committed(
         })
 }
 
-/// Starts the diagnosis for a follower that rejected `rpc` although its log should have matched.
+/// Returns the basic diagnosis for a follower that rejected `rpc` although its log should have
+/// matched. Callers add their evidence to it.
 pub(super) fn diagnose_wrong_rejection(
     analysis: &Analysis<'_>,
     rpc: &RaftRpc,
@@ -161,8 +163,8 @@ pub(super) fn diagnose_wrong_rejection(
     Some(diagnosis)
 }
 
-/// Returns the event in which the receiver of `append` voted for another server than its sender,
-/// in the same term.
+/// Returns the event in which the receiver of `append` voted, in the same term, for a server other
+/// than the sender.
 fn find_vote_for_rival(analysis: &Analysis<'_>, append: &RaftRpc) -> Option<Event> {
     let follower = append.to;
     let term = append.term?;
@@ -387,7 +389,7 @@ pub(super) fn find_rejection_moving_forward(analysis: &Analysis<'_>) -> Option<D
     })
 }
 
-/// Finds a follower that rejects everything from its leader, without blaming either of them.
+/// Finds a follower that rejects everything from its leader. The diagnosis blames neither of them.
 pub(super) fn find_stuck_follower(analysis: &Analysis<'_>) -> Option<Diagnosis> {
     answered_requests(analysis).iter().find_map(|requests| {
         let rejections = final_rejections(analysis, requests)?;

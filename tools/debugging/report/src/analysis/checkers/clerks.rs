@@ -20,13 +20,13 @@ use record::{Focus, HistoryEntry, OpKind, ServiceEvent};
 use std::collections::{BTreeSet, HashMap};
 use std::time::Duration;
 
-/// Within this time after a client request arrives, a leader has sent its entry to the followers.
+/// A leader is assumed to send a client request's entry to its followers within this time.
 const MAX_REPLICATION_DELAY: Duration = Duration::from_secs(10);
 
-/// How many entries a leader is assumed to have at most that it never sent to any follower.
+/// A leader is assumed to have at most this many entries that it never sent to any follower.
 const MAX_UNSENT_ENTRIES: u64 = 20;
 
-/// How many of the last writes before a wrong get are tested as the one that it missed.
+/// How many of the writes just before a wrong get are examined to find the one that it missed.
 const MAX_MISSED_WRITE_CANDIDATES: usize = 5;
 
 /// How many sequence numbers of a duplicated write a diagnosis lists.
@@ -48,8 +48,9 @@ const REPLAY_HELP: &str =
 
 const EARLY_COMMIT_HELP: &str = "if you already do, check that Raft commits only with a majority";
 
-/// Whether `handler` may have waited correctly for an entry that Raft committed too soon. Its
-/// server must then have applied a command, or at least replicated one, while the handler ran.
+/// Whether the fault may be Raft's, because it committed an entry too soon while `handler`
+/// correctly waited for it. That requires that the server applied a command, or at least replicated
+/// one, while the handler ran.
 fn may_have_committed_early(analysis: &Analysis<'_>, handler: &HandlerRun) -> bool {
     let logs = analysis.applied_logs();
     if logs.are_same() {
@@ -237,8 +238,8 @@ pub(super) fn find_acknowledged_uncommitted_write(analysis: &Analysis<'_>) -> Op
     })
 }
 
-/// Whether `handler` may have waited correctly for the entry of `write`, which Raft committed too
-/// soon.
+/// Like [`may_have_committed_early`], but requires that the applied command was `write`, if the
+/// recording can show that.
 fn may_have_applied_early(
     analysis: &Analysis<'_>,
     write: &HistoryEntry,
@@ -321,8 +322,8 @@ fn find_value_read_twice<'a>(analysis: &'a Analysis<'_>) -> Option<OperationRequ
     })
 }
 
-/// Returns a write whose value a wrong get returned even though a later put had overwritten it,
-/// because a second copy of the write follows that put in the log.
+/// Returns a write whose value a wrong get returned although a later put had overwritten it. The
+/// value came back because a second copy of the write follows that put in the log.
 fn find_reapplied_write<'a>(analysis: &'a Analysis<'_>) -> Option<OperationRequests<'a>> {
     let puts = || {
         analysis
@@ -470,7 +471,7 @@ fn diagnose_undetected_duplicate(
     for delivery in &earlier[first_listed..] {
         diagnosis = diagnosis.context(Some(delivery_event(delivery)));
     }
-    Some(add_state_transfers(
+    Some(add_restart_and_snapshot(
         diagnosis,
         analysis,
         last.server,
@@ -484,15 +485,16 @@ struct RepeatedApply<'a> {
     write: OpKind,
     /// The first copy of the write, unless it was in the snapshot.
     first: Option<&'a ServiceEvent>,
-    /// The last snapshot that the server restored before the second copy, if it covers the first.
+    /// The last snapshot that the server restored between the two copies, or before the second if
+    /// the first is `None`.
     restored: Option<&'a ServiceEvent>,
     second: &'a ServiceEvent,
     /// The server's last restart between the call of the write and its second copy.
     restart: Option<Event>,
 }
 
-/// Returns how `write` was applied twice, either by the server that answered a wrong get or by one
-/// whose snapshot it restored.
+/// Finds the events in which `write` was applied twice. It starts at the server that answered a
+/// wrong get, and follows that server's snapshots back to the servers that took them.
 fn find_repeated_apply<'a>(
     analysis: &'a Analysis<'_>,
     write: &HistoryEntry,
@@ -532,7 +534,7 @@ fn find_repeated_apply<'a>(
 }
 
 impl RepeatedApply<'_> {
-    /// Adds the events to `diagnosis`, with what to check.
+    /// Adds the events to `diagnosis`, with the help lines that fit them.
     fn add_to(self, diagnosis: Diagnosis, analysis: &Analysis<'_>) -> Diagnosis {
         let first = self
             .first
@@ -549,9 +551,9 @@ impl RepeatedApply<'_> {
     }
 }
 
-/// Adds the last restart and the last snapshot through which `server` rebuilt its state between
-/// `begin` and `end`, each with what to check.
-fn add_state_transfers(
+/// Adds the last restart of `server` between `begin` and `end`, and the last snapshot that it
+/// installed in that time. Each comes with a help line.
+fn add_restart_and_snapshot(
     diagnosis: Diagnosis,
     analysis: &Analysis<'_>,
     server: usize,
@@ -812,7 +814,7 @@ pub(super) fn find_state_differing_from_log(analysis: &Analysis<'_>) -> Option<D
             "check that Raft sends each entry on the apply channel once, in order",
         )
         .blame_service(analysis, Layer::Server);
-    Some(add_state_transfers(
+    Some(add_restart_and_snapshot(
         diagnosis,
         analysis,
         server,
@@ -846,10 +848,10 @@ pub(super) fn find_clerk_never_trying_leader(analysis: &Analysis<'_>) -> Option<
                 operation,
                 requests,
             } = pending;
-            let last_reasonable = requests
+            let last_justified = requests
                 .iter()
                 .rposition(|request| request.sent < elected_at || request.server == Some(leader));
-            let futile_requests = &requests[last_reasonable.map_or(0, |position| position + 1)..];
+            let futile_requests = &requests[last_justified.map_or(0, |position| position + 1)..];
             let since = futile_requests.first()?.sent;
             let servers: BTreeSet<usize> = futile_requests
                 .iter()
@@ -1009,9 +1011,9 @@ pub(super) fn find_stuck_handler(analysis: &Analysis<'_>) -> Option<Diagnosis> {
         })
 }
 
-/// Returns the event in which `server`, as a follower, learned the fate of a client request that
-/// reached it at time `arrived`. Its leader had then committed either its whole log, or at least
-/// every index that the request's entry could have.
+/// Returns the event after which `server`, as a follower, could tell whether a client request had
+/// been committed or lost. The request reached it at time `arrived`. In that event, its leader had
+/// committed either its whole log, or every index that the request's entry could have.
 fn find_commit_as_follower(
     analysis: &Analysis<'_>,
     server: usize,
@@ -1046,9 +1048,9 @@ fn find_commit_as_follower(
     )))
 }
 
-/// Returns the event in which a follower accepted the whole log of `server`, which was the leader
-/// when a client request reached it at time `arrived`, and which is the leader of a later term now.
-/// Until it adds an entry in that term, it cannot commit the request's entry.
+/// Detects that `server` was reelected but added no entry in its new term, so it cannot commit the
+/// entry of a client request that reached it at time `arrived`. Returns the event in which it sent
+/// its whole log to a follower that accepted it.
 fn find_idle_reelection(
     analysis: &Analysis<'_>,
     server: usize,

@@ -32,7 +32,8 @@ pub struct Diagnosis {
     notes: Vec<String>,
     /// The rule that was violated. It is the same for all solutions with this bug.
     pub(crate) rule: &'static str,
-    /// What to check. Each line names only causes that fit the evidence.
+    /// The help lines, which tell the student what to check. They name only causes that fit the
+    /// evidence.
     help: Vec<&'static str>,
     /// The code that has the bug, if the recording shows it.
     pub(crate) layer: Option<Layer>,

@@ -7,7 +7,8 @@ use crate::analysis::raft_rpc::{RaftRpc, RpcKind};
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-/// No election timeout that works with ten heartbeats a second is this short.
+/// Two elections that start within this time cannot be separated by a real timeout. With ten
+/// heartbeats a second, no working election timeout is this short.
 const MAX_HASTY_INTERVAL: Duration = Duration::from_millis(50);
 
 /// This many leaders that fell silent until they were replaced are not a coincidence.
@@ -55,10 +56,12 @@ pub(super) fn find_hasty_elections(analysis: &Analysis<'_>) -> Option<Diagnosis>
 
 /// Finds leaders that lose their term because they send no regular heartbeats.
 ///
-/// A stalled thread can silence any leader, so this reports nothing if some leader did send them.
+/// A stalled thread can silence any leader, so this reports nothing if any leader in the run sent
+/// regular heartbeats.
 pub(super) fn find_silent_leaders(analysis: &Analysis<'_>) -> Option<Diagnosis> {
     let mut last_requests: BTreeMap<(Option<u64>, usize), &RaftRpc> = BTreeMap::new();
-    // For each term, the leader's last request to the follower that ended it, and its RequestVote.
+    // For each term that a follower's timeout ended, the leader's last request to that follower and
+    // the follower's RequestVote.
     let mut silences = BTreeMap::new();
     for rpc in analysis.complete_rpcs()? {
         if rpc.is_from_leader() {

@@ -154,8 +154,8 @@ pub(super) fn find_candidate_stuck_in_term(analysis: &Analysis<'_>) -> Option<Di
 /// majority.
 type ElectionWins<'a> = BTreeMap<(usize, u64), &'a RaftRpc>;
 
-/// Returns the elections that were won if the replies that satisfy `is_vote` count as votes, and if
-/// each candidate voted for itself.
+/// Returns the elections that were won. A reply counts as a vote if it satisfies `is_vote`, and
+/// each candidate is assumed to have voted for itself.
 fn find_election_wins<'a>(
     analysis: &'a Analysis<'_>,
     is_vote: impl Fn(&RaftRpc) -> bool,
@@ -751,8 +751,8 @@ fn collect_timer_events<'a>(analysis: &'a Analysis<'_>) -> Vec<TimerEvent<'a>> {
     events
 }
 
-/// Finds a vote that was granted after the logs had entries, although the request had room only for
-/// a term and a candidate ID.
+/// Finds a RequestVote that cannot describe the candidate's log, because it has at most two numeric
+/// fields. It is reported only if the vote was granted after some entries had been sent.
 pub(super) fn find_vote_request_without_last_entry(analysis: &Analysis<'_>) -> Option<Diagnosis> {
     let rpcs = &analysis.rpcs;
     let first_entries = rpcs

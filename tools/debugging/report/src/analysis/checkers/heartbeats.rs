@@ -17,7 +17,7 @@ const MAX_ELECTION_AGE: Duration = Duration::from_secs(11);
 const MIN_DEPOSED_LEADERS: usize = 3;
 
 /// An election that began while the leader was still waiting for a reply from the candidate.
-struct Disruption<'a> {
+struct DisruptiveElection<'a> {
     election: &'a RoleChange,
     call: &'a RaftRpc,
     vote_request: &'a RaftRpc,
@@ -33,7 +33,8 @@ pub(super) fn find_heartbeats_behind_slow_call(analysis: &Analysis<'_>) -> Optio
             continue;
         };
         let previous = last_calls.insert((rpc.from, incarnation, rpc.to), rpc);
-        // This solution can have two calls to one peer in flight, so it waits for another reason.
+        // If a leader ever has two calls to one peer in flight, its heartbeats do not wait for
+        // replies.
         if let Some(call) = previous
             && call.is_from_leader()
             && call.term == rpc.term
@@ -47,7 +48,7 @@ pub(super) fn find_heartbeats_behind_slow_call(analysis: &Analysis<'_>) -> Optio
             && let Some(leader_incarnation) = analysis.incarnations.running_at(rpc.to, rpc.sent)
             && let Some(call) = last_calls.get(&(rpc.to, leader_incarnation, rpc.from))
         {
-            disruptions.extend(check_election(analysis, call, rpc));
+            disruptions.extend(find_disruptive_election(analysis, call, rpc));
         }
     }
     let terms: BTreeSet<u64> = disruptions.iter().map(|one| one.election.term).collect();
@@ -61,13 +62,13 @@ fn is_in_flight(call: &RaftRpc, time: Duration) -> bool {
     call.ended.is_none_or(|ended| time < ended)
 }
 
-/// Checks whether the receiver of `vote_request` was the leader, and owed the candidate a
-/// heartbeat. `call` is its last RPC to the candidate.
-fn check_election<'a>(
+/// Returns the election that `vote_request` belongs to, if its receiver was the leader and was
+/// overdue with a heartbeat to the candidate. `call` is the leader's last RPC to the candidate.
+fn find_disruptive_election<'a>(
     analysis: &'a Analysis<'_>,
     call: &'a RaftRpc,
     vote_request: &'a RaftRpc,
-) -> Option<Disruption<'a>> {
+) -> Option<DisruptiveElection<'a>> {
     let now = vote_request.sent;
     let mut changes = analysis.role_changes().iter();
     let election = changes.rfind(|change| change.server == call.from && change.at <= now)?;
@@ -76,14 +77,14 @@ fn check_election<'a>(
         && analysis.last_restart(call.from, election.at, now).is_none()
         && is_in_flight(call, now)
         && call.sent.max(election.at) + MAX_HEARTBEAT_INTERVAL < now;
-    is_disruption.then_some(Disruption {
+    is_disruption.then_some(DisruptiveElection {
         election,
         call,
         vote_request,
     })
 }
 
-impl Disruption<'_> {
+impl DisruptiveElection<'_> {
     fn diagnose(&self, leader_count: usize) -> Diagnosis {
         let &RaftRpc { from, to, .. } = self.call;
         let summary = format!(

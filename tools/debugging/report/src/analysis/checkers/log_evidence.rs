@@ -1,8 +1,8 @@
 //! Derives which entries each server must have, and which entries can be committed.
 //!
 //! The failure report also reconstructs the logs from [`Analysis::server_events`], but it shows the
-//! most likely log of each server. A checker may rely only on bounds that hold under any schedule.
-//! So may the hunt's persistence audit, which gets its promises from here.
+//! most likely log of each server. This module gives only bounds that hold under any schedule. The
+//! checkers rely on them, and so does the hunt's persistence audit.
 
 use super::diagnosis::Diagnosis;
 use crate::analysis::event::{Anchor, Event};
@@ -98,8 +98,8 @@ impl<'r, 'a> CheckerInput<'r, 'a> {
         entries
     }
 
-    /// Returns the last entry of a prefix whose term is known. Long requests are truncated when
-    /// they are recorded, so that may not be the prefix's last entry.
+    /// Returns the last entry in the matched prefix whose term is known. Long requests are
+    /// truncated when they are recorded, so that may not be the prefix's last entry.
     fn entry_proved_by(&self, proof: MatchedPrefix<'a>) -> Option<RequiredEntry<'a>> {
         let leader_log = self.sender_log(proof.rpc)?;
         let &(index, advertised) = leader_log.range(..=proof.last_index).next_back()?;
@@ -148,7 +148,8 @@ pub(crate) struct RequiredEntry<'a> {
 #[derive(Clone, Copy)]
 pub(crate) struct MatchedPrefix<'a> {
     last_index: u64,
-    /// The leader's RPC. Its request or its reply is the proof, unless that is an applied entry.
+    /// The leader's RPC. Its request or its reply is the proof, except with
+    /// [`PrefixProofKind::AppliedAsLeader`], for which it only identifies the leader's log.
     pub(super) rpc: &'a RaftRpc,
     /// When the server sent that request or reply, or applied the entry.
     pub(crate) at: Duration,
@@ -206,7 +207,7 @@ pub(super) struct LogEvidence<'a> {
     last_leader_request: Vec<Option<&'a RaftRpc>>,
     /// For each server, the newest term in which it may have been the leader.
     max_leader_term: Vec<u64>,
-    /// The first time that a server committed an entry that could not be committed yet, or applied
+    /// The diagnosis for the first event in which a server committed an entry too soon, or applied
     /// an entry that it had not matched against a leader's log.
     pub(super) premature_commit: Option<Diagnosis>,
 }
@@ -289,7 +290,8 @@ impl<'a> LogEvidence<'a> {
         }
     }
 
-    /// Records that a leader has an entry that it applied, if it must have counted itself.
+    /// Records that a leader has persisted an entry that it applied, if it needed its own copy for
+    /// a majority.
     fn on_applied(&mut self, analysis: &Analysis<'a>, apply: &CommandEvent) {
         if let Some(rpc) = self.last_leader_request[apply.server]
             && let Some(term) = rpc.term

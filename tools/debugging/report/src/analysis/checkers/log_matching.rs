@@ -6,8 +6,8 @@ use crate::analysis::inference::{Analysis, distinct_leader_requests};
 use crate::analysis::raft_rpc::RaftRpc;
 use std::collections::HashMap;
 
-/// Finds a follower that was sent a newer leader's entries after an entry that this leader does not
-/// have, and that accepted them.
+/// Finds an accepted AppendEntries that mixes two logs. It carries entries from a newer leader, but
+/// its `prevLogTerm` does not match that leader's log.
 pub(super) fn find_mixed_request(analysis: &Analysis<'_>) -> Option<Diagnosis> {
     let mut accepted = analysis
         .complete_rpcs()?

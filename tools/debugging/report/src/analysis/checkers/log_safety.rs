@@ -12,7 +12,8 @@ use record::{CommandEvent, CommandStage};
 use std::cmp::Reverse;
 use std::time::Duration;
 
-/// How long a handler that is not stalled takes to return after it has woken the applier.
+/// How long an AppendEntries handler takes to return after it has woken the thread that applies
+/// entries, unless the handler is stalled.
 const MAX_RETURN_TIME: Duration = Duration::from_millis(1);
 
 const PERSIST_ENTRIES_RULE: &str =
@@ -243,7 +244,8 @@ fn diagnose_lost_entry(
         .help_if(!has_restarted, TRUNCATION_HELP)
 }
 
-/// Adds each restart, snapshot or late AppendEntries in which `server` may have lost `entry` before time `end`.
+/// Adds each restart, snapshot or late AppendEntries in which `server` may have lost `entry` before
+/// time `end`.
 fn add_loss_causes(
     diagnosis: Diagnosis,
     analysis: &Analysis<'_>,
@@ -273,8 +275,8 @@ fn add_loss_causes(
         .context(snapshot.map(RaftRpc::snapshot_event))
 }
 
-/// Returns the event for the last AppendEntries that `server` accepted by time `end`, if it came
-/// after the proof of `entry` but ended before that entry.
+/// Returns the event for the last AppendEntries that `server` accepted between the proof of `entry`
+/// and time `end`, if that request's entries end before `entry`.
 fn find_late_append(
     analysis: &Analysis<'_>,
     server: usize,
@@ -634,7 +636,7 @@ pub(super) fn find_conflicting_apply(analysis: &Analysis<'_>) -> Option<Diagnosi
         .find_map(|apply| {
             let applied_term = (*start_terms.get(&(apply.index, &apply.command))?)?;
             check_applied_entry(analysis, apply, applied_term)
-                .or_else(|| check_revived_entry(analysis, apply, applied_term))
+                .or_else(|| check_entry_restored_by_restart(analysis, apply, applied_term))
         })
 }
 
@@ -734,7 +736,7 @@ fn check_applied_entry(
 
 /// Returns a diagnosis if the entry in `apply`, whose term is `applied_term`, had been replaced on
 /// that server before a restart, and no request can have brought it back.
-fn check_revived_entry(
+fn check_entry_restored_by_restart(
     analysis: &Analysis<'_>,
     apply: &CommandEvent,
     applied_term: u64,

@@ -110,7 +110,8 @@ impl Analysis<'_> {
     }
 
     /// Whether the value of `write` identifies it in the results of gets that returned by `until`.
-    /// A result has no separators, so the value must not be any part of another.
+    /// A result concatenates values without separators, so the value must not be a substring of
+    /// another.
     pub(super) fn is_value_unmistakable(&self, write: &HistoryEntry, until: Duration) -> bool {
         !self.may_be_confused(write, until, |text, value| text.contains(value))
     }
@@ -137,8 +138,9 @@ impl Analysis<'_> {
         value.is_empty() || self.operations.iter().any(is_similar)
     }
 
-    /// Returns the digests of the commands that were first sent for `write` before it returned, or
-    /// none if they cannot be told from others.
+    /// Returns the digests of the commands for `write` that first appeared in an RPC before the
+    /// write returned. The set is empty if they cannot be distinguished from those of other
+    /// operations.
     pub(super) fn commands_of_write(&self, write: &HistoryEntry) -> HashSet<u64> {
         let until = return_time(write).unwrap_or(self.end);
         let what = &write.call.what;
@@ -153,7 +155,7 @@ impl Analysis<'_> {
             (Some(key), Some("")) if !self.operations.iter().any(overlaps) => key,
             _ => return HashSet::new(),
         };
-        self.new_commands(text, |rpc| (write.call.at..=until).contains(&rpc.sent))
+        self.commands_first_sent_in(text, |rpc| (write.call.at..=until).contains(&rpc.sent))
     }
 
     /// Like [`commands_of_write`](Self::commands_of_write), but includes those that were first sent
@@ -161,7 +163,7 @@ impl Analysis<'_> {
     pub(super) fn all_commands_of_write(&self, write: &HistoryEntry) -> HashSet<u64> {
         match write.call.what.written_value() {
             Some(value) if self.has_unique_value(write, self.end) => {
-                self.new_commands(value, |rpc| rpc.sent >= write.call.at)
+                self.commands_first_sent_in(value, |rpc| rpc.sent >= write.call.at)
             }
             _ => HashSet::new(),
         }
@@ -174,11 +176,16 @@ impl Analysis<'_> {
         key: &str,
         since: Duration,
     ) -> HashSet<u64> {
-        self.new_commands(key, |rpc| rpc.from == leader && rpc.sent >= since)
+        self.commands_first_sent_in(key, |rpc| rpc.from == leader && rpc.sent >= since)
     }
 
-    /// Returns the digests of the commands that mention `text`, and whose first RPC is selected.
-    fn new_commands(&self, text: &str, is_selected: impl Fn(&RaftRpc) -> bool) -> HashSet<u64> {
+    /// Returns the digests of the commands that mention `text`, and that first appeared in an RPC
+    /// that satisfies `is_selected`.
+    fn commands_first_sent_in(
+        &self,
+        text: &str,
+        is_selected: impl Fn(&RaftRpc) -> bool,
+    ) -> HashSet<u64> {
         let mut seen = HashSet::new();
         let mut selected = HashSet::new();
         for rpc in &self.rpcs {

@@ -13,7 +13,7 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-/// Repeated rejections explain a failure only if they continued until this close to it.
+/// Repeated rejections explain a failure only if the last one came within this time before it.
 const MAX_TIME_SINCE_REJECTIONS: Duration = Duration::from_secs(1);
 
 /// Backing up one entry at a time is harmless if it takes less time than this.
@@ -216,8 +216,8 @@ pub(super) fn find_repeatedly_rejected_append(analysis: &Analysis<'_>) -> Option
     })
 }
 
-/// Adds the last request that may have advanced the leader's view of the follower before `stuck`,
-/// with the follower's reply and what to check.
+/// Adds the last request before `stuck` that may have raised the leader's `nextIndex` for the
+/// follower, with the help lines that fit it.
 fn add_last_progress(diagnosis: Diagnosis, analysis: &Analysis<'_>, stuck: &RaftRpc) -> Diagnosis {
     let &RaftRpc { from, to, .. } = stuck;
     let progress = analysis.rpcs.iter().rfind(|rpc| {
@@ -569,8 +569,8 @@ fn find_commit_knowledge(
     Some(earliest.with_index(index))
 }
 
-/// If no call of `start` for an applied command returned the index at which it was applied, returns
-/// the first of those calls.
+/// Returns the first call of `start` for the command in `apply`, if none of those calls returned
+/// the index at which the command was applied.
 fn find_mismatched_start<'a>(
     analysis: &'a Analysis<'_>,
     apply: &CommandEvent,

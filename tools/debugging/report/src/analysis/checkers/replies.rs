@@ -19,16 +19,21 @@ const OWN_RESULT_HELP: &str = "before a handler accepts a result, check that the
 /// Finds a wrong get, or a write that such a get missed, whose handler reported success although
 /// its server had not applied the request's entry.
 pub(super) fn find_reply_before_own_entry(analysis: &Analysis<'_>) -> Option<Diagnosis> {
-    // Otherwise, the server may have applied the entry unseen.
+    // Unless the applied logs are known to agree, the recording may have missed the entry's apply.
     if !analysis.applied_logs().are_same() {
         return None;
     }
     analysis.wrong_gets().find_map(|get| {
-        find_unapplied_write(analysis, &get).or_else(|| find_unapplied_get(analysis, &get))
+        check_missed_write_was_applied(analysis, &get)
+            .or_else(|| check_get_was_applied(analysis, &get))
     })
 }
 
-fn find_unapplied_get(analysis: &Analysis<'_>, get: &OperationRequests<'_>) -> Option<Diagnosis> {
+/// Returns a diagnosis if the server answered `get` before it had applied the get's own entry.
+fn check_get_was_applied(
+    analysis: &Analysis<'_>,
+    get: &OperationRequests<'_>,
+) -> Option<Diagnosis> {
     let handler = successful_handler(get)?;
     let own_command = get.final_request()?.own_command?;
     let logs = analysis.applied_logs();
@@ -49,7 +54,10 @@ fn find_unapplied_get(analysis: &Analysis<'_>, get: &OperationRequests<'_>) -> O
 
 /// Returns a diagnosis if no server ever applied the write that `get` missed, although the server
 /// of `get` went on to newer commands.
-fn find_unapplied_write(analysis: &Analysis<'_>, get: &OperationRequests<'_>) -> Option<Diagnosis> {
+fn check_missed_write_was_applied(
+    analysis: &Analysis<'_>,
+    get: &OperationRequests<'_>,
+) -> Option<Diagnosis> {
     let missed = analysis.missed_write(get.operation)?;
     let write = analysis.with_requests(missed);
     let handler = successful_handler(&write)?;

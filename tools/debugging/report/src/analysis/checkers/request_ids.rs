@@ -11,8 +11,8 @@ pub(super) struct RequestIds {
     /// The fields that were the same in all requests for a write, keyed by the write's position in
     /// the list of operations.
     pub(super) by_write: BTreeMap<usize, IdFields>,
-    /// The names of the fields that changed from one write of a client to another of the same kind.
-    /// A code for the kind of operation is therefore not among them.
+    /// The names of the fields whose values changed between two writes of the same kind by one
+    /// client. A field that only distinguishes a Put from an Append is therefore not among them.
     pub(super) varying_fields: BTreeSet<String>,
 }
 

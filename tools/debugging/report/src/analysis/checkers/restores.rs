@@ -36,8 +36,8 @@ pub(super) fn find_skipped_snapshot(analysis: &Analysis<'_>) -> Option<Diagnosis
         _ => format!("to its state after entry {last_applied}"),
     };
     let action = format!("applied entry {index} {state}");
-    let diagnosis =
-        diagnose(snapshot).evidence(Event::for_service(command, &action).with_index(index));
+    let diagnosis = diagnose_unrestored_snapshot(snapshot)
+        .evidence(Event::for_service(command, &action).with_index(index));
     Some(diagnosis)
 }
 
@@ -54,18 +54,20 @@ pub(super) fn diagnose_skipped_write(
     let snapshot = acknowledged_snapshots(analysis, server, started)
         .find(|rpc| rpc.has_arrived_by(next.at) && index.is_some() && rpc.index >= index);
     let restart = analysis.restart_event(server, write.call.at, next.at);
-    let diagnosis = snapshot.map(diagnose).unwrap_or_else(|| {
-        let summary = format!(
-            "skipped entries. Server {server} went past a write's entry without applying it."
-        );
-        Diagnosis::new(summary, STATE_MACHINE_RULE)
+    let diagnosis = snapshot
+        .map(diagnose_unrestored_snapshot)
+        .unwrap_or_else(|| {
+            let summary = format!(
+                "skipped entries. Server {server} went past a write's entry without applying it."
+            );
+            Diagnosis::new(summary, STATE_MACHINE_RULE)
             .note(EITHER_LAYER_NOTE.to_string())
             .help_if(
                 restart.is_some(),
                 "after a restart, the service must get the snapshot and every later entry again",
             )
             .help("check that Raft sends each entry on the apply channel once, in order")
-    });
+        });
     diagnosis
         .evidence(Event::for_service(
             next,
@@ -107,7 +109,7 @@ pub(super) fn find_stall_after_snapshot(analysis: &Analysis<'_>) -> Option<Diagn
                 "server {server} was the leader, and had committed entry {}",
                 commit.commit?
             );
-            let diagnosis = diagnose(snapshot)
+            let diagnosis = diagnose_unrestored_snapshot(snapshot)
                 .evidence(commit.request_event(description))
                 .note(format!(
                     "by {}, its service had decoded neither that snapshot nor any later entry",
@@ -154,7 +156,7 @@ fn acknowledged_snapshots<'a>(
     })
 }
 
-fn diagnose(snapshot: &RaftRpc) -> Diagnosis {
+fn diagnose_unrestored_snapshot(snapshot: &RaftRpc) -> Diagnosis {
     let summary = format!(
         "snapshot not restored. Server {} acknowledged a snapshot that its service never decoded.",
         snapshot.to

@@ -35,8 +35,8 @@ pub(super) const EITHER_LAYER_NOTE: &str =
     "this run does not clear Raft, so either Raft or the key/value service may be at fault";
 
 impl Diagnosis {
-    /// Blames `layer`, which is a part of the service, if Raft was verified in this run. Otherwise,
-    /// says that either may be at fault.
+    /// Blames `layer`, which is a part of the service, if the run rules out a bug in Raft.
+    /// Otherwise, adds a note that either Raft or the service may be at fault.
     pub(super) fn blame_service(self, analysis: &Analysis<'_>, layer: Layer) -> Diagnosis {
         if analysis.is_raft_verified() {
             return self.layer(Some(layer));
@@ -46,14 +46,15 @@ impl Diagnosis {
 }
 
 impl Analysis<'_> {
-    /// Whether all RPCs between servers could be checked, and all servers applied the same log.
-    /// The checkers of the service run only if those of Raft's safety rules found nothing.
+    /// Whether the run rules out a bug in Raft: all RPCs between servers could be checked, and all
+    /// servers applied the same log. This assumes that the safety checkers found nothing, which is
+    /// true whenever the service's checkers run.
     pub(super) fn is_raft_verified(&self) -> bool {
         self.is_complete && self.applied_logs().are_same()
     }
 
-    /// Returns the last restart of the server of `handler`, if it applied commands from before that
-    /// restart while the handler ran.
+    /// Returns the last restart of the server that ran `handler`, if the server was still
+    /// reapplying commands from before that restart while the handler ran.
     pub(super) fn replay_restart_event(&self, handler: &HandlerRun) -> Option<Event> {
         let restart = self.restart_event(handler.server, Duration::ZERO, handler.arrived)?;
         let logs = self.applied_logs();
@@ -107,7 +108,8 @@ pub(super) fn successful_handler(operation: &OperationRequests<'_>) -> Option<Ha
 }
 
 /// Whether a pending operation has been blocked since `since` for long enough to explain the
-/// failure. That must be most of its duration, because a handler may time out after a few seconds.
+/// failure. It must have been blocked for at least half of its duration, because a correct handler
+/// may wait a few seconds before it times out.
 pub(super) fn is_stuck_since(analysis: &Analysis<'_>, call: &Invocation, since: Duration) -> bool {
     let blocked_time = analysis.end.saturating_sub(since);
     let total_time = analysis.end.saturating_sub(call.at);

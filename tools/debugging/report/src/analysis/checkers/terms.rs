@@ -244,8 +244,8 @@ pub(super) fn find_ignored_leader_term(analysis: &Analysis<'_>) -> Option<Diagno
         }
         let term = rpc.term?;
         let answered = rpc.answered.filter(|at| analysis.is_before_shutdown(*at))?;
-        // A request may have been prepared earlier, but not with an entry that its sender got only
-        // from the newer leader.
+        // A request that was sent after the reply may have been prepared before it. That is ruled
+        // out if the request has an entry that its sender can have got only from the newer leader.
         let is_later = |fact: &Fact<'_>| {
             let names_newer_entry = |sent: &RaftRpc| {
                 sent.from == to && sent.is_from_leader() && sent.index_term > sent.term
@@ -533,8 +533,9 @@ fn diagnose_unelected_leader(analysis: &Analysis<'_>, leader: &Fact<'_>) -> Diag
         )
 }
 
-/// Explains a claim to leadership that is only an InstallSnapshot with the wrong term. That is the
-/// case if the request's term is its lastIncludedTerm, and its sender had already led a later term.
+/// Returns a diagnosis if a server only seems to have led a term because it sent InstallSnapshot
+/// with the wrong term. That is the case if the request's term equals its `lastIncludedTerm`, and
+/// the server had already led a later term.
 fn diagnose_mislabeled_snapshot(analysis: &Analysis<'_>, claim: &Fact<'_>) -> Option<Diagnosis> {
     let &Fact { server, term, .. } = claim;
     let request = claim.source?;

@@ -11,7 +11,7 @@ use crate::analysis::inference::Analysis;
 use labgob::Scalar;
 use record::{HistoryEntry, OpKind, excerpt};
 
-/// How many of the last writes to a key are tried as the one that had no effect.
+/// How many of the last writes to a key are examined to find the one that had no effect.
 const MAX_OMITTED_WRITE_CANDIDATES: usize = 200;
 
 impl Analysis<'_> {
@@ -29,9 +29,11 @@ impl Analysis<'_> {
         self.find_omitted_write(get).or_else(reported)
     }
 
-    /// If the writes to the key of `get` had only one possible order, returns the only write
-    /// without which they produce exactly its result. A test cannot name a missed put of an empty
-    /// value, and it mistakes what such a put left behind for a duplicate.
+    /// Returns the write whose omission explains the result of `get` exactly. Returns `None` unless
+    /// the writes to that key ran one after another, and exactly one of them explains the result.
+    ///
+    /// The test's own report is not enough here. It cannot name a missed put of an empty value, and
+    /// it reports the value that such a put should have erased as a duplicate.
     fn find_omitted_write(&self, get: &HistoryEntry) -> Option<&HistoryEntry> {
         let result = get.returned_value()?;
         let returned_at = return_time(get)?;
@@ -44,7 +46,7 @@ impl Analysis<'_> {
             .iter()
             .zip(next_calls.chain([get.call.at]))
             .all(|(write, next_call)| write.ends_before(next_call));
-        if !is_sequential || excerpt(&replay(&writes, None)) == result {
+        if !is_sequential || excerpt(&value_after_writes(&writes, None)) == result {
             return None;
         }
         // The last put is tried however old it is.
@@ -52,7 +54,7 @@ impl Analysis<'_> {
         let last_put = writes.iter().rposition(|write| is_put(write));
         let mut omitted = (0..writes.len())
             .filter(|position| *position >= first_recent || Some(*position) == last_put)
-            .filter(|position| excerpt(&replay(&writes, Some(*position))) == result);
+            .filter(|position| excerpt(&value_after_writes(&writes, Some(*position))) == result);
         match (omitted.next(), omitted.next()) {
             (Some(position), None) => Some(writes[position]),
             _ => None,
@@ -106,8 +108,9 @@ fn is_put(write: &HistoryEntry) -> bool {
     matches!(write.call.what, OpKind::Put(..))
 }
 
-/// Whether the recorded result of `get` has the non-empty value of `write`. A value that begins
-/// with a digit does not count as the end of a longer number, which may have been cut off.
+/// Whether the recorded result of `get` contains the non-empty value of `write`. If the value
+/// begins with a digit, a match does not count after another digit or at the point where the result
+/// was truncated, because it may be the end of a longer number.
 fn shows_value(get: &HistoryEntry, write: &HistoryEntry) -> bool {
     let result = get.returned_value().unwrap_or_default();
     let value = write.call.what.written_value().unwrap_or_default();
@@ -120,7 +123,7 @@ fn shows_value(get: &HistoryEntry, write: &HistoryEntry) -> bool {
 }
 
 /// Returns the value of a key after all `writes` but the one at position `omitted`.
-fn replay(writes: &[&HistoryEntry], omitted: Option<usize>) -> String {
+fn value_after_writes(writes: &[&HistoryEntry], omitted: Option<usize>) -> String {
     let positions = || (0..writes.len()).filter(|position| Some(*position) != omitted);
     let first = positions().rfind(|position| is_put(writes[*position]));
     positions()
