@@ -3,13 +3,17 @@
 # the copy, run commands, and make assertions about the output.
 #
 # A solution is named FOLDER/NAME and is defined by the file course/FOLDER/NAME.patch. If a folder
-# course/FOLDER/NAME exists too, its files replace those of the reference solution. The patch file
-# has these header lines, followed by an optional diff:
+# course/FOLDER/NAME exists too, its files replace those of the solution's base. The patch file has
+# these header lines, followed by an optional diff:
 #
 #   What: SENTENCE      Describes the solution.
 #   Source: URL         The public bug report whose mechanism the mutant re-creates.
-#   Base: FOLDER/NAME   The diff applies on top of that solution.
-#   Workspace: starter  The solution starts from the handout instead of this workspace.
+#   Base: FOLDER/NAME   The diff applies on top of that solution. The default is right/frozen, a
+#                       copy of the reference solution that does not follow its changes.
+#   Workspace: starter  The solution has no base, and starts from the handout.
+#   Workspace: reference
+#                       The solution has no base, and starts from today's reference solution. Such
+#                       a diff has to be updated by hand, so use this only if the check needs it.
 #   Do: COMMAND         A shell command that runs after the diff is applied.
 #   Run: PACKAGE TEST   A test that should catch the mutant. Tests run in the order listed. Write
 #                       PACKAGE/BINARY if the test is not in the binary test_test.
@@ -138,11 +142,20 @@ apply_diff() {
   GIT_CEILING_DIRECTORIES=${PWD%/*} git apply "$course/$1.patch"
 }
 
-# apply_solution SOLUTION: applies the solution to the workspace in the current folder.
-apply_solution() {
+# base_solution SOLUTION: prints the solution on which this one builds, if there is one.
+base_solution() {
+  local base
+  base=$(patch_header Base "$1")
+  if [ -z "$(patch_header Workspace "$1")" ]; then
+    echo "${base:-right/frozen}"
+  fi
+}
+
+# apply_solution_sources SOLUTION: applies the solution's base, its own files and its diff.
+apply_solution_sources() {
   local solution=$1
   local base
-  base=$(patch_header Base "$solution")
+  base=$(base_solution "$solution")
   if [ -n "$base" ]; then
     apply_solution "$base"
   fi
@@ -152,7 +165,12 @@ apply_solution() {
   if grep -q '^--- ' "$course/$solution.patch"; then
     apply_diff "$solution"
   fi
-  eval "$(patch_header Do "$solution")"
+}
+
+# apply_solution SOLUTION: applies the solution to the workspace in the current folder.
+apply_solution() {
+  apply_solution_sources "$1"
+  eval "$(patch_header Do "$1")"
 }
 
 # --- The scratch copy of the workspace ---
@@ -213,6 +231,16 @@ unpack_handout() {
       touch -r "$root/$file" "$file"
     fi
   done < <(find . -type f)
+}
+
+# Replaces the solution in the current folder with the starter code.
+install_starter_code() {
+  local path
+  while IFS= read -r path; do
+    # The modules of a solution file are in a folder with the same name.
+    rm -rf "${path%.rs}"
+    cp "$course/starter/${path##*/}" "$path"
+  done <"$root/tools/grading/handin/files"
 }
 
 # The tests must catch a bug without the reference solution's own assertions, because a student's

@@ -1,0 +1,224 @@
+//! Tracks how far a leader has replicated its log to one follower, and decides which message the
+//! follower gets next.
+//!
+//! Figure 2 needs only `next_index` and `match_index`, which `record_success` and
+//! `record_rejection` update. [`FlowState`] and the delays are optional reading. They reduce the
+//! number of messages without making new entries wait for a heartbeat.
+
+use super::log::{Entry, Log};
+use std::time::{Duration, Instant};
+
+/// The minimum time between a lost request and the next request to the same follower. Heartbeats
+/// ignore it.
+const RETRY_INTERVAL: Duration = Duration::from_millis(20);
+
+/// How long the leader waits before it sends an RPC just to announce a new commit index. If new
+/// entries arrive in the meantime, their RPC announces it instead.
+const COMMIT_NOTICE_DELAY: Duration = Duration::from_millis(10);
+
+/// The maximum number of entries in one AppendEntries. A follower that is further behind catches up
+/// over several RPCs.
+const MAX_ENTRIES_PER_RPC: usize = 512;
+
+/// No more entries are added to an AppendEntries once its commands total this many bytes.
+const MAX_BYTES_PER_RPC: usize = 1 << 20;
+
+/// The kind of RPC that a leader sends to a follower.
+pub(super) enum MessageKind {
+    Append,
+    Snapshot,
+}
+
+/// The details of an AppendEntries or InstallSnapshot that the leader needs when the reply arrives.
+pub(crate) struct SentRequest {
+    /// The request's sequence number. The leader counts separately for each follower.
+    pub(super) number: u64,
+    pub(super) at: Instant,
+    pub(super) term: u64,
+    /// The index of the entry before the new ones. For a snapshot, its last included index.
+    pub(super) prev_log_index: usize,
+    /// The follower's log matches the leader's up to this index if the request succeeds.
+    pub(super) last_index: usize,
+}
+
+/// The leader's view of one follower.
+pub(super) struct Progress {
+    /// The index of the next entry to send (nextIndex in Figure 2).
+    next_index: usize,
+    /// The index of the highest entry known to be replicated (matchIndex in Figure 2). It is always
+    /// less than `next_index`.
+    pub(super) match_index: usize,
+    /// When the follower last replied.
+    pub(super) heard_at: Instant,
+    flow: FlowState,
+    /// How many requests were sent, which is also the sequence number of the latest one.
+    requests: u64,
+    /// The commit index that the latest AppendEntries carried.
+    sent_commit_index: usize,
+    /// When the next heartbeat is due.
+    heartbeat_due: Instant,
+}
+
+/// The flow control state of a follower, which decides when the leader may send to it.
+///
+/// | state | entered when | new entries | new commit index | snapshot, if needed |
+/// | --- | --- | --- | --- | --- |
+/// | Ready | elected, or a reply arrived | at once | after a delay | at once |
+/// | Waiting | an AppendEntries was sent | no | no | no |
+/// | BackOff | the latest request was lost | after `until` | after `until` and a delay | no |
+/// | Snapshot | a snapshot was sent | no | no | no |
+///
+/// The delay is `COMMIT_NOTICE_DELAY`. Heartbeats are sent in every state. Like any AppendEntries,
+/// a heartbeat carries the log's entries from `next_index` onward. While the leader waits for a
+/// reply, new entries accumulate, and the next RPC carries them as a batch. Because snapshots can
+/// be large, the leader sends one at a time, and only to a follower that replies.
+enum FlowState {
+    Ready,
+    Waiting { number: u64 },
+    BackOff { until: Instant },
+    Snapshot { number: u64 },
+}
+
+impl Progress {
+    /// Creates a new leader's view, in which nothing is known to be replicated and the first
+    /// heartbeat is due.
+    pub(super) fn new(next_index: usize, now: Instant) -> Progress {
+        Progress {
+            next_index,
+            match_index: 0,
+            heard_at: now,
+            flow: FlowState::Ready,
+            requests: 0,
+            sent_commit_index: 0,
+            heartbeat_due: now,
+        }
+    }
+
+    /// Returns when the next message is due and its kind, following the table at [`FlowState`].
+    pub(super) fn next_message(
+        &self,
+        log: &Log,
+        commit_index: usize,
+        committed_at: Instant,
+    ) -> (Instant, MessageKind) {
+        let (earliest, message) = match self.flow {
+            FlowState::Ready if self.needs_snapshot(log) => (self.heard_at, MessageKind::Snapshot),
+            FlowState::Ready => (self.heard_at, MessageKind::Append),
+            FlowState::BackOff { until } => (until, MessageKind::Append),
+            FlowState::Waiting { .. } | FlowState::Snapshot { .. } => {
+                return (self.heartbeat_due, MessageKind::Append);
+            }
+        };
+        let due = if self.next_index <= log.last_index() {
+            // Figure 2, Leaders, rule 3: there are entries to send.
+            earliest
+        } else if self.sent_commit_index < commit_index {
+            earliest.max(committed_at) + COMMIT_NOTICE_DELAY
+        } else {
+            self.heartbeat_due
+        };
+        (due.min(self.heartbeat_due), message)
+    }
+
+    /// Whether an entry that the follower needs is no longer in the log.
+    fn needs_snapshot(&self, log: &Log) -> bool {
+        self.next_index < log.first_index()
+    }
+
+    /// Returns the `prev_log_index` and the entries for the next AppendEntries.
+    pub(super) fn entries_to_send(&self, log: &Log) -> (usize, Vec<Entry>) {
+        let first = self.next_index.max(log.first_index());
+        let mut bytes = 0;
+        let has_room = |entry: &&Entry| {
+            let has_room = bytes < MAX_BYTES_PER_RPC;
+            bytes += entry.command.len();
+            has_room
+        };
+        let entries = log
+            .entries_from(first)
+            .iter()
+            .take(MAX_ENTRIES_PER_RPC)
+            .take_while(has_room)
+            .cloned()
+            .collect();
+        (first - 1, entries)
+    }
+
+    /// Records that an AppendEntries is being sent, and returns its sequence number.
+    pub(super) fn record_append(&mut self, commit_index: usize, next_heartbeat: Instant) -> u64 {
+        self.requests += 1;
+        self.sent_commit_index = commit_index;
+        self.heartbeat_due = next_heartbeat;
+        if !matches!(self.flow, FlowState::Snapshot { .. }) {
+            self.flow = FlowState::Waiting {
+                number: self.requests,
+            };
+        }
+        self.requests
+    }
+
+    /// Records that an InstallSnapshot is being sent, and returns its sequence number.
+    pub(super) fn record_snapshot(&mut self, next_heartbeat: Instant) -> u64 {
+        self.requests += 1;
+        self.heartbeat_due = next_heartbeat;
+        self.flow = FlowState::Snapshot {
+            number: self.requests,
+        };
+        self.requests
+    }
+
+    /// Records that the follower accepted a request.
+    pub(super) fn record_success(&mut self, sent: &SentRequest, log: &Log, now: Instant) {
+        self.match_index = self.match_index.max(sent.last_index);
+        self.next_index = self.next_index.max(self.match_index + 1);
+        self.record_reply(sent, log, now);
+    }
+
+    /// Records that the follower rejected an AppendEntries because its log did not match.
+    ///
+    /// `conflict` holds the reply's `conflict_term` and `conflict_index`. The leader backs up to
+    /// just after its own last entry from the conflicting term. If it has none, it backs up past
+    /// all of the follower's entries from that term (section 5.3).
+    pub(super) fn record_rejection(
+        &mut self,
+        sent: &SentRequest,
+        conflict: (Option<u64>, usize),
+        log: &Log,
+        now: Instant,
+    ) {
+        let (conflict_term, conflict_index) = conflict;
+        // A late rejection of an earlier request carries no new information.
+        let is_current =
+            sent.prev_log_index + 1 == self.next_index && sent.prev_log_index > self.match_index;
+        if is_current {
+            let backed_up = conflict_term
+                .and_then(|term| log.last_index_of_term(term))
+                .map_or(conflict_index, |last| last + 1);
+            self.next_index = backed_up.clamp(self.match_index + 1, sent.prev_log_index);
+        }
+        self.record_reply(sent, log, now);
+    }
+
+    fn record_reply(&mut self, sent: &SentRequest, log: &Log, now: Instant) {
+        self.heard_at = now;
+        match self.flow {
+            // This reply is to a heartbeat. The snapshot is still in flight.
+            FlowState::Snapshot { number } if number != sent.number && self.needs_snapshot(log) => {
+            }
+            _ => self.flow = FlowState::Ready,
+        }
+    }
+
+    /// Records that a request or its reply was lost.
+    pub(super) fn record_loss(&mut self, sent: &SentRequest) {
+        // The loss of an earlier request does not matter, because the leader is waiting for the
+        // reply to a later one.
+        if let FlowState::Waiting { number } | FlowState::Snapshot { number } = self.flow
+            && number == sent.number
+        {
+            self.flow = FlowState::BackOff {
+                until: sent.at + RETRY_INTERVAL,
+            };
+        }
+    }
+}
