@@ -38,6 +38,9 @@ work=$root/target/scratch
 # Holds the output of the most recent command. The assertions below read it.
 log_file=$work/log
 seeds=${SEEDS:-}
+# The first seed with which a mutant is tried. It is fixed, so that a check takes the same time in
+# every run.
+first_seed=${FIRST_SEED:-1}
 
 # The values of WIRE_FORMAT that the adapters in course/formats accept.
 # shellcheck disable=SC2034
@@ -91,6 +94,14 @@ assert_output_matches() {
 # is_installed PROGRAM: succeeds if the program is on the PATH.
 is_installed() {
   command -v "$1" >/dev/null
+}
+
+# require_programs PROGRAM...: exits unless all of the programs are installed.
+require_programs() {
+  local program
+  for program in "$@"; do
+    is_installed "$program" || die "$program is missing. Install it and try again."
+  done
 }
 
 # require_positive_integer NAME VALUE: exits unless the value is between 1 and 999999.
@@ -188,13 +199,11 @@ touch_solution_sources() {
 # Checks the prerequisites, then locks and empties the scratch folder. Call it once, before
 # enter_solution_copy.
 acquire_scratch_folder() {
-  local program
-  for program in git cargo make tar timeout flock; do
-    is_installed "$program" || die "$program is missing. Install it and try again."
-  done
+  require_programs git cargo make tar timeout flock jq
   if [ -n "$seeds" ]; then
     require_positive_integer SEEDS "$seeds"
   fi
+  require_positive_integer FIRST_SEED "$first_seed"
   mkdir -p "$work"
   exec {lock_fd}>"$work/lock"
   if ! flock -n "$lock_fd"; then
@@ -317,15 +326,25 @@ use_mock_docker() {
   fi
 }
 
+# query_json FILTER [FILE]: runs a jq filter on the array of the JSON objects in the log, or in the
+# file. Each object is on one line, and all other lines are ignored.
+query_json() {
+  jq --raw-input --null-input --raw-output "[inputs | fromjson? | objects] | $1" "${2:-$log_file}"
+}
+
+# query_failed_tests FILTER: runs a jq filter on the array of the failed tests in the log, which
+# must hold the output of `cargo test -- --format json`. Each has a `name` and a `message`.
+query_failed_tests() {
+  query_json 'map(
+    select(.type == "test" and .event == "failed")
+    | {name, message: (.stdout | ltrimstr("Error: \"") | rtrimstr("\"\n"))}
+  ) | '"$1"
+}
+
 # total_points [FILE]: prints the sum of the scores in the grader's output, or "no" if it has no
 # scores. Reads the log by default.
 total_points() {
-  # The last line looks like {"scores":{"01 initial election":5,"02 basic agreement":5}}. Put each
-  # score on its own line, and add up the numbers.
-  tail -n 1 "${1:-$log_file}" |
-    sed -n 's/^{"scores"://p' |
-    tr , '\n' |
-    awk -F '":' '{ sum += $2 } END { print NR ? sum : "no" }'
+  query_json 'last.scores | if . then add else "no" end' "$@"
 }
 
 # run_hunt PACKAGE SECONDS OPTION...: runs the hunt on the solution in the copy. Returns 1 if the

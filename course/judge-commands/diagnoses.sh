@@ -31,7 +31,7 @@ simulate_listed_tests() {
       fi
       options=(-p "${target%/*}" --test "${target#*/}")
       compile_tests "${options[@]}" >&2
-      if ! LAB_SIM=1 LAB_SEED=1 LAB_RUNS=${seeds:-10} LAB_STRATEGY=$strategy \
+      if ! LAB_SIM=1 LAB_SEED=$first_seed LAB_RUNS=${seeds:-10} LAB_STRATEGY=$strategy \
         capture cargo test -q "${options[@]}" -- --exact "$test"; then
         return
       fi
@@ -41,7 +41,7 @@ simulate_listed_tests() {
 
 # hunt_mutant PACKAGE: hunts until a trial fails, without shrinking it.
 hunt_mutant() {
-  local options=(--shrink 0 --first-seed 1)
+  local options=(--shrink 0 --first-seed "$first_seed")
   local status=0
   if [ "$1" != raft ]; then
     options+=(--snapshots)

@@ -10,11 +10,12 @@ print_mutant_row() {
   enter_solution_copy "$mutant"
   compile_tests -p kvraft --test test_test
   LAB_SIM=1 LAB_SEED=1 LAB_RUNS=$seed_count LAB_KEEP_GOING=1 \
-    capture cargo test -q -p kvraft --test test_test 3a || true
-  # Each test prints "  SEED: message" for each seed that failed. Count the distinct seeds.
-  failed_count=$(sed -n 's/^  \([0-9]*\): .*/\1/p' "$log_file" | sort -u | wc -l)
-  # The output of a failed test starts with "---- NAME ----".
-  failed_test=$(sed -n 's/^---- \(test_[a-z_0-9]*\) ----$/\1/p' "$log_file" | sed -n 1p)
+    capture cargo test -q -p kvraft --test test_test -- --format json 3a || true
+  # Each message has a line "  SEED: message" for each seed that failed. Count the distinct seeds.
+  failed_count=$(
+    query_failed_tests '.[].message' | sed -n 's/^  \([0-9]*\): .*/\1/p' | sort -u | wc -l
+  )
+  failed_test=$(query_failed_tests 'first.name // ""')
   echo "| \`${mutant#*/}\` | $((seed_count - failed_count)) of $seed_count |" \
     "${failed_test:+\`$failed_test\`} |"
 }

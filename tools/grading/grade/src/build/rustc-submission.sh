@@ -6,6 +6,7 @@
 # there, which names the signal that ended rustc, if any.
 #
 # The two *_FLAGS variables hold extra flags separated by spaces, so they must stay unquoted.
+# shellcheck disable=SC2086
 set -- "$@" -Funsafe_code
 case " $* " in
 *" --crate-name raft "*" raft/src/lib.rs "* | *" --crate-name kvraft "*" kvraft/src/lib.rs "*)
