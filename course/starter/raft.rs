@@ -8,9 +8,10 @@
 //! - [`Raft::kill`] stops the server and its threads.
 //! - Each time an entry is committed, the server sends an [`ApplyMsg`] to its service.
 //!
-//! Keep the signatures of these functions; everything else may change. So far, this file shows how
-//! to start a thread, send an RPC, handle an RPC and persist state. It does not yet elect a leader
-//! or replicate anything. The assignment is in docs/lab2.md.
+//! Keep the names, arguments and results of these functions. Everything else may change, and a
+//! method may take `self: &Arc<Raft>` instead of `&self` (see docs/rust-primer.md). So far, this
+//! file shows how to start a thread, send an RPC, handle an RPC and persist state. It does not yet
+//! elect a leader or replicate anything. The assignment is in docs/lab2.md.
 //!
 //! # Locking
 //! `Raft::state` guards all mutable state except the apply channel, which has its own lock. If you

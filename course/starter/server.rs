@@ -5,8 +5,9 @@
 //! - [`KVServer::kill`] stops both servers and their threads.
 //! - Clerks call the "Get" and "PutAppend" handlers.
 //!
-//! This file is yours to write. Keep the signatures of these functions; everything else may change.
-//! So far, the handlers reply without doing anything. The assignment is in docs/lab3.md.
+//! This file is yours to write. Keep the names, arguments and results of the public functions.
+//! Everything else may change. So far, the handlers reply without doing anything. The assignment is
+//! in docs/lab3.md.
 //!
 //! # Locking
 //! `KVServer::state` guards all mutable state. If you add locks, document here which data each one
