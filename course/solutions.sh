@@ -3,13 +3,17 @@
 # the copy, run commands, and make assertions about the output.
 #
 # A solution is named FOLDER/NAME and is defined by the file course/FOLDER/NAME.patch. If a folder
-# course/FOLDER/NAME exists too, its files replace those of the reference solution. The patch file
-# has these header lines, followed by an optional diff:
+# course/FOLDER/NAME exists too, its files replace those of the solution's base. The patch file has
+# these header lines, followed by an optional diff:
 #
 #   What: SENTENCE      Describes the solution.
 #   Source: URL         The public bug report whose mechanism the mutant re-creates.
-#   Base: FOLDER/NAME   The diff applies on top of that solution.
-#   Workspace: starter  The solution starts from the handout instead of this workspace.
+#   Base: FOLDER/NAME   The diff applies on top of that solution. The default is right/frozen, a
+#                       copy of the reference solution that does not follow its changes.
+#   Workspace: starter  The solution has no base, and starts from the handout.
+#   Workspace: reference
+#                       The solution has no base, and starts from today's reference solution. Such
+#                       a diff has to be updated by hand, so use this only if the check needs it.
 #   Do: COMMAND         A shell command that runs after the diff is applied.
 #   Run: PACKAGE TEST   A test that should catch the mutant. Tests run in the order listed. Write
 #                       PACKAGE/BINARY if the test is not in the binary test_test.
@@ -34,6 +38,9 @@ work=$root/target/scratch
 # Holds the output of the most recent command. The assertions below read it.
 log_file=$work/log
 seeds=${SEEDS:-}
+# The first seed with which a mutant is tried. It is fixed, so that a check takes the same time in
+# every run.
+first_seed=${FIRST_SEED:-1}
 
 # The values of WIRE_FORMAT that the adapters in course/formats accept.
 # shellcheck disable=SC2034
@@ -89,6 +96,14 @@ is_installed() {
   command -v "$1" >/dev/null
 }
 
+# require_programs PROGRAM...: exits unless all of the programs are installed.
+require_programs() {
+  local program
+  for program in "$@"; do
+    is_installed "$program" || die "$program is missing. Install it and try again."
+  done
+}
+
 # require_positive_integer NAME VALUE: exits unless the value is between 1 and 999999.
 require_positive_integer() {
   if [[ ! $2 =~ ^[1-9][0-9]{0,5}$ ]]; then
@@ -138,11 +153,20 @@ apply_diff() {
   GIT_CEILING_DIRECTORIES=${PWD%/*} git apply "$course/$1.patch"
 }
 
-# apply_solution SOLUTION: applies the solution to the workspace in the current folder.
-apply_solution() {
+# base_solution SOLUTION: prints the solution on which this one builds, if there is one.
+base_solution() {
+  local base
+  base=$(patch_header Base "$1")
+  if [ -z "$(patch_header Workspace "$1")" ]; then
+    echo "${base:-right/frozen}"
+  fi
+}
+
+# apply_solution_sources SOLUTION: applies the solution's base, its own files and its diff.
+apply_solution_sources() {
   local solution=$1
   local base
-  base=$(patch_header Base "$solution")
+  base=$(base_solution "$solution")
   if [ -n "$base" ]; then
     apply_solution "$base"
   fi
@@ -152,7 +176,12 @@ apply_solution() {
   if grep -q '^--- ' "$course/$solution.patch"; then
     apply_diff "$solution"
   fi
-  eval "$(patch_header Do "$solution")"
+}
+
+# apply_solution SOLUTION: applies the solution to the workspace in the current folder.
+apply_solution() {
+  apply_solution_sources "$1"
+  eval "$(patch_header Do "$1")"
 }
 
 # --- The scratch copy of the workspace ---
@@ -170,13 +199,11 @@ touch_solution_sources() {
 # Checks the prerequisites, then locks and empties the scratch folder. Call it once, before
 # enter_solution_copy.
 acquire_scratch_folder() {
-  local program
-  for program in git cargo make tar timeout flock; do
-    is_installed "$program" || die "$program is missing. Install it and try again."
-  done
+  require_programs git cargo make tar timeout flock jq
   if [ -n "$seeds" ]; then
     require_positive_integer SEEDS "$seeds"
   fi
+  require_positive_integer FIRST_SEED "$first_seed"
   mkdir -p "$work"
   exec {lock_fd}>"$work/lock"
   if ! flock -n "$lock_fd"; then
@@ -213,6 +240,16 @@ unpack_handout() {
       touch -r "$root/$file" "$file"
     fi
   done < <(find . -type f)
+}
+
+# Replaces the solution in the current folder with the starter code.
+install_starter_code() {
+  local path
+  while IFS= read -r path; do
+    # The modules of a solution file are in a folder with the same name.
+    rm -rf "${path%.rs}"
+    cp "$course/starter/${path##*/}" "$path"
+  done <"$root/tools/grading/handin/files"
 }
 
 # The tests must catch a bug without the reference solution's own assertions, because a student's
@@ -289,15 +326,25 @@ use_mock_docker() {
   fi
 }
 
+# query_json FILTER [FILE]: runs a jq filter on the array of the JSON objects in the log, or in the
+# file. Each object is on one line, and all other lines are ignored.
+query_json() {
+  jq --raw-input --null-input --raw-output "[inputs | fromjson? | objects] | $1" "${2:-$log_file}"
+}
+
+# query_failed_tests FILTER: runs a jq filter on the array of the failed tests in the log, which
+# must hold the output of `cargo test -- --format json`. Each has a `name` and a `message`.
+query_failed_tests() {
+  query_json 'map(
+    select(.type == "test" and .event == "failed")
+    | {name, message: (.stdout | ltrimstr("Error: \"") | rtrimstr("\"\n"))}
+  ) | '"$1"
+}
+
 # total_points [FILE]: prints the sum of the scores in the grader's output, or "no" if it has no
 # scores. Reads the log by default.
 total_points() {
-  # The last line looks like {"scores":{"01 initial election":5,"02 basic agreement":5}}. Put each
-  # score on its own line, and add up the numbers.
-  tail -n 1 "${1:-$log_file}" |
-    sed -n 's/^{"scores"://p' |
-    tr , '\n' |
-    awk -F '":' '{ sum += $2 } END { print NR ? sum : "no" }'
+  query_json 'last.scores | if . then add else "no" end' "$@"
 }
 
 # run_hunt PACKAGE SECONDS OPTION...: runs the hunt on the solution in the copy. Returns 1 if the
