@@ -21,6 +21,7 @@ help-course: help-students
 	@echo "  make gallery           Grade submissions of every kind, and check each score (20 min)."
 	@echo "  make mutants           Check that the tests or the hunt catch each deliberate bug."
 	@echo "  make right             Check that correct solutions in other styles pass every test."
+	@echo "  make full-check        Run every check of which .ci/run runs only a sample (many hours)."
 	@echo
 	@echo "For maintainers: benchmarks (see course/docs/performance.md)"
 	@echo "  make bench             Measure the libraries, and compare the tools with BASE=commit."
@@ -30,7 +31,7 @@ help-course: help-students
 
 .PHONY: help-course lab2.tar lab3.tar assessment gradescope
 .PHONY: starter-check handin-check page-check systems-check arm-check e2e gradescope-check
-.PHONY: gallery mutants right bench memory compare bench-porcupine
+.PHONY: gallery mutants right full-check bench memory compare bench-porcupine
 
 LINT = $(CARGO) clippy --workspace --all-targets -- -D warnings && \
   $(CARGO) clippy --package hunt-raft --package hunt-kvraft --features races \
@@ -86,6 +87,9 @@ mutants:
 
 right:
 	course/right/run
+
+full-check:
+	course/check-everything
 
 bench-porcupine:
 	@$(CARGO) run --quiet --release --package bench -- porcupine "$(PORCUPINE)"
