@@ -221,7 +221,7 @@ impl LatenessFinder<'_> {
         // If the instructor set the days late, ignore the upload's time, which may be wrong.
         let is_corrected = attempt.days_late.is_some();
         let time = attempt.submission.timestamp().filter(|_| !is_corrected);
-        let (extra_days, mut length) = match &extension.value {
+        let (extra_days, length) = match &extension.value {
             Extension::Days(1) => (Some(1), "of 1 day".to_string()),
             Extension::Days(days) => (Some(*days), format!("of {days} days")),
             Extension::Until(until) => (
@@ -239,12 +239,14 @@ impl LatenessFinder<'_> {
             (_, _, Lateness::Days(days), Some(extra)) => Lateness::Days(days.saturating_sub(extra)),
             (_, _, Lateness::Days(_), None) => {
                 attempt.needs_extension_in_days = true;
-                length += ", which needs to be in days because the lateness is,";
                 Lateness::Unknown
             }
             _ => Lateness::Unknown,
         };
         attempt.late.source += &format!(", extension {length} in {}", extension.source());
+        if attempt.needs_extension_in_days {
+            attempt.late.source += " (give it in days, because the lateness is known only in days)";
+        }
     }
 
     /// Returns how many days after the deadline `until` is, if that is a whole number.

@@ -13,6 +13,9 @@ use std::time::Duration;
 /// the failure.
 const MAX_TIME_SINCE_REQUEST: Duration = Duration::from_secs(1);
 
+pub(super) const BACK_UP_RULE: &str =
+    "after a rejection, a leader decrements nextIndex and retries (Figure 2, Leaders)";
+
 /// Returns, for each follower, the requests from the newest leader that it answered without showing
 /// a newer term.
 fn answered_requests<'a>(analysis: &'a Analysis<'_>) -> Vec<Vec<&'a RaftRpc>> {
@@ -368,11 +371,9 @@ pub(super) fn find_rejection_moving_forward(analysis: &Analysis<'_>) -> Option<D
         let summary = format!(
             "stuck follower. Leader {from} moved prevLogIndex forward when server {to} rejected it."
         );
-        let rule =
-            "after a rejection, a leader decrements nextIndex and retries (Figure 2, Leaders)";
         let index = next.index?;
         let cause = format!("leader {from} then sent it prevLogIndex {index}");
-        let diagnosis = Diagnosis::new(summary, rule)
+        let diagnosis = Diagnosis::new(summary, BACK_UP_RULE)
             .cause(next.request_event(cause).with_index(index))
             .evidence(rejected.rejection_event()?)
             .note(format!(

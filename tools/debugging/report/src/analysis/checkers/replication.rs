@@ -1,6 +1,6 @@
 //! Checkers for liveness bugs that keep entries from being replicated, committed or applied.
 
-use super::catch_up::{diagnose_wrong_rejection, may_have_prev_entry};
+use super::catch_up::{BACK_UP_RULE, diagnose_wrong_rejection, may_have_prev_entry};
 use super::diagnosis::Diagnosis;
 use super::thresholds::{
     MAX_HEARTBEAT_INTERVAL, MAX_REACTION_TIME, MIN_REPEATED_ROUNDS, MIN_REPEATED_RPCS,
@@ -53,9 +53,6 @@ fn rejection_streaks<'a>(analysis: &'a Analysis<'_>) -> impl Iterator<Item = Vec
     let streaks = ended_streaks.into_iter().chain(open_streaks.into_values());
     streaks.filter(|streak| streak.len() >= MIN_REPEATED_RPCS)
 }
-
-const BACK_UP_RULE: &str = "after a rejection, a leader decrements nextIndex and retries (Figure \
-                            2, Leaders)";
 
 /// Finds a leader that keeps sending later entries to a follower that rejects them, instead of
 /// backing up `nextIndex`.
