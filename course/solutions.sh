@@ -29,7 +29,8 @@
 #   Steps: STEPS        The steps with which `make play` runs the solution.
 #   Says: TEXT          The output of the grader, `make cost` or `make handin`, or the header of the
 #                       page of `make play`, must contain TEXT.
-#   Lacks: TEXT         The grader's output must not contain TEXT.
+#   Lacks: TEXT         The output of the grader, or of a correct solution's hunt, must not
+#                       contain TEXT.
 set -euo pipefail
 
 course=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
