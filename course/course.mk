@@ -5,6 +5,7 @@ help-course: help-students
 	@echo
 	@echo "For instructors (see course/README.md)"
 	@echo "  make lab3.tar          Build the student handout. Use lab2.tar if you assign Lab 2."
+	@echo "                         WITH_RAFT=1 includes a working Raft, also in make assessment."
 	@echo "  make assessment        Build lab3-assessment.tar for Autolab. LAB selects the part."
 	@echo "  make gradescope        Build lab3-gradescope.zip for Gradescope. LAB selects the part."
 	@echo
@@ -37,8 +38,10 @@ LINT = $(CARGO) clippy --workspace --all-targets -- -D warnings && \
     --bins --test play -- -D warnings
 DOCUMENTED = --workspace
 
+PACK_HANDOUT = course/starter/pack$(if $(call IS_ON,WITH_RAFT), --with-raft)
+
 lab2.tar lab3.tar:
-	course/starter/pack $@
+	$(PACK_HANDOUT) $@
 
 starter-check:
 	course/starter/check
@@ -62,7 +65,7 @@ HANDOUT = $(if $(filter lab2%,$(LAB_NAME)),lab2,lab3).tar
 ASSESS = $(CARGO) run --quiet --package autolab --bin assessment -- $(LAB_NAME)
 
 assessment:
-	course/starter/pack $(HANDOUT)
+	$(PACK_HANDOUT) $(HANDOUT)
 	$(ASSESS)-assessment.tar --name $(LAB_NAME) --part $(call QUERY_LAB,part) --handout $(HANDOUT) $(ASSESSMENT)
 
 gradescope:

@@ -222,8 +222,7 @@ impl GradingJob {
         }
 
         let solution = submission.solution;
-        if let Some(message) = starter::detect_unchanged_starter(&solution, &self.options.workspace)
-        {
+        if let Some(message) = starter::detect_handed_out_code(&solution, &self.options.workspace) {
             self.reject_submission(message.into());
             return Ok(None);
         }

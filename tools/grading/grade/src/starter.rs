@@ -1,7 +1,7 @@
 //! The starter code, which the grader compares with a submission and builds as a control.
 
 use anyhow::{Context, Result};
-use handin::Solution;
+use handin::{Solution, provided_raft};
 use lab::Lab;
 use std::fs;
 use std::path::Path;
@@ -25,12 +25,22 @@ pub fn read_starter(lab: Lab, workspace: &Path) -> Result<Option<Solution>> {
     Ok(Some(Solution { lab, files }))
 }
 
+/// Checks whether the code to be graded is code that the course handed out. If it is, returns a
+/// message for the student.
+pub fn detect_handed_out_code(solution: &Solution, workspace: &Path) -> Option<String> {
+    // Lab 3 may use the provided Raft, because all of its tests score the service.
+    if solution.lab == Lab::Two && provided_raft::is_used_by(solution) {
+        return Some(provided_raft::NO_POINTS_MESSAGE.to_string());
+    }
+    detect_unchanged_starter(solution, workspace)
+}
+
 /// Checks whether the submission is just the unchanged starter code. If it is, returns a message
 /// for the student.
 ///
 /// Comments and formatting are ignored. When Lab 3 is graded, `raft.rs` is ignored too, because it
 /// belongs to Lab 2. A student's workspace has no [`STARTER_DIR`], so nothing is detected there.
-pub fn detect_unchanged_starter(solution: &Solution, workspace: &Path) -> Option<String> {
+fn detect_unchanged_starter(solution: &Solution, workspace: &Path) -> Option<String> {
     let mut unchanged_files = Vec::new();
     for (file, text) in &solution.files {
         if !file.path.starts_with(solution.lab.package()) {

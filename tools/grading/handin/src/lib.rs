@@ -7,6 +7,7 @@ mod compat;
 pub mod handout;
 pub mod inline_modules;
 mod mod_declarations;
+pub mod provided_raft;
 mod solution;
 pub mod tar_writer;
 

@@ -17,7 +17,7 @@ mod thread_warning;
 use anyhow::{Context, Result, bail, ensure};
 use handin::inline_modules::read_with_inlined_modules;
 use handin::tar_writer::TarWriter;
-use handin::{Solution, handout, write_atomically};
+use handin::{Solution, handout, provided_raft, write_atomically};
 use lab::{Lab, Part, StudentFile};
 use std::fs;
 use std::io::IsTerminal;
@@ -61,7 +61,12 @@ fn pack_submission(lab_variable: &str) -> Result<()> {
     let part = selected_part.unwrap_or(Part::Lab3);
     let solution = read_solution_and_check_rules(part.lab())?;
     check_compiles(&solution)?;
-    let starter_files = handout::starter_files(Path::new(WORKSPACE_ROOT), &solution)?;
+    let mut starter_files = handout::starter_files(Path::new(WORKSPACE_ROOT), &solution)?;
+    let has_provided_raft = provided_raft::is_used_by(&solution);
+    if has_provided_raft {
+        // Part 3A needs no changes to that Raft.
+        starter_files.retain(|file| !Lab::Two.files().contains(file));
+    }
 
     let now = SystemTime::now()
         .duration_since(SystemTime::UNIX_EPOCH)?
@@ -77,7 +82,12 @@ fn pack_submission(lab_variable: &str) -> Result<()> {
     for (file, text) in &solution.files {
         println!("  {:<10} {:>7} bytes", file.name, text.len());
     }
-    warn_about_starter_code(&starter_files, part.lab());
+    warn_about_starter_code(&starter_files);
+    match part.lab() {
+        Lab::Two if has_provided_raft => println!("warning: {}", provided_raft::NO_POINTS_MESSAGE),
+        Lab::Three if !has_provided_raft => suggest_lab2_if_only_raft_is_written(&starter_files),
+        _ => {}
+    }
     thread_warning::warn_if_many_threads(cargo_command(), part);
     let lab_argument = match selected_part {
         Some(part) => format!(" LAB={part}"),
@@ -89,7 +99,7 @@ fn pack_submission(lab_variable: &str) -> Result<()> {
 }
 
 /// Warns about the packed files that still have the starter code, if there are any.
-fn warn_about_starter_code(starter_files: &[&StudentFile], lab: Lab) {
+fn warn_about_starter_code(starter_files: &[&StudentFile]) {
     if starter_files.is_empty() {
         return;
     }
@@ -97,11 +107,14 @@ fn warn_about_starter_code(starter_files: &[&StudentFile], lab: Lab) {
         println!("warning: {} is still the starter code", file.path);
     }
     println!("Check that you saved your work, and that it is in this folder.");
+}
+
+/// Prints the command that packs Lab 2, if every file of Lab 3's service is still the starter code.
+fn suggest_lab2_if_only_raft_is_written(starter_files: &[&StudentFile]) {
     let lab3_only_files = &Lab::Three.files()[Lab::Two.files().len()..];
-    if lab == Lab::Three
-        && lab3_only_files
-            .iter()
-            .all(|file| starter_files.contains(&file))
+    if lab3_only_files
+        .iter()
+        .all(|file| starter_files.contains(&file))
     {
         println!(
             "If you meant to submit Lab 2, run: {}",

@@ -24,5 +24,5 @@ mod violation;
 pub use checks::{UnsearchableExpansion, check_dep_info, check_expanded, check_source};
 pub use compat::*;
 pub use encoding::{EncodingError, decode_source};
-pub use tokens::is_same_code;
+pub use tokens::{is_same_code, tokens_without_docs_and_formatting};
 pub use violation::Violation;

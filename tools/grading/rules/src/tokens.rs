@@ -63,8 +63,8 @@ pub fn is_same_code(a: &str, b: &str) -> bool {
 }
 
 /// Returns the text of each token in `source`, leaving out doc comments, and the commas and braces
-/// that a formatter may add or remove.
-fn tokens_without_docs_and_formatting(source: &str) -> Option<Vec<String>> {
+/// that a formatter may add or remove. Returns `None` if the text has a lexical error.
+pub fn tokens_without_docs_and_formatting(source: &str) -> Option<Vec<String>> {
     let tokens = tokenize(source)?;
     let mut significant = Vec::new();
     let mut i = 0;
