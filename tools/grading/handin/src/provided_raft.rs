@@ -2,8 +2,8 @@
 //! points in Lab 2.
 //!
 //! Every handout contains this module, so it holds only a fingerprint of the code: the hashes of a
-//! sample of its token sequences. Comments and formatting do not change the fingerprint, and a small
-//! edit changes little of it.
+//! sample of its token sequences. Comments and formatting do not change the fingerprint, and a
+//! small edit changes little of it.
 
 use crate::solution::Solution;
 use lab::Lab;
