@@ -10,7 +10,7 @@
 //! Wherever Go would sleep, the network's timer schedules the next step instead.
 
 use crate::distributions;
-use crate::faults::{Departure, DepartureHook, Fate, FateCallback, Latency};
+use crate::faults::{ArrivalCallback, Departure, DepartureHook, Fate, FateCallback, Latency};
 use crate::go::{self, TaskName, Worker};
 use crate::observer::{Failure, Request, RpcReporter, Step};
 use crate::timer::{PendingOperation, Timer};
@@ -33,6 +33,8 @@ pub(crate) struct NetworkState {
     /// The test's callback that decides whether to deliver, drop or delay each message. Most tests
     /// do not set one.
     pub(crate) fate_callback: OnceLock<Box<FateCallback>>,
+    /// The test's callback that decides the same when a message arrives.
+    pub(crate) arrival_callback: OnceLock<Box<ArrivalCallback>>,
     /// Set only if the test delivers the messages itself.
     pub(crate) tap: OnceLock<Box<TapCallback>>,
 }
@@ -45,6 +47,7 @@ impl NetworkState {
             has_stalls: AtomicBool::new(false),
             departure_hook: DepartureHook::default(),
             fate_callback: OnceLock::new(),
+            arrival_callback: OnceLock::new(),
             tap: OnceLock::new(),
         }
     }
@@ -270,6 +273,16 @@ impl Call {
         }
     }
 
+    /// Asks the test's callback, if there is one, what happens to an arriving message.
+    fn choose_fate_on_arrival(&self, kind: MessageKind) -> Fate {
+        match self.net.arrival_callback.get().zip(self.reporter.rpc_id) {
+            Some((decide, id)) => {
+                decide(&self.endpoint.name, matches!(kind, MessageKind::Reply), id)
+            }
+            None => Fate::Usual,
+        }
+    }
+
     /// Tells the test's hook that a message is being sent, and returns the message's delay. Returns
     /// `None` if the message is delivered immediately.
     ///
@@ -433,9 +446,21 @@ impl PendingOperation for Call {
     const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
     fn handle_event(self: Arc<Call>, event: DelayedCallEvent) {
-        match event {
-            DelayedCallEvent::Deliver(request) => self.run_handler(request.svc_meth, request.args),
-            DelayedCallEvent::Finish(reply) => self.finish(reply),
+        let (kind, loss) = match event {
+            DelayedCallEvent::Deliver(_) => (MessageKind::Request, Failure::RequestLost),
+            DelayedCallEvent::Finish(Some(_)) => (MessageKind::Reply, Failure::ReplyLost),
+            DelayedCallEvent::Finish(None) => return self.finish(None),
+        };
+        match (self.choose_fate_on_arrival(kind), event) {
+            (Fate::Lost, _) => {
+                self.reporter.report(Step::Fails(loss));
+                self.finish(None);
+            }
+            (Fate::Late(delay) | Fate::GivenUp(delay), event) => self.schedule(delay, event),
+            (Fate::Usual, DelayedCallEvent::Deliver(request)) => {
+                self.run_handler(request.svc_meth, request.args);
+            }
+            (Fate::Usual, DelayedCallEvent::Finish(reply)) => self.finish(reply),
         }
     }
 

@@ -62,7 +62,6 @@ fn poll_pending_command(run: &TrialRun, ledger: &Ledger, started: &Started) -> b
     let Started {
         server,
         index,
-        term,
         command,
         ..
     } = *started;
@@ -71,8 +70,8 @@ fn poll_pending_command(run: &TrialRun, ledger: &Ledger, started: &Started) -> b
         let other = other.map_or("no command".to_string(), |other| other.to_string());
         on_server(server, || {
             log::info!(
-                "{command} of term {term} is lost, which Raft allows because no client was told \
-                 that it was committed. Index {index} has {other}"
+                "{command} was never committed, so Raft may lose it. Index {index} is now \
+                 committed with {other}"
             );
         });
     }

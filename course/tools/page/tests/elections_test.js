@@ -11,8 +11,8 @@ function testLinksBetweenCauseAndFailure() {
     secondVote.lane.name === "server 2" && secondVote.receiverLane.name === "server 1",
   );
   check(
-    "it is named as the cause",
-    summaryHas("This caused the failure: server 2 voted for server 1"),
+    "it is said to break a rule, but not to have caused the failure",
+    summaryHas("A rule was broken here: server 2 voted for server 1") && !summaryHas("caused"),
   );
   check(
     "the first vote is in view too",
@@ -20,7 +20,10 @@ function testLinksBetweenCauseAndFailure() {
   );
   link().click();
   check("a link leads to the failure", selectedItem() === firstItemOfKind("server 1", "failure"));
-  check("the failure has a link to its cause", link().textContent.startsWith("Caused at"));
+  check(
+    "the failure has a link to its cause",
+    link().textContent.startsWith("A rule was broken at"),
+  );
   link().click();
   check("that link selects the vote", selectedItem() === secondVote);
   pressKey("0");
@@ -35,9 +38,24 @@ function testClusterViewOpensAtTheCause() {
   byId("open-cluster").click();
   const message = document.querySelector(".message.selected");
   check("the second vote is in flight", message.title === "server 2 → server 1: vote granted");
-  const voter = document.querySelectorAll(".server-card")[2];
-  check("both votes are shown", voter.textContent.includes("term 5 · voted for 0 and 1"));
+  const voter = document.querySelectorAll(".server-label")[2];
+  check("both votes are shown", voter.textContent.includes("voted for 0 and 1"));
+  const marked = [...document.querySelectorAll(".offender .number")];
+  check("only the voter is marked", marked.map((number) => number.textContent).join() === "2");
+  check("the empty logs take no space", byId("cluster-logs").offsetHeight === 0);
+  const { clientHeight, textContent } = byId("message");
+  const lastHelpLine = textContent.split("\n").findLastIndex((line) => line.startsWith("  help:"));
+  check("the help is visible", lastHelpLine > 0 && clientHeight >= (lastHelpLine + 1) * 17);
   byId("close-cluster").click();
+}
+
+function testFailureBeforeTheBrokenRule() {
+  const failure = firstItemOfKind("server 1", "failure");
+  const { end } = failure;
+  failure.end = report.data.story[report.data.cause].t - 1500;
+  revealItem(secondVote);
+  check("no time is negative", summaryHas("something that happened 1.50 ms earlier"));
+  failure.end = end;
 }
 
 function testEventHistory() {
@@ -209,6 +227,7 @@ showTimeline();
 runTests(
   testLinksBetweenCauseAndFailure,
   testClusterViewOpensAtTheCause,
+  testFailureBeforeTheBrokenRule,
   testEventHistory,
   testRolesInferredFromRpcs,
   testCausesOfRequests,

@@ -23,7 +23,6 @@ function checkFontSizes(viewName) {
     (element) =>
       element.offsetWidth > 0 &&
       hasOwnText(element) &&
-      !element.closest(".dot") &&
       parseFloat(getComputedStyle(element).fontSize) < MIN_FONT_PIXELS,
   );
   check(`no text in the ${viewName} is too small ${tooSmall[0]?.outerHTML ?? ""}`, !tooSmall[0]);
@@ -37,7 +36,11 @@ function testOpeningView() {
   check("the caption names that event", textIn("cluster-caption").startsWith("✗"));
   const controls = byId("cluster-controls").getBoundingClientRect();
   check("the controls are in the window", controls.bottom <= window.innerHeight + 1);
-  const boxes = [...document.querySelectorAll(".server-card, .message:not(.dot), #cluster-clients")]
+  const boxes = [
+    ...document.querySelectorAll(
+      ".server-card, .server-label, .message:not(.compact), #cluster-clients",
+    ),
+  ]
     .filter((element) => !element.hidden)
     .map((element) => ({ ...element.getBoundingClientRect().toJSON(), text: element.textContent }));
   check(`no card or message covers another ${findOverlap(boxes)}`, !findOverlap(boxes));

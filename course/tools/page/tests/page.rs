@@ -40,6 +40,13 @@ const WEB_SOURCE_FOLDERS: [&str; 3] = [
     "tools/debugging/play/src",
 ];
 
+/// The environment in which a sample's times do not depend on the machine, where that is possible.
+const SIMULATED: &[(&str, &str)] = if harness::CAN_SIMULATE {
+    &[("LAB_SIM", "1"), ("LAB_SEED", "7")]
+} else {
+    &[]
+};
+
 fn find_chromium() -> PathBuf {
     let path = std::env::var_os("PATH").unwrap_or_default();
     for name in CHROMIUM_NAMES {
@@ -173,7 +180,12 @@ fn reports_of_samples_respond_to_keyboard_and_mouse() {
             include_str!("navigation_test.js"),
         ),
         ("exchanges_messages", &[], include_str!("messages_test.js")),
-        ("elects_two_leaders", &[], include_str!("elections_test.js")),
+        // On a busy machine, the sample's two votes could be too far apart to share a view.
+        (
+            "elects_two_leaders",
+            SIMULATED,
+            include_str!("elections_test.js"),
+        ),
         (
             "holds_a_lock_across_an_rpc",
             &[("SAMPLE_LIMIT", "2")],

@@ -1,47 +1,59 @@
 // The menu that opens when the user clicks a server or a message in the cluster view, or the
-// button next to a server's name in the timeline. Each of the menu's buttons adds a step.
+// button next to a server's name in the timeline. The time stands still while it is open, so that
+// the action applies to what the user sees.
 "use strict";
-(() => {
-  const { appendElement, appendButton, serverActions, messageActions } = window.play;
-  const cluster = document.getElementById("cluster");
-  const menu = appendElement(document.body, "div");
-  menu.id = "action-menu";
-  menu.hidden = true;
 
-  // The button that opened the menu, and the cluster view's time at that moment.
-  let opener = null;
-  let openedAt = null;
+// The button that opened the menu, and the cluster view's time at that moment.
+let menuOpener = null;
+let menuOpenedAt = null;
 
-  function openMenu({ detail: { server, message, button } }) {
-    const actions = message ? messageActions() : serverActions(server);
-    menu.replaceChildren();
-    appendElement(menu, "b", message ? button.title : `server ${server}`);
-    for (const { label, perform } of actions) appendButton(menu, label, perform);
-    menu.hidden = false;
-    opener = button;
-    openedAt = report.cluster.time();
-
-    // Open the menu on the side that has more room.
-    const bounds = button.getBoundingClientRect();
-    const opensRight = bounds.left < document.querySelector("main").clientWidth / 2;
-    const left = opensRight ? bounds.right + 6 : bounds.left - 6 - menu.offsetWidth;
-    const top = Math.min(bounds.top, window.innerHeight - menu.offsetHeight);
-    menu.style.left = `${Math.max(0, left)}px`;
-    menu.style.top = `${Math.max(0, top)}px`;
-    menu.querySelector("button").focus();
+function openMenu({ detail: { server, message, button } }) {
+  if (partitionSide) {
+    if (!message) toggleInPartitionSide(server);
+    return;
   }
+  const menu = byId("action-menu");
+  const actions = message ? messageActions(message) : serverActions(server);
+  menu.replaceChildren();
+  appendElement(menu, "b", message ? button.title : `server ${server}`);
+  for (const { key, label, perform } of actions) {
+    const item = appendButton(menu, label, () => {
+      closeMenu();
+      perform();
+    });
+    if (key) appendElement(item, "kbd", key);
+  }
+  menu.hidden = false;
+  menuOpener = button;
+  menuOpenedAt = cluster.time();
+  cluster.holdClock("menu", true);
 
-  cluster.addEventListener("picked", openMenu);
-  document.getElementById("timeline").addEventListener("picked", openMenu);
-  cluster.addEventListener("moved", () => {
-    if (report.cluster.time() !== openedAt) menu.hidden = true;
+  // Open the menu on the side that has more room. A message's menu leaves its link in view.
+  const bounds = button.getBoundingClientRect();
+  const opensRight = bounds.left < document.querySelector("main").clientWidth / 2;
+  const besideIt = opensRight ? bounds.right + 10 : bounds.left - 10 - menu.offsetWidth;
+  const left = message ? bounds.left : besideIt;
+  let top = message ? bounds.bottom + 10 : bounds.top;
+  if (top + menu.offsetHeight > window.innerHeight)
+    top = (message ? bounds.top - 10 : window.innerHeight) - menu.offsetHeight;
+  menu.style.left = `${Math.max(0, left)}px`;
+  menu.style.top = `${Math.max(0, top)}px`;
+  if (button.matches(":focus:not(:hover)")) menu.querySelector("button")?.focus();
+}
+
+function closeMenu() {
+  if (byId("action-menu").contains(document.activeElement)) menuOpener.focus();
+  byId("action-menu").hidden = true;
+  cluster.holdClock("menu", false);
+}
+
+function installActionMenu() {
+  byId("cluster").addEventListener("picked", openMenu);
+  byId("timeline").addEventListener("picked", openMenu);
+  byId("cluster").addEventListener("moved", () => {
+    if (cluster.time() !== menuOpenedAt) closeMenu();
   });
   window.addEventListener("pointerdown", (event) => {
-    if (!event.target.closest("#action-menu, .message")) menu.hidden = true;
+    if (!event.target.closest("#action-menu, .message")) closeMenu();
   });
-  window.addEventListener("keydown", (event) => {
-    if (event.key !== "Escape" || menu.hidden) return;
-    menu.hidden = true;
-    opener.focus();
-  });
-})();
+}

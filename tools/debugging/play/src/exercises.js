@@ -1,96 +1,132 @@
 // The menu of exercises, and the guide through the current one. exercises.json defines them.
 //
-// An exercise is a list of steps and a list of stops. A stop shows the cluster `at` a time in
-// seconds or, if it has a `message`, during the first such message from that time on. `skip`
-// passes over that many of them.
+// An exercise is a list of steps and a list of stops. A stop has these fields:
+// - `at`: its time in seconds.
+// - `text`: the lines of its text.
+// - `message`: if present, the stop shows the first such message from that time on. `skip` passes
+//   over that many of them.
+// - `branch`: if present, these steps replace the exercise's own from the time of the first one on.
+// - `shows`: what the text claims about the cluster, which depends on the student's code. It may
+//   name the `leader`, the number of `copies` of commands, and whether they are `committed`.
 "use strict";
-(() => {
-  const { appendElement, appendButton, run, openRun } = window.play;
-  const { cluster } = report;
-  const exercises = JSON.parse(document.getElementById("exercises").textContent);
-  if (!exercises.some((exercise) => exercise.test === run.test)) return;
 
-  // The user may add steps to an exercise without leaving it.
-  const current = exercises.find(
-    ({ test, steps }) => test === run.test && steps.every((step) => run.steps.includes(step)),
+const exercises = JSON.parse(byId("exercises").textContent);
+
+// Returns the current exercise, or undefined if there is none. The URL numbers them from 1.
+function currentExercise() {
+  const exercise = exercises[run.exercise - 1];
+  return exercise?.test === run.test && exercise.stops[run.stop] ? exercise : undefined;
+}
+
+function stepsForStop({ steps, stops }, stop) {
+  const { branch } = stops[stop];
+  if (!branch) return steps;
+  return [...steps.filter((step) => stepTime(step) < stepTime(branch[0])), ...branch];
+}
+
+const isScriptedRun = (exercise, stop) =>
+  run.seed === String(exercise.seed) && run.steps.join() === stepsForStop(exercise, stop).join();
+
+// Returns the first message that matches a stop, or undefined if there is none.
+function findMessage({ at, message: { from, to, label = "", isLost = false, skip = 0 } }) {
+  const time = at * MICROS_PER_SECOND;
+  const isMatch = (flight) => {
+    const { lane, receiverLane } = report.messageItem(flight.key);
+    return (
+      flight.start >= time &&
+      flight.isLost === isLost &&
+      (from ?? lane.server) === lane.server &&
+      (to ?? receiverLane.server) === receiverLane.server &&
+      cluster.messageLabel(flight.key).startsWith(label)
+    );
+  };
+  const flight = cluster.flightsBetween(time, report.data.end).filter(isMatch)[skip];
+  return report.messageItem(flight?.key);
+}
+
+// Returns whether the run has what a stop's text says.
+function isStopAsDescribed(stop) {
+  const time = stop.at * MICROS_PER_SECOND;
+  if (time > report.data.end || (stop.message && !findMessage(stop))) return false;
+  const { leader, copies = {}, committed = {} } = stop.shows ?? {};
+  const logs = cluster.logsAtTime(time);
+  const indexIn = (log, command) =>
+    1 + log.entries.findIndex((entry) => report.data.entries[entry][1] === command);
+  const holders = (command) => logs.filter((log) => indexIn(log, command) > 0);
+  const isCommitted = (command) =>
+    holders(command).some((log) => indexIn(log, command) <= log.commitIndex);
+  return (
+    (leader === undefined || cluster.serverState(leader, time).role === "leader") &&
+    Object.entries(copies).every(([command, count]) => holders(command).length === count) &&
+    Object.entries(committed).every(([command, value]) => isCommitted(command) === value)
   );
+}
 
-  const panel = document.createElement("div");
-  panel.id = "exercise";
-  document.getElementById("details").prepend(panel);
-
-  function appendMenu() {
-    const menu = appendElement(panel, "select");
-    menu.setAttribute("aria-label", "Exercise");
-    menu.append(new Option(current ? "No exercise" : "Choose an exercise…", ""));
-    exercises.forEach((exercise, index) => {
-      const isAvailable = exercise.test === run.test;
-      const hint = isAvailable ? "" : ` (make play LAB=${exercise.lab})`;
-      const option = new Option(`${index + 1}. ${exercise.title}${hint}`, index);
-      option.disabled = !isAvailable;
-      option.selected = exercise === current;
-      menu.append(option);
-    });
-    menu.addEventListener("change", () => {
-      const { steps = [], seed = run.seed } = exercises[menu.value] ?? {};
-      openRun(steps, { seed, nextCursorTime: null });
-    });
+// Shows a stop of the exercise with this number, in the run that the exercise prescribes.
+async function goToStop(number, position) {
+  const exercise = exercises[number - 1];
+  const stop = exercise.stops[position];
+  const time = stop.at * MICROS_PER_SECOND;
+  if (run.exercise === number && isScriptedRun(exercise, position) && time <= report.data.end) {
+    setStop(position);
+    showGuide();
+  } else {
+    const steps = stepsForStop(exercise, position);
+    const target = { seed: String(exercise.seed), steps, exercise: number, stop: position };
+    if (!(await changeRun(target, time))) return;
   }
-
-  // Returns the first message that matches a stop, or undefined if there is none.
-  function findMessage(time, { from, to, label = "", isLost = false, skip = 0 }) {
-    const isMatch = (flight) => {
-      const { lane, receiverLane } = report.messageItem(flight.key);
-      return (
-        flight.start >= time &&
-        flight.isLost === isLost &&
-        (from ?? lane.server) === lane.server &&
-        (to ?? receiverLane.server) === receiverLane.server &&
-        cluster.messageLabel(flight.key).startsWith(label)
-      );
-    };
-    const flight = cluster.flightsBetween(time, report.data.end).filter(isMatch)[skip];
-    return report.messageItem(flight?.key);
+  if (!cluster.isOpen()) cluster.open();
+  cluster.selectServer(null);
+  const message = stop.message && findMessage(stop);
+  if (message) {
+    report.revealItem(message);
+  } else {
+    report.clearSelection();
+    cluster.seek(time);
   }
+}
 
-  // Moves to a stop. Returns false if the message that it describes was not found.
-  function seekStop(stop) {
-    const time = stop.at * 1e6;
-    const message = stop.message && findMessage(time, stop.message);
-    if (!cluster.isOpen()) cluster.open();
-    if (message) {
-      report.revealItem(message);
-    } else {
-      report.clearSelection();
-      cluster.seek(time);
-    }
-    return Boolean(message) || !stop.message;
-  }
+function showGuide() {
+  const exercise = currentExercise();
+  const menu = byId("exercise").querySelector("select");
+  menu.value = exercise ? run.exercise : 0;
+  menu.options[0].text = exercise ? "Leave the exercise" : "Choose an exercise…";
+  byId("guide").hidden = !exercise;
+  if (!exercise) return;
+  const stop = exercise.stops[run.stop];
+  const isOnScript = isScriptedRun(exercise, run.stop);
+  let warning = "";
+  if (!isOnScript) warning = "You have changed the run, so the exercise no longer describes it.";
+  else if (!isStopAsDescribed(stop))
+    warning = "With your code, the page shows something else here.";
+  byId("question").textContent = exercise.question;
+  byId("stop-text").textContent = isOnScript ? stop.text.join(" ") : "";
+  byId("guide-warning").textContent = warning;
+  byId("stop-number").textContent = `${run.stop + 1} of ${exercise.stops.length}`;
+  byId("return-to-exercise").hidden = isOnScript;
+  byId("previous-stop").hidden = !isOnScript;
+  byId("next-stop").hidden = !isOnScript;
+  byId("previous-stop").disabled = run.stop === 0;
+  byId("next-stop").disabled = run.stop === exercise.stops.length - 1;
+}
 
-  function appendGuide({ question, stops }) {
-    appendElement(panel, "p", question, "question");
-    const controls = appendElement(panel, "p");
-    const text = appendElement(panel, "p");
-    text.setAttribute("role", "status");
-    let position = 0;
-
-    const showStop = (newPosition, { shouldSeek = true } = {}) => {
-      position = newPosition;
-      const stop = stops[position];
-      const isMissing = shouldSeek && !seekStop(stop);
-      const note = isMissing ? " (No such message was recognized. Use the event buttons.)" : "";
-      text.textContent = `${position + 1} of ${stops.length}: ${stop.text}${note}`;
-      backButton.disabled = position === 0;
-      nextButton.disabled = position === stops.length - 1;
-    };
-    const backButton = appendButton(controls, "‹ Back", () => showStop(position - 1));
-    controls.append(" ");
-    const nextButton = appendButton(controls, "Next step ›", () => showStop(position + 1));
-
-    // Stay at a failure, or at the effect of a step that the user has added.
-    showStop(0, { shouldSeek: !report.data.failed && run.steps.length === current.steps.length });
-  }
-
-  appendMenu();
-  if (current) appendGuide(current);
-})();
+function installExercises() {
+  byId("exercise").hidden = !exercises.some((exercise) => exercise.test === run.test);
+  const menu = byId("exercise").querySelector("select");
+  menu.append(new Option("", 0));
+  exercises.forEach((exercise, index) => {
+    const isAvailable = exercise.test === run.test;
+    const hint = isAvailable ? "" : ` (make play LAB=${exercise.lab})`;
+    const option = new Option(`${index + 1}. ${exercise.title}${hint}`, index + 1);
+    option.disabled = !isAvailable;
+    menu.append(option);
+  });
+  menu.addEventListener("change", () => {
+    menu.blur();
+    if (menu.value === "0") changeRun({ steps: [], exercise: 0, stop: 0 }, 0);
+    else goToStop(Number(menu.value), 0);
+  });
+  const moves = { "previous-stop": -1, "next-stop": 1, "return-to-exercise": 0 };
+  for (const [id, move] of Object.entries(moves))
+    byId(id).addEventListener("click", () => goToStop(run.exercise, run.stop + move));
+}

@@ -1,6 +1,6 @@
 //! A minimal web server that answers each authorized request with the page of a simulated run.
 
-use crate::request::read_run_request;
+use crate::request::{BadRequest, Resource, read_request};
 use crate::session::Session;
 use anyhow::{Error, Result};
 use std::io::Write;
@@ -10,6 +10,9 @@ use std::time::Duration;
 /// The time after which an unused connection is closed. Browsers open a connection in advance of
 /// the next click, and close it after about 10 s.
 const IDLE_CONNECTION_TIMEOUT: Duration = Duration::from_secs(15);
+
+const HTML: &str = "text/html";
+const PLAIN_TEXT: &str = "text/plain";
 
 /// Serves requests forever, with one thread per connection.
 pub fn serve(listener: &TcpListener, secret: &str, session: &Session) -> Result<()> {
@@ -37,26 +40,46 @@ fn handle_connection(
     if !matches!(stream.peek(&mut [0]), Ok(1)) {
         return Ok(());
     }
-    let run = match read_run_request(&mut stream, port, secret) {
-        Ok(run) => run,
-        Err(error) => return send_response(stream, "400 Bad Request", &error_page(&error)),
+    let (page, is_update) = match read_request(&mut stream, port, secret) {
+        Ok(Resource::Page(_)) if !session.binary.is_up_to_date() => {
+            return rebuild_and_reload(stream, session);
+        }
+        Ok(Resource::Page(run)) => (session.render_page(&run), false),
+        Ok(Resource::Update(run)) => (session.render_page(&run), true),
+        Ok(Resource::BuildId) => {
+            let id = session.build_id().unwrap_or_default();
+            return send_response(stream, "200 OK", PLAIN_TEXT, &id);
+        }
+        Err(BadRequest { error, is_update }) => {
+            return send_error(stream, "400 Bad Request", &error, is_update);
+        }
     };
-    if !session.binary.is_up_to_date() {
-        return rebuild_and_reload(stream, session);
-    }
-    match session.render_page(&run) {
-        Ok(page) => send_response(stream, "200 OK", &page),
-        Err(error) => send_response(stream, "500 Internal Server Error", &error_page(&error)),
+    match page {
+        Ok(page) => send_response(stream, "200 OK", HTML, &page),
+        Err(error) => send_error(stream, "500 Internal Server Error", &error, is_update),
     }
 }
 
-fn send_response(mut stream: TcpStream, status: &str, body: &str) -> Result<()> {
-    send_headers(&mut stream, status, Some(body.len()))?;
+fn send_error(stream: TcpStream, status: &str, error: &Error, is_update: bool) -> Result<()> {
+    if is_update {
+        send_response(stream, status, PLAIN_TEXT, &format!("{error:#}"))
+    } else {
+        send_response(stream, status, HTML, &error_page(error))
+    }
+}
+
+fn send_response(mut stream: TcpStream, status: &str, media_type: &str, body: &str) -> Result<()> {
+    send_headers(&mut stream, status, media_type, Some(body.len()))?;
     stream.write_all(body.as_bytes())?;
     Ok(())
 }
 
-fn send_headers(stream: &mut TcpStream, status: &str, body_bytes: Option<usize>) -> Result<()> {
+fn send_headers(
+    stream: &mut TcpStream,
+    status: &str,
+    media_type: &str,
+    body_bytes: Option<usize>,
+) -> Result<()> {
     let content_length = match body_bytes {
         Some(bytes) => format!("Content-Length: {bytes}\r\n"),
         None => String::new(),
@@ -64,14 +87,14 @@ fn send_headers(stream: &mut TcpStream, status: &str, body_bytes: Option<usize>)
     write!(
         stream,
         "HTTP/1.1 {status}\r\n\
-         Content-Type: text/html; charset=utf-8\r\n\
+         Content-Type: {media_type}; charset=utf-8\r\n\
          {content_length}\
          Connection: close\r\n\
          Cache-Control: no-store\r\n\
          Referrer-Policy: no-referrer\r\n\
          X-Content-Type-Options: nosniff\r\n\
          Content-Security-Policy: default-src 'none'; script-src 'unsafe-inline'; \
-         style-src 'unsafe-inline'; frame-ancestors 'none'\r\n\
+         style-src 'unsafe-inline'; connect-src 'self'; frame-ancestors 'none'\r\n\
          \r\n"
     )?;
     Ok(())
@@ -82,7 +105,7 @@ fn send_headers(stream: &mut TcpStream, status: &str, body_bytes: Option<usize>)
 /// The page is sent in two parts. The second part follows the build, and either reloads the URL or
 /// shows the compiler's errors.
 fn rebuild_and_reload(mut stream: TcpStream, session: &Session) -> Result<()> {
-    send_headers(&mut stream, "200 OK", None)?;
+    send_headers(&mut stream, "200 OK", HTML, None)?;
     write!(stream, "{}", include_str!("building.html"))?;
     stream.flush()?;
     match session.binary.build() {
@@ -105,7 +128,7 @@ fn error_page(error: &Error) -> String {
         "<!DOCTYPE html><html lang=\"en\"><meta charset=\"utf-8\"><title>make play</title>\
          <style>:root {{ color-scheme: light dark }} pre {{ white-space: pre-wrap }}</style>\
          <pre>{text}</pre>\
-         <p>Use the browser's back button, or fix your code and reload this page.</html>"
+         <p>When you have corrected this, reload the page.</html>"
     )
 }
 

@@ -5,7 +5,7 @@
 //! checked as well, so that other web pages in the same browser cannot make requests.
 
 use crate::session::RunParameters;
-use anyhow::{Context, Result, ensure};
+use anyhow::{Context, Error, Result, bail, ensure};
 use httparse::Request;
 use std::io::Read;
 use std::net::TcpStream;
@@ -17,11 +17,45 @@ const MAX_REQUEST_BYTES: usize = 32 << 10;
 /// The time that a browser may take to finish a request that it has begun to send.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Reads a request up to the end of its headers, and returns the run that it asks for.
+const WRONG_URL: &str = "wrong URL. Use the one that `make play` printed.";
+
+/// Something that the browser asks for.
+pub enum Resource {
+    /// The page that shows a run.
+    Page(RunParameters),
+    /// The same page, for a script that takes the run's data from it. Errors are plain text.
+    Update(RunParameters),
+    /// The ID of the current build, by which a page notices that the student's code has changed.
+    BuildId,
+}
+
+/// A request that was rejected.
+pub struct BadRequest {
+    pub error: Error,
+    /// Whether the request came from the page's script, which shows the error in the page.
+    pub is_update: bool,
+}
+
+/// Reads a request up to the end of its headers, and returns what it asks for.
 ///
 /// # Errors
 /// Fails if the request is malformed, too long or not authorized, or if it arrives too slowly.
-pub fn read_run_request(stream: &mut TcpStream, port: u16, secret: &str) -> Result<RunParameters> {
+pub fn read_request(
+    stream: &mut TcpStream,
+    port: u16,
+    secret: &str,
+) -> Result<Resource, BadRequest> {
+    let target = read_authorized_target(stream, port, secret);
+    let is_update = target
+        .as_ref()
+        .is_ok_and(|target| target.starts_with("update?"));
+    target
+        .and_then(|target| parse_target(&target))
+        .map_err(|error| BadRequest { error, is_update })
+}
+
+/// Reads and authorizes a request, and returns the part of its URL after the secret token.
+fn read_authorized_target(stream: &mut TcpStream, port: u16, secret: &str) -> Result<String> {
     let mut received = Vec::new();
     let deadline = Instant::now() + REQUEST_TIMEOUT;
     loop {
@@ -38,7 +72,7 @@ pub fn read_run_request(stream: &mut TcpStream, port: u16, secret: &str) -> Resu
         let status = request.parse(&received).context("invalid HTTP request")?;
         if status.is_complete() {
             check_request_origin(&request, port)?;
-            return parse_run_request(&request, secret);
+            return strip_secret(&request, secret);
         }
         ensure!(
             bytes_read > 0 && received.len() <= MAX_REQUEST_BYTES,
@@ -76,15 +110,29 @@ fn header_value<'a>(request: &Request<'_, 'a>, name: &str) -> Option<&'a str> {
     Some(std::str::from_utf8(header.value).unwrap_or_default())
 }
 
-/// Checks the secret token and the method, and parses the query.
-fn parse_run_request(request: &Request<'_, '_>, secret: &str) -> Result<RunParameters> {
-    let query = request
+/// Checks the secret token and the method, and returns the rest of the URL.
+fn strip_secret(request: &Request<'_, '_>, secret: &str) -> Result<String> {
+    let target = request
         .path
         .unwrap_or_default()
         .strip_prefix(&format!("/{secret}/"))
-        .context("wrong URL. Use the one that `make play` printed.")?;
+        .context(WRONG_URL)?;
     let method = request.method.unwrap_or_default();
     ensure!(method == "GET", "{method} is not supported, only GET");
+    Ok(target.to_string())
+}
+
+fn parse_target(target: &str) -> Result<Resource> {
+    let (path, query) = target.split_once('?').unwrap_or((target, ""));
+    Ok(match path {
+        "" => Resource::Page(parse_run(query)?),
+        "update" => Resource::Update(parse_run(query)?),
+        "build" => Resource::BuildId,
+        _ => bail!(WRONG_URL),
+    })
+}
+
+fn parse_run(query: &str) -> Result<RunParameters> {
     let seed = query_value(query, "seed");
     Ok(RunParameters {
         seed: seed
@@ -97,7 +145,6 @@ fn parse_run_request(request: &Request<'_, '_>, secret: &str) -> Result<RunParam
 /// Returns the decoded value of a query parameter, or an empty string if it is missing.
 fn query_value(query: &str, name: &str) -> String {
     query
-        .trim_start_matches('?')
         .split('&')
         .filter_map(|pair| pair.split_once('='))
         .find(|(key, _)| *key == name)

@@ -10,10 +10,24 @@ use serde_json::json;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::time::Duration;
+use std::time::{Duration, UNIX_EPOCH};
 
 /// The real time that one run may take. The simulator itself stops a stuck run after 10 s.
 const RUN_TIMEOUT: Duration = Duration::from_secs(60);
+
+/// The script of the controls. Its files share one closure, and only the last one changes the page
+/// when it is loaded.
+const CONTROLS_SCRIPT: &str = concat!(
+    "(() => {\n",
+    include_str!("runs.js"),
+    include_str!("actions.js"),
+    include_str!("action_menu.js"),
+    include_str!("steps_panel.js"),
+    include_str!("step_bar.js"),
+    include_str!("exercises.js"),
+    include_str!("page.js"),
+    "})();\n",
+);
 
 /// The inputs that determine a run. They are stored in the page's URL.
 #[derive(Clone, Debug, PartialEq)]
@@ -127,6 +141,17 @@ impl Session {
         Ok(report.replace("</html>", &format!("{}\n</html>", self.controls_html(run))))
     }
 
+    /// Returns a text that changes with each build of the student's code, or `None` if the code has
+    /// changed since the last build.
+    pub fn build_id(&self) -> Option<String> {
+        if !self.binary.is_up_to_date() {
+            return None;
+        }
+        let executable = fs::metadata(self.binary.build().ok()?).ok()?;
+        let built_at = executable.modified().ok()?.duration_since(UNIX_EPOCH);
+        Some(built_at.ok()?.as_nanos().to_string())
+    }
+
     /// Simulates a run, and returns the HTML of its report whether it passed or failed.
     fn simulate(&self, run: &RunParameters) -> Result<String> {
         let mut command = Command::new(self.binary.build()?);
@@ -184,7 +209,7 @@ impl Session {
     }
 
     /// Returns the HTML that adds the fault-injection controls to a report. It consists of a style
-    /// sheet, the run's settings and the exercises as JSON, and a script.
+    /// sheet, the run's settings and the exercises as JSON, the elements and a script.
     fn controls_html(&self, run: &RunParameters) -> String {
         let steps: Vec<String> = run
             .steps
@@ -205,17 +230,18 @@ impl Session {
             "test": self.test,
             "isLabTest": matches!(self.mode, SessionMode::LabTest),
             "commands": commands,
+            // Only an idle cluster runs for as long as its steps say.
+            "isExtensible": matches!(self.mode, SessionMode::IdleCluster),
+            "build": self.build_id(),
         });
         format!(
             "<style>{}</style>\n\
              <script type=\"application/json\" id=\"play\">{settings}</script>\n\
              <script type=\"application/json\" id=\"exercises\">{}</script>\n\
-             <script>{}{}{}</script>",
+             {}<script>{CONTROLS_SCRIPT}</script>",
             include_str!("page.css"),
             include_str!("exercises.json"),
-            include_str!("page.js"),
-            include_str!("action_menu.js"),
-            include_str!("exercises.js"),
+            include_str!("controls.html"),
         )
     }
 }

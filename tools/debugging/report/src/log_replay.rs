@@ -7,6 +7,9 @@
 //! - A follower that accepts AppendEntries has changed its log as Figure 2 prescribes.
 //! - A follower that rejects AppendEntries of its own term lacks the entry at `prevLogIndex`.
 //! - A snapshot covers the committed entries that are missing from the state persisted with it.
+//! - A restart keeps the log, unless the server later shows that it lacks some of those entries.
+//! - A leader has committed what it applies or announces. If applies are not recorded, it has also
+//!   committed an entry of its term once it has received the acknowledgments of a majority.
 //!
 //! Everything else is shown as unknown. After a request that cannot be decoded, or that is never
 //! answered, only the entries that the server has applied are certain.
@@ -14,13 +17,16 @@
 mod entry_table;
 #[cfg(test)]
 mod model_tests;
+mod progress;
 mod saved_snapshots;
 mod server_log;
 
 use crate::analysis::inference::Analysis;
-use crate::analysis::raft_rpc::RaftRpc;
-use crate::analysis::server_events::ServerEventKind;
+use crate::analysis::raft_rpc::{RaftRpc, RpcKind};
+use crate::analysis::server_events::{ServerEvent, ServerEventKind};
 use entry_table::{EntryId, EntryTable};
+pub(crate) use progress::ProgressChange;
+use progress::ProgressTracker;
 use record::{CommandStage, SnapshotSave};
 pub(crate) use saved_snapshots::EncodedCommands;
 use saved_snapshots::{is_from_leader, possible_snapshot_rpcs};
@@ -36,6 +42,8 @@ pub(crate) struct ReplayedLogs<'a> {
     pub(crate) entries: Vec<(Option<u64>, &'a str)>,
     /// The changes to the logs, in chronological order.
     pub(crate) changes: Vec<LogChange>,
+    /// The changes to the leaders' views of their followers, in chronological order.
+    pub(crate) progress: Vec<ProgressChange>,
     /// The reasons why parts of the logs are unknown, as hints for the student.
     pub(crate) warnings: Vec<String>,
     /// Whether a server persisted a snapshot whose last index is unknown.
@@ -74,11 +82,42 @@ pub(crate) fn replay_logs<'a>(
     analysis: &'a Analysis<'_>,
     commands: &EncodedCommands,
 ) -> ReplayedLogs<'a> {
+    let mut replay = replay_events(analysis, commands, Losses::new());
+    if !replay.losses.is_empty() {
+        // A loss shows only some time after the restart, so replay again with that knowledge.
+        replay = replay_events(analysis, commands, replay.losses);
+    }
+
+    let mut warnings: Vec<String> = analysis.gaps.iter().map(ToString::to_string).collect();
+    if !replay.indexes_are_usable {
+        warnings
+            .push("The log indexes in RPCs differ from those that start() returned".to_string());
+    }
+    ReplayedLogs {
+        entries: replay.entry_table.into_entries(),
+        changes: replay.changes,
+        progress: replay.progress.changes,
+        warnings,
+        has_unclear_snapshots: replay.has_unclear_snapshots,
+    }
+}
+
+/// The first entry that a server lacked after a restart, keyed by the server and the number of
+/// times that it had been started.
+type Losses = HashMap<(usize, usize), u64>;
+
+fn replay_events<'a>(
+    analysis: &'a Analysis<'_>,
+    commands: &EncodedCommands,
+    losses: Losses,
+) -> LogReplay<'a> {
     let cluster = &analysis.servers;
     let mut replay = LogReplay {
         entry_table: EntryTable::new(),
         logs: (0..cluster.count).map(|_| ServerLog::default()).collect(),
         in_flight: HashMap::new(),
+        progress: ProgressTracker::default(),
+        losses,
         indexes_are_usable: analysis.indexes_match_tests(),
         starts_are_recorded: cluster.marks.iter().any(|event| !event.is_applied()),
         changes: Vec::new(),
@@ -94,24 +133,13 @@ pub(crate) fn replay_logs<'a>(
             replay.apply_snapshot_save(save, commands);
         }
         replay.change_log(event.at, event.server, |replay, log| {
-            replay.apply_event(log, event.kind);
+            replay.apply_event(log, event);
         });
     }
     for save in saves {
         replay.apply_snapshot_save(save, commands);
     }
-
-    let mut warnings: Vec<String> = analysis.gaps.iter().map(ToString::to_string).collect();
-    if !replay.indexes_are_usable {
-        warnings
-            .push("The log indexes in RPCs differ from those that start() returned".to_string());
-    }
-    ReplayedLogs {
-        entries: replay.entry_table.into_entries(),
-        changes: replay.changes,
-        warnings,
-        has_unclear_snapshots: replay.has_unclear_snapshots,
-    }
+    replay
 }
 
 /// The state of a reconstruction that is in progress.
@@ -121,6 +149,8 @@ struct LogReplay<'a> {
     /// The entries in each request that has not been handled yet, by RPC number. They are stored
     /// because the sender's log may change in the meantime.
     in_flight: HashMap<usize, SentEntries>,
+    progress: ProgressTracker,
+    losses: Losses,
     /// Whether the indexes in RPCs match those that the tests see. If not, there is no way to know
     /// which entries they refer to.
     indexes_are_usable: bool,
@@ -143,6 +173,11 @@ impl<'a> LogReplay<'a> {
         let old_summary = log.summary();
         log.start_tracking_changes();
         change(self, &mut log);
+        if let Some(index) = log.take_lost_index() {
+            let first_lost = self.losses.entry((server, log.start_count()));
+            let first_lost = first_lost.or_insert(index);
+            *first_lost = index.min(*first_lost);
+        }
         let summary = log.summary();
         if summary != old_summary || !log.changed_entries().is_empty() {
             self.changes.push(LogChange {
@@ -167,18 +202,19 @@ impl<'a> LogReplay<'a> {
     }
 
     /// Updates a server's log for one of that server's events.
-    fn apply_event(&mut self, log: &mut ServerLog, event: ServerEventKind<'a>) {
-        match event {
+    fn apply_event(&mut self, log: &mut ServerLog, event: &ServerEvent<'a>) {
+        match event.kind {
             ServerEventKind::Crashed => {}
-            ServerEventKind::Started => log.on_restart(),
+            ServerEventKind::Started => {
+                let next_start = (event.server, log.start_count() + 1);
+                log.on_restart(self.losses.get(&next_start).copied());
+            }
             ServerEventKind::Command(command) => match command.step {
                 CommandStage::Started(term) => log.on_start(command, term, &mut self.entry_table),
                 CommandStage::Applied => log.on_apply(command, &mut self.entry_table),
             },
             ServerEventKind::SentRequest(rpc) => self.apply_sent_request(log, rpc),
-            ServerEventKind::ReceivedReply(rpc) => {
-                log.on_reply_received(rpc, &self.logs, &self.entry_table);
-            }
+            ServerEventKind::ReceivedReply(rpc) => self.apply_received_reply(log, rpc, event.at),
             // A request takes effect when it is answered or, if it never is, when it arrives.
             ServerEventKind::ReceivedRequest(rpc) if rpc.receiver_incarnation.is_some() => {}
             ServerEventKind::ReceivedRequest(rpc) | ServerEventKind::SentReply(rpc) => {
@@ -191,9 +227,45 @@ impl<'a> LogReplay<'a> {
         if let Some(prev_index) = self.usable_prev_index(rpc) {
             let sent = log.on_request_sent(rpc, prev_index, &mut self.entry_table);
             self.in_flight.insert(rpc.number, sent);
+            self.progress.on_request_sent(rpc, prev_index);
+        } else if matches!(rpc.kind, RpcKind::Vote | RpcKind::PreVote) {
+            if let Some(last_index) = rpc.index.filter(|_| self.indexes_are_usable) {
+                log.on_vote_requested(last_index);
+            }
         } else if rpc.may_carry_entries() && (log.is_empty() || !self.starts_are_recorded) {
             // The sender may have entries, but their indexes are unknown.
             log.mark_length_unknown();
+        }
+    }
+
+    fn apply_received_reply(&mut self, log: &mut ServerLog, rpc: &RaftRpc, at: Duration) {
+        let Some(prev_index) = self.usable_prev_index(rpc) else {
+            return;
+        };
+        if rpc.is_rejected() {
+            self.progress.on_rejected(rpc, at);
+            return;
+        }
+        let acknowledged = match rpc.kind {
+            RpcKind::Snapshot => {
+                (rpc.reply_term == rpc.term && !rpc.is_snapshot_chunk).then_some(prev_index)
+            }
+            // Some solutions skip the consistency check for a heartbeat.
+            _ if rpc.entry_count == Some(0) && rpc.is_accepted() => {
+                let follower = self.logs.get(rpc.to);
+                let is_match = follower.is_some_and(|other| other.shares_entry(log, prev_index));
+                is_match.then_some(prev_index)
+            }
+            _ => rpc.confirmed_index(),
+        };
+        let Some(index) = acknowledged else {
+            return;
+        };
+        self.progress.on_acknowledged(rpc, at, index);
+        if !self.starts_are_recorded
+            && let Some(index) = self.progress.majority_index(rpc, self.logs.len())
+        {
+            log.on_majority_acknowledged(index, rpc.term, &self.entry_table);
         }
     }
 
@@ -280,6 +352,24 @@ mod tests {
     }
 
     #[test]
+    fn leader_commits_when_the_acknowledgments_of_a_majority_have_reached_it() {
+        // All four followers have the entry at 11 ms, but their replies take different times.
+        let mut recording = recording_from_script(
+            "10 0>1 append 1 0/0 [1] yes; 10 0>2 append 1 0/0 [1] yes; \
+             10 0>3 append 1 0/0 [1] yes; 10 0>4 append 1 0/0 [1] yes",
+        );
+        recording.servers.count = 5;
+        for (rpc, millis) in recording.rpcs.iter_mut().zip([20, 30, 40, 50]) {
+            rpc.ended = Some(Duration::from_millis(millis));
+        }
+        let changes = replay_logs(&Analysis::new(&recording), &EncodedCommands::default()).changes;
+        let commit = changes
+            .iter()
+            .find(|change| change.summary.commit_index == 1);
+        assert_eq!(commit.map(|change| change.at_micros), Some(30_000));
+    }
+
+    #[test]
     fn follower_log_is_reconstructed_from_rpcs() {
         // A second leader overwrites the entries from index 2 onward. Its stale request at 40 ms
         // removes nothing. After a restart, the follower lacks an entry that it had acknowledged.
@@ -301,8 +391,7 @@ mod tests {
             [11000, 2, 0, [1, 2, 3], 0, 1, 0, 0],
             [31000, 2, 1, [5, 4], 0, 1, 0, 0],
             [41000, 2, 3, [], 0, 2, 0, 0],
-            [50000, 2, 3, [], 0, 0, 0, 0],
-            [61000, 2, 2, [], 0, 0, 0, 1],
+            [50000, 2, 2, [], 0, 0, 0, 1],
             [71000, 2, 2, [0, 0, 0, 6], 6, 6, 6, 0],
             [81000, 2, 6, [7], 6, 7, 6, 0]
         ]);

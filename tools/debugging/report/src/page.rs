@@ -12,7 +12,7 @@ mod script;
 use crate::analysis::client_requests;
 use crate::analysis::event::{Anchor, Event};
 use crate::analysis::inference::Analysis;
-use crate::log_replay::{EncodedCommands, LogChange, replay_logs};
+use crate::log_replay::{EncodedCommands, LogChange, ProgressChange, replay_logs};
 use crate::report_input::ReportInput;
 use lanes::{Lane, build_lanes, to_micros};
 use record::{Counterexample, Focus, LogBuffer};
@@ -110,6 +110,7 @@ fn report_json(
         .map(|(id, client)| (id.to_string(), client))
         .collect();
     let events = &input.story.events;
+    let diagnosis = input.story.diagnosis.as_ref();
     let counterexamples = &analysis.servers.findings;
     let commands = record::with_rpcs(|rpcs, _| EncodedCommands::new(analysis, rpcs));
     let logs = replay_logs(analysis, &commands);
@@ -126,14 +127,20 @@ fn report_json(
         // The event history, and the number of earlier events that it omits.
         "story": events.iter().map(event_json).collect::<Vec<Value>>(),
         "storyLeftOut": input.story.omitted_events,
-        // The index in "story" of the event that caused the failure, or null.
+        // The index in "story" of the event that the diagnosis points to, or null. The recording
+        // shows that this event broke "rule", but not that the test would have passed without it.
         "cause": events.iter().position(|event| event.is_cause),
+        "rule": diagnosis.map(|diagnosis| diagnosis.rule),
+        // The server that the diagnosis blames, or null.
+        "offender": diagnosis.and_then(|diagnosis| blamed_server(&diagnosis.summary)),
         "lanes": lanes,
         // The Raft logs: all distinct entries as [term, command], the changes to each server's
         // log, and the reasons why parts of the logs are unknown.
         "entries": logs.entries,
         "logs": logs.changes.iter().map(LogChange::to_json).collect::<Vec<Value>>(),
         "unclear": logs.warnings,
+        // The changes to the leaders' nextIndex and matchIndex.
+        "progress": logs.progress.iter().map(ProgressChange::to_json).collect::<Vec<Value>>(),
         // Whether a snapshot may cover committed entries that "logs" still shows.
         "hasUnclearSnapshots": logs.has_unclear_snapshots,
         // The initial text of the search box.
@@ -143,6 +150,18 @@ fn report_json(
         "findings": counterexamples.iter().map(counterexample_json).collect::<Vec<Value>>(),
         "messages": rpc_table,
     })
+}
+
+/// Returns the server at fault, if the summary of a diagnosis names one. A summary is the kind of
+/// bug, and then a sentence that starts with whatever is at fault.
+fn blamed_server(summary: &str) -> Option<usize> {
+    let (_, sentence) = summary.split_once(". ")?;
+    let (noun, rest) = sentence.split_once(' ')?;
+    let number = rest.split(|c: char| !c.is_ascii_digit()).next()?;
+    number
+        .parse()
+        .ok()
+        .filter(|_| matches!(noun, "Server" | "Leader"))
 }
 
 fn counterexample_json(counterexample: &Counterexample) -> Value {
@@ -250,4 +269,21 @@ fn collect_remarks(
         ));
     }
     remarks
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_subject_of_a_diagnosis_is_blamed() {
+        for (summary, server) in [
+            ("double vote. Server 4 voted for two candidates.", Some(4)),
+            ("stuck. Leader 12's requests to server 1 repeat.", Some(12)),
+            ("early return. A clerk ignored server 2.", None),
+            ("lost entry. Entry 3 is missing on server 1.", None),
+        ] {
+            assert_eq!(blamed_server(summary), server, "{summary}");
+        }
+    }
 }

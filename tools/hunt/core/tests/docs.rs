@@ -45,7 +45,7 @@ fn play_manual_lists_every_step() {
 
 #[test]
 fn play_page_has_a_button_for_every_step() {
-    let script = read_workspace_file("tools/debugging/play/src/page.js");
+    let script = read_workspace_file("tools/debugging/play/src/actions.js");
     let has_button = |verb: &str| {
         ["\"", "`", "\" ", " : \""]
             .iter()
@@ -59,6 +59,6 @@ fn play_page_has_a_button_for_every_step() {
         .collect();
     assert!(
         missing.is_empty(),
-        "tools/debugging/play/src/page.js has no button for {missing:?}"
+        "tools/debugging/play/src/actions.js has no button for {missing:?}"
     );
 }

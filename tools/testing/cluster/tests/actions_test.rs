@@ -49,7 +49,7 @@ fn example_step(form: &str) -> String {
         "N" => servers.next().expect("the range is unbounded").to_string(),
         "FROM" | "COMMAND" => "1".to_string(),
         "TO" => "2".to_string(),
-        "CLIENT" => "0".to_string(),
+        "CLIENT" | "ID" => "0".to_string(),
         "SECONDS" => STEP_DURATION.as_secs_f64().to_string(),
         _ => word.to_lowercase(),
     };
@@ -158,12 +158,50 @@ fn has_effect(cluster: &Arc<Cluster<EchoDriver>>, action: &Action) -> bool {
                 }
             }
         }
-        Action::Decide(..) => unreachable!("the example has two servers"),
+        Action::Intercept(Endpoint::Server(from), Endpoint::Server(to), fate, _) => {
+            intercepts_only_the_named_request(cluster, *from, *to, *fate)
+        }
         // The cluster leaves these to the test that owns the clients.
         Action::Start(..) | Action::Operate(..) => !cluster.perform(action),
+        Action::Decide(..) | Action::Intercept(..) => unreachable!("the example has two servers"),
         // These matter only to the code that runs the steps.
         Action::Servers(_) | Action::Wait => cluster.perform(action),
     }
+}
+
+/// Sends three requests, one second apart. One step names the second request, and another has the
+/// ID of the third but the wrong time.
+fn intercepts_only_the_named_request(
+    cluster: &Cluster<EchoDriver>,
+    from: usize,
+    to: usize,
+    fate: Fate,
+) -> bool {
+    let latency = Duration::from_millis(1);
+    cluster.net.latency(Latency {
+        usual: Some(latency..=latency),
+        ..Latency::default()
+    });
+    record::record_rpcs();
+    let first_id = record::with_rpcs(|rpcs, _| rpcs.iter().len() as u64);
+    let second = harness::elapsed().as_secs() + 2;
+    let action = |id| Action::Intercept(Endpoint::Server(from), Endpoint::Server(to), fate, id);
+    let steps = format!(
+        "{second} {}; {second} {}",
+        action(first_id + 2),
+        action(first_id + 1)
+    );
+    cluster.intercept_named_messages(&steps.parse().expect("the steps are valid"));
+    let is_affected_at = |seconds| {
+        sleep(Duration::from_secs(seconds) - harness::elapsed());
+        let round_trip = time_rpc(cluster, from, to);
+        assert_eq!(
+            round_trip.is_none(),
+            fate == Fate::Lost && seconds == second
+        );
+        round_trip.is_none_or(|time| time >= STEP_DURATION)
+    };
+    [second - 1, second, second + 1].map(is_affected_at) == [false, true, false]
 }
 
 /// Sends an RPC between two servers. Returns its round-trip time, or `None` if it fails.

@@ -35,7 +35,9 @@ pub mod acts {
 
     #[doc(hidden)]
     #[deprecated(note = "renamed to `STEP_SYNTAX`")]
-    pub const FORMS: [&str; 26] = crate::actions::STEP_SYNTAX;
+    pub const FORMS: [&str; 26] = *crate::actions::STEP_SYNTAX
+        .first_chunk()
+        .expect("new forms are added at the end");
 }
 
 #[doc(hidden)]

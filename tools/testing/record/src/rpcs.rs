@@ -309,6 +309,12 @@ impl RecordedRpcs {
         }
     }
 
+    /// Returns the RPC with this ID, unless it was dropped.
+    pub fn get(&self, id: u64) -> Option<&Rpc> {
+        let index = usize::try_from(id.checked_sub(self.first_id)?).ok()?;
+        self.rpcs.get(index)
+    }
+
     fn get_mut(&mut self, id: u64) -> Option<&mut Rpc> {
         let index = usize::try_from(id.checked_sub(self.first_id)?).ok()?;
         self.rpcs.get_mut(index)

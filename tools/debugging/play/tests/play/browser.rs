@@ -1,165 +1,101 @@
-//! Tests the controls of `make play` in headless Chromium.
+//! Tests the page of `make play` in headless Chromium, with the real mouse and keyboard.
 //!
-//! The browser reaches `play` through a proxy that adds a test script to each page. When the script
-//! has finished, it reports its results by navigating to `/results/...`.
+//! `PLAY_ROUNDS=N` makes the random tests N times as long, and `PLAY_SCREENSHOTS=FOLDER` saves each
+//! scene of the lecture and the exercises. `course/check play` runs some of these tests on other
+//! solutions. The tests in [`in_copy`] work only there.
 
+use crate::chromium::Chromium;
 use crate::play_process::PlayProcess;
-use std::io::{self, BufRead, BufReader, Read, Write};
-use std::net::{Shutdown, TcpListener, TcpStream};
-use std::path::Path;
-use std::process::{Child, Command, Stdio};
-use std::sync::mpsc::{self, Sender};
-use std::time::Duration;
 
-/// The time that one test script may take.
-const SCRIPT_TIMEOUT: Duration = Duration::from_secs(120);
+const LAPTOP: (u32, u32) = (1280, 720);
+const PROJECTOR: (u32, u32) = (1920, 1080);
 
-#[test]
-#[ignore = "needs chromium; make page-check runs it"]
-fn controls_add_each_kind_of_step_in_a_browser() {
-    assert_script_passes("2", include_str!("lab2_interactions.js"));
-    assert_script_passes("2", include_str!("cluster_interactions.js"));
-    assert_script_passes("3A", include_str!("lab3_interactions.js"));
-}
-
-#[test]
-#[ignore = "needs chromium; make page-check runs it"]
-fn exercises_show_what_their_text_says() {
-    assert_script_passes("2", include_str!("lab2_exercises.js"));
-    assert_script_passes("3B", include_str!("lab3_exercises.js"));
-}
-
-#[test]
-#[ignore = "needs chromium; make page-check runs it"]
-fn walk_from_the_manual_shows_the_lost_command() {
-    assert_script_passes("2", include_str!("walk_interactions.js"));
-}
-
-/// Runs a list of interactions on the pages for a part of the lab, and asserts that all succeed.
-fn assert_script_passes(lab: &str, interactions: &str) {
+/// Starts `play` for a part of the lab, and opens its page.
+fn open_page(lab: &str, size: (u32, u32)) -> (PlayProcess, Chromium) {
     let play = PlayProcess::start(&["--lab", lab]);
-    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-    let url = format!("http://{}{}", listener.local_addr().unwrap(), play.path);
-    let (results_sender, results_receiver) = mpsc::channel();
-    let proxy = ScriptInjectingProxy {
-        play_port: play.port,
-        script: format!(
-            "{}{}{interactions}",
-            include_str!("browser_driver.js"),
-            include_str!("cluster_support.js")
-        ),
-        results_sender,
-    };
-    std::thread::spawn(move || proxy.serve(&listener));
-
-    let profile = tempfile::tempdir().unwrap();
-    let mut browser = start_chromium(&url, profile.path());
-    let results = results_receiver.recv_timeout(SCRIPT_TIMEOUT);
-    browser.kill().unwrap();
-    browser.wait().unwrap();
-    // This can fail, because the browser's child processes may still be writing to the folder.
-    let _ = profile.close();
-
-    let results = results.expect("the test script should report its results");
-    println!("{results}");
-    assert!(
-        results.ends_with("\nend") && !results.contains("FAILED"),
-        "{results}"
-    );
+    let mut browser = Chromium::start(size);
+    browser.open(&format!("http://127.0.0.1:{}{}", play.port, play.path));
+    (play, browser)
 }
 
-fn start_chromium(url: &str, profile_folder: &Path) -> Child {
-    Command::new("chromium")
-        .args([
-            "--headless",
-            // Chromium's sandbox does not work for root. The browser opens only our own pages.
-            "--no-sandbox",
-            "--disable-gpu",
-            "--disable-quic",
-            "--no-first-run",
-            "--disable-background-networking",
-            "--disable-component-update",
-            "--disable-sync",
-            "--window-size=1280,800",
-        ])
-        .arg(format!("--user-data-dir={}", profile_folder.display()))
-        .arg(url)
-        .stdout(Stdio::null())
-        .stderr(Stdio::null())
-        .spawn()
-        .unwrap()
+fn run_scripts(lab: &str, size: (u32, u32), scripts: &[&str]) {
+    let (_play, mut browser) = open_page(lab, size);
+    for script in scripts {
+        browser.run_script(script);
+    }
 }
 
-/// An HTTP proxy that adds a test script to each page from `play`, and collects its results.
-struct ScriptInjectingProxy {
-    play_port: u16,
-    script: String,
-    results_sender: Sender<String>,
+fn give_lecture(size: (u32, u32)) {
+    let raft_scripts = [
+        include_str!("lecture.js"),
+        include_str!("raft_exercises.js"),
+    ];
+    run_scripts("2", size, &raft_scripts);
+    run_scripts("3B", size, &[include_str!("service_lecture.js")]);
 }
 
-impl ScriptInjectingProxy {
-    /// Forwards the browser's connections to `play` forever. Each one gets its own connection to
-    /// `play`, which stays open as long as the browser's does. The test therefore also covers how
-    /// `play` treats idle connections.
-    fn serve(&self, listener: &TcpListener) {
-        std::thread::scope(|scope| {
-            for browser in listener.incoming() {
-                let to_browser = browser.unwrap();
-                let to_play = TcpStream::connect(("127.0.0.1", self.play_port)).unwrap();
-                let from_browser = to_browser.try_clone().unwrap();
-                let from_play = to_play.try_clone().unwrap();
-                scope.spawn(move || {
-                    // An error means that one side closed its connection.
-                    let _ = self.forward_request(from_browser, to_play);
-                });
-                scope.spawn(move || self.forward_response(from_play, to_browser));
-            }
-        });
+#[test]
+#[ignore = "needs chromium; make page-check runs it"]
+fn lecture_works_on_a_laptop() {
+    give_lecture(LAPTOP);
+}
+
+#[test]
+#[ignore = "needs chromium; make page-check runs it"]
+fn lecture_works_on_a_projector() {
+    give_lecture(PROJECTOR);
+}
+
+#[test]
+#[ignore = "needs chromium; make page-check runs it"]
+fn drop_and_delay_affect_exactly_the_clicked_message() {
+    for lab in ["2", "3B"] {
+        run_scripts(lab, LAPTOP, &[include_str!("random_clicks.js")]);
+    }
+}
+
+#[test]
+#[ignore = "needs chromium; make page-check runs it"]
+fn steps_can_be_edited_and_the_view_survives_a_reload() {
+    let (_play, mut browser) = open_page("2", LAPTOP);
+    browser.run_script(include_str!("editing.js"));
+    browser.run_script("await typeSteps('1 crash 1'); await seek(2.5); await seek(5.5);");
+    browser.reload();
+    browser
+        .run_script("await settle(); assertEqual([cluster.time(), roles()[1]], [5.5e6, 'down']);");
+}
+
+/// Tests that need a patched solution, or that edit the solution.
+mod in_copy {
+    use super::*;
+
+    #[test]
+    #[ignore = "course/check play/true-state runs it"]
+    fn page_shows_the_true_state() {
+        for lab in ["2", "3B"] {
+            run_scripts(lab, PROJECTOR, &[include_str!("true_state.js")]);
+        }
     }
 
-    /// Forwards a request with its `Host` header rewritten, and extracts any results from its path.
-    fn forward_request(&self, browser: TcpStream, mut play: TcpStream) -> io::Result<()> {
-        for line in BufReader::new(browser).lines() {
-            let mut line = line?;
-            if line.starts_with("GET ") {
-                let path = line.split(' ').nth(1).unwrap_or_default();
-                // If the script hangs, the last path printed shows how far it got.
-                println!("{path}");
-                if let Some(results) = path.strip_prefix("/results/") {
-                    let results = results.replace("%20", " ").replace("%0A", "\n");
-                    let _ = self.results_sender.send(results);
-                }
-            } else if line.starts_with("Host:") {
-                line = format!("Host: 127.0.0.1:{}", self.play_port);
-            }
-            write!(play, "{line}\r\n")?;
-            if line.is_empty() {
-                break;
-            }
-        }
-        Ok(())
-    }
+    #[test]
+    #[ignore = "course/check play/true-state runs it"]
+    fn page_returns_to_the_same_moment_after_an_edit() {
+        let path = lab::workspace_root().unwrap().join("raft/src/raft.rs");
+        let source = std::fs::read_to_string(&path).unwrap();
+        assert!(source.contains("HEARD"), "this test must run in a copy");
+        let (_play, mut browser) = open_page("2", LAPTOP);
+        browser.run_script("await typeSteps('1 crash 1'); await seek(2.5);");
 
-    /// Forwards a response with the test script added. Errors are ignored, because they mean that
-    /// one side closed its connection.
-    fn forward_response(&self, mut play: TcpStream, mut browser: TcpStream) {
-        let mut response = String::new();
-        let _ = play.read_to_string(&mut response);
-        if let Some((headers, body)) = response.split_once("\r\n\r\n") {
-            let headers: Vec<&str> = headers
-                .lines()
-                .filter(|line| !line.starts_with("Content-Length"))
-                .collect();
-            // The progress page of a build reloads itself, and needs no test script.
-            let is_progress_page = body.contains("location.reload()</script></html>");
-            let body = if is_progress_page {
-                body.to_string()
-            } else {
-                let script = &self.script;
-                body.replace("</html>", &format!("<script>{script}</script></html>"))
-            };
-            let _ = write!(browser, "{}\r\n\r\n{body}", headers.join("\r\n"));
-        }
-        let _ = browser.shutdown(Shutdown::Both);
+        std::fs::write(&path, format!("{source}\nnot Rust")).unwrap();
+        browser.run_script("await waitUntil(() => textOf('#notice').includes('not compile'));");
+
+        std::fs::write(&path, source.replace("HEARD", "EDITED")).unwrap();
+        browser.run_script(
+            "await clickOn('#retry');
+             await waitUntil(() => allItems().some((item) => item.what.includes('EDITED')));
+             assertEqual([cluster.time(), roles()[1]], [2.5e6, 'down']);
+             assert(!isVisible('#notice'), 'no notice');",
+        );
+        std::fs::write(&path, source).unwrap();
     }
 }

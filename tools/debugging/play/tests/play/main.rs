@@ -6,6 +6,7 @@
 )]
 
 mod browser;
+mod chromium;
 mod http;
 mod play_process;
 mod workspace;

@@ -21,6 +21,12 @@ pub(super) struct ServerLog {
     last_applied: u64,
     /// The latest term in which the server sent or answered a leader's request.
     term: Option<u64>,
+    /// The number of times that the server was started.
+    start_count: usize,
+    /// The length of the prefix of `entries` that dates from before the last restart.
+    restored_len: u64,
+    /// An entry in that prefix that the current event shows to be missing.
+    lost_index: Option<u64>,
 }
 
 /// The properties of a log that the report shows, apart from the entries themselves.
@@ -67,6 +73,22 @@ impl ServerLog {
 
     pub(super) fn is_empty(&self) -> bool {
         self.entries.is_empty()
+    }
+
+    pub(super) fn start_count(&self) -> usize {
+        self.start_count
+    }
+
+    /// Returns the index of an entry that did not survive the last restart, if the current event
+    /// revealed one.
+    pub(super) fn take_lost_index(&mut self) -> Option<u64> {
+        self.lost_index.take()
+    }
+
+    /// Whether both logs are known to have the same entry at `index`.
+    pub(super) fn shares_entry(&self, other: &ServerLog, index: u64) -> bool {
+        let entry = self.entry_at(index);
+        entry != UNKNOWN_ENTRY && entry == other.entry_at(index)
     }
 
     /// Marks all entries as unchanged.
@@ -126,7 +148,16 @@ impl ServerLog {
     fn truncate_from(&mut self, index: u64) {
         self.entries.truncate(index.saturating_sub(1) as usize);
         self.unchanged_len = self.unchanged_len.min(self.entries.len());
+        self.restored_len = self.restored_len.min(self.last_index());
         self.unknown_through = 0;
+    }
+
+    /// Records that the server lacks the entry that the reconstructed log has at `index`.
+    fn mark_missing(&mut self, index: u64) {
+        if index <= self.restored_len {
+            self.lost_index = Some(index);
+        }
+        self.mark_unknown_from(index);
     }
 
     /// Records that the entries at and after `index` may or may not have been replaced.
@@ -146,10 +177,25 @@ impl ServerLog {
 
 // Events on any server.
 impl ServerLog {
-    /// Resets the volatile state, as a start or a restart of the server does.
-    pub(super) fn on_restart(&mut self) {
+    /// Resets the volatile state, as a start or a restart of the server does. `lost_index` is
+    /// the first entry that the server later turns out to lack.
+    pub(super) fn on_restart(&mut self, lost_index: Option<u64>) {
+        if let Some(index) = lost_index {
+            self.mark_unknown_from(index);
+            self.snapshot_index = self.snapshot_index.min(self.last_index());
+        }
+        self.start_count += 1;
+        self.restored_len = self.last_index();
         self.commit_index = self.snapshot_index;
         self.last_applied = self.snapshot_index;
+    }
+
+    /// Records that the server asked for votes with this `lastLogIndex`. The request may have been
+    /// prepared before the server accepted further entries, but not before it restarted.
+    pub(super) fn on_vote_requested(&mut self, last_index: u64) {
+        if (self.snapshot_index..self.restored_len).contains(&last_index) {
+            self.mark_missing(last_index + 1);
+        }
     }
 
     /// Records that the server persisted a snapshot of its own. `is_discarded` returns whether the
@@ -246,27 +292,14 @@ impl ServerLog {
         }
     }
 
-    /// Advances the commit index if the acknowledged entry is from the leader's term and is now on
-    /// a majority. In `all_logs`, the leader's own log must be empty.
-    pub(super) fn on_reply_received(
+    /// Advances the commit index to `index` if that entry is from the leader's `term`.
+    pub(super) fn on_majority_acknowledged(
         &mut self,
-        rpc: &RaftRpc,
-        all_logs: &[ServerLog],
+        index: u64,
+        term: Option<u64>,
         table: &EntryTable<'_>,
     ) {
-        if rpc.kind != RpcKind::Append || !rpc.is_accepted() {
-            return;
-        }
-        let Some(index) = rpc.last_index() else {
-            return;
-        };
-        let entry = self.entry_at(index);
-        if entry == UNKNOWN_ENTRY || table.entry_term(entry) != rpc.term {
-            return;
-        }
-        let followers = all_logs.iter().filter(|log| log.entry_at(index) == entry);
-        let replicas = 1 + followers.count();
-        if 2 * replicas > all_logs.len() {
+        if term.is_some() && table.entry_term(self.entry_at(index)) == term {
             self.commit_index = self.commit_index.max(index);
         }
     }
@@ -286,7 +319,7 @@ impl ServerLog {
                 table.fill_in_unknowns(existing, term, command);
                 return existing;
             }
-            self.mark_unknown_from(index);
+            self.mark_missing(index);
         }
         let entry = table.find_or_insert(index, term, command);
         self.set_entry(index, entry);
@@ -335,7 +368,7 @@ impl ServerLog {
     fn on_request_rejected(&mut self, rpc: &RaftRpc, prev_index: u64, table: &EntryTable<'_>) {
         let term = table.entry_term(self.entry_at(prev_index));
         if prev_index > self.commit_index && term.is_some() && term == rpc.index_term {
-            self.mark_unknown_from(prev_index);
+            self.mark_missing(prev_index);
         }
     }
 

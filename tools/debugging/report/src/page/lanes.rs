@@ -7,7 +7,7 @@ use crate::analysis::facts::Role;
 use crate::analysis::inference::Analysis;
 use crate::report_input::ReportInput;
 use lines::{LogLine, LogSource};
-use record::{CommandStage, Focus, NetworkFaults, RecordedRpcs};
+use record::{CommandStage, Focus, NetworkFaults, OpKind, RecordedRpcs};
 use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -88,6 +88,9 @@ enum ItemKind {
         id: u64,
         result: String,
         pending: bool,
+        /// The verb, the key and any written value of a key/value operation.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        words: Option<Vec<String>>,
         /// The numbers of the RPCs that the client sent for this operation.
         rpcs: Vec<usize>,
         /// The number of the RPC whose reply completed the operation.
@@ -280,6 +283,7 @@ fn operation_items<'a>(analysis: &'a Analysis<'_>) -> Vec<(&'a str, Item)> {
             id: operation.id,
             result,
             pending,
+            words: operation_words(&operation.call.what),
             rpcs: requests.iter().map(|request| request.number).collect(),
             final_rpc: final_request.map(|request| request.number),
         };
@@ -288,6 +292,15 @@ fn operation_items<'a>(analysis: &'a Analysis<'_>) -> Vec<(&'a str, Item)> {
         items.push((call.who.as_str(), item));
     }
     items
+}
+
+fn operation_words(operation: &OpKind) -> Option<Vec<String>> {
+    Some(match operation {
+        OpKind::Get(key) => vec!["get".to_string(), key.clone()],
+        OpKind::Put(key, value) => vec!["put".to_string(), key.clone(), value.clone()],
+        OpKind::Append(key, value) => vec!["append".to_string(), key.clone(), value.clone()],
+        OpKind::Other(_) => return None,
+    })
 }
 
 /// Returns the items on a server's lane, except for the lines of the debug log.

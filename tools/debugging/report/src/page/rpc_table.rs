@@ -40,6 +40,9 @@ pub(super) struct RpcTable {
     methods: Vec<String>,
     /// The values that the `outcome` column refers to.
     outcomes: Vec<RpcOutcome>,
+    /// The recording's ID for the RPC with number 0. Steps name an RPC by its ID.
+    #[serde(rename = "firstId")]
+    first_id: u64,
     /// The number of the RPC that `payloads` starts with.
     #[serde(rename = "first")]
     first_with_payloads: usize,
@@ -57,6 +60,8 @@ struct RpcOutcome {
     description: String,
     /// Whether the request or the reply was not delivered.
     failed: bool,
+    /// Whether the network lost the request or the reply on a link that was working.
+    dropped: bool,
     /// Whether the caller received the reply.
     replied: bool,
     /// Whether the request is a heartbeat, which the timeline hides by default.
@@ -67,6 +72,11 @@ struct RpcOutcome {
     granted: Option<bool>,
     /// The number of entries in an AppendEntries request, if it is known.
     entries: Option<u64>,
+    /// The term in the request, if it was recognized.
+    term: Option<u64>,
+    /// The term in the reply, if it was recognized.
+    #[serde(rename = "replyTerm")]
+    reply_term: Option<u64>,
 }
 
 /// An RPC's request and reply, formatted for display. Either is `None` if it was not recorded.
@@ -103,6 +113,7 @@ impl RpcTable {
                     None => String::new(),
                 },
                 failed: to.is_some() && rpc.failure.is_some(),
+                dropped: matches!(rpc.failure, Some(Failure::RequestLost | Failure::ReplyLost)),
                 replied: rpc.has_reply,
                 heartbeat: decoded.is_some_and(|decoded| decoded.is_heartbeat()),
                 kind: decoded
@@ -110,6 +121,8 @@ impl RpcTable {
                     .map(|decoded| decoded.kind.name()),
                 granted: decoded.and_then(|decoded| decoded.is_granted),
                 entries: decoded.and_then(|decoded| decoded.entry_count),
+                term: decoded.and_then(|decoded| decoded.term),
+                reply_term: decoded.and_then(|decoded| decoded.reply_term),
             };
             let sent = to_micros(rpc.sent());
             let micros_after_sent = |time: Option<Duration>| {
@@ -157,6 +170,7 @@ impl RpcTable {
                 .map(|method| method.name.clone())
                 .collect(),
             outcomes: outcomes.into_values(),
+            first_id: rpcs.dropped(),
             first_with_payloads,
             payloads,
             votes,

@@ -1,7 +1,7 @@
 //! A thread that executes the timed steps that the user adds with `LAB_STEPS` or `make play`.
 
 use super::{ipc, watchdog};
-use record::actions::{Action, Steps};
+use record::actions::{Action, Step, Steps};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -40,8 +40,14 @@ fn lock_step_handler() -> MutexGuard<'static, Option<Arc<StepHandler>>> {
     STEP_HANDLER.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
+/// Iterates over the steps that this thread has to wake up for.
+fn timed_steps() -> impl Iterator<Item = &'static Step> {
+    let steps = steps().as_slice().iter();
+    steps.filter(|step| step.act.is_performed_on_time())
+}
+
 pub(super) fn first_step_time() -> Option<Duration> {
-    steps().as_slice().first().map(|step| step.at)
+    timed_steps().next().map(|step| step.at)
 }
 
 /// Starts the thread that executes the steps.
@@ -56,7 +62,7 @@ pub(super) fn start() {
 
 fn run_steps() {
     sim::mark_daemon();
-    for step in steps().as_slice() {
+    for step in timed_steps() {
         std::thread::sleep(step.at.saturating_sub(record::elapsed()));
         let handler = wait_for_step_handler();
         if !handler(&step.act) {

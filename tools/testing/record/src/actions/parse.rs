@@ -26,7 +26,7 @@ const MAX_QUOTED_CHARS: usize = 80;
 
 /// The syntax of every action, as listed in error messages and in `docs/play.md`. Uppercase words
 /// are placeholders.
-pub const STEP_SYNTAX: [&str; 26] = [
+pub const STEP_SYNTAX: [&str; 28] = [
     "crash N",
     "crash N before a save",
     "crash N after a save",
@@ -53,6 +53,8 @@ pub const STEP_SYNTAX: [&str; 26] = [
     "get CLIENT KEY",
     "servers N",
     "wait",
+    "lose FROM TO rpc ID",
+    "hold FROM TO SECONDS rpc ID",
 ];
 
 impl FromStr for Steps {
@@ -102,10 +104,21 @@ impl FromStr for Step {
                 "`;` separates steps, and a step is a time in seconds (up to {}), and one of: {}. \
                  A KEY or a VALUE has up to {MAX_WORD_BYTES} letters, digits, `-`, `_` and `.`",
                 MAX_STEP_TIME.as_secs(),
-                STEP_SYNTAX.join(", ")
+                relevant_syntax(text).join(", ")
             ),
         })
     }
+}
+
+/// Returns the forms of a step's action, or all forms if there is no such action.
+fn relevant_syntax(step: &str) -> Vec<&'static str> {
+    let verb = step.split_whitespace().nth(1);
+    let mut forms = STEP_SYNTAX.to_vec();
+    forms.retain(|form| form.split(' ').next() == verb);
+    if forms.is_empty() {
+        return STEP_SYNTAX.to_vec();
+    }
+    forms
 }
 
 fn parse_step(text: &str) -> Option<Step> {
@@ -157,6 +170,10 @@ fn parse_action(words: &[&str]) -> Option<Action> {
         ["hold", from, to, delay, "given", "up"] => {
             parse_message_fault(from, to, Fate::GivenUp(parse_seconds(delay)?))?
         }
+        ["lose", from, to, "rpc", id] => parse_interception(from, to, Fate::Lost, id)?,
+        ["hold", from, to, delay, "rpc", id] => {
+            parse_interception(from, to, Fate::Late(parse_seconds(delay)?), id)?
+        }
         ["start", server, command] => Action::Start(parse_number(server)?, command.parse().ok()?),
         ["put", client, key, value] => parse_client_operation(client, Verb::Put, key, value)?,
         ["append", client, key, value] => parse_client_operation(client, Verb::Append, key, value)?,
@@ -176,6 +193,12 @@ fn parse_message_fault(from: &str, to: &str, fate: Fate) -> Option<Action> {
         parse_endpoint(to)?,
         fate,
     ))
+}
+
+fn parse_interception(from: &str, to: &str, fate: Fate, id: &str) -> Option<Action> {
+    let from = parse_endpoint(from)?;
+    let to = parse_endpoint(to)?;
+    Some(Action::Intercept(from, to, fate, id.parse().ok()?))
 }
 
 fn parse_client_operation(client: &str, verb: Verb, key: &str, value: &str) -> Option<Action> {
@@ -287,6 +310,8 @@ mod tests {
             "1 split 0 | x",
             "1 split 0 |",
             "1 lose 0 me",
+            "1 lose 0 1 rpc",
+            "1 hold 0 1 0.3 rpc -1",
             "1 block",
             "1 block 0 1 2",
             "1 cut client 0",
@@ -309,6 +334,7 @@ mod tests {
                 "{error}"
             );
         }
+        assert!(parse_error_message("1 split 0,1").contains("one of: split N N | N N N. "));
         assert!("1 heal;".repeat(MAX_STEPS).parse::<Steps>().is_ok());
         let error = parse_error_message(&"1 heal;".repeat(MAX_STEPS + 1));
         assert!(error.ends_with("at most 200 steps"), "{error}");

@@ -2,9 +2,6 @@
 // ID is the number, usually random, that a clerk puts in its requests.
 "use strict";
 
-// Maps each client ID, as a decimal string, to the client's lane.
-const lanesByClientId = new Map(data.clientIds.map(([id, name]) => [id, laneNamed(name)]));
-
 // Matches a decimal or hexadecimal number that is not part of a longer word or of a fraction.
 const STANDALONE_NUMBER = /(^|[^\w.])(0x[0-9a-f]+|\d+)(?![\w.])/gi;
 
@@ -16,6 +13,7 @@ const MIN_UNLABELED_ID_DIGITS = 4;
 
 // Returns the clients whose IDs appear in a text, each as [id, lane].
 function findMentionedClients(text) {
+  const lanesByClientId = new Map(data.clientIds.map(([id, name]) => [id, laneNamed(name)]));
   const clients = new Map();
   for (const match of text.matchAll(STANDALONE_NUMBER)) {
     const [, separator, number] = match;

@@ -1,132 +1,177 @@
-// Draws the servers, the links and the messages of the cluster view. Servers and messages are
-// buttons, so that the keyboard can reach them. All sizes are in CSS pixels.
+// Draws the servers, the clients and the links of the cluster view. Servers are buttons, so that
+// the keyboard can reach them.
 "use strict";
 
-// A request and its reply travel this far to the right of the line between two servers.
-const TRAFFIC_OFFSET = 13;
-
-// A message without room for its label is a dot of this diameter.
-const MESSAGE_DOT_SIZE = 16;
-
-// A message may move this far from its true position to make room for its label.
-const MAX_LABEL_SHIFT = 24;
-const MAX_SELECTED_LABEL_SHIFT = 120;
+// A server's ring is full when it has heard from no leader for this long.
+const FULL_RING_MICROS = MICROS_PER_SECOND;
 
 const ANSWER_SYMBOLS = { granted: "●", denied: "✗", unclear: "?", none: "○" };
-const ROLE_SYMBOLS = { leader: "★", candidate: "◆", follower: "○", down: "✗" };
+const ROLE_SYMBOLS = { leader: "★ ", candidate: "◆ ", down: "✗ " };
 
-// The buttons of the servers, by number, and of the messages in flight, by key.
-const serverCards = [];
-const messageButtons = new Map();
+// The hue of each side of a partition, in the order of their lowest servers.
+const GROUP_HUES = [210, 35, 320, 150];
 
-function createServerCards(handleClick) {
-  for (const lane of serverLanes) {
+// The elements of each server, as { card, label, parts }. `parts` has their texts by class name.
+const serverElements = [];
+
+// Adds a span for each class name to an element, and returns the spans by class name.
+function appendParts(parent, classNames) {
+  const createPart = (name) => [name, parent.appendChild(createElement("span", undefined, name))];
+  return Object.fromEntries(classNames.map(createPart));
+}
+
+// Creates the elements of the servers. Those of the previous run are kept, along with the focus.
+function createServerCards({ handleClick, handleFocus }) {
+  for (const { card, label } of serverElements.splice(serverLanes.length)) {
+    card.remove();
+    label.remove();
+  }
+  for (const { server } of serverLanes.slice(serverElements.length)) {
     const card = stage.appendChild(createElement("button", undefined, "server-card"));
-    card.addEventListener("click", () => handleClick(lane, card));
-    serverCards.push(card);
+    const label = stage.appendChild(createElement("div", undefined, "server-label"));
+    const { disc, faults } = appendParts(card, ["disc", "faults"]);
+    const parts = {
+      faults,
+      ...appendParts(disc, ["number", "term"]),
+      ...appendParts(label, ["role", "vote", "progress", "values"]),
+    };
+    label.id = `server-label-${server}`;
+    card.setAttribute("aria-describedby", label.id);
+    card.addEventListener("click", () => handleClick(server, card));
+    card.addEventListener("focus", () => handleFocus(server));
+    serverElements.push({ card, label, parts });
   }
 }
 
-function moveCenterTo(element, { x, y }) {
-  element.style.left = `${x}px`;
-  element.style.top = `${y}px`;
+function describeTerm({ role, term, band }) {
+  if (term === undefined) return role === "down" ? "" : "term ?";
+  return `term ${term}${band.hearsay ? "?" : ""}`;
 }
 
-function describeVote({ role, term, votes, isVoteUnknown, band }) {
-  if (term === undefined) return role === "down" ? "" : "term unknown";
-  const noVote = isVoteUnknown ? "vote unknown" : "no vote seen";
-  const vote = votes.length > 0 ? `voted for ${votes.join(" and ")}` : noVote;
-  return `term ${term}${band.hearsay ? "?" : ""} · ${vote}`;
+function describeVote({ term, votes, isVoteUnknown }) {
+  if (term === undefined) return "";
+  if (votes.length > 0) return `voted for ${votes.join(" and ")}`;
+  return isVoteUnknown ? "vote unknown" : "no vote seen";
 }
 
-// Returns a card's last line. A server's election timer is not recorded, so a follower shows how
-// long it has gone without a leader instead.
-function describeProgress({ role, answers, lastLeaderContact }, time) {
+// Returns whether it is known how long a server has been waiting for a leader. Its election timer
+// itself is not recorded.
+const isWaitingForLeader = ({ role }) =>
+  areAllRpcsRecognized && ["follower", "candidate", "not leader"].includes(role);
+
+function describeProgress(state, time) {
+  const { answers, hasHeardLeader, silentSince } = state;
   if (answers) {
     const marks = answers.map((answer) => ANSWER_SYMBOLS[answer]).join("");
     const granted = answers.filter((answer) => answer === "granted").length;
-    const count = answers.includes("unclear") ? `${granted}+` : granted;
-    return `${marks} ${count} of ${answers.length} votes`;
+    return `${marks} ${granted}${answers.includes("unclear") ? "+" : ""} of ${answers.length}`;
   }
-  if (role === "leader" || role === "down" || !areAllRpcsRecognized) return "";
-  if (lastLeaderContact === undefined) return "no leader heard yet";
-  const age = time - lastLeaderContact;
-  if (age >= MICROS_PER_SECOND) return `leader heard ${toSecondsText(age, 1)} s ago`;
-  return `leader heard ${Math.floor(age / 1000)} ms ago`;
+  if (!isWaitingForLeader(state)) return "";
+  if (!hasHeardLeader) return "no leader heard";
+  const age = time - silentSince;
+  if (age >= MICROS_PER_SECOND) return `heard ${toSecondsText(age, 1)} s ago`;
+  return `heard ${Math.floor(age / 1000)} ms ago`;
 }
 
-function describeFaults({ role, isPaused, group }) {
+// Returns whether the diagnosis blames a server for something that has happened by `time`.
+const isOffender = (server, time) =>
+  data.offender === server && time >= (data.story[data.cause]?.t ?? 0);
+
+// Returns whether a server is on a side of a partition that has to be told apart from the others.
+// The servers that an isolated one has left behind are not.
+const isOnMarkedSide = ({ group }, states) =>
+  group === "alone" || (Boolean(group) && states.some((other) => other.group === "B"));
+
+function describeFaults(state, states, isBlamed) {
+  const { role, isPaused, group } = state;
+  if (isBlamed) return "✗ broke a rule";
   if (role === "down") return "";
-  const partition = group === "alone" ? "isolated" : group && `group ${group}`;
-  return [isPaused && "‖ paused", partition].filter(Boolean).join(" · ");
+  const side = group === "alone" ? "isolated" : `group ${group}`;
+  return [isPaused && "paused", isOnMarkedSide(state, states) && side].filter(Boolean).join(", ");
 }
 
-// Sets the texts of an element's children. They are reused, so that a click survives a redraw.
-function setChildTexts(element, texts) {
-  texts.forEach((text, index) => {
-    const child = element.children[index] ?? element.appendChild(createElement("span"));
-    if (child.textContent !== text) child.textContent = text;
-  });
-}
-
-function drawServerCard(lane, state, time) {
-  const card = serverCards[lane.server];
+function drawServer({ server }, states, time) {
+  const state = states[server];
+  const { card, label, parts } = serverElements[server];
+  const isBlamed = isOffender(server, time);
   card.dataset.role = state.role;
-  card.classList.toggle("selected", selected?.lane === lane && selected.kind !== "message");
+  card.classList.toggle("selected", server === selectedServer);
+  card.classList.toggle("offender", isBlamed);
+  card.classList.toggle("waiting", isWaitingForLeader(state));
   card.style.setProperty("--hue", termHue(state.term ?? 0));
-  setChildTexts(card, [
-    `${lane.server}`,
-    `${ROLE_SYMBOLS[state.role] ?? ""} ${state.role}`,
-    describeVote(state),
-    describeProgress(state, time),
-    describeFaults(state),
-  ]);
-  moveCenterTo(card, cardCenter(lane));
+  card.style.setProperty("--silence", Math.min(1, (time - state.silentSince) / FULL_RING_MICROS));
+  const texts = {
+    number: `${server}`,
+    term: describeTerm(state),
+    faults: describeFaults(state, states, isBlamed),
+    role: `${ROLE_SYMBOLS[state.role] ?? ""}${state.role}`,
+    vote: describeVote(state),
+    progress: describeProgress(state, time),
+    values: state.role === "down" ? "" : describeValues(server, time),
+  };
+  for (const [name, text] of Object.entries(texts)) setText(parts[name], text);
+  parts.values.title = texts.values;
+  moveCenterTo(card, stageLayout.servers[server]);
+  moveCenterTo(label, stageLayout.labels[server]);
+  label.style.textAlign = stageLayout.labels[server].align;
 }
 
 function drawClientsCard(time) {
-  const isPending = (item) => item.kind === "operation" && item.t <= time && time <= item.end;
-  const pending = clientLanes.flatMap((lane) => lane.items.filter(isPending));
   const card = byId("cluster-clients");
   card.hidden = clientLanes.length === 0;
   if (card.hidden) return;
+  const isPending = (item) => item.kind === "operation" && item.t <= time && time <= item.end;
+  const pending = clientLanes.flatMap((lane) => lane.items.filter(isPending));
   // Prefer the operation that the selected item belongs to.
   const isSelected = (item) => item === selected || item.rpcs.includes(selected?.rpc);
   const operation = pending.length === 1 ? pending[0] : pending.find(isSelected);
-  const heading = operation?.lane.name ?? pluralize(clientLanes.length, "client");
-  setChildTexts(card, [heading, operation?.what ?? `${pending.length} operations pending`]);
-  moveCenterTo(card, cardCenter(clientLanes[0]));
+  const summary = pending.length === 0 ? "idle" : `${pending.length} waiting`;
+  setText(card.firstChild, operation?.lane.name ?? pluralize(clientLanes.length, "client"));
+  setText(card.lastChild, operation?.words?.join(" ") ?? operation?.what ?? summary);
+  moveCenterTo(card, stageLayout.clients);
 }
 
-// Returns the point at this fraction of the way from the edge of one card to the edge of another.
-function pointBetween(fromLane, toLane, fraction, offset = 0) {
-  const from = cardCenter(fromLane);
-  const to = cardCenter(toLane);
-  const dx = to.x - from.x;
-  const dy = to.y - from.y;
-  const length = Math.hypot(dx, dy) || 1;
-  const insideCard = Math.min(CARD_WIDTH / 2 / Math.abs(dx), CARD_HEIGHT / 2 / Math.abs(dy), 0.5);
-  const along = insideCard + fraction * (1 - 2 * insideCard);
-  return {
-    x: from.x + dx * along - (dy / length) * offset,
-    y: from.y + dy * along + (dx / length) * offset,
+// Returns the SVG path through these points.
+function pathThrough(...points) {
+  const toPixels = ({ x, y }) => `${x * stageFontPixels},${y * stageFontPixels}`;
+  return `M${points.map(toPixels).join("L")}`;
+}
+
+// Draws a colored area behind each side of a partition.
+function drawPartitionGroups(runningLanes, states) {
+  const groups = new Map();
+  for (const lane of runningLanes) {
+    const { group } = states[lane.server];
+    const key = group === "alone" ? lane : group;
+    if (isOnMarkedSide(states[lane.server], states))
+      groups.set(key, [...(groups.get(key) ?? []), cardCenter(lane)]);
+  }
+  const paths = [...groups.values()].map((centers, index) => {
+    const path = document.createElementNS(byId("open-links").namespaceURI, "path");
+    path.setAttribute("d", `${pathThrough(...centers, centers[0])}Z`);
+    path.style.setProperty("--hue", GROUP_HUES[index % GROUP_HUES.length]);
+    return path;
+  });
+  byId("partition-groups").replaceChildren(...paths);
+}
+
+// Draws the links within each side of a partition, in two halves. If a server cannot send requests
+// over a link, its half is a stub that ends in a crossbar.
+function drawLinks(runningLanes, states, time) {
+  const isSameSide = (from, to) => {
+    const { group } = states[from.server];
+    return from !== to && group !== "alone" && group === states[to.server].group;
   };
-}
-
-// Draws each link in two halves. If a server cannot send requests over a link, its half is a stub
-// that ends in a crossbar.
-function drawLinks(states, time) {
-  const segment = (from, to) => `M${from.x},${from.y}L${to.x},${to.y}`;
-  const runningLanes = serverLanes.filter((lane) => states[lane.server].role !== "down");
   let openPath = "";
   let cutPath = "";
   for (const from of runningLanes) {
-    for (const to of runningLanes.filter((lane) => lane !== from)) {
+    for (const to of runningLanes.filter((lane) => isSameSide(from, lane))) {
       if (canSendAt(from.server, to.server, time)) {
-        openPath += segment(cardCenter(from), pointBetween(from, to, 0.5));
+        openPath += pathThrough(cardCenter(from), pointBetween(from, to, 0.5));
       } else {
-        cutPath += segment(cardCenter(from), pointBetween(from, to, 0.15));
-        cutPath += segment(pointBetween(from, to, 0.15, -8), pointBetween(from, to, 0.15, 8));
+        const stubEnd = (offset) => pointBetween(from, to, 0.08, offset);
+        cutPath += pathThrough(cardCenter(from), stubEnd(0));
+        cutPath += pathThrough(stubEnd(-0.5), stubEnd(0.5));
       }
     }
   }
@@ -134,64 +179,12 @@ function drawLinks(states, time) {
   byId("cut-links").setAttribute("d", cutPath);
 }
 
-function createMessageButton(flight, handlePress) {
-  const button = stage.appendChild(createElement("button", undefined, "message"));
-  button.title = describeFlight(flight);
-  button.classList.toggle("reply", isReply(flight.key));
-  button.classList.toggle("lost", flight.isLost);
-  const { lane, receiverLane } = messageItem(flight.key);
-  const from = cardCenter(lane);
-  const to = cardCenter(receiverLane);
-  const label = messageLabel(flight.key);
-  if (flight.isLost) {
-    setChildTexts(button, ["✗", `${isReply(flight.key) ? "reply" : label} lost`]);
-  } else {
-    setChildTexts(button, ["➜", label]);
-    button.firstChild.style.transform = `rotate(${Math.atan2(to.y - from.y, to.x - from.x)}rad)`;
-  }
-  // A moving message would slip away between the press and the release of a click.
-  for (const type of ["pointerdown", "click"])
-    button.addEventListener(type, () => handlePress(messageItem(flight.key), button));
-  messageButtons.set(flight.key, button);
-  return button;
-}
-
-// Draws the messages in flight. A lost one stops halfway. A label that would cover a card or
-// another label is left out, and routine messages are the first to lose theirs.
-function drawMessages(time, handlePress) {
-  const flights = flightsBetween(time, time);
-  for (const [key, button] of messageButtons) {
-    if (flights.some((flight) => flight.key === key)) continue;
-    button.remove();
-    messageButtons.delete(key);
-  }
-  const priority = (flight) => (flight.key === selected?.key ? -1 : Number(flight.isRoutine));
-  flights.sort((a, b) => priority(a) - priority(b));
-  const occupied = cardBoxes();
-  for (const flight of flights) {
-    const item = messageItem(flight.key);
-    const button = messageButtons.get(flight.key) ?? createMessageButton(flight, handlePress);
-    const elapsed = time - flight.start;
-    const fraction = flight.isLost
-      ? Math.min(elapsed / typicalFlightMicros, 0.5)
-      : elapsed / (flight.end - flight.start);
-    const center = pointBetween(item.lane, item.receiverLane, fraction, TRAFFIC_OFFSET);
-    button.classList.toggle("selected", item === selected);
-    button.classList.remove("dot");
-    const label = boxAround(center, button.offsetWidth, button.offsetHeight);
-    const reach = item === selected ? MAX_SELECTED_LABEL_SHIFT : MAX_LABEL_SHIFT;
-    const place = findFreePlace(label, occupied, reach);
-    button.classList.toggle("dot", !place);
-    occupied.push(place ?? boxAround(center, MESSAGE_DOT_SIZE, MESSAGE_DOT_SIZE));
-    moveCenterTo(button, place ?? center);
-  }
-}
-
-function drawStage(time, handleMessagePress) {
-  layOutStage();
-  const states = serverLanes.map((lane) => serverStateAt(lane, time));
-  for (const lane of serverLanes) drawServerCard(lane, states[lane.server], time);
+function drawStage(states, time, handleMessagePress) {
+  if (layOutStage()) removeMessageButtons();
+  for (const lane of serverLanes) drawServer(lane, states, time);
   drawClientsCard(time);
-  drawLinks(states, time);
+  const runningLanes = serverLanes.filter((lane) => states[lane.server].role !== "down");
+  drawPartitionGroups(runningLanes, states);
+  drawLinks(runningLanes, states, time);
   drawMessages(time, handleMessagePress);
 }

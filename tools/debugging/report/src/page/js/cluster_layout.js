@@ -1,31 +1,42 @@
-// Places the cards of the cluster view so that none covers another. All sizes are in CSS pixels,
-// and a box is { x, y, width, height } with its center at `x` and `y`.
+// Places the servers of the cluster view and their labels so that none covers another. A box is
+// { x, y, width, height } with its center at `x` and `y`. All sizes are multiples of the view's
+// font size, so that the stage scales with the window.
 "use strict";
 
 const stage = byId("cluster-stage");
 
-// The sizes of the cards. cluster.html has the same values.
-const CARD_WIDTH = 200;
-const CARD_HEIGHT = 74;
-const CLIENTS_CARD_HEIGHT = 46;
+// cluster.html has these sizes too.
+const SERVER_DIAMETER = 6;
+const SERVER_LABEL_WIDTH = 9.6;
+const SERVER_LABEL_LINE_HEIGHT = 1.2;
+const CLIENTS_CARD_WIDTH = 10;
+const CLIENTS_CARD_HEIGHT = 3;
 
-// The badge with a server's faults extends this far above its card.
-const BADGE_HEIGHT = 12;
+// The space between a server and its label, or the edge of the stage.
+const SERVER_MARGIN = 0.5;
 
-// The stage is as low as its cards allow, within these limits, unless the window has more room.
-const MIN_STAGE_HEIGHT = 240;
-const MAX_REQUIRED_STAGE_HEIGHT = 500;
+// The ring of servers is at most this much wider than it is high, unless the stage is very low.
+const MAX_RING_STRETCH = 1.3;
+const LOW_RING_WIDTH = 38;
+
+// The stage is as low as its servers allow, within these limits, unless the window has more room.
+const MIN_STAGE_HEIGHT = 15;
+const MAX_REQUIRED_STAGE_HEIGHT = 40;
 
 // The distance between two positions or heights that are tried.
-const SEARCH_STEP = 8;
+const SEARCH_STEP = 0.5;
 
 // The clients that sent RPCs. They share one card.
-const clientLanes = lanes.filter(
-  (lane) => lane.kind === "client" && rpcs.endpoints.includes(lane.name),
-);
+let clientLanes;
 
-// The current layout, as `arrangeCards` returns it.
-let cardLayout = null;
+// The current layout as `arrangeStage` returns it, and the font size in pixels.
+let stageLayout = null;
+let stageFontPixels;
+
+function resetStageLayout() {
+  clientLanes = lanes.filter((lane) => lane.kind === "client" && lane.endpoint >= 0);
+  stageLayout = null;
+}
 
 const boxAround = ({ x, y }, width, height) => ({ x, y, width, height });
 
@@ -34,66 +45,129 @@ const boxesOverlap = (a, b) =>
 
 const isFree = (box, occupied) => !occupied.some((other) => boxesOverlap(box, other));
 
-// Returns the box of a server's card together with its badge.
-const serverBox = ({ x, y }) =>
-  boxAround({ x, y: y - BADGE_HEIGHT / 2 }, CARD_WIDTH, CARD_HEIGHT + BADGE_HEIGHT);
+const isInside = (box, { width, height }) =>
+  Math.abs(box.x - width / 2) <= (width - box.width) / 2 + 0.01 &&
+  Math.abs(box.y - height / 2) <= (height - box.height) / 2 + 0.01;
 
-// Returns the centers of the servers' cards, on a ring that is stretched to fill the stage.
-function ringCenters(width, height) {
+// The distance from the top or the bottom of the stage to the nearest server's center.
+const RING_INSET = SERVER_DIAMETER / 2 + SERVER_MARGIN;
+
+// Returns the boxes of the servers, on a ring that is stretched to the height of the stage.
+function serverBoxes({ width, height }, ringWidth) {
   const angles = serverLanes.map(({ server }) => (2 * Math.PI * server) / serverLanes.length);
   const maxSine = Math.max(0.1, ...angles.map(Math.sin));
   const maxDepth = Math.max(0.1, ...angles.map((angle) => 1 - Math.cos(angle)));
-  const top = CARD_HEIGHT / 2 + BADGE_HEIGHT;
-  const bottom = height - CARD_HEIGHT / 2 - 4;
-  return angles.map((angle) => ({
-    x: width / 2 + ((Math.sin(angle) / maxSine) * (width - CARD_WIDTH - 8)) / 2,
-    y: top + ((1 - Math.cos(angle)) / maxDepth) * (bottom - top),
-  }));
+  const ringHeight = height - 2 * RING_INSET;
+  return angles.map((angle) => {
+    const x = width / 2 + ((Math.sin(angle) / maxSine) * ringWidth) / 2;
+    const y = RING_INSET + ((1 - Math.cos(angle)) / maxDepth) * ringHeight;
+    return boxAround({ x, y }, SERVER_DIAMETER, SERVER_DIAMETER);
+  });
 }
 
-// Arranges the cards on a stage of this size. The clients get the first free corner on the left.
-function arrangeCards(width, height) {
-  const servers = ringCenters(width, height);
-  const boxes = servers.map(serverBox);
-  const corners = [CLIENTS_CARD_HEIGHT / 2, height - CLIENTS_CARD_HEIGHT / 2].map((y) =>
-    boxAround({ x: CARD_WIDTH / 2, y }, CARD_WIDTH, CLIENTS_CARD_HEIGHT),
+// Returns the possible boxes for a server's label, each with its text alignment. The first two are
+// outside the ring.
+function labelPlaces({ x, y }, size) {
+  const height = SERVER_LABEL_LINE_HEIGHT * (clientLanes.length > 0 ? 4 : 3);
+  const dx = (SERVER_DIAMETER + SERVER_LABEL_WIDTH) / 2 + SERVER_MARGIN;
+  const dy = (SERVER_DIAMETER + height) / 2 + SERVER_MARGIN;
+  const place = (center, align) => ({ ...boxAround(center, SERVER_LABEL_WIDTH, height), align });
+  const sides = [place({ x: x + dx, y }, "left"), place({ x: x - dx, y }, "right")];
+  const ends = [place({ x, y: y - dy }, "center"), place({ x, y: y + dy }, "center")];
+  if (x < size.width / 2 - 1) sides.reverse();
+  if (y > size.height / 2) ends.reverse();
+  return [sides[0], ...ends, sides[1]];
+}
+
+// Arranges the servers, their labels and the clients on a stage of this size. The ring is as wide
+// as it can be with all labels outside it, because the messages travel inside it.
+function arrangeStage(size) {
+  const widest = Math.min(
+    size.width - SERVER_LABEL_WIDTH,
+    Math.max(LOW_RING_WIDTH, MAX_RING_STRETCH * (size.height - 2 * RING_INSET)),
   );
-  const clients = corners.find((corner) => isFree(corner, boxes)) ?? corners[0];
-  if (clientLanes.length > 0) boxes.push(clients);
-  const fits = boxes.every((box, index) => isFree(box, boxes.slice(0, index)));
-  return { width, height, servers, clients, boxes, fits };
+  for (let ringWidth = widest; ringWidth > widest / 2; ringWidth -= SEARCH_STEP) {
+    const arrangement = arrangeAroundRing(size, ringWidth, 2);
+    if (arrangement.fits) return arrangement;
+  }
+  return arrangeAroundRing(size, widest, 4);
 }
 
-// Makes the stage high enough for its cards, and arranges them. Does nothing if its size is the
-// same as before.
+// Tries the first `placeCount` places for each label.
+function arrangeAroundRing(size, ringWidth, placeCount) {
+  const servers = serverBoxes(size, ringWidth);
+  const boxes = [...servers];
+  const takeFirstFree = (places) => {
+    const box = places.find((place) => isInside(place, size) && isFree(place, boxes)) ?? places[0];
+    boxes.push(box);
+    return box;
+  };
+  const corners = [CLIENTS_CARD_HEIGHT / 2, size.height - CLIENTS_CARD_HEIGHT / 2].map((y) =>
+    boxAround({ x: CLIENTS_CARD_WIDTH / 2, y }, CLIENTS_CARD_WIDTH, CLIENTS_CARD_HEIGHT),
+  );
+  const clients = clientLanes.length > 0 ? takeFirstFree(corners) : corners[0];
+  const labels = servers.map((server) =>
+    takeFirstFree(labelPlaces(server, size).slice(0, placeCount)),
+  );
+  const fits = boxes.every(
+    (box, index) => isInside(box, size) && isFree(box, boxes.slice(0, index)),
+  );
+  return { ...size, servers, labels, clients, boxes, fits };
+}
+
+// Makes the stage high enough for its servers, and arranges them. Returns false without doing
+// anything if its size is the same as before.
 function layOutStage() {
-  const width = stage.clientWidth;
-  if (cardLayout?.width === width && cardLayout.height === stage.clientHeight) return;
+  const fontPixels = parseFloat(getComputedStyle(stage).fontSize);
+  const measure = () => ({
+    width: stage.clientWidth / fontPixels,
+    height: stage.clientHeight / fontPixels,
+  });
+  const size = measure();
+  if (stageLayout?.width === size.width && stageLayout.height === size.height) return false;
   let height = MIN_STAGE_HEIGHT;
-  while (height < MAX_REQUIRED_STAGE_HEIGHT && !arrangeCards(width, height).fits)
+  while (height < MAX_REQUIRED_STAGE_HEIGHT && !arrangeStage({ ...size, height }).fits)
     height += SEARCH_STEP;
-  stage.style.minHeight = `${height}px`;
-  cardLayout = arrangeCards(stage.clientWidth, stage.clientHeight);
+  stage.style.minHeight = `${height}em`;
+  stageFontPixels = fontPixels;
+  stageLayout = arrangeStage(measure());
+  return true;
 }
 
 const cardCenter = (lane) =>
-  lane.kind === "server" ? cardLayout.servers[lane.server] : cardLayout.clients;
+  lane.kind === "server" ? stageLayout.servers[lane.server] : stageLayout.clients;
 
-const cardBoxes = () => [...cardLayout.boxes];
+function moveCenterTo(element, { x, y }) {
+  element.style.left = `${x}em`;
+  element.style.top = `${y}em`;
+}
+
+// Returns the point at this fraction of the way from the edge of one card to the edge of another,
+// and `offset` to the right of that line.
+function pointBetween(fromLane, toLane, fraction, offset = 0) {
+  const from = cardCenter(fromLane);
+  const to = cardCenter(toLane);
+  const dx = to.x - from.x;
+  const dy = to.y - from.y;
+  const length = Math.hypot(dx, dy) || 1;
+  const insideCard = Math.min((SERVER_DIAMETER / 2 + SERVER_MARGIN) / length, 0.5);
+  const along = insideCard + fraction * (1 - 2 * insideCard);
+  return {
+    x: from.x + dx * along - (dy / length) * offset,
+    y: from.y + dy * along + (dx / length) * offset,
+  };
+}
 
 // Returns `box` or, if it would cover an occupied box, a copy that is moved by at most `reach`.
 // Returns undefined if there is no such place on the stage.
 function findFreePlace(box, occupied, reach) {
-  const isOnStage = ({ x, y }) =>
-    Math.abs(x - cardLayout.width / 2) <= (cardLayout.width - box.width) / 2 &&
-    Math.abs(y - cardLayout.height / 2) <= (cardLayout.height - box.height) / 2;
   for (let shift = 0; shift <= reach; shift += SEARCH_STEP) {
     const place = [
       { ...box, y: box.y + shift },
       { ...box, y: box.y - shift },
       { ...box, x: box.x + shift },
       { ...box, x: box.x - shift },
-    ].find((moved) => isOnStage(moved) && isFree(moved, occupied));
+    ].find((moved) => isInside(moved, stageLayout) && isFree(moved, occupied));
     if (place) return place;
   }
   return undefined;

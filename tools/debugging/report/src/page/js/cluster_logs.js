@@ -1,78 +1,180 @@
 // Draws the servers' logs in the cluster view. log_table.js reconstructs them.
 "use strict";
 
-// The width of an entry's column, and the total width of the columns around the entries.
-const CLUSTER_ENTRY_WIDTH = 96;
-const CLUSTER_LOG_MARGINS = 300;
+// The widths of the columns, in multiples of the view's font size. cluster.html has the last two.
+const COMMAND_COLUMN_WIDTH = 3.4;
+const OPERATION_COLUMN_WIDTH = 4.4;
+const SERVER_COLUMN_WIDTH = 3.4;
+const TOTAL_COLUMN_WIDTH = 4.2;
 
 // The key/value tests do not record which entries a server has applied.
-const areAppliesRecorded = serverLanes.some((lane) =>
-  lane.items.some((item) => item.kind === "start" || item.kind === "apply"),
-);
+let areAppliesRecorded;
+
+// The changes to nextIndex and matchIndex, keyed by "TERM LEADER FOLLOWER".
+const progressByLink = new Map();
+
+// Everything that the table on the screen depends on, as JSON.
+let drawnLogsKey = null;
+
+function resetClusterLogs() {
+  areAppliesRecorded = serverLanes.some((lane) =>
+    lane.items.some((item) => item.kind === "start" || item.kind === "apply"),
+  );
+  drawnLogsKey = null;
+  progressByLink.clear();
+  // See `ProgressChange` in log_replay/progress.rs.
+  for (const [t, term, leader, follower, nextIndex, matchIndex] of data.progress ?? []) {
+    const link = `${term} ${leader} ${follower}`;
+    if (!progressByLink.has(link)) progressByLink.set(link, []);
+    progressByLink.get(link).push({ t, nextIndex, matchIndex });
+  }
+}
+
+// Returns the leader whose nextIndex and matchIndex are shown, or undefined if there is none. It is
+// the selected server if that leads, and otherwise the leader of the highest term.
+function chooseShownLeader(states) {
+  const leaders = serverLanes.map((lane) => lane.server).filter((s) => states[s].role === "leader");
+  if (leaders.includes(selectedServer)) return selectedServer;
+  return leaders.sort((a, b) => states[b].term - states[a].term)[0];
+}
 
 function describeLastApplied({ entries, mayHaveMore, lastApplied }) {
   if (areAppliesRecorded || (entries.length === 0 && !mayHaveMore)) return lastApplied;
   return lastApplied > 0 ? `≥ ${lastApplied}` : "?";
 }
 
-function createEntryCell(log, index, firstIndex) {
-  if (index > log.entries.length) {
-    const isFirstMissing = index === Math.max(log.entries.length + 1, firstIndex);
-    return createElement("span", log.mayHaveMore && isFirstMissing ? "unknown" : "");
-  }
-  const [term, command] = data.entries[log.entries[index - 1]];
-  const cell = createElement("span", undefined, "entry");
-  cell.append(createElement("span", `T${term ?? "?"} `), createElement("b", command));
-  cell.title = `index ${index}, term ${term ?? "unknown"}: ${command}`;
-  cell.classList.toggle("committed", index <= log.commitIndex);
-  cell.classList.toggle("maybe-snapshot", mayBeInSnapshot(log, index));
-  if (term !== null) cell.style.setProperty("--hue", termHue(term));
-  return cell;
+function abbreviateOperation({ words: [verb, key, value] }) {
+  if (verb === "get") return `get ${key}`;
+  return `${key}${verb === "put" ? "=" : "+="}${value}`;
+}
+
+function createEntry(log, index) {
+  const id = log.entries[index - 1];
+  const [term, command] = data.entries[id];
+  const operation = keyValueOperations.length > 0 ? operationOfEntry(id) : undefined;
+  const entry = createElement("span", undefined, "entry");
+  entry.append(
+    createElement("b", operation ? abbreviateOperation(operation) : command),
+    createElement("span", `T${term ?? "?"}`),
+  );
+  entry.title = `index ${index}, term ${term ?? "unknown"}: ${operation?.what ?? command}`;
+  entry.classList.toggle("committed", index <= log.commitIndex);
+  entry.classList.toggle("maybe-snapshot", mayBeInSnapshot(log, index));
+  if (term !== null) entry.style.setProperty("--hue", termHue(term));
+  return entry;
+}
+
+// Creates the cell for the indexes from `first` to `last`, with the leader's markers below it.
+function createSlot(content, first, last, { nextIndex, matchIndex } = {}) {
+  const slot = createElement("span", undefined, "slot");
+  const isHere = (index) => index >= first && index <= last;
+  const markers = `${isHere(matchIndex) ? "●" : ""}${isHere(nextIndex) ? "▲" : ""}`;
+  slot.append(content, createElement("span", markers, "markers"));
+  slot.style.gridColumn = `span ${last - first + 1}`;
+  slot.dataset.index = last;
+  return slot;
 }
 
 // Returns the cells of one log. The entries that its snapshot covers share one cell.
-function createLogCells(log, indexes) {
+function createLogSlots(log, indexes, progress) {
   const remaining = indexes.filter((index) => index > log.snapshotIndex);
-  const cells = remaining.map((index) => createEntryCell(log, index, indexes[0]));
+  const slots = remaining.map((index) => {
+    let content = log.mayHaveMore ? "?" : "";
+    if (index <= log.entries.length) content = createEntry(log, index);
+    return createSlot(content, index, index, progress);
+  });
   const covered = indexes.length - remaining.length;
-  if (covered === 0) return cells;
-  const text = covered > 1 ? `snapshot through index ${log.snapshotIndex}` : "snapshot";
-  const snapshot = createElement("span", text, "entry snapshot");
-  snapshot.style.gridColumn = `span ${covered}`;
-  return [snapshot, ...cells];
+  if (covered === 0) return slots;
+  const snapshot = createElement("span", undefined, "entry snapshot");
+  snapshot.append(createElement("b", "snapshot"), createElement("span", `to ${log.snapshotIndex}`));
+  return [createSlot(snapshot, indexes[0], indexes[covered - 1], progress), ...slots];
 }
 
-// Shows as many entries as fit: those around the selected item's index, or else the last ones.
-function drawClusterLogs(time) {
-  const grid = byId("cluster-logs");
-  const logs = logsAtTime(time);
-  const room = grid.clientWidth - CLUSTER_LOG_MARGINS;
-  const columns = Math.max(1, Math.floor(room / CLUSTER_ENTRY_WIDTH));
-  const longestLog = Math.max(...logs.map((log) => log.entries.length + Number(log.mayHaveMore)));
-  const focusIndex = (selected && relevantLogIndex(selected)) || Infinity;
-  const firstIndex = Math.max(1, Math.min(longestLog - columns + 1, focusIndex - (columns >> 1)));
-  const indexes = Array.from({ length: columns }, (_, column) => firstIndex + column);
+// Returns as many indexes as fit: those around `focusIndex`, or else the last ones and a free one.
+function chooseLogIndexes(logs, focusIndex, totalCount) {
+  const tables = byId("cluster-tables");
+  const width = tables.clientWidth / parseFloat(getComputedStyle(tables).fontSize) - 2;
+  const room = width - SERVER_COLUMN_WIDTH - totalCount * TOTAL_COLUMN_WIDTH;
+  const columnWidth = keyValueOperations.length > 0 ? OPERATION_COLUMN_WIDTH : COMMAND_COLUMN_WIDTH;
+  const columns = Math.max(2, Math.floor(room / columnWidth));
+  const lastIndex = Math.max(...logs.map((log) => log.entries.length)) + 1;
+  const firstIndex = Math.max(1, Math.min(lastIndex - columns + 1, focusIndex - (columns >> 1)));
+  return Array.from({ length: columns }, (_, column) => firstIndex + column);
+}
 
-  const headings = ["log index", ...indexes, "last", "commit", "applied"];
-  const cells = headings.map((text) => createElement("span", text, "heading"));
-  if (indexes.includes(focusIndex)) cells[1 + focusIndex - firstIndex].classList.add("focused");
-  for (const lane of serverLanes) {
-    const log = logs[lane.server];
-    cells.push(
-      createElement("span", lane.name),
-      ...createLogCells(log, indexes),
-      createElement("span", log.mayHaveMore ? "?" : log.entries.length),
-      createElement("span", log.mayHaveMore ? `≥ ${log.commitIndex}` : log.commitIndex),
-      createElement("span", describeLastApplied(log)),
-    );
+function createLogRow({ server }, log, state, { indexes, totals, progress }) {
+  const values = {
+    last: log.mayHaveMore ? "?" : log.entries.length,
+    commit: log.mayHaveMore ? `≥ ${log.commitIndex}` : log.commitIndex,
+    applied: describeLastApplied(log),
+  };
+  const cells = [
+    createElement("span", `${state.role === "leader" ? "★" : ""}${server}`, "name"),
+    ...createLogSlots(log, indexes, progress),
+    ...totals.map((name) => createElement("span", state.role === "down" ? "" : values[name], name)),
+  ];
+  for (const cell of cells) {
+    cell.dataset.server = server;
+    cell.classList.toggle("down", state.role === "down");
   }
-  grid.style.setProperty("--columns", columns);
+  return cells;
+}
+
+function describeLogLegend(hasRows, leader) {
+  const lines = [];
+  if (hasRows) lines.push("T2: term 2. Solid frame: committed.");
+  if (hasRows && data.hasUnclearSnapshots) lines.push("Hatched: may already be in a snapshot.");
+  if (hasRows && leader !== undefined)
+    lines.push(`● matchIndex and ▲ nextIndex of leader ${leader}.`);
+  if (areAllRpcsRecognized) lines.push("Ring: time without a leader, up to 1 s.");
+  if (keyValueOperations.length > 0 && !data.failed)
+    lines.push("A server's values follow from its committed entries.");
+  return lines.join("\n");
+}
+
+function drawClusterLogs(states, time) {
+  const logs = logsAtTime(time);
+  const leader = chooseShownLeader(states);
+  const progress = serverLanes.map(({ server }) =>
+    lastItemBy(progressByLink.get(`${states[leader]?.term} ${leader} ${server}`) ?? [], time),
+  );
+  // A failure report has less room, and `make play` should not scroll on each click.
+  const isDetailed = document.body.classList.contains("details-open");
+  const focusIndex =
+    ((data.failed || isDetailed) && selected && relevantLogIndex(selected)) || Infinity;
+  const totals = isDetailed ? ["last", "commit", "applied"] : ["commit"];
+  const indexes = chooseLogIndexes(logs, focusIndex, totals.length);
+  const hasUnknowns =
+    states.some((state) => state.isVoteUnknown) || logs.some((log) => log.mayHaveMore);
+  const roles = states.map((state) => state.role);
+  const inputs = [appliedChangeCount, leader, progress, indexes, totals, focusIndex, roles];
+  const key = JSON.stringify([inputs, hasUnknowns]);
+  if (key === drawnLogsKey) return;
+  drawnLogsKey = key;
+
+  const isHidden = ({ server }) =>
+    data.failed && logs[server].entries.length === 0 && !logs[server].mayHaveMore;
+  const shownLanes = serverLanes.filter((lane) => !isHidden(lane));
+  const cells = ["log", ...indexes, ...totals].map((text) =>
+    createElement("span", text, "heading"),
+  );
+  if (indexes.includes(focusIndex)) cells[1 + focusIndex - indexes[0]].classList.add("focused");
+  for (const lane of shownLanes) {
+    const columns = { indexes, totals, progress: progress[lane.server] };
+    cells.push(...createLogRow(lane, logs[lane.server], states[lane.server], columns));
+  }
+  const grid = byId("cluster-logs");
+  grid.hidden = shownLanes.length === 0;
+  grid.style.setProperty("--columns", indexes.length);
+  grid.style.setProperty("--totals", totals.length);
   grid.replaceChildren(...cells);
 
-  const legend = ["Inferred from RPCs. T2: term 2", "solid frame: committed"];
-  if (data.hasUnclearSnapshots) legend.push("hatched: may already be in a snapshot");
-  const hasUnknownVote = (lane) => serverStateAt(lane, time).isVoteUnknown;
-  const hasUnknowns = serverLanes.some(hasUnknownVote) || logs.some((log) => log.mayHaveMore);
-  const warnings = hasUnknowns ? data.unclear : [];
-  byId("cluster-legend").textContent = [legend.join("; "), ...warnings, ""].join(". ");
+  const hiddenLanes = serverLanes.filter(isHidden);
+  const emptyLogs = `${capitalize(withVerb(hiddenLanes, "has", "have"))} no entries.`;
+  setText(byId("cluster-empty-logs"), hiddenLanes.length > 0 ? emptyLogs : "");
+  setText(byId("cluster-legend"), describeLogLegend(!grid.hidden, leader));
+  const warnings = hasUnknowns
+    ? ["?: unknown, because the RPCs do not show it", ...data.unclear]
+    : [];
+  setText(byId("cluster-warnings"), warnings.map((warning) => `${warning}.`).join(" "));
 }

@@ -4,16 +4,36 @@
 
 // At normal speed, a typical message takes this long to cross the screen.
 const FLIGHT_SCREEN_MILLIS = 1000;
-const ROUTINE_FLIGHT_SCREEN_MILLIS = 250;
+const ROUTINE_FLIGHT_SCREEN_MILLIS = 300;
+const LOST_RETRY_SCREEN_MILLIS = 120;
+
+// A message counts as delayed if it takes this many typical flight times.
+const DELAYED_FLIGHTS = 4;
 
 // The recorded time that passes per millisecond on the screen while no message is in flight.
-const QUIET_MICROS_PER_SCREEN_MILLI = 1000;
+const QUIET_MICROS_PER_SCREEN_MILLI = 150;
 
 // Events that begin within this many typical flight times of each other share one stop.
 const STOP_WINDOW_FLIGHTS = 0.5;
 
 // The kinds of items that the event buttons stop at, in addition to messages.
 const STOP_ITEM_KINDS = new Set(["up", "down", "state", "pause", "groups", "start", "apply"]);
+
+const isDelayed = ({ start, end }) => end - start > DELAYED_FLIGHTS * typicalFlightMicros;
+
+// Returns whether a delayed message is waiting halfway along its link.
+const isWaiting = (flight, time) =>
+  isDelayed(flight) &&
+  time >= flight.start + typicalFlightMicros / 2 &&
+  time < flight.end - typicalFlightMicros / 2;
+
+// Returns how far along its link a message is, from 0 to 1. A lost message stops halfway.
+function flightFraction(flight, time) {
+  const { start, end, isLost } = flight;
+  if (!isLost && !isDelayed(flight)) return (time - start) / (end - start);
+  const firstHalf = Math.min((time - start) / typicalFlightMicros, 0.5);
+  return isLost ? firstHalf : Math.max(firstHalf, 1 - (end - time) / typicalFlightMicros);
+}
 
 // Returns the recorded time after playing from `time` for `screenMillis` at normal speed.
 function advancePlayback(time, screenMillis) {
@@ -24,9 +44,18 @@ function advancePlayback(time, screenMillis) {
       nextDeparture = Math.min(nextDeparture, flight.start);
       continue;
     }
-    // A delayed message does not hold up the playback for longer than a typical one.
-    const duration = Math.max(flight.end - flight.start, typicalFlightMicros);
-    const onScreen = flight.isRoutine ? ROUTINE_FLIGHT_SCREEN_MILLIS : FLIGHT_SCREEN_MILLIS;
+    let onScreen = FLIGHT_SCREEN_MILLIS;
+    if (flight.isRoutine)
+      onScreen = flight.isLost ? LOST_RETRY_SCREEN_MILLIS : ROUTINE_FLIGHT_SCREEN_MILLIS;
+    let duration = Math.max(flight.end - flight.start, typicalFlightMicros);
+    if (isDelayed(flight)) {
+      // A delayed message slows the playback only while it moves.
+      if (isWaiting(flight, time)) {
+        nextDeparture = Math.min(nextDeparture, flight.end - typicalFlightMicros / 2);
+        continue;
+      }
+      duration = typicalFlightMicros;
+    }
     rate = Math.min(rate, duration / onScreen);
   }
   // Stop for a departure, unless so little time passes that no message can be skipped.
@@ -42,33 +71,40 @@ function describeFlight({ key, isLost }) {
 
 // Returns the time at which a flight is best seen. A message is then less than halfway along, so
 // that it does not meet one in the opposite direction.
-function flightViewTime({ start, end, isLost }) {
-  const flightTime = isLost ? typicalFlightMicros : Math.min(end - start, testEnd - start);
-  return start + flightTime * 0.4;
+function flightViewTime(flight) {
+  const { start, end, isLost } = flight;
+  const flightTime = isLost || isDelayed(flight) ? typicalFlightMicros : end - start;
+  return start + Math.min(flightTime, testEnd - start) * 0.4;
 }
 
-function describeStopItem({ kind, lane, what }) {
-  if (kind === "state") return `${lane.name} is ${what}`;
-  return ["up", "down", "pause"].includes(kind) ? `${lane.name} ${what}` : `${lane.name}: ${what}`;
-}
-
-function describePlaybackEvent({ item, flight, isReturn }) {
-  if (flight) return describeFlight(flight);
-  return `${describeStopItem(item)}${isReturn ? ` returned ${item.result}` : ""}`;
-}
-
-// Returns the sorted list of stops, as { t, events }. Each event has a time `t`, and either a
-// `flight` or an `item`. Their texts are not built here, because there can be a million events.
-function findPlaybackStops() {
+// Returns an event { t, commit } for each time that a leader's commit index rose.
+function findCommitEvents() {
   const events = [];
+  const commitIndexes = serverLanes.map(() => 0);
+  for (const change of data.logs) {
+    const { time, server, commitIndex } = decodeLogChange(change);
+    const from = commitIndexes[server] + 1;
+    if (commitIndex >= from && lastItemBy(serverLanes[server].bands, time)?.leads)
+      events.push({ t: time, commit: { server, from, to: commitIndex } });
+    commitIndexes[server] = commitIndex;
+  }
+  return events;
+}
+
+// Returns the sorted list of stops, as { t, events }. Each event has a time `t`, and a `flight`,
+// an `item` or a `commit`. Their texts are not built here, because there can be a million events.
+function findPlaybackStops() {
+  const events = findCommitEvents();
   for (const item of lanes.flatMap((lane) => lane.items)) {
     const isOperation = item.kind === "operation";
-    if (!STOP_ITEM_KINDS.has(item.kind) && !isOperation) continue;
+    if (!STOP_ITEM_KINDS.has(item.kind) && !isOperation && item.topic !== "play") continue;
     events.push({ t: item.kind === "start" ? item.end : item.t, item });
     if (isOperation && !item.pending) events.push({ t: item.end, item, isReturn: true });
   }
   for (const flight of flightsBetween(0, testEnd)) {
-    if (!flight.isRoutine) events.push({ t: flightViewTime(flight), flight });
+    const { dropped } = rpcs.outcome(rpcNumber(flight.key));
+    const isNotable = !flight.isRoutine || (flight.isLost ? dropped : isDelayed(flight));
+    if (isNotable) events.push({ t: flightViewTime(flight), flight });
   }
   events.sort((a, b) => a.t - b.t);
 
@@ -85,13 +121,4 @@ function findPlaybackStops() {
     stop.events.push(event);
   }
   return stops;
-}
-
-// Describes the most recent events up to `time`.
-function describeLatestEvents(stops, time) {
-  const stop = stops[lowerBound(stops, time + 1e-3, ({ events }) => events[0].t) - 1];
-  if (!stop) return "";
-  const events = stop.events.filter(({ t }) => t < time + 1e-3);
-  const seconds = toSecondsText(events[events.length - 1].t, 4);
-  return `${seconds} s: ${events.map(describePlaybackEvent).join("; ")}`;
 }

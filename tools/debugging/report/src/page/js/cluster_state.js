@@ -8,14 +8,20 @@ const LOST_MESSAGE_FLIGHTS = 2;
 // The typical flight time if the recording has no delivered message.
 const DEFAULT_FLIGHT_MICROS = 1000;
 
+// The label of a client's request is shortened to this length.
+const MAX_REQUEST_LABEL_CHARS = 16;
+
 // The indexes below are built when the cluster view first opens, because a report can be large.
 let typicalFlightMicros = DEFAULT_FLIGHT_MICROS;
 
 // The RequestVote RPCs of each term.
 const voteRpcsByTerm = new Map();
 
-// For each server, the sorted times at which a leader's request reached it.
-const leaderContactTimes = serverLanes.map(() => []);
+// For each server, the sorted times at which it got a request from a leader that was not deposed.
+let leaderContactTimes;
+
+// The client operation of each RPC that a client sent.
+const operationsByRpc = new Map();
 
 // Whether every RPC between servers was recognized. If not, an unseen vote may have been cast.
 let areAllRpcsRecognized = true;
@@ -24,9 +30,16 @@ let areAllRpcsRecognized = true;
 const serverAtEndpoint = (endpoint) => endpointLanes[endpoint]?.server;
 
 function indexClusterState() {
+  voteRpcsByTerm.clear();
+  operationsByRpc.clear();
+  leaderContactTimes = serverLanes.map(() => []);
+  areAllRpcsRecognized = true;
+  for (const operation of itemsById.operation.values())
+    for (const rpc of operation.rpcs) operationsByRpc.set(rpc, operation);
+
   const flightTimes = [];
   for (let rpc = 0; rpc < rpcs.count; rpc++) {
-    const { kind } = rpcs.outcome(rpc);
+    const { kind, term: requestTerm, replyTerm } = rpcs.outcome(rpc);
     const endpoints = [rpcs.from[rpc], rpcs.to[rpc]].map(serverAtEndpoint);
     const hasUnknownTerm = kind === "RequestVote" && rpcs.voteTerms.get(rpc) === null;
     if ((!kind && !endpoints.includes(undefined)) || hasUnknownTerm) areAllRpcsRecognized = false;
@@ -37,7 +50,8 @@ function indexClusterState() {
     }
     if (rpcs.arrived[rpc] === NEVER) continue;
     flightTimes.push(rpcs.arrived[rpc] - rpcs.sent[rpc]);
-    if (kind === "AppendEntries" || kind === "InstallSnapshot")
+    const isStale = typeof requestTerm === "number" && requestTerm < replyTerm;
+    if ((kind === "AppendEntries" || kind === "InstallSnapshot") && !isStale)
       leaderContactTimes[serverAtEndpoint(rpcs.to[rpc])]?.push(rpcs.arrived[rpc]);
   }
   for (const times of [flightTimes, ...leaderContactTimes]) times.sort((a, b) => a - b);
@@ -93,7 +107,7 @@ function votesReceivedBy(candidate, term, time) {
 }
 
 // Returns "leader", "candidate", "follower", "not leader", "down", "starting" or "unknown".
-function roleInBand(band, votes) {
+function roleInBand(band, votes, time) {
   if (!band || band.kind === "up") return "starting";
   if (band.kind === "down") return "down";
   if (band.kind !== "state") return "unknown";
@@ -101,7 +115,19 @@ function roleInBand(band, votes) {
   // `get_state()` does not tell a follower from a candidate, but a candidate has a term above 0 and
   // votes only for itself.
   const hasVotedForOther = votes.some((candidate) => candidate !== band.lane.server);
-  return band.term === 0 || hasVotedForOther ? "follower" : "not leader";
+  const isFollower = band.term === 0 || hasVotedForOther || wasToldOfTerm(band, time);
+  return isFollower ? "follower" : "not leader";
+}
+
+// Returns whether a server has had a request of its term, and has not asked for votes in that term.
+function wasToldOfTerm({ lane: { server }, term, t }, time) {
+  const requests = voteRequestsBy(term, time);
+  if (!areAllRpcsRecognized || requests.some((rpc) => serverAtEndpoint(rpcs.from[rpc]) === server))
+    return false;
+  const wasAsked = (rpc) =>
+    serverAtEndpoint(rpcs.to[rpc]) === server && hasHappenedBy(rpcs.answered[rpc], time);
+  const contacts = leaderContactTimes[server];
+  return requests.some(wasAsked) || contacts[lowerBound(contacts, t)] <= time;
 }
 
 function serverStateAt(lane, time) {
@@ -109,8 +135,14 @@ function serverStateAt(lane, time) {
   const band = lastItemBy(lane.bands, time);
   const term = band?.term;
   const votes = term === undefined ? [] : votesCastBy(server, term, time);
-  const role = roleInBand(band, votes);
+  const role = roleInBand(band, votes, time);
   const contacts = leaderContactTimes[server];
+  const lastContact = contacts[lowerBound(contacts, Math.floor(time) + 1) - 1];
+  // A server's timer starts afresh when it is started, and when it stops being the leader.
+  const lastReset = lane.bands
+    .filter((old) => old.t <= time && (old.kind === "up" || old.leads))
+    .pop();
+  const waitingSince = lastReset?.leads ? lastReset.until : (lastReset?.t ?? 0);
   const coversTime = (item) => item.kind === "pause" && item.t <= time && time < item.end;
   return {
     band,
@@ -119,7 +151,8 @@ function serverStateAt(lane, time) {
     votes,
     isVoteUnknown: votes.length === 0 && mayHaveUnseenVote(server, term, time),
     answers: role === "candidate" ? votesReceivedBy(server, term, time) : null,
-    lastLeaderContact: contacts[lowerBound(contacts, Math.floor(time) + 1) - 1],
+    hasHeardLeader: lastContact >= waitingSince,
+    silentSince: Math.max(waitingSince, lastContact ?? 0),
     isPaused: lane.items.some(coversTime),
     group: lastItemBy(partitionItems, time)?.letters?.[server],
   };
@@ -139,12 +172,14 @@ function flightOf(key) {
   const rpc = rpcNumber(key);
   const hasLanes = endpointLanes[rpcs.from[rpc]] && endpointLanes[rpcs.to[rpc]];
   if (start === NEVER || !hasLanes) return undefined;
-  const { failed, granted } = rpcs.outcome(rpc);
+  const { failed, dropped, granted } = rpcs.outcome(rpc);
   const delivery = rpcs.deliveryTime(key);
   const isLost = delivery === NEVER && failed;
   let end = delivery;
   if (isLost) end = start + LOST_MESSAGE_FLIGHTS * typicalFlightMicros;
   else if (delivery === NEVER) end = testEnd + typicalFlightMicros;
+  // A message can be delayed first, and then dropped.
+  if (isLost && dropped) end = Math.max(end, rpcs.ended[rpc]);
   const isRoutine = Boolean(isRoutineRpc[rpc]) && granted !== false;
   return { key, start, end: Math.max(end, start + 1), isLost, isRoutine };
 }
@@ -166,6 +201,11 @@ function flightsBetween(from, to) {
 function messageLabel(key) {
   const rpc = rpcNumber(key);
   const { kind, granted, entries, heartbeat } = rpcs.outcome(rpc);
+  const operation = operationsByRpc.get(rpc);
+  if (operation?.words) {
+    if (!isReply(key)) return truncate(operation.words.join(" "), MAX_REQUEST_LABEL_CHARS);
+    return `${operation.words[0]} ${operation.answer === rpc ? "done" : "reply"}`;
+  }
   const name = kind ?? withoutServiceName(rpcs.methodName(rpc));
   if (isReply(key)) {
     if (typeof granted !== "boolean") return `${name} reply`;
@@ -174,4 +214,10 @@ function messageLabel(key) {
   }
   if (heartbeat) return "heartbeat";
   return kind === "AppendEntries" && entries ? `${name} (${entries})` : name;
+}
+
+// Returns the term that a message carries, or undefined if it was not recognized.
+function messageTerm(key) {
+  const { term, replyTerm } = rpcs.outcome(rpcNumber(key));
+  return (isReply(key) ? replyTerm : term) ?? undefined;
 }

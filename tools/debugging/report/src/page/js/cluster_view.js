@@ -10,11 +10,14 @@ const clusterSection = byId("cluster");
 // A longer gap between two frames means that the tab was in the background.
 const MAX_FRAME_MILLIS = 100;
 
+// The playback advances by at most this much screen time at once.
+const MAX_ADVANCE_MILLIS = 20;
+
 // A selected message is shown at most this long after it was sent, before the cluster moves on.
 const MAX_VIEW_DELAY_MICROS = 2000;
 
 // The view needs the RPCs, which are recorded only on a simulated network. `make storm` has none.
-const hasClusterView =
+const hasClusterView = () =>
   serverLanes.length > 0 &&
   (rpcs.count > 0 || networkLane.items.some((item) => item.kind === "mode"));
 
@@ -22,15 +25,56 @@ let isClusterOpen = false;
 let clusterTime = 0;
 let isPlaying = false;
 
-// The stops of the event buttons. This is null until the view is first opened.
+// The number of the server that the user chose, or null.
+let selectedServer = null;
+
+// While this set has any reason in it, the time stands still even if the view is playing.
+const clockHolds = new Set();
+
+// Whether a longer run is going to replace this one, so that the playback should wait at its end.
+let isEndless = false;
+
+// A text that replaces the narration, or null.
+let promptText = null;
+
+// The stops of the event buttons. This is null until the view first shows the current run.
 let playbackStops = null;
 
 function prepareClusterView() {
   indexClusterState();
   playbackStops = findPlaybackStops();
-  createServerCards(pickServer);
+  if (selectedServer >= serverLanes.length) selectedServer = null;
+  resetStageLayout();
+  indexClusterValues();
+  createServerCards({ handleClick: pickServer, handleFocus: selectServer });
+  removeMessageButtons();
+  resetClusterLogs();
   drawScrubber();
   byId("scrubber-input").max = testEnd;
+}
+
+function reloadClusterView() {
+  prepareClusterView();
+  if (isClusterOpen) showClusterAt(clusterTime);
+}
+
+function holdClock(reason, isHeld) {
+  if (isHeld) clockHolds.add(reason);
+  else clockHolds.delete(reason);
+}
+
+function setEndless(value) {
+  isEndless = value;
+}
+
+function setPrompt(text) {
+  promptText = text;
+  if (isClusterOpen) showClusterAt(clusterTime);
+}
+
+function selectServer(server) {
+  selectedServer = server;
+  if (isClusterOpen) showClusterAt(clusterTime);
 }
 
 // Returns the time at which an item is best seen. For a message, that is during its flight. For a
@@ -63,26 +107,27 @@ const bandShownFor = (lane) => lastItemBy(lane.bands, clusterTime);
 
 function showClusterAt(time) {
   clusterTime = Math.min(Math.max(time, 0), testEnd);
-  drawClusterLogs(clusterTime);
-  drawStage(clusterTime, pickMessage);
+  const states = serverLanes.map((lane) => serverStateAt(lane, clusterTime));
+  drawClusterLogs(states, clusterTime);
+  drawStage(states, clusterTime, pickMessage);
   byId("scrubber-input").value = clusterTime;
   byId("cluster-time").textContent = `${toSecondsText(clusterTime, 4)} s`;
   const failure = describeShownFailure();
-  const caption = failure ?? describeLatestEvents(playbackStops, clusterTime);
-  byId("cluster-caption").className = failure ? "error" : "";
-  byId("cluster-caption").textContent = caption;
+  const caption = promptText ?? failure ?? narrate(playbackStops, states, clusterTime);
+  byId("cluster-caption").classList.toggle("error", caption === failure);
+  byId("cluster-caption").classList.toggle("prompt", caption === promptText);
+  setText(byId("cluster-caption"), caption);
   byId("cluster-caption").title = caption;
   clusterSection.dispatchEvent(new Event("moved"));
 }
 
-// Describes the failure's cause, or else the failure itself, if the view is at its time.
+// Describes the event that the diagnosis points to, or else the failure, if it is on the screen.
 function describeShownFailure() {
   const cause = failureCauseItem();
   const item = cause ?? failureItem;
   if (!item || Math.min(clusterTimeFor(item), testEnd) !== clusterTime) return undefined;
   if (!cause) return `✗ ${item.kind === "failure" ? item.what : itemHeading(item)}`;
-  const { t, what } = data.story[data.cause];
-  return `✗ ${toSecondsText(t, 4)} s: ${what}`;
+  return `✗ ${capitalize(data.story[data.cause].what)}.`;
 }
 
 // Pauses the playback, and jumps to a time.
@@ -91,27 +136,30 @@ function seekCluster(time) {
   showClusterAt(time);
 }
 
-function pickServer(lane, button) {
-  setPlaying(false);
-  selectItem(bandShownFor(lane));
-  showClusterAt(clusterTime);
-  const detail = { server: lane.server, button };
-  clusterSection.dispatchEvent(new CustomEvent("picked", { detail }));
+function pickServer(server, button) {
+  selectItem(bandShownFor(serverLanes[server]));
+  selectServer(server);
+  clusterSection.dispatchEvent(new CustomEvent("picked", { detail: { server, button } }));
 }
 
 function pickMessage(message, button) {
-  setPlaying(false);
   selectItem(message);
-  showClusterAt(clusterTime);
+  selectServer(null);
   clusterSection.dispatchEvent(new CustomEvent("picked", { detail: { message, button } }));
 }
 
-// Moves to the previous (-1) or next (1) stop, or else to the start or the end.
+// Moves to the previous (-1) or next (1) stop. After the last one, moves to the next heartbeat.
 function stepCluster(direction) {
   const isAhead = (stop) => (stop.t - clusterTime) * direction > 0;
   const stops = playbackStops.filter(isAhead);
   const stop = direction > 0 ? stops[0] : stops.pop();
-  seekCluster(stop?.t ?? direction * testEnd);
+  seekCluster(stop?.t ?? (direction > 0 ? nextRequestViewTime() : 0));
+}
+
+function nextRequestViewTime() {
+  const rpc = rpcs.lastRpcSentBy(clusterTime + typicalFlightMicros) + 1;
+  const flight = rpc < rpcs.count && flightOf(requestKey(rpc));
+  return flight ? flightViewTime(flight) : testEnd;
 }
 
 let pendingPlaybackFrame = 0;
@@ -121,20 +169,26 @@ function setPlaying(shouldPlay) {
   byId("cluster-play").textContent = isPlaying ? "‖ Pause" : "▶ Play";
   cancelAnimationFrame(pendingPlaybackFrame);
   if (!isPlaying) return;
-  if (clusterTime >= testEnd) showClusterAt(0);
+  if (clusterTime >= testEnd && !isEndless) showClusterAt(0);
   let previousFrameTime = null;
   const playFrame = (now) => {
     const elapsed = Math.min(now - (previousFrameTime ?? now), MAX_FRAME_MILLIS);
     previousFrameTime = now;
-    showClusterAt(advancePlayback(clusterTime, elapsed * byId("cluster-speed").value));
-    if (clusterTime >= testEnd) setPlaying(false);
-    else pendingPlaybackFrame = requestAnimationFrame(playFrame);
+    pendingPlaybackFrame = requestAnimationFrame(playFrame);
+    if (clockHolds.size > 0) return;
+    let time = clusterTime;
+    // A long frame is played in pieces, because each piece stops at the next departure.
+    for (let left = elapsed * byId("cluster-speed").value; left > 0; left -= MAX_ADVANCE_MILLIS)
+      time = advancePlayback(time, Math.min(left, MAX_ADVANCE_MILLIS));
+    showClusterAt(time);
+    if (clusterTime >= testEnd && !isEndless) setPlaying(false);
   };
   pendingPlaybackFrame = requestAnimationFrame(playFrame);
 }
 
 // Draws the timeline in miniature: one row per server, with its periods as leader or down.
 function drawScrubber() {
+  for (const bar of byId("scrubber").querySelectorAll("span")) bar.remove();
   const rowPercent = 100 / serverLanes.length;
   for (const band of serverLanes.flatMap((lane) => lane.bands)) {
     if (!band.leads && band.kind !== "down") continue;
@@ -148,11 +202,26 @@ function drawScrubber() {
   }
 }
 
+function toggleDetails() {
+  const isOpen = document.body.classList.toggle("details-open");
+  byId("toggle-details").setAttribute("aria-pressed", isOpen);
+  showClusterAt(clusterTime);
+}
+
+function toggleKeyHelp() {
+  byId("key-help").hidden = !byId("key-help").hidden;
+}
+
 const CLUSTER_KEYS = {
   " ": () => setPlaying(!isPlaying),
   ArrowRight: () => stepCluster(1),
   ArrowLeft: () => stepCluster(-1),
   v: closeClusterView,
+  d: toggleDetails,
+  "?": toggleKeyHelp,
+  Escape: () => {
+    byId("key-help").hidden = true;
+  },
 };
 
 function handleClusterKeyDown(event) {
@@ -167,19 +236,27 @@ function handleClusterKeyDown(event) {
 }
 
 function installClusterView() {
-  byId("open-cluster").hidden = !hasClusterView;
-  if (!hasClusterView) return;
+  byId("open-cluster").hidden = !hasClusterView();
+  if (!hasClusterView()) return;
   const buttons = {
     "open-cluster": () => openClusterView(),
     "close-cluster": closeClusterView,
     "cluster-play": () => setPlaying(!isPlaying),
     "cluster-previous": () => stepCluster(-1),
     "cluster-next": () => stepCluster(1),
+    "toggle-details": toggleDetails,
+    "toggle-key-help": toggleKeyHelp,
+    "key-help": toggleKeyHelp,
   };
   for (const [id, handleClick] of Object.entries(buttons))
     byId(id).addEventListener("click", handleClick);
   byId("scrubber-input").addEventListener("input", (event) => seekCluster(+event.target.value));
   window.addEventListener("keydown", handleClusterKeyDown);
+  // A clicked control gives up the focus, so that the space bar plays instead of pressing it again.
+  window.addEventListener("click", ({ detail: clickCount, target }) => {
+    if (isClusterOpen && clickCount > 0) target.closest("button")?.blur();
+  });
+  byId("cluster-speed").addEventListener("change", ({ target }) => target.blur());
   // A printout shows the timeline, because it covers more than one instant.
   window.addEventListener("beforeprint", () => {
     if (!isClusterOpen) return;

@@ -11,27 +11,41 @@
 // Messages are items too, but they are not stored in a lane. See message_items.js.
 "use strict";
 
-const data = JSON.parse(byId("data").textContent);
-const rpcs = new RpcTable(data.messages, JSON.parse(byId("messages").textContent));
-const testEnd = Math.max(data.end, 1);
+// `loadData` assigns these variables. `make play` calls it again for each new run.
+let data;
+let rpcs;
+let testEnd;
+let lanes;
+let serverLanes;
+let networkLane;
+let partitionItems;
 
-const { lanes } = data;
-const serverLanes = lanes.filter((lane) => lane.kind === "server");
-const networkLane = lanes.find((lane) => lane.kind === "network");
-const partitionItems = networkLane
-  ? networkLane.items.filter((item) => item.kind === "groups")
-  : [];
+// The lane of each endpoint in the RPC table. An element is undefined if the endpoint has no lane.
+let endpointLanes;
+
+// The client operations and the command events ("mark"), by ID.
+let itemsById;
+
+// The item at which the test noticed its failure, or null.
+let failureItem;
 
 const laneNamed = (name) => lanes.find((lane) => lane.name === name);
 
-// The lane of each endpoint in the RPC table. An element is undefined if the endpoint has no lane.
-const endpointLanes = rpcs.endpoints.map(laneNamed);
-
-// The client operations and the command events ("mark"), by ID.
-const itemsById = { operation: new Map(), mark: new Map() };
-
-// The item at which the test noticed its failure.
-let failureItem = null;
+// Reads the two blocks of JSON from a report's document.
+function loadData(source) {
+  const readJson = (id) => JSON.parse(source.getElementById(id).textContent);
+  data = readJson("data");
+  rpcs = new RpcTable(data.messages, readJson("messages"));
+  testEnd = Math.max(data.end, 1);
+  lanes = data.lanes;
+  serverLanes = lanes.filter((lane) => lane.kind === "server");
+  networkLane = lanes.find((lane) => lane.kind === "network");
+  partitionItems = networkLane?.items.filter((item) => item.kind === "groups") ?? [];
+  endpointLanes = rpcs.endpoints.map(laneNamed);
+  itemsById = { operation: new Map(), mark: new Map() };
+  failureItem = null;
+  prepareLanes();
+}
 
 // Adds the derived fields to the lanes and their items.
 function prepareLanes() {

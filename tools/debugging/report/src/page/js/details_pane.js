@@ -295,22 +295,28 @@ function debuggerCommandSection({ lane, t }) {
   ];
 }
 
-// Returns the elements that link the failure's cause to the point where the test noticed it, and
-// back. The list is empty for any other item.
+// Returns the elements that link the event that the diagnosis points to with the point where the
+// test failed, and back. The list is empty for any other item. The recording does not prove that
+// one led to the other, so the texts do not say so.
 function failureLinks(item) {
   const cause = failureCauseItem();
   if (!cause || cause === failureItem || (item !== cause && item !== failureItem)) return [];
   const event = data.story[data.cause];
   if (item === failureItem) {
-    return [
-      createLinkButton(cause, `Caused at ${formatTime(event.t)} by: ${event.what}`, {
-        zoomIn: true,
-      }),
-    ];
+    const label = data.rule ? "A rule was broken" : "The hang may have begun";
+    const text = `${label} at ${formatTime(event.t)}: ${event.what}`;
+    return [createLinkButton(cause, text, { zoomIn: true })];
   }
-  const delay = formatDuration(failureItem.end - event.t);
+  const finding = data.rule
+    ? `✗ A rule was broken here: ${event.what}.\nThe rule: ${data.rule}.`
+    : `✗ The hang may have begun here: ${event.what}.`;
+  const delay = failureItem.end - event.t;
+  const link =
+    delay >= 0
+      ? `The test failed ${formatDuration(delay)} later`
+      : `The test failed on something that happened ${formatDuration(-delay)} earlier`;
   return [
-    createElement("p", `✗ This caused the failure: ${event.what}.`, "error"),
-    createLinkButton(failureItem, `The test noticed it ${delay} later`, { zoomIn: true }),
+    createElement("p", finding, "error"),
+    createLinkButton(failureItem, link, { zoomIn: true }),
   ];
 }

@@ -322,9 +322,9 @@ function drawTimeAxis() {
 
 // The overview has the same horizontal scale as the fully zoomed-out timeline.
 const timeToOverviewX = (time) =>
-  NAME_COLUMN_WIDTH + ((time - FULL_VIEW_START) / FULL_VIEW_DURATION) * plotWidth();
+  NAME_COLUMN_WIDTH + ((time - fullViewStart()) / fullViewDuration()) * plotWidth();
 const overviewXToTime = (x) =>
-  FULL_VIEW_START + ((x - NAME_COLUMN_WIDTH) / plotWidth()) * FULL_VIEW_DURATION;
+  fullViewStart() + ((x - NAME_COLUMN_WIDTH) / plotWidth()) * fullViewDuration();
 
 // Draws the leaders and partitions of the whole test in miniature, and frames the visible range.
 function drawOverview() {

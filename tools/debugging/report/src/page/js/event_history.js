@@ -16,6 +16,8 @@ function showEventHistory() {
   const omitted = ` (${pluralize(data.storyLeftOut, "earlier event")} left out)`;
   byId("event-history-title").textContent = `Event history${data.storyLeftOut > 0 ? omitted : ""}`;
   const list = byId("event-history").querySelector("ol");
+  list.replaceChildren();
+  eventItemCache.length = 0;
   events.forEach((event, index) => {
     const button = createElement("button", `${formatEventTime(event.t)} s  ${event.what}`);
     if (index === data.cause) button.className = "error";
@@ -108,7 +110,7 @@ function revealAdjacentEvent(direction) {
   if (data.story[index]) revealEvent(index);
 }
 
-// Returns the item of the event that caused the failure, or undefined if the cause is unknown.
+// Returns the item of the event that the diagnosis points to, or undefined if there is none.
 function failureCauseItem() {
   return typeof data.cause === "number" ? itemForEvent(data.cause) : undefined;
 }

@@ -115,7 +115,7 @@ function handlePointerMove(event) {
   if (!press.isDrag) return;
   // In the overview, a drag moves the frame. Elsewhere it moves the content, which is the opposite.
   const { from, to, scrollTop } = press.startView;
-  const shift = (press.isOnOverview ? dx * FULL_VIEW_DURATION : -dx * (to - from)) / plotWidth();
+  const shift = (press.isOnOverview ? dx * fullViewDuration() : -dx * (to - from)) / plotWidth();
   showTimeRange(from + shift, to + shift);
   if (!press.isOnOverview) scrollLanesTo(scrollTop - dy);
 }

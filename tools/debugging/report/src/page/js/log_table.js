@@ -38,6 +38,11 @@ function decodeLogChange(change) {
 let replayedLogs;
 let appliedChangeCount = 0;
 
+function forgetReplayedLogs() {
+  replayedLogs = undefined;
+  appliedChangeCount = 0;
+}
+
 function logsAtTime(time) {
   const isPastTime =
     appliedChangeCount > 0 && decodeLogChange(data.logs[appliedChangeCount - 1]).time > time;

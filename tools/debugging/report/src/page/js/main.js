@@ -4,9 +4,6 @@
 // The header shows at least this many lines of the failure message until it is expanded.
 const COLLAPSED_MESSAGE_LINES = 4;
 
-// The collapsed header grows to at most this many lines to show the whole diagnosis.
-const MAX_DIAGNOSIS_LINES = 10;
-
 // Removes the diagnosis from `lines` and returns it. It is the first "Why:" line and the indented
 // lines after it.
 function takeDiagnosis(lines) {
@@ -29,7 +26,8 @@ function sortMessageLines(lines) {
 }
 
 function fillHeader() {
-  document.body.classList.add(data.failed ? "failed" : "passed");
+  document.body.classList.toggle("failed", data.failed);
+  document.body.classList.toggle("passed", !data.failed);
   document.querySelector("h1").textContent = data.description || data.name;
   document.querySelector("h1").title = data.description || data.name;
   byId("result").textContent = data.failed
@@ -38,10 +36,7 @@ function fillHeader() {
   const otherLines = data.message.split("\n");
   const diagnosis = takeDiagnosis(otherLines);
   const lines = [...diagnosis, ...sortMessageLines(otherLines)];
-  const visibleLines = Math.max(
-    COLLAPSED_MESSAGE_LINES,
-    Math.min(diagnosis.length, MAX_DIAGNOSIS_LINES),
-  );
+  const visibleLines = Math.max(COLLAPSED_MESSAGE_LINES, diagnosis.length);
   const header = document.querySelector("header");
   header.style.setProperty("--lines", Math.min(visibleLines, lines.length));
   byId("message").textContent = lines.join("\n");
@@ -61,46 +56,74 @@ function methodMenuLabel(method) {
   return namesakes.length === 1 ? shortName : method;
 }
 
+// Replaces a menu's options, and returns its value. The choice is kept if it still exists, and is
+// otherwise the first option.
+function fillMenu(menu, options) {
+  const previous = menu.selectedIndex >= 0 ? menu.value : undefined;
+  menu.replaceChildren(...options);
+  if (options.some((option) => option.value === previous)) menu.value = previous;
+  return menu.value;
+}
+
 function fillToolbar() {
   byId("go-to-failure").hidden = !data.failed;
 
-  const logMenu = byId("log-filter");
-  logMenu.append(new Option("all lines", SHOW_ALL), new Option("no lines", SHOW_NONE));
   const topics = new Set(
     lanes.flatMap((lane) => lane.items.map((item) => item.topic).filter(Boolean)),
   );
-  for (const topic of [...topics].sort()) logMenu.append(new Option(topic, topic));
+  const logOptions = [new Option("all lines", SHOW_ALL), new Option("no lines", SHOW_NONE)];
+  for (const topic of [...topics].sort()) logOptions.push(new Option(topic, topic));
+  setLogFilter(fillMenu(byId("log-filter"), logOptions));
 
-  // The first option is the default.
-  const messageMenu = byId("message-filter");
-  messageMenu.parentElement.hidden = rpcs.count === 0;
-  if (rpcs.outcomes.some((outcome) => outcome.heartbeat)) {
-    messageMenu.append(new Option("no heartbeats", HIDE_ROUTINE_RPCS));
-  }
-  messageMenu.append(new Option("all", SHOW_ALL), new Option("none", SHOW_NONE));
+  const messageOptions = [new Option("all", SHOW_ALL), new Option("none", SHOW_NONE)];
+  if (rpcs.outcomes.some((outcome) => outcome.heartbeat))
+    messageOptions.unshift(new Option("no heartbeats", HIDE_ROUTINE_RPCS));
   for (const method of rpcs.methods)
-    messageMenu.append(new Option(methodMenuLabel(method), method));
-  setMessageFilter(messageMenu.value);
+    messageOptions.push(new Option(methodMenuLabel(method), method));
+  byId("message-filter").parentElement.hidden = rpcs.count === 0;
+  setMessageFilter(fillMenu(byId("message-filter"), messageOptions));
 
-  if (data.sought) {
-    byId("search-input").value = data.sought;
-    runSearch(data.sought);
-  }
+  if (data.sought) byId("search-input").value = data.sought;
+  runSearch(byId("search-input").value);
+}
+
+// Loads the run from a report's document, and resets everything that was derived from another.
+function loadRun(source) {
+  loadData(source);
+  resetMessageItems();
+  forgetReplayedLogs();
+  clearSelection();
+  fillHeader();
+  fillRemarks();
+  showEventHistory();
+  fillToolbar();
+  layOutLanes();
+}
+
+// Shows the run from another report's document. Keeps the time, the zoom level and the playback,
+// and also the selected message if the new run has it.
+function replaceRun(source) {
+  const showedWholeTest = isFullyZoomedOut();
+  const { key, t, lane } = selected ?? {};
+  loadRun(source);
+  if (showedWholeTest) showWholeTest();
+  else showTimeRange(view.from, view.to);
+  const message = rpcs.sendTime(key) === t && messageItem(key);
+  if (message && message.lane.name === lane.name) selectItem(message);
+  reloadClusterView();
+  showLogTable();
+  resizeCanvas();
 }
 
 function showInitialView() {
   showWholeTest();
   clearSelection();
   if (!revealLinkedItem() && data.failed) revealFailure();
-  if (data.failed && hasClusterView) openClusterView();
+  if (data.failed && hasClusterView()) openClusterView();
 }
 
-prepareLanes();
 loadColors();
-fillHeader();
-fillRemarks();
-fillToolbar();
-showEventHistory();
+loadRun(document);
 installEventListeners();
 installClusterView();
 resizeCanvas();
@@ -113,9 +136,16 @@ document.body.dataset.openedAfter = String(Math.round(performance.now()));
 // The interface for the controls of `make play` and for the browser tests.
 window.report = {
   NAME_COLUMN_WIDTH,
-  data,
-  lanes,
-  rpcs,
+  get data() {
+    return data;
+  },
+  get lanes() {
+    return lanes;
+  },
+  get rpcs() {
+    return rpcs;
+  },
+  replaceRun,
   view,
   timeToX,
   xToTime,
@@ -139,6 +169,19 @@ window.report = {
     isOpen: () => isClusterOpen,
     time: () => clusterTime,
     seek: seekCluster,
+    moveTo: showClusterAt,
+    isPlaying: () => isPlaying,
+    setPlaying,
+    holdClock,
+    setEndless,
+    setPrompt,
+    selectedServer: () => selectedServer,
+    selectServer,
+    serverState(server, time) {
+      if (!playbackStops) prepareClusterView();
+      return serverStateAt(serverLanes[server], time);
+    },
+    logsAtTime,
     timeFor: clusterTimeFor,
     advancePlayback,
     flightsBetween,

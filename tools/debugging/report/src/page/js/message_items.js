@@ -39,7 +39,12 @@ const RETRY_WINDOW_MICROS = 200000;
 
 // For each RPC, whether it is a heartbeat, or a lost retry to an unreachable server. These add no
 // information, so they are hidden by default.
-const isRoutineRpc = findRoutineRpcs();
+let isRoutineRpc;
+
+function resetMessageItems() {
+  messageItemCache.clear();
+  isRoutineRpc = findRoutineRpcs();
+}
 
 function findRoutineRpcs() {
   const isRoutine = new Uint8Array(rpcs.count);

@@ -97,7 +97,7 @@ class RpcTable {
     return this.methods[this.method[rpc]];
   }
 
-  // Returns { what, failed, replied, heartbeat }. See the Rust type `RpcOutcome`.
+  // Returns the JSON of the Rust type `RpcOutcome`.
   outcome(rpc) {
     return this.outcomes[this.outcomeIndex[rpc]];
   }

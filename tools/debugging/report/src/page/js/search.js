@@ -8,7 +8,7 @@ let searchText = "";
 let searchMatches = [];
 
 // For each RPC, whether it matches.
-const isMatchingRpc = new Uint8Array(rpcs.count);
+let isMatchingRpc = new Uint8Array();
 
 // The sorted send times of the matching RPCs.
 let matchingRpcTimes = [];
@@ -46,7 +46,7 @@ function runSearch(text) {
   const eventMessages = eventItems.filter((item) => item.kind === "message");
   const keys = text === "" ? [] : findMatchingMessages(text, eventMessages);
 
-  isMatchingRpc.fill(0);
+  isMatchingRpc = new Uint8Array(rpcs.count);
   for (const key of keys) isMatchingRpc[rpcNumber(key)] = 1;
   matchingRpcTimes = keys.map(matchTime);
   searchMatches = [...items].concat(keys).sort((a, b) => matchTime(a) - matchTime(b));

@@ -21,7 +21,7 @@ function selectItem(item) {
   showLogTable();
   // Make the page's URL a link to this item.
   const fragment = new URLSearchParams({ t: toSecondsText(item.t, 6), in: item.lane.name });
-  history.replaceState(null, "", `#${fragment}`);
+  history.replaceState(history.state, "", `#${fragment}`);
   requestRedraw();
 }
 

@@ -22,6 +22,14 @@ function formatDuration(micros) {
 const truncate = (text, maxLength) =>
   text.length > maxLength ? `${text.slice(0, maxLength)}…` : text;
 
+const capitalize = (text) => text.charAt(0).toUpperCase() + text.slice(1);
+
+// Returns text such as "1, 2 and 4".
+function listWithAnd(words) {
+  if (words.length < 2) return words.join("");
+  return `${words.slice(0, -1).join(", ")} and ${words[words.length - 1]}`;
+}
+
 // Removes the service from a method name, so that "Raft.RequestVote" becomes "RequestVote".
 const withoutServiceName = (method) => method.split(".").pop();
 
@@ -30,4 +38,9 @@ function createElement(tag, text, className) {
   if (text !== undefined) element.textContent = text;
   if (className) element.className = className;
   return element;
+}
+
+// Leaves an element alone if it already has this text, so that a click survives a redraw.
+function setText(element, text) {
+  if (element.textContent !== text) element.textContent = text;
 }

@@ -53,17 +53,17 @@ let layout = LAYOUTS[0];
 const MIN_VIEW_MICROS = 20;
 
 // The visible time range at the lowest zoom level: the whole test, with a margin on each side.
-const FULL_VIEW_START = -0.01 * testEnd;
-const FULL_VIEW_END = 1.03 * testEnd;
-const FULL_VIEW_DURATION = FULL_VIEW_END - FULL_VIEW_START;
+const fullViewStart = () => -0.01 * testEnd;
+const fullViewEnd = () => 1.03 * testEnd;
+const fullViewDuration = () => fullViewEnd() - fullViewStart();
 
 // The visible time range, and how far the lanes are scrolled down.
-const view = { from: 0, to: testEnd, scrollTop: 0 };
+const view = { from: 0, to: 1, scrollTop: 0 };
 let canvasWidth = 0;
 let canvasHeight = 0;
 
 const viewDuration = () => view.to - view.from;
-const isFullyZoomedOut = () => viewDuration() > 0.99 * FULL_VIEW_DURATION;
+const isFullyZoomedOut = () => viewDuration() > 0.99 * fullViewDuration();
 
 // The size of the area in which the lanes' items are drawn.
 const plotWidth = () => canvasWidth - NAME_COLUMN_WIDTH;
@@ -95,15 +95,15 @@ function layOutLanes() {
 
 // Shows a time range, adjusted to stay within the zoom limits and the test.
 function showTimeRange(from, to) {
-  const duration = Math.min(Math.max(to - from, MIN_VIEW_MICROS), FULL_VIEW_DURATION);
+  const duration = Math.min(Math.max(to - from, MIN_VIEW_MICROS), fullViewDuration());
   const middle = (from + to) / 2;
-  view.from = Math.min(Math.max(middle - duration / 2, FULL_VIEW_START), FULL_VIEW_END - duration);
+  view.from = Math.min(Math.max(middle - duration / 2, fullViewStart()), fullViewEnd() - duration);
   view.to = view.from + duration;
   requestRedraw();
 }
 
 function showWholeTest() {
-  showTimeRange(FULL_VIEW_START, FULL_VIEW_END);
+  showTimeRange(fullViewStart(), fullViewEnd());
 }
 
 function centerViewOn(time) {

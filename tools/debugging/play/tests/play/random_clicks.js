@@ -1,0 +1,82 @@
+// Clicks random messages in random runs, and checks that Drop and Delay affect exactly those.
+
+const RUNS_PER_ROUND = 2;
+const CLICKS_PER_RUN = 6;
+const DELAY_MICROS = 300000;
+
+// Returns what identifies a message, and what became of it.
+function describe(key) {
+  const { rpcs } = report;
+  const { lane, receiverLane, t, rpc } = report.messageItem(key);
+  const delivery = rpcs.deliveryTime(key);
+  let fate = delivery - t >= DELAY_MICROS ? "delayed" : "delivered";
+  if (delivery === NEVER) fate = rpcs.outcome(rpc).dropped ? "dropped" : "undelivered";
+  const content = rpcs.payloads(rpc)[isReply(key) ? "reply" : "args"];
+  return { from: lane.name, to: receiverLane.name, t, content, fate };
+}
+
+const isOrdinary = (key) => describe(key).fate === "delivered";
+const keyOf = (button) => Number(button.dataset.key);
+
+// Returns the ordinary messages on the screen whose centers nothing covers.
+function clickableMessages() {
+  const isOnTop = (button) => {
+    const { x, y } = centerOf(button);
+    return button.contains(document.elementFromPoint(x, y));
+  };
+  return selectAll(".message").filter((button) => isOrdinary(keyOf(button)) && isOnTop(button));
+}
+
+// Moves to a random moment in the flight of a later message. Heartbeats are chosen less often.
+async function seekLaterMessage() {
+  const now = cluster.time();
+  const flights = cluster
+    .flightsBetween(now, now + 1e6)
+    .filter(
+      ({ key, start, isRoutine }) =>
+        start > now && isOrdinary(key) && (!isRoutine || randomBelow(4) === 0),
+    );
+  const { start, end } = chooseFrom(flights.slice(0, 30)) ?? { start: now + 5e5, end: now + 6e5 };
+  await seek((start + randomBelow(end - start)) / 1e6);
+}
+
+let clickCount = 0;
+for (let count = 0; count < RUNS_PER_ROUND * ROUNDS; count++) {
+  await seek(0.3);
+  await typeSteps(randomSteps(16));
+  // Each message that was clicked in this run, by key.
+  const clicked = new Map();
+  while (clicked.size < CLICKS_PER_RUN) {
+    // Half of the clicks are at the same moment as the one before.
+    if (randomBelow(2) === 0) await seekLaterMessage();
+    while (clickableMessages().length === 0) await seekLaterMessage();
+    const time = cluster.time();
+    const button = chooseFrom(clickableMessages());
+    const key = keyOf(button);
+    const others = selectAll(".message")
+      .map(keyOf)
+      .filter((other) => other !== key);
+    const before = { past: messagesBefore(time), others: others.map(describe) };
+    const [label, fate] = chooseFrom([
+      ["Drop", "dropped"],
+      ["Delay", "delayed"],
+    ]);
+    clicked.set(key, { ...describe(key), fate });
+
+    await clickOn(button);
+    await clickOn("#action-menu button", label);
+    assertEqual(cluster.time(), time, "the time");
+    assertEqual(messagesBefore(time), before.past, "the same past:");
+    assertEqual(others.map(describe), before.others, "the other messages:");
+    assertEqual([...clicked.keys()].map(describe), [...clicked.values()], "the clicked messages:");
+    clickCount++;
+  }
+  assert(!textOf("#step-list").includes("no effect"), "that every step has its message");
+}
+
+// In another run, these steps say that their messages are missing, and affect no others.
+const namingSteps = steps().filter((step) => step.includes(" rpc "));
+await typeSteps(["0.01 pause 0 1", "0.01 cut 1", "0.01 elect 2", ...namingSteps].join(";"));
+assertEqual(textOf("#step-list").match(/no effect/g).length, namingSteps.length);
+assert(!report.rpcs.outcomes.some((outcome) => outcome.dropped), "no dropped message");
+await askDriver("print", `${clickCount} clicks affected exactly their messages`);
