@@ -4,8 +4,15 @@ use cluster::STEP_SYNTAX;
 use hunt::Fault;
 
 /// The steps that can only be typed, because the `make play` page has no button for them.
-const STEPS_WITHOUT_BUTTON: [&str; 6] =
-    ["block", "pause", "stall", "slow", "servers", "join client"];
+const STEPS_WITHOUT_BUTTON: [&str; 7] = [
+    "block",
+    "pause",
+    "stall",
+    "slow",
+    "servers",
+    "join client",
+    "wait",
+];
 
 fn read_workspace_file(file: &str) -> String {
     let file = lab::workspace_root()
