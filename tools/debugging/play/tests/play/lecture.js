@@ -39,7 +39,8 @@ await clickOn("#action-menu button", "Drop");
 assertEqual(caption(), `The AppendEntries from server ${first} to server ${near} is lost.`);
 await showScene("06-dropped");
 await stepUntil(() => countCopies("101", ".committed") > 0);
-assertEqual([countCopies("101"), markersOf(near).slice(0, 2)], [4, ["▲", ""]]);
+// The leader may already have sent the entry again, but it has no acknowledgment yet.
+assertEqual(markersOf(near).slice(0, 2), ["▲", ""]);
 assertEqual(caption(), `Server ${first} commits entry 1.`);
 await showScene("07-committed");
 await stepUntil(() => countCopies("101", ".committed") === 5);
