@@ -25,25 +25,32 @@ fn run_scripts(lab: &str, size: (u32, u32), scripts: &[&str]) {
     }
 }
 
-fn give_lecture(size: (u32, u32)) {
+fn give_raft_lecture(size: (u32, u32)) {
     let raft_scripts = [
         include_str!("lecture.js"),
         include_str!("raft_exercises.js"),
     ];
     run_scripts("2", size, &raft_scripts);
-    run_scripts("3B", size, &[include_str!("service_lecture.js")]);
 }
 
 #[test]
 #[ignore = "needs chromium; make page-check runs it"]
-fn lecture_works_on_a_laptop() {
-    give_lecture(LAPTOP);
+fn raft_lecture_works_on_a_laptop() {
+    give_raft_lecture(LAPTOP);
 }
 
 #[test]
 #[ignore = "needs chromium; make page-check runs it"]
-fn lecture_works_on_a_projector() {
-    give_lecture(PROJECTOR);
+fn raft_lecture_works_on_a_projector() {
+    give_raft_lecture(PROJECTOR);
+}
+
+#[test]
+#[ignore = "needs chromium; make page-check runs it"]
+fn service_lecture_works_on_a_laptop_and_a_projector() {
+    for size in [LAPTOP, PROJECTOR] {
+        run_scripts("3B", size, &[include_str!("service_lecture.js")]);
+    }
 }
 
 #[test]
