@@ -4,8 +4,15 @@ use cluster::STEP_SYNTAX;
 use hunt::Fault;
 
 /// The steps that can only be typed, because the `make play` page has no button for them.
-const STEPS_WITHOUT_BUTTON: [&str; 6] =
-    ["block", "pause", "stall", "slow", "servers", "join client"];
+const STEPS_WITHOUT_BUTTON: [&str; 7] = [
+    "block",
+    "pause",
+    "stall",
+    "slow",
+    "servers",
+    "join client",
+    "wait",
+];
 
 fn read_workspace_file(file: &str) -> String {
     let file = lab::workspace_root()
@@ -45,7 +52,7 @@ fn play_manual_lists_every_step() {
 
 #[test]
 fn play_page_has_a_button_for_every_step() {
-    let script = read_workspace_file("tools/debugging/play/src/page.js");
+    let script = read_workspace_file("tools/debugging/play/src/actions.js");
     let has_button = |verb: &str| {
         ["\"", "`", "\" ", " : \""]
             .iter()
@@ -59,6 +66,6 @@ fn play_page_has_a_button_for_every_step() {
         .collect();
     assert!(
         missing.is_empty(),
-        "tools/debugging/play/src/page.js has no button for {missing:?}"
+        "tools/debugging/play/src/actions.js has no button for {missing:?}"
     );
 }
