@@ -25,14 +25,8 @@ fn build_test_binary(package: &str, name: &str) -> PathBuf {
         .args(["--no-run", "--message-format=json-render-diagnostics"])
         .output()
         .unwrap();
-    // The package may have other executables.
-    String::from_utf8(output.stdout)
-        .unwrap()
-        .lines()
-        .filter_map(|line| serde_json::from_str::<Value>(line).ok())
-        .filter(|message| message["target"]["name"] == name)
-        .find_map(|message| message["executable"].as_str().map(PathBuf::from))
-        .unwrap()
+    let messages = lab::CargoMessages::parse(&String::from_utf8(output.stdout).unwrap());
+    messages.executable_path(name).unwrap()
 }
 
 /// Returns a command that simulates the tests in `binary` with this seed and these steps.

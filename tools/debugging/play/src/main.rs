@@ -3,16 +3,16 @@
 //! The browser shows the report of a simulated run, with extra controls. Each click adds a step to
 //! the run, which is then simulated again from the start. See `docs/play.md`.
 //!
-//! - [`test_binary`] builds the student's code, and rebuilds it after an edit.
+//! - [`rebuilder`] builds the student's code, and rebuilds it after an edit.
 //! - [`session`] simulates a run, and adds the controls and the exercises to its report.
 //! - [`request`] authorizes and parses a request from the browser.
 //! - [`http`] is the web server.
 #![forbid(unsafe_code)]
 
 mod http;
+mod rebuilder;
 mod request;
 mod session;
-mod test_binary;
 
 use anyhow::{Context, Result, ensure};
 use clap::Parser;

@@ -1,6 +1,6 @@
 //! Simulates a run of the chosen test, and turns its report into an interactive page.
 
-use crate::test_binary::{BuildTarget, TestBinary};
+use crate::rebuilder::{BuildTarget, Rebuilder};
 use anyhow::{Result, bail};
 use cluster::Steps;
 use harness::{LeakPolicy, SimulatedRun, TestRun, TrustLevel};
@@ -53,7 +53,7 @@ impl RunParameters {
 /// The settings that stay fixed while `make play` is running: which test to simulate, and the
 /// binary that contains it. Each page request simulates this test with its own seed and steps.
 pub struct Session {
-    pub binary: TestBinary,
+    pub binary: Rebuilder,
     /// The package with the student's code, which is `raft` or `kvraft`.
     lab_package: &'static str,
     /// The name of the test function in `binary`.
@@ -80,7 +80,7 @@ impl Session {
     /// `play_2`, `play_3a` or `play_3b`.
     pub fn for_idle_cluster(lab_package: &'static str, test: &str) -> Result<Session> {
         Ok(Session {
-            binary: TestBinary::new(BuildTarget::CargoTest {
+            binary: Rebuilder::new(BuildTarget::CargoTest {
                 package: format!("hunt-{lab_package}"),
                 name: "play",
             })?,
@@ -104,7 +104,7 @@ impl Session {
         };
         let lab_package = part.lab().package();
         Ok(Session {
-            binary: TestBinary::new(BuildTarget::CargoTest {
+            binary: Rebuilder::new(BuildTarget::CargoTest {
                 package: lab_package.to_string(),
                 name: "test_test",
             })?,
@@ -122,7 +122,7 @@ impl Session {
         scenario: Scenario,
     ) -> Result<Session> {
         Ok(Session {
-            binary: TestBinary::new(BuildTarget::Hunt {
+            binary: Rebuilder::new(BuildTarget::Hunt {
                 package: lab_package,
             })?,
             lab_package,

@@ -1,17 +1,21 @@
 //! Facts about the lab that several tools share: the values of the `LAB` variable, the files that
-//! students submit, the graded tests, and the location of the workspace.
+//! students submit, the graded tests, the location of the workspace, and what cargo has built.
 #![forbid(unsafe_code)]
 
+mod cargo_messages;
 mod compat;
 mod part;
 mod rubric;
+mod source_versions;
 mod student_files;
 mod thread_stats;
 mod workspace;
 
+pub use cargo_messages::{CargoMessages, CompilerError, Executable};
 pub use compat::*;
 pub use part::{Lab, ParsePartError, Part};
 pub use rubric::{DEFAULT_TIME_LIMIT, GradedTest, time_limit};
+pub use source_versions::SourceVersions;
 pub use student_files::{STUDENT_FILES, StudentFile};
 pub use thread_stats::ThreadStats;
 pub use workspace::{WorkspaceNotFound, workspace_root};

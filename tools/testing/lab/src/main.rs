@@ -2,15 +2,17 @@
 //!
 //! `lab QUERY LAB` prints one fact about a value of the `LAB` variable, which may be empty.
 //! `lab needs-simulation TARGET` prints "yes" if this system can run a `make` target that uses the
-//! simulator. On any error, the message goes to stderr and the exit code is 2.
+//! simulator. `lab executable TARGET` reads cargo's JSON messages, and prints the path of the
+//! target's executable. On any error, the message goes to stderr and the exit code is 2.
 #![forbid(unsafe_code)]
 
-use lab::{Part, SIMULATION_NEEDS_LINUX};
+use lab::{CargoMessages, Part, SIMULATION_NEEDS_LINUX};
 use std::error::Error;
 use std::process::ExitCode;
 
-const USAGE: &str =
-    "usage: lab part|name|handin|tests|hunts|costs LAB\n       lab needs-simulation TARGET";
+const USAGE: &str = "\
+usage: lab part|name|handin|tests|hunts|costs LAB
+       lab needs-simulation|executable TARGET";
 
 /// Whether the simulator supports this platform. This duplicates the condition of `sim::SUPPORTED`,
 /// so that this program does not have to depend on the simulator.
@@ -40,6 +42,13 @@ fn answer_query(query: &str, argument: &str) -> Result<String, Box<dyn Error>> {
     if query == "needs-simulation" {
         require_simulation(argument, IS_SIMULATION_SUPPORTED)?;
         return Ok("yes".to_string());
+    }
+    if query == "executable" {
+        let messages = CargoMessages::parse(&std::io::read_to_string(std::io::stdin())?);
+        return match messages.executable_path(argument) {
+            Some(path) => Ok(path.display().to_string()),
+            None => Err(format!("cargo did not report a binary for {argument}").into()),
+        };
     }
     let part = Part::from_lab_variable(argument)?;
     let answer = match query {

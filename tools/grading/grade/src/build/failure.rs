@@ -4,7 +4,7 @@
 //! code, and the compiler exceeding one of the grader's limits. Anything else, such as a signal, a
 //! full disk, a linker failure or no message at all, is treated as a failure of the machine.
 
-use super::cargo_messages;
+use super::compiler_errors;
 use super::sandboxed_cargo::COMPILER_MEMORY_BYTES;
 use crate::results::Reason;
 use crate::sandbox::{self, MAX_COMPILER_FILE_BYTES};
@@ -50,10 +50,10 @@ pub enum BuildFailure {
 impl BuildFailure {
     /// Classifies a failed run of `cargo build --message-format json`.
     pub fn from_cargo_output(stdout: &str, stderr: &str) -> BuildFailure {
-        if let Some(reason) = cargo_messages::describe_source_errors(stdout) {
+        if let Some(reason) = compiler_errors::describe_source_errors(stdout) {
             return BuildFailure::Source(reason);
         }
-        let output = cargo_messages::render_errors(stdout) + stderr;
+        let output = compiler_errors::render_errors(stdout) + stderr;
         BuildFailure::from_crash(&output, |limit| {
             format!("It does not compile, because {limit}.")
         })

@@ -5,7 +5,7 @@
 
 mod cache;
 mod cargo_home;
-mod cargo_messages;
+mod compiler_errors;
 mod failure;
 mod rule_checks;
 mod sandboxed_cargo;
@@ -192,7 +192,7 @@ impl<'a> Builder<'a> {
         if !output.status.success() {
             return None;
         }
-        cargo_messages::find_build_dir(&String::from_utf8_lossy(&output.stdout))
+        lab::CargoMessages::parse(&String::from_utf8_lossy(&output.stdout)).build_dir()
     }
 
     /// Returns a text that identifies the inputs to the build of the lab's own crates.

@@ -6,7 +6,7 @@
 
 use super::failure::BuildFailure;
 use super::supervise::{BuildStatus, run_build};
-use super::{Builder, GRADED_TEST_TARGET, cargo_messages, rule_checks};
+use super::{Builder, GRADED_TEST_TARGET, rule_checks};
 use crate::console::{print_line, print_text};
 use crate::options::Clock;
 use crate::reaper;
@@ -157,8 +157,10 @@ impl Builder<'_> {
             Err(failure) => return Ok(Attempt::Failed(failure)),
         }
 
+        let messages = lab::CargoMessages::parse(&messages);
         let find_binary = |target: &str| {
-            cargo_messages::find_executable(&messages, target)
+            messages
+                .executable_path(target)
                 .with_context(|| format!("cargo did not report a binary for {target}"))
         };
         Ok(Attempt::Built(SubmissionBinaries {

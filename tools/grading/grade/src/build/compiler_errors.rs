@@ -1,9 +1,8 @@
-//! Parses the output of `cargo build --message-format json`.
+//! Formats the compiler's errors for the student.
 
 use crate::results::Reason;
 use crate::sanitize::truncate_middle;
-use serde_json::Value;
-use std::path::PathBuf;
+use lab::CargoMessages;
 
 /// The maximum number of compiler errors that a student sees when the submission does not compile.
 const MAX_SHOWN_ERRORS: usize = 3;
@@ -11,71 +10,25 @@ const MAX_SHOWN_ERRORS: usize = 3;
 /// The limit on the combined size of the compiler errors that a student sees.
 const MAX_SHOWN_ERROR_BYTES: usize = 6000;
 
-/// Parses cargo's output as one JSON message per line. Lines that are not valid JSON are skipped.
-fn parse_messages(stdout: &str) -> impl DoubleEndedIterator<Item = Value> {
-    stdout
-        .lines()
-        .filter_map(|line| serde_json::from_str(line).ok())
-}
-
-/// Returns the path of the executable that cargo built for the target named `target`.
-pub fn find_executable(stdout: &str, target: &str) -> Option<PathBuf> {
-    parse_messages(stdout)
-        .rev()
-        .filter(|message| message["target"]["name"] == target)
-        .find_map(|message| message["executable"].as_str().map(PathBuf::from))
-}
-
-/// Returns the directory that contains cargo's `deps` directory, usually `target/debug`.
-pub fn find_build_dir(stdout: &str) -> Option<PathBuf> {
-    for message in parse_messages(stdout) {
-        let artifacts = message["filenames"].as_array().into_iter().flatten();
-        for path in artifacts.filter_map(Value::as_str) {
-            if let Some((build_dir, _)) = path.rsplit_once("/deps/") {
-                return Some(build_dir.into());
-            }
-        }
-    }
-    None
-}
-
-/// Returns the compiler's diagnostics that are errors.
-fn parse_errors(stdout: &str) -> impl Iterator<Item = Value> {
-    parse_messages(stdout)
-        .map(|mut message| message["message"].take())
-        .filter(|diagnostic| diagnostic["level"] == "error")
-}
-
-/// Returns whether `error` is about the source code. Such an error has a location or an error code,
-/// unlike one about the linker or an output file.
-fn is_source_error(error: &Value) -> bool {
-    let has_location = error["spans"]
-        .as_array()
-        .is_some_and(|spans| !spans.is_empty());
-    has_location || !error["code"].is_null()
-}
-
 /// Returns all of the compiler's errors, as it would print them.
 pub fn render_errors(stdout: &str) -> String {
-    parse_errors(stdout)
-        .map(|error| string_field(&error, "rendered").to_string())
-        .collect()
+    let messages = CargoMessages::parse(stdout);
+    let errors = messages.errors().iter();
+    errors.map(|error| error.rendered.as_str()).collect()
 }
 
 /// Explains a failed build with a one-line summary of the first error in the source code, followed
 /// by the first few errors in full. Returns `None` if the compiler reported no such error.
 pub fn describe_source_errors(stdout: &str) -> Option<Reason> {
-    let errors: Vec<Value> = parse_errors(stdout).filter(is_source_error).collect();
+    let messages = CargoMessages::parse(stdout);
+    let all_errors = messages.errors().iter();
+    let errors: Vec<_> = all_errors.filter(|error| error.is_in_source).collect();
     let first_error = errors.first()?;
 
-    let message = string_field(first_error, "message");
-    let message = message.lines().next().unwrap_or_default();
+    let message = first_error.message.lines().next().unwrap_or_default();
     let mut summary = "It does not compile: ".to_string();
     let mut location = None;
-    let mut spans = first_error["spans"].as_array().into_iter().flatten();
-    if let Some(span) = spans.find(|span| span["is_primary"] == true) {
-        let file = string_field(span, "file_name");
-        let line = &span["line_start"];
+    if let Some((file, line)) = &first_error.location {
         summary += &format!("{file}, line {line}: ");
         location = Some(format!("{file}:{line}"));
     }
@@ -87,7 +40,7 @@ pub fn describe_source_errors(stdout: &str) -> Option<Reason> {
     let rendered: String = errors
         .iter()
         .take(MAX_SHOWN_ERRORS)
-        .map(|error| string_field(error, "rendered"))
+        .map(|error| error.rendered.as_str())
         .collect();
     let details = truncate_middle(&rendered, MAX_SHOWN_ERROR_BYTES);
     Some(Reason {
@@ -95,11 +48,6 @@ pub fn describe_source_errors(stdout: &str) -> Option<Reason> {
         line: location,
         ..Reason::from(format!("{summary}\n{details}"))
     })
-}
-
-/// Returns the string `object[key]`, or an empty string if there is none.
-fn string_field<'a>(object: &'a Value, key: &str) -> &'a str {
-    object[key].as_str().unwrap_or_default()
 }
 
 #[cfg(test)]

@@ -1,15 +1,10 @@
 //! Builds the test binary that contains the student's code, and rebuilds it after an edit.
 
 use anyhow::{Context, Result, bail, ensure};
-use serde_json::Value;
-use std::fs;
-use std::path::{Path, PathBuf};
+use lab::{CargoMessages, SourceVersions};
+use std::path::PathBuf;
 use std::process::{Command, Stdio};
 use std::sync::{Mutex, MutexGuard};
-use std::time::SystemTime;
-
-/// The folders that students edit, relative to the workspace root.
-const STUDENT_SOURCE_FOLDERS: [&str; 2] = ["raft/src", "kvraft/src"];
 
 /// Specifies which binary to build.
 pub enum BuildTarget {
@@ -19,8 +14,8 @@ pub enum BuildTarget {
     Hunt { package: &'static str },
 }
 
-/// A test binary that is kept up to date with the student's source files.
-pub struct TestBinary {
+/// Keeps a test binary up to date with the student's source files.
+pub struct Rebuilder {
     workspace_root: PathBuf,
     target: BuildTarget,
     /// The last successful build. This lock is held for the duration of a build.
@@ -29,14 +24,14 @@ pub struct TestBinary {
 
 struct CompletedBuild {
     executable: PathBuf,
-    /// The modification time of the newest source file when the build began.
-    source_mtime: SystemTime,
+    /// The source files as they were when the build began.
+    sources: SourceVersions,
 }
 
-impl TestBinary {
+impl Rebuilder {
     /// Locates the workspace. The binary is not built until it is needed.
-    pub fn new(target: BuildTarget) -> Result<TestBinary> {
-        Ok(TestBinary {
+    pub fn new(target: BuildTarget) -> Result<Rebuilder> {
+        Ok(Rebuilder {
             workspace_root: lab::workspace_root()?,
             target,
             last_build: Mutex::default(),
@@ -71,14 +66,14 @@ impl TestBinary {
         };
         last_build
             .as_ref()
-            .is_some_and(|build| build.source_mtime == self.latest_source_mtime())
+            .is_some_and(|build| build.sources == SourceVersions::read(&self.workspace_root))
     }
 
     fn build_if_outdated(&self, compiler_output: Stdio) -> Result<PathBuf> {
         let mut last_build = self.lock_last_build();
-        let source_mtime = self.latest_source_mtime();
+        let sources = SourceVersions::read(&self.workspace_root);
         if let Some(build) = &*last_build
-            && build.source_mtime == source_mtime
+            && build.sources == sources
         {
             return Ok(build.executable.clone());
         }
@@ -90,7 +85,7 @@ impl TestBinary {
         };
         *last_build = Some(CompletedBuild {
             executable: executable.clone(),
-            source_mtime,
+            sources,
         });
         Ok(executable)
     }
@@ -137,7 +132,8 @@ impl TestBinary {
             .stderr(compiler_output)
             .output()
             .context("cannot start cargo")?;
-        match find_executable(&output.stdout, name) {
+        let messages = CargoMessages::parse(&String::from_utf8_lossy(&output.stdout));
+        match messages.executable_path(name) {
             Some(executable) if output.status.success() => Ok(executable),
             _ => bail!(
                 "your code does not compile\n{}",
@@ -145,41 +141,4 @@ impl TestBinary {
             ),
         }
     }
-
-    /// Returns when the student last changed a source file.
-    fn latest_source_mtime(&self) -> SystemTime {
-        STUDENT_SOURCE_FOLDERS
-            .iter()
-            .map(|folder| latest_mtime_under(&self.workspace_root.join(folder)))
-            .fold(SystemTime::UNIX_EPOCH, SystemTime::max)
-    }
-}
-
-/// Finds the executable of the target with this name in cargo's JSON messages.
-fn find_executable(cargo_stdout: &[u8], target_name: &str) -> Option<PathBuf> {
-    cargo_stdout
-        .split(|byte| *byte == b'\n')
-        .filter_map(|line| serde_json::from_slice::<Value>(line).ok())
-        .filter(|message| message["target"]["name"] == target_name)
-        .find_map(|message| message["executable"].as_str().map(PathBuf::from))
-}
-
-/// Returns the latest modification time of any file in `folder` or its subfolders. Entries that
-/// cannot be read are skipped.
-fn latest_mtime_under(folder: &Path) -> SystemTime {
-    let mut latest = SystemTime::UNIX_EPOCH;
-    let Ok(entries) = fs::read_dir(folder) else {
-        return latest;
-    };
-    for entry in entries.flatten() {
-        let Ok(metadata) = entry.metadata() else {
-            continue;
-        };
-        if metadata.is_dir() {
-            latest = latest.max(latest_mtime_under(&entry.path()));
-        } else if let Ok(mtime) = metadata.modified() {
-            latest = latest.max(mtime);
-        }
-    }
-    latest
 }

@@ -1,0 +1,175 @@
+//! Parses what cargo prints with `--message-format json`.
+//!
+//! The `cargo_metadata` crate does this too, but it would slow down a student's first build.
+
+use serde_json::Value;
+use std::path::{Path, PathBuf};
+
+/// The results of one cargo command, in the order in which cargo reported them.
+#[derive(Debug, Default)]
+pub struct CargoMessages {
+    artifacts: Vec<Artifact>,
+    errors: Vec<CompilerError>,
+}
+
+/// A target that cargo built or found to be up to date.
+#[derive(Debug)]
+struct Artifact {
+    target: String,
+    manifest: PathBuf,
+    executable: Option<PathBuf>,
+    files: Vec<String>,
+}
+
+/// An executable that cargo built.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Executable<'a> {
+    /// The absolute path of the executable.
+    pub path: &'a Path,
+    /// The folder that contains its package's `Cargo.toml`.
+    pub package_dir: &'a Path,
+}
+
+/// An error from the compiler.
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct CompilerError {
+    /// The error's message, without any source code.
+    pub message: String,
+    /// The whole error, as the compiler would print it.
+    pub rendered: String,
+    /// The file and the line that the error points to.
+    pub location: Option<(String, u64)>,
+    /// Whether the error is about the source code, and not about the linker or an output file.
+    pub is_in_source: bool,
+}
+
+impl CargoMessages {
+    /// Parses cargo's standard output. Lines that are not valid JSON are skipped.
+    pub fn parse(stdout: &str) -> CargoMessages {
+        let mut messages = CargoMessages::default();
+        for line in stdout.lines() {
+            let Ok(message) = serde_json::from_str::<Value>(line) else {
+                continue;
+            };
+            if message["reason"] == "compiler-artifact" {
+                messages.artifacts.push(Artifact::from_json(&message));
+            } else if message["message"]["level"] == "error" {
+                let error = CompilerError::from_json(&message["message"]);
+                messages.errors.push(error);
+            }
+        }
+        messages
+    }
+
+    /// Returns the executables of the targets named `target`. Each package has at most one.
+    pub fn executables(&self, target: &str) -> Vec<Executable<'_>> {
+        let mut executables = Vec::new();
+        for artifact in &self.artifacts {
+            if artifact.target == target
+                && let Some(path) = &artifact.executable
+                && let Some(package_dir) = artifact.manifest.parent()
+            {
+                executables.push(Executable { path, package_dir });
+            }
+        }
+        executables
+    }
+
+    /// Returns the path of the last executable whose target is named `target`.
+    pub fn executable_path(&self, target: &str) -> Option<PathBuf> {
+        Some(self.executables(target).last()?.path.to_path_buf())
+    }
+
+    /// Returns the folder that contains cargo's `deps` folder, which is usually `target/debug`.
+    pub fn build_dir(&self) -> Option<PathBuf> {
+        for artifact in &self.artifacts {
+            for file in &artifact.files {
+                if let Some((build_dir, _)) = file.rsplit_once("/deps/") {
+                    return Some(build_dir.into());
+                }
+            }
+        }
+        None
+    }
+
+    /// Returns the compiler's errors. There are none with `json-render-diagnostics`, because cargo
+    /// then prints them itself.
+    pub fn errors(&self) -> &[CompilerError] {
+        &self.errors
+    }
+}
+
+impl Artifact {
+    fn from_json(message: &Value) -> Artifact {
+        Artifact {
+            target: text(&message["target"]["name"]),
+            manifest: text(&message["manifest_path"]).into(),
+            executable: message["executable"].as_str().map(PathBuf::from),
+            files: elements(&message["filenames"]).iter().map(text).collect(),
+        }
+    }
+}
+
+impl CompilerError {
+    fn from_json(diagnostic: &Value) -> CompilerError {
+        let spans = elements(&diagnostic["spans"]);
+        let location = spans
+            .iter()
+            .find(|span| span["is_primary"] == true)
+            .and_then(|span| Some((text(&span["file_name"]), span["line_start"].as_u64()?)));
+        CompilerError {
+            message: text(&diagnostic["message"]),
+            rendered: text(&diagnostic["rendered"]),
+            location,
+            is_in_source: !spans.is_empty() || !diagnostic["code"].is_null(),
+        }
+    }
+}
+
+/// Returns the text of a JSON string, or an empty string for any other value.
+fn text(value: &Value) -> String {
+    value.as_str().unwrap_or_default().to_string()
+}
+
+/// Returns the elements of a JSON array, or none for any other value.
+fn elements(value: &Value) -> &[Value] {
+    value.as_array().map_or(&[], Vec::as_slice)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use serde_json::json;
+
+    #[test]
+    fn finds_each_packages_executable_whatever_its_path_contains() {
+        let mut stdout = "a line from a build script\n".to_string();
+        for (package, target, executable) in [
+            ("raft", "raft", None),
+            ("raft", "test_test", Some("/a \"b\"\\/debug/deps/one")),
+            ("kvraft", "test_test", Some("/a \"b\"\\/debug/deps/two")),
+        ] {
+            let message = json!({
+                "reason": "compiler-artifact",
+                "target": { "name": target },
+                "manifest_path": format!("/lab/{package}/Cargo.toml"),
+                "executable": executable,
+                "filenames": Vec::from_iter(executable),
+            });
+            stdout += &format!("{message}\n");
+        }
+
+        let messages = CargoMessages::parse(&stdout);
+        let first = Executable {
+            path: Path::new("/a \"b\"\\/debug/deps/one"),
+            package_dir: Path::new("/lab/raft"),
+        };
+        assert_eq!(messages.executables("test_test")[0], first);
+        let last = messages.executable_path("test_test").unwrap();
+        assert!(last.ends_with("two"));
+        assert_eq!(messages.executable_path("raft"), None);
+        assert_eq!(messages.build_dir(), Some("/a \"b\"\\/debug".into()));
+    }
+}
