@@ -34,7 +34,7 @@ const MAX_BUFFERED_OUTPUT_BYTES: usize = 64 << 20;
 
 /// The note that is printed if a failed simulation does not fail again when it is rerun to record
 /// the failure.
-pub(super) const REPLAY_DIVERGED_NOTE: &str = "  No event history: replaying this seed gave a \
+const REPLAY_DIVERGED_NOTE: &str = "  No event history: replaying this seed gave a \
     different run.\n  See \"Why a replay may differ\" in docs/simulation.md.";
 
 /// The arguments of [`run_test`].
@@ -122,40 +122,57 @@ fn simulate_and_record_failure(
         is_recorded,
         ..request.clone()
     };
-    let mut first_output = Vec::new();
+    let mut output = Vec::new();
     let mut has_forwarded_output = false;
-    let first_result = run_once(launcher, trust, first_request, limit, &mut |bytes| {
-        first_output.extend_from_slice(bytes);
-        if first_output.len() > MAX_BUFFERED_OUTPUT_BYTES {
-            on_output(&std::mem::take(&mut first_output));
+    let mut result = run_once(launcher, trust, first_request, limit, &mut |bytes| {
+        output.extend_from_slice(bytes);
+        if output.len() > MAX_BUFFERED_OUTPUT_BYTES {
+            on_output(&std::mem::take(&mut output));
             has_forwarded_output = true;
         }
     });
 
-    let is_reported_failure = |result: &Result<TestPass, TestFailure>| {
-        result
-            .as_ref()
-            .is_err_and(TestFailure::was_reported_by_child)
-    };
-    if !has_forwarded_output && !is_recorded && is_reported_failure(&first_result) {
+    let is_reported_failure = result
+        .as_ref()
+        .is_err_and(TestFailure::was_reported_by_child);
+    if !has_forwarded_output && !is_recorded && is_reported_failure {
         let remaining = limit.saturating_sub(started.elapsed());
-        let second_request = RunRequest {
-            is_recorded: true,
-            ..request
-        };
-        let mut second_output = Vec::new();
-        let second_result = run_once(launcher, trust, second_request, remaining, &mut |bytes| {
-            second_output.extend_from_slice(bytes);
-        });
-        if is_reported_failure(&second_result) {
-            on_output(&second_output);
-            return second_result;
+        if let Some(recorded) =
+            rerun_with_recording(launcher, trust, request, remaining, &mut output)
+        {
+            result = Err(recorded);
         }
-        // The first failure still counts.
-        first_output.extend_from_slice(format!("{REPLAY_DIVERGED_NOTE}\n").as_bytes());
     }
-    on_output(&first_output);
-    first_result
+    on_output(&output);
+    result
+}
+
+/// Reruns a simulation that failed without recording. `output` holds the output of that first run.
+///
+/// If the test fails again, this returns the more detailed failure and replaces `output`. If not,
+/// the first failure still counts, and this appends a note to `output`.
+pub(super) fn rerun_with_recording(
+    launcher: &mut Launcher,
+    trust: TrustLevel,
+    mut request: RunRequest,
+    limit: Duration,
+    output: &mut Vec<u8>,
+) -> Option<TestFailure> {
+    request.is_recorded = true;
+    let mut recorded_output = Vec::new();
+    let result = run_once(launcher, trust, request, limit, &mut |bytes| {
+        recorded_output.extend_from_slice(bytes);
+    });
+    match result {
+        Err(failure) if failure.was_reported_by_child() => {
+            *output = recorded_output;
+            Some(failure)
+        }
+        _ => {
+            output.extend_from_slice(format!("{REPLAY_DIVERGED_NOTE}\n").as_bytes());
+            None
+        }
+    }
 }
 
 /// Like [`run_test`], but never reruns the test. This function generates the secret token with
