@@ -4,53 +4,77 @@ use super::real_libc;
 use super::symbolize::symbolize;
 use crate::options::Frame;
 use std::ffi::c_int;
-use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicI32, AtomicUsize, Ordering};
 use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 /// How long to wait for a thread to handle the signal.
 const SIGNAL_RESPONSE_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// The return addresses of the most recently captured backtrace, innermost first. If the backtrace
-/// does not fill the array, it is terminated by 0.
-static CAPTURED_ADDRESSES: [AtomicUsize; 64] = [const { AtomicUsize::new(0) }; 64];
+/// The values of [`REQUEST_STATE`] that are not kernel thread IDs.
+const IDLE: i32 = 0;
+const CAPTURING: i32 = -1;
+const CAPTURED: i32 = -2;
 
-/// Set by the signal handler once it has filled in [`CAPTURED_ADDRESSES`].
-static IS_CAPTURE_DONE: AtomicBool = AtomicBool::new(false);
+/// The state of the current request. It starts as the kernel ID of the thread that was asked, and
+/// only that thread can advance it. A signal that is handled after its request was withdrawn
+/// therefore has no effect.
+static REQUEST_STATE: AtomicI32 = AtomicI32::new(IDLE);
+
+/// The answer to the current request, which is complete once the state is [`CAPTURED`].
+static RESPONSE: AddressBuffer = AddressBuffer::new();
 
 /// Serializes backtrace requests, because there is only one buffer for the result.
 static BACKTRACE_REQUEST_LOCK: Mutex<()> = Mutex::new(());
 
+/// The return addresses of a backtrace, innermost first. If the backtrace does not fill the array,
+/// it is terminated by 0.
+pub(crate) struct AddressBuffer([AtomicUsize; 64]);
+
+impl AddressBuffer {
+    pub(crate) const fn new() -> AddressBuffer {
+        AddressBuffer([const { AtomicUsize::new(0) }; 64])
+    }
+
+    /// Stores the calling thread's backtrace, without allocating or taking the `backtrace` crate's
+    /// lock.
+    pub(crate) fn capture(&self) {
+        let mut count = 0;
+        // SAFETY: on Linux, this only calls the system's unwinder, which is thread-safe.
+        unsafe {
+            backtrace::trace_unsynchronized(|frame| {
+                self.0[count].store(frame.ip() as usize, Ordering::Relaxed);
+                count += 1;
+                count < self.0.len()
+            });
+        }
+        if let Some(terminator) = self.0.get(count) {
+            terminator.store(0, Ordering::Relaxed);
+        }
+    }
+
+    /// Returns the frames of the backtrace that was captured last.
+    pub(crate) fn frames(&self) -> Vec<Frame> {
+        let addresses = self.0.iter().map(|address| address.load(Ordering::Relaxed));
+        symbolize(addresses.take_while(|address| *address != 0))
+    }
+}
+
+/// Changes [`REQUEST_STATE`] if it is `from`, and returns whether it was.
+fn advance_request(from: i32, to: i32) -> bool {
+    REQUEST_STATE
+        .compare_exchange(from, to, Ordering::AcqRel, Ordering::Acquire)
+        .is_ok()
+}
+
 extern "C" fn handle_backtrace_signal(_signal: c_int) {
-    capture_own_addresses();
-    IS_CAPTURE_DONE.store(true, Ordering::Release);
-}
-
-/// Stores the calling thread's backtrace in a static buffer, without allocating. Only one thread
-/// may call this at a time.
-pub(crate) fn capture_own_addresses() {
-    let mut count = 0;
-    // SAFETY: `trace_unsynchronized` must not run on two threads at once. Only `request_backtrace`
-    // sends the signal, and it does not signal another thread until this one has responded. A
-    // thread that has overflowed its stack is the last one to call this function.
-    unsafe {
-        backtrace::trace_unsynchronized(|frame| {
-            CAPTURED_ADDRESSES[count].store(frame.ip() as usize, Ordering::Relaxed);
-            count += 1;
-            count < CAPTURED_ADDRESSES.len()
-        });
+    // SAFETY: the system call takes no arguments. The sender of the signal has already looked up
+    // the function.
+    let own_id = unsafe { real_libc::syscall()(libc::SYS_gettid) } as libc::pid_t;
+    if advance_request(own_id, CAPTURING) {
+        RESPONSE.capture();
+        REQUEST_STATE.store(CAPTURED, Ordering::Release);
     }
-    if let Some(terminator) = CAPTURED_ADDRESSES.get(count) {
-        terminator.store(0, Ordering::Relaxed);
-    }
-}
-
-/// Returns the return addresses that [`capture_own_addresses`] stored most recently.
-pub(crate) fn captured_addresses() -> impl Iterator<Item = usize> {
-    CAPTURED_ADDRESSES
-        .iter()
-        .map(|address| address.load(Ordering::Relaxed))
-        .take_while(|address| *address != 0)
 }
 
 /// Returns the backtrace of a thread that has stopped calling the scheduler, or an empty one if the
@@ -87,10 +111,15 @@ pub(crate) fn kernel_thread_backtraces(kernel_ids: &[usize]) -> Vec<Vec<Frame>> 
 
 /// Signals a thread and waits for its backtrace. `sigaction_flags` are extra flags for the handler.
 ///
-/// Returns `None` if the thread does not respond in time. The caller must not signal another thread
-/// after that, because the response may still arrive.
+/// Returns `None` if the thread does not respond in time, or if the handler of an earlier request
+/// is still writing to the buffer.
 fn request_backtrace(kernel_id: libc::pid_t, sigaction_flags: c_int) -> Option<Vec<Frame>> {
-    IS_CAPTURE_DONE.store(false, Ordering::Release);
+    if kernel_id <= 0 {
+        return Some(Vec::new());
+    }
+    if !advance_request(IDLE, kernel_id) && !advance_request(CAPTURED, kernel_id) {
+        return None;
+    }
     // SAFETY: an all-zero `sigaction` is valid, and the handler has the right signature. The signal
     // goes to a thread in this process, or is not sent if that thread has exited.
     let was_sent = unsafe {
@@ -101,14 +130,74 @@ fn request_backtrace(kernel_id: libc::pid_t, sigaction_flags: c_int) -> Option<V
         real_libc::syscall()(libc::SYS_tgkill, libc::getpid(), kernel_id, libc::SIGUSR2) == 0
     };
     if !was_sent {
+        advance_request(kernel_id, IDLE);
         return Some(Vec::new());
     }
     let deadline = Instant::now() + SIGNAL_RESPONSE_TIMEOUT;
-    while !IS_CAPTURE_DONE.load(Ordering::Acquire) {
+    while REQUEST_STATE.load(Ordering::Acquire) != CAPTURED {
         if Instant::now() >= deadline {
+            advance_request(kernel_id, IDLE);
             return None;
         }
         std::thread::sleep(Duration::from_millis(1));
     }
-    Some(symbolize(captured_addresses()))
+    Some(RESPONSE.frames())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::sync::mpsc;
+    use std::thread;
+
+    /// Blocks or unblocks the backtrace signal for the calling thread.
+    fn change_signal_mask(how: c_int) {
+        // SAFETY: an all-zero `sigset_t` is valid, and the pointers refer to it.
+        unsafe {
+            let mut signals: libc::sigset_t = std::mem::zeroed();
+            libc::sigaddset(&mut signals, libc::SIGUSR2);
+            libc::pthread_sigmask(how, &signals, std::ptr::null_mut());
+        }
+    }
+
+    fn wait_until_signal_is_pending() {
+        // SAFETY: an all-zero `sigset_t` is valid, and the pointers refer to it.
+        unsafe {
+            let mut pending: libc::sigset_t = std::mem::zeroed();
+            while libc::sigismember(&pending, libc::SIGUSR2) != 1 {
+                thread::sleep(Duration::from_millis(1));
+                libc::sigpending(&mut pending);
+            }
+        }
+    }
+
+    #[test]
+    fn late_handler_does_not_answer_for_another_thread() {
+        let (id_sender, ids) = mpsc::channel();
+        let (unblock_sender, unblock) = mpsc::channel();
+        let block_and_send_id = move || {
+            change_signal_mask(libc::SIG_BLOCK);
+            // SAFETY: the call takes no arguments.
+            id_sender.send(unsafe { libc::gettid() } as usize).unwrap();
+        };
+        let start_late_thread = block_and_send_id.clone();
+        thread::spawn(move || {
+            start_late_thread();
+            unblock.recv().unwrap();
+            change_signal_mask(libc::SIG_UNBLOCK);
+        });
+        let late_id = ids.recv().unwrap();
+        thread::spawn(move || {
+            block_and_send_id();
+            wait_until_signal_is_pending();
+            unblock_sender.send(()).unwrap();
+        });
+        let silent_id = ids.recv().unwrap();
+
+        assert!(kernel_thread_backtraces(&[late_id])[0].is_empty());
+        assert!(kernel_thread_backtraces(&[silent_id])[0].is_empty());
+        // SAFETY: the call takes no arguments.
+        let own_id = unsafe { libc::gettid() } as usize;
+        assert!(!kernel_thread_backtraces(&[own_id])[0].is_empty());
+    }
 }

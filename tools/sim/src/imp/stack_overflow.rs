@@ -5,8 +5,7 @@
 //! stack that std allocates is too small for taking a backtrace, so each thread installs a larger
 //! one first, which std then leaves in place.
 
-use super::signal_backtraces;
-use super::symbolize::symbolize;
+use super::signal_backtraces::AddressBuffer;
 use crate::options::Frame;
 use std::ffi::{c_int, c_void};
 use std::sync::OnceLock;
@@ -15,6 +14,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 static OVERFLOW_CALLBACK: OnceLock<fn()> = OnceLock::new();
 
 static HAS_OVERFLOWED: AtomicBool = AtomicBool::new(false);
+
+static OVERFLOW_BACKTRACE: AddressBuffer = AddressBuffer::new();
 
 /// Makes a thread that overflows its stack call `on_overflow` and then block forever, instead of
 /// aborting the process.
@@ -35,7 +36,7 @@ pub fn catch_stack_overflows(on_overflow: fn()) {
 /// or `None` if there has been no overflow.
 pub fn stack_overflow_backtrace() -> Option<Vec<Frame>> {
     if HAS_OVERFLOWED.load(Ordering::Acquire) {
-        Some(symbolize(signal_backtraces::captured_addresses()))
+        Some(OVERFLOW_BACKTRACE.frames())
     } else {
         None
     }
@@ -53,7 +54,7 @@ extern "C" fn handle_sigabrt(_signal: c_int) {
     if !is_on_signal_stack || HAS_OVERFLOWED.load(Ordering::Relaxed) {
         return;
     }
-    signal_backtraces::capture_own_addresses();
+    OVERFLOW_BACKTRACE.capture();
     if let Some(on_overflow) = OVERFLOW_CALLBACK.get() {
         on_overflow();
     }
