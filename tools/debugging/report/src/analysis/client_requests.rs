@@ -45,6 +45,9 @@ pub(crate) struct ClientRequest {
     pub(crate) has_reply: bool,
     /// Whether the reply reports success, or `None` if its meaning could not be inferred.
     pub(crate) is_success: Option<bool>,
+    /// Whether the clerk returned from a write after a reply that is unlike the usual success. The
+    /// clerk may have mistaken an error for a success, and then `is_success` is mistaken too.
+    pub(crate) has_unusual_reply: bool,
     /// Whether the request contains the value that its operation writes. If not, it was matched by
     /// time alone and may really belong to an earlier operation.
     pub(crate) is_matched_by_value: bool,
@@ -125,6 +128,7 @@ pub(crate) fn match_client_requests(
             ended: rpc.ended(),
             has_reply: rpc.has_reply,
             is_success: None,
+            has_unusual_reply: false,
             is_matched_by_value: matched_by_value.is_some(),
             id_fields: (rpc.has_all_args() && is_for_operation).then(|| args.id_fields(what)),
             own_command: None,

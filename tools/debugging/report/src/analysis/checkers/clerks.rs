@@ -180,6 +180,10 @@ pub(super) fn find_acknowledged_uncommitted_write(analysis: &Analysis<'_>) -> Op
             return None;
         }
         let server = handler.server;
+        if write.final_request()?.has_unusual_reply {
+            let diagnosis = diagnose_return_after_unusual_reply(write.operation, server)?;
+            return Some(diagnosis.blame_service(analysis, Layer::Service));
+        }
         let summary = format!(
             "early acknowledgment. Server {server} acknowledged a write that \
                                was not committed."
@@ -236,6 +240,22 @@ pub(super) fn find_acknowledged_uncommitted_write(analysis: &Analysis<'_>) -> Op
         }
         Some(diagnosis.blame_service(analysis, Layer::Server))
     })
+}
+
+/// Explains that a clerk returned from an uncommitted `write` after a reply from `server` that may
+/// or may not report success.
+fn diagnose_return_after_unusual_reply(write: &HistoryEntry, server: usize) -> Option<Diagnosis> {
+    let summary = "early return. A clerk returned from a write that was not committed.";
+    let rule = "a clerk retries until a server confirms that very request (section 8)";
+    let action = format!("returned from {}", write.call.what);
+    let diagnosis = Diagnosis::new(summary.to_string(), rule)
+        .cause(client_event(return_time(write)?, write, &action))
+        .note(format!(
+            "the reply from server {server} was unlike the replies that completed other writes"
+        ))
+        .help("if that reply reports an error or a timeout, the clerk must retry")
+        .help("if it reports success, the server must wait until the request's entry is applied");
+    Some(diagnosis)
 }
 
 /// Like [`may_have_committed_early`], but requires that the applied command was `write`, if the

@@ -40,7 +40,8 @@ fn all_checkers() -> impl Iterator<Item = &'static Checker> {
 /// - `12 ask 1 5 yes`: For its latest operation, the client sends server 1 a request with sequence
 ///   number 5. After 2 ms, the result is success (`yes`), a rejection (`refused`), a reply of
 ///   unknown meaning (`unclear`), or no reply (`no`). A final `+9` delays the request by 9 ms,
-///   and a final `=g` says that the server added the command g to its log for it.
+///   and a final `=g` says that the server added the command g to its log for it. The result
+///   `unusual` is taken for a success, but is unlike the other successes.
 /// - `39 found x1`: The test failed because x1 was missing from a result. With a final `twice`, it
 ///   failed because x1 was duplicated.
 fn add_client_steps(recording: &mut Recording, script: &str) {
@@ -101,10 +102,11 @@ fn parse_client_request(sent: Duration, operation: usize, words: &[&str]) -> Cli
         ended: Some(ended),
         has_reply,
         is_success: match words[4] {
-            "yes" => Some(true),
+            "yes" | "unusual" => Some(true),
             "refused" => Some(false),
             _ => None,
         },
+        has_unusual_reply: words[4] == "unusual",
         is_matched_by_value: true,
         own_command: option('=').map(|command| record::digest(command.as_bytes())),
         id_fields: Some(vec![

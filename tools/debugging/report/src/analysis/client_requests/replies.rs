@@ -6,6 +6,7 @@
 use super::{ClientRequest, return_time};
 use labgob::{Outline, Scalar, Token};
 use record::{HistoryEntry, excerpt};
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// A reply is classified if clerks react to it in one way more than this many times as often as in
@@ -188,6 +189,7 @@ pub(super) fn classify_replies(
         for (request, reply) in requests.iter_mut().zip(replies) {
             request.is_success = reply.as_ref().and_then(|reply| markers.is_success(reply));
         }
+        mark_unusual_replies(requests, &writes, &markers.code_paths);
     }
 
     // A get with an empty result succeeded if its reply looks like one that delivered a value, and
@@ -211,6 +213,28 @@ pub(super) fn classify_replies(
         if delivers_value(get) || (is_success.is_none() && looks_successful) {
             *is_success = Some(true);
         }
+    }
+}
+
+/// Marks each request that completed one of `writes` with another status than most such requests.
+fn mark_unusual_replies(
+    requests: &mut [ClientRequest],
+    writes: &[&Reaction<'_>],
+    code_paths: &BTreeSet<&str>,
+) {
+    let mut requests_by_status: BTreeMap<Vec<&Feature>, Vec<usize>> = BTreeMap::new();
+    for write in writes.iter().filter(|write| write.has_returned) {
+        let status = write.reply.status(code_paths);
+        requests_by_status
+            .entry(status)
+            .or_default()
+            .push(write.request);
+    }
+    let mut groups: Vec<Vec<usize>> = requests_by_status.into_values().collect();
+    // Of two equally common statuses, the earlier one is usual, because tests start without faults.
+    groups.sort_by_key(|group| (Reverse(group.len()), group[0]));
+    for &position in groups.iter().skip(1).flatten() {
+        requests[position].has_unusual_reply = true;
     }
 }
 

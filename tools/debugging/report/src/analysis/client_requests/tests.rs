@@ -231,3 +231,21 @@ fn elements_of_an_id_tuple_get_names_of_their_own() {
     let requests = run_with_reply(value).requests();
     assert_eq!(requests[3].id_fields, Some(expected.to_vec()));
 }
+
+#[test]
+fn reply_that_only_a_careless_clerk_takes_for_success_is_unusual() {
+    let run = Run::new(|run, id, what, outcome| {
+        let value = what.written_value().map(String::from);
+        let args = (CLIENT_ID, id, "k".to_string(), value);
+        let reply: Result<(), String> = match outcome {
+            Outcome::Rejected(_) => Err("not the leader".to_string()),
+            Outcome::Done(_) if id == 2 => Err("timed out".to_string()),
+            Outcome::Done(_) => Ok(()),
+        };
+        run.call("KVServer.Request", args, reply, Some(outcome));
+    });
+    let mut unusual = run.requests();
+    unusual.retain(|request| request.has_unusual_reply);
+    let operations: Vec<usize> = unusual.iter().map(|request| request.operation).collect();
+    assert_eq!(operations, [2]);
+}

@@ -54,6 +54,11 @@ pub(super) fn is_index_term_name(name: &str) -> bool {
     name.contains("term") && contains_any(name, &["last", "prev"])
 }
 
+/// Whether a name suggests any term or any log index.
+pub(super) fn suggests_term_or_index(name: &str) -> bool {
+    contains_any(name, &["term", "index", "idx"])
+}
+
 /// Whether a name suggests the sender's term.
 pub(super) fn suggests_sender_term(name: &str) -> bool {
     name.ends_with("term") && !is_index_term_name(name)

@@ -7,7 +7,7 @@ use super::message::{Cell, Message, ParallelLists, Schema, Value, is_byte_list, 
 use super::methods::classify_methods;
 use super::names::{
     PRE_VOTE_KEYWORDS, contains_any, is_abbreviated_pair, is_index_term_name, path_words,
-    suggests_sender,
+    suggests_sender, suggests_term_or_index,
 };
 use crate::analysis::raft_rpc::{RaftRpc, RpcKind, SentEntry};
 use labgob::{Field, Outline, Scalar};
@@ -190,19 +190,24 @@ impl RequestType {
     }
 
     /// Finds the slots that always have the sender's number. If there is only one sender, a term or
-    /// an index could have it by coincidence, so the name must fit too.
+    /// an index could have it by coincidence, so the name must fit too, or be the only one that
+    /// suggests neither.
     fn find_sender(&self) -> Column {
         let has_several_senders = self
             .requests
             .iter()
             .any(|request| request.from != self.requests[0].from);
         let mut slots: Vec<usize> = self.schema.integer_slots().collect();
+        let mut unexplained = slots.clone();
+        unexplained.retain(|slot| !suggests_term_or_index(&self.schema.slot(*slot).name));
+        let is_figure_2_vote = self.kind == RpcKind::Vote && slots.len() == VOTE_ARGUMENT_COUNT;
         slots.retain(|slot| {
+            let is_left_over = is_figure_2_vote && unexplained == [*slot];
             let is_sender = |request: &Request| {
                 let value = self.value(request, *slot);
                 value.is_none_or(|value| value == Value::Number(request.from as i64))
             };
-            (has_several_senders || suggests_sender(&self.schema.slot(*slot).name))
+            (has_several_senders || is_left_over || suggests_sender(&self.schema.slot(*slot).name))
                 && self.requests.iter().all(is_sender)
         });
         self.schema.prefer_named(&mut slots, suggests_sender);

@@ -443,3 +443,15 @@ fn snapshot_index_is_not_taken_for_a_term_that_equals_the_leaders_number() {
         }
     }
 }
+
+#[test]
+fn candidate_with_any_name_is_found_although_only_one_server_campaigned() {
+    let read = read_request! {
+        "Raft.RequestVote",
+        who: u64 = 0,
+        term: u64 = 3,
+        newest_term: u64 = 2,
+        newest_idx: u64 = 7,
+    };
+    assert_eq!(read.rpcs[0].kind, RpcKind::Vote);
+}
