@@ -4,8 +4,8 @@ use super::appends::Numbering;
 use super::cache::RecentCache;
 use super::message::{Cell, Message, Schema, TOO_LARGE};
 use super::names::{
-    contains_any, is_commit_index_name, is_vague_success, normalize_name, suggests_status_code,
-    suggests_success, variant_suggestion,
+    contains_any, is_commit_index_name, is_vague_success, normalize_name, suggests_sender,
+    suggests_status_code, suggests_success, variant_suggestion,
 };
 use super::observations::Observations;
 use super::request_type::RequestType;
@@ -55,7 +55,8 @@ pub(super) fn read_replies(
     let mut append_verdicts: Vec<(Form, Verdict)> = Vec::new();
     for request_type in types {
         let kind = request_type.kind;
-        let replies = Replies::new(request_type, raw_rpcs);
+        let mut replies = Replies::new(request_type, raw_rpcs);
+        replies.remove_server_numbers(rpcs);
         let term_slots = replies.find_term_slots(observations, rpcs);
         let values = replies.read_values(&term_slots, numbering);
         for &(position, reply) in &replies.calls {
@@ -163,6 +164,32 @@ impl Replies {
         }
     }
 
+    /// Whether a slot has the number of the server that replied, in every reply that has the slot.
+    fn is_always_replier(&self, slot: usize, rpcs: &[RaftRpc]) -> bool {
+        self.calls
+            .iter()
+            .all(|&(position, reply)| match self.messages[reply].cell(slot) {
+                Cell::Number(number) => number == rpcs[position].to as i64,
+                _ => true,
+            })
+    }
+
+    /// Empties the slots in which a reply names its server, so that they are not taken for indexes.
+    fn remove_server_numbers(&mut self, rpcs: &[RaftRpc]) {
+        for slot in self.schema.integer_slots() {
+            if suggests_sender(&self.schema.slot(slot).name)
+                && !self.schema.slot(slot).is_positional
+                && self.is_always_replier(slot, rpcs)
+            {
+                for message in &mut self.messages {
+                    if let Cell::Number(_) = message.cell(slot) {
+                        message.set(slot, Cell::Absent);
+                    }
+                }
+            }
+        }
+    }
+
     /// Whether every reply has a flag with its name from Figure 2.
     fn has_figure_2_flag(&self) -> bool {
         self.messages.iter().all(|message| {
@@ -236,6 +263,7 @@ impl Replies {
     ) -> bool {
         let mut matched = BTreeSet::new();
         let mut has_always_matched = true;
+        let mut is_exact = true;
         for &(position, reply) in &self.calls {
             let rpc = &rpcs[position];
             let (Cell::Number(number), Some(arrived), Some(answered)) =
@@ -254,11 +282,16 @@ impl Replies {
             }
             if value == before.max(rpc.term) {
                 matched.insert(number);
-            } else if value != after || value < rpc.term {
-                has_always_matched = false;
+            } else {
+                is_exact = false;
+                has_always_matched &= value == after && value >= rpc.term;
             }
         }
         let is_named = contains_any(&self.schema.slot(slot).name, &["term", "epoch"]);
+        // A server's number can lie between its terms before and after a reply by coincidence.
+        if !is_named && !is_exact && self.is_always_replier(slot, rpcs) {
+            return false;
+        }
         matched.len() >= MIN_MATCHED_TERMS
             || (!matched.is_empty() && (is_named || has_always_matched))
     }

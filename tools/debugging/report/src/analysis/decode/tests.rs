@@ -455,3 +455,38 @@ fn candidate_with_any_name_is_found_although_only_one_server_campaigned() {
     };
     assert_eq!(read.rpcs[0].kind, RpcKind::Vote);
 }
+
+#[test]
+fn repliers_number_is_not_taken_for_its_term() {
+    // Server 2 answers one snapshot in term 1 and one in term 2.
+    let mut truth = recording_from_script("10 0>2 snapshot 1 5/1 yes; 30 1>2 snapshot 2 6/1 yes");
+    for (millis, term) in [(5, 1), (25, 2), (40, 2)] {
+        let at = millis * MILLISECOND;
+        let is_leader = false;
+        let state = ServerState { term, is_leader };
+        truth.servers.record_state(at, at, 2, state);
+    }
+    macro_rules! assert_terms_are_read {
+        ($number:ident) => {{
+            #[derive(Serialize, Deserialize)]
+            struct Reply {
+                $number: usize,
+                sender_term: u64,
+            }
+            let read = read_back(&truth, |rpc| {
+                let mut encoded = FORMATS[0].1(rpc);
+                let reply = Reply {
+                    $number: rpc.to,
+                    sender_term: rpc.reply_term.unwrap(),
+                };
+                encoded.outlines.reply = labgob::outline::<Reply>;
+                encoded.reply = labgob::encode(&reply).unwrap();
+                encoded
+            });
+            let terms: Vec<_> = read.rpcs.iter().map(|rpc| rpc.reply_term).collect();
+            assert_eq!(terms, [Some(1), Some(2)], stringify!($number));
+        }};
+    }
+    assert_terms_are_read!(sender_id);
+    assert_terms_are_read!(who);
+}

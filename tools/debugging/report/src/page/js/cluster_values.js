@@ -91,7 +91,8 @@ function valuesThrough(lastIndex, logs) {
 function describeValues(server, time) {
   if (keyValueOperations.length === 0 || data.failed) return "";
   const logs = logsAtTime(time);
-  const { commitIndex } = logs[server];
+  const { commitIndex, mayHaveMore } = logs[server];
+  if (mayHaveMore) return "values unknown";
   if (!valuesByIndex.has(commitIndex))
     valuesByIndex.set(commitIndex, valuesThrough(commitIndex, logs));
   const values = valuesByIndex.get(commitIndex);
