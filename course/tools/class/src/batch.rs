@@ -11,7 +11,7 @@ use crate::corrections_table::{CORRECTIONS_FILE, CorrectionsTable};
 use crate::grade_book::GradeBook;
 use crate::grade_history::GradeHistory;
 use crate::grades::{Grade, GradingScheme, Status};
-use crate::intake::{CollectedUploads, Intake};
+use crate::intake::{CollectedUploads, IntakeOptions};
 use crate::journal::Journal;
 use crate::ledger::Ledger;
 use crate::ledger_view::{self, abbreviate};
@@ -61,7 +61,7 @@ pub fn run(
 
     let lab = options.part.lab();
     let excluded = arguments.out.iter().chain(&settings.roster);
-    let intake = Intake {
+    let intake = IntakeOptions {
         folder,
         excluded: excluded.cloned().collect(),
         roster: roster.as_ref(),

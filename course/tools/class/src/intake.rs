@@ -13,7 +13,7 @@ use jiff::tz::TimeZone;
 use std::path::{Path, PathBuf};
 
 /// Where the uploads are, and how to read them.
-pub struct Intake<'a> {
+pub struct IntakeOptions<'a> {
     pub folder: &'a Path,
     /// The paths in `folder` that are not submissions.
     pub excluded: Vec<PathBuf>,
@@ -32,7 +32,7 @@ pub struct CollectedUploads<'a> {
     pub roster_as_of_runs: Vec<u32>,
 }
 
-impl<'a> Intake<'a> {
+impl<'a> IntakeOptions<'a> {
     /// Starts a run in the `journal`, and records the uploads there.
     pub fn collect(&self, journal: &mut Journal) -> Result<CollectedUploads<'a>> {
         let folder = self.folder;

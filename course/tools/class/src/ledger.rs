@@ -68,7 +68,7 @@ impl StudentRecord {
 pub struct UnownedSubmission {
     pub submission: Submission,
     pub file: String,
-    /// Why it has no owner.
+    /// Why the upload has no owner, for the ledger's column that says where the owner came from.
     pub source: String,
     pub is_discarded: bool,
     /// The question of who made the upload. Only one upload of each account has it, because the

@@ -6,7 +6,7 @@ use crate::tokens::{Token, token_text_at, token_text_before};
 use std::collections::{HashMap, HashSet};
 
 /// The restricted modules, each with the items in it that a submission may not use.
-pub(crate) const RESTRICTED_MODULES: [(&str, &[&str]); 4] = [
+pub(crate) const FORBIDDEN_ITEMS_BY_MODULE: [(&str, &[&str]); 4] = [
     ("std", &["fs", "net", "process", "env", "os"]),
     ("std::panic", &["set_hook", "take_hook"]),
     ("log", &["set_logger", "set_boxed_logger", "set_max_level"]),
@@ -27,12 +27,12 @@ pub(crate) const RESTRICTED_MODULES: [(&str, &[&str]); 4] = [
 enum RestrictedPathTarget {
     /// A forbidden item, given by its full path.
     ForbiddenItem(String),
-    /// One of the [`RESTRICTED_MODULES`].
+    /// One of the [`FORBIDDEN_ITEMS_BY_MODULE`].
     RestrictedModule(&'static str),
 }
 
 /// Resolves paths through the code's imports, to find uses of forbidden items. It tracks every name
-/// under which the code can reach one of the [`RESTRICTED_MODULES`].
+/// under which the code can reach one of the [`FORBIDDEN_ITEMS_BY_MODULE`].
 ///
 /// It ignores scopes, and treats each import as visible everywhere.
 pub(crate) struct ImportResolver<'a> {
@@ -82,7 +82,7 @@ impl<'a> ImportResolver<'a> {
         }
 
         // A crate is reachable under its own name without any import.
-        let mut worklist: Vec<(&str, &str)> = RESTRICTED_MODULES
+        let mut worklist: Vec<(&str, &str)> = FORBIDDEN_ITEMS_BY_MODULE
             .iter()
             .filter(|(module, _)| !module.contains(':'))
             .map(|(name, _)| (*name, *name))
@@ -131,7 +131,7 @@ impl<'a> ImportResolver<'a> {
                 && !self.variables.contains(segment);
             let may_come_from_glob =
                 suffix.len() > 1 || path.imported_as.is_some() || is_external_call;
-            for (module, _) in RESTRICTED_MODULES {
+            for (module, _) in FORBIDDEN_ITEMS_BY_MODULE {
                 if self.module_aliases.contains(&(*segment, module)) {
                     resolutions.extend(resolve_in_restricted_module(module, &suffix[1..]));
                 }
@@ -170,7 +170,7 @@ fn resolve_in_restricted_module(
     segments: &[&str],
 ) -> Option<RestrictedPathTarget> {
     for segment in segments {
-        let (_, forbidden) = RESTRICTED_MODULES
+        let (_, forbidden) = FORBIDDEN_ITEMS_BY_MODULE
             .iter()
             .find(|(name, _)| *name == module)?;
         if forbidden.contains(segment) {
@@ -178,7 +178,7 @@ fn resolve_in_restricted_module(
                 "{module}::{segment}"
             )));
         }
-        let (submodule, _) = RESTRICTED_MODULES
+        let (submodule, _) = FORBIDDEN_ITEMS_BY_MODULE
             .iter()
             .find(|(name, _)| name.rsplit_once("::") == Some((module, segment)))?;
         module = submodule;

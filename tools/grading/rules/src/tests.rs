@@ -3,7 +3,7 @@
 use crate::checks::{
     FORBIDDEN_MACROS, UnsearchableExpansion, check_dep_info, check_expanded, check_source,
 };
-use crate::resolve::RESTRICTED_MODULES;
+use crate::resolve::FORBIDDEN_ITEMS_BY_MODULE;
 use crate::tokens::{is_same_code, tokenize};
 use crate::violation::Violation;
 
@@ -196,7 +196,7 @@ fn lifetimes_and_labels_are_allowed() {
 
 #[test]
 fn own_identifiers_may_reuse_forbidden_names() {
-    let forbidden = RESTRICTED_MODULES
+    let forbidden = FORBIDDEN_ITEMS_BY_MODULE
         .iter()
         .flat_map(|(_, items)| items.iter().copied());
     let others = [

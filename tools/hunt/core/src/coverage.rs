@@ -154,8 +154,8 @@ impl CoverageTotals {
         }
     }
 
-    /// Returns a warning if there is anything that the hunt could rarely check, and then a line
-    /// with the counts.
+    /// Returns a warning about any checks that too few runs allowed, and then a line with
+    /// the counts.
     pub(crate) fn describe(&self) -> Vec<String> {
         let trials = self.trials;
         let mut problems = String::new();

@@ -23,7 +23,7 @@ pub enum Strategy {
     /// Runs the thread with the highest priority. Priorities are random and change occasionally, so
     /// some threads starve for a while.
     Priorities,
-    /// Like `Uniform`, but imitates a busy machine by pausing a thread for up to 20 ms several
+    /// Like `Uniform`, but imitates a busy machine by pausing a thread for up to 20 ms, about 20
     /// times per second.
     Pauses,
     /// Like `Uniform`, but pauses threads for up to 20 ms at a set of preemption points that is

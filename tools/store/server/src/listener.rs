@@ -89,7 +89,7 @@ pub fn accept_connections(
     } else {
         MAX_NETWORK_COMMAND_BYTES
     };
-    let acceptor = Arc::new(Acceptor {
+    let handler = Arc::new(ConnectionHandler {
         peers,
         saves,
         reserved_slots_used: AtomicUsize::new(0),
@@ -104,26 +104,26 @@ pub fn accept_connections(
             sleep(ACCEPT_RETRY_DELAY);
             continue;
         };
-        let acceptor = acceptor.clone();
+        let handler = handler.clone();
         labrpc::go(format!("the connection from {from}"), move || {
-            if let Err(error) = acceptor.serve(socket)
+            if let Err(error) = handler.serve(socket)
                 && error.kind() == ErrorKind::InvalidData
             {
                 let message = format!("closed a connection from {}: {error}", from.ip());
-                acceptor.peers.log(message);
+                handler.peers.log(message);
             }
         });
     }
 }
 
-struct Acceptor {
+struct ConnectionHandler {
     peers: Arc<Peers>,
     saves: Option<Arc<GroupCommit>>,
     reserved_slots_used: AtomicUsize,
     shared: Shared,
 }
 
-impl Acceptor {
+impl ConnectionHandler {
     fn serve(&self, socket: TcpStream) -> io::Result<()> {
         socket.set_nodelay(true)?;
         let connected_clients = &self.shared.statistics.connected_clients;

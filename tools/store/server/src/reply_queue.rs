@@ -84,7 +84,8 @@ impl ReplyQueue {
         writer.send(reply).map_err(|_| ErrorKind::BrokenPipe.into())
     }
 
-    /// Waits while the queue is full and the client is reading. Returns false if it stays full.
+    /// Waits until the queue has room. Returns false if it is full and the client has read nothing
+    /// for [`READ_TIMEOUT`].
     pub(crate) fn wait_for_room(&self) -> bool {
         let mut state = self.backlog.state.lock();
         while state.bytes >= MAX_UNREAD_BYTES {

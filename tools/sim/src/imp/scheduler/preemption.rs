@@ -183,8 +183,8 @@ fn pause_if_requested(me: &'static Thread, point: PreemptionPoint) {
     apply_decision(me, decision);
 }
 
-/// Asks the stall trigger and then the scheduling policy whether to pause `me` at `point`. Returns
-/// the end time of the first pause that is requested.
+/// Returns the time at which `me` resumes, if it must pause at `point`. A stall that the test
+/// injected takes precedence over a pause that the scheduling policy requests.
 fn requested_pause_end(sim: &mut Simulation, me: &Thread, point: PreemptionPoint) -> Option<u64> {
     let now = sim.clock.now();
     let runs_server = sim.hooks.runs_server;

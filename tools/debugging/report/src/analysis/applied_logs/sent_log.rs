@@ -12,7 +12,7 @@ pub(super) struct SentLog {
     indexes: HashMap<u64, BTreeSet<u64>>,
     /// `None` stands for an entry without a command.
     commands: HashMap<u64, BTreeSet<Option<u64>>>,
-    first_sent: HashMap<u64, Duration>,
+    first_sent_by_digest: HashMap<u64, Duration>,
 }
 
 impl SentLog {
@@ -23,7 +23,7 @@ impl SentLog {
                 log.commands.entry(index).or_default().insert(entry.digest);
                 if let Some(digest) = entry.digest {
                     log.indexes.entry(digest).or_default().insert(index);
-                    log.first_sent.entry(digest).or_insert(rpc.sent);
+                    log.first_sent_by_digest.entry(digest).or_insert(rpc.sent);
                 }
             }
         }
@@ -43,14 +43,14 @@ impl SentLog {
 
     /// Whether `command` was first sent after `time`.
     pub(super) fn is_newer_than(&self, command: u64, time: Duration) -> bool {
-        self.first_sent
+        self.first_sent_by_digest
             .get(&command)
             .is_some_and(|sent| *sent > time)
     }
 
     /// Returns when `command` was first sent.
     pub(super) fn first_sent(&self, command: u64) -> Option<Duration> {
-        self.first_sent.get(&command).copied()
+        self.first_sent_by_digest.get(&command).copied()
     }
 
     /// Whether any entry at `index` was recorded.

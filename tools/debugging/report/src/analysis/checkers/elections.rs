@@ -14,7 +14,7 @@ use std::time::Duration;
 const SIMULTANEOUS_SEND_WINDOW: Duration = Duration::from_millis(10);
 
 /// A lower bound for the election timeout of any reasonable solution.
-const MIN_ELECTION_TIMEOUT: Duration = Duration::from_millis(75);
+const ASSUMED_MIN_ELECTION_TIMEOUT: Duration = Duration::from_millis(75);
 
 /// A candidate that stays in one term for this long is stuck. The tests wait 5 s for a leader.
 const MIN_STUCK_CANDIDATE_TIME: Duration = Duration::from_secs(4);
@@ -583,7 +583,7 @@ pub(super) fn find_missing_timer_reset(analysis: &Analysis<'_>) -> Option<Diagno
         if rpc.kind == RpcKind::Vote {
             let follows_append = contact.last_rpc.to == server
                 && contact.last_rpc.term < rpc.term
-                && at < contact.last_at + MIN_ELECTION_TIMEOUT;
+                && at < contact.last_at + ASSUMED_MIN_ELECTION_TIMEOUT;
             // After a shorter period of contact, a stalled thread may act on an earlier timeout.
             if follows_append && contact.since + MAX_REACTION_TIME <= at {
                 early_elections.push((rpc, contact.last_rpc));
