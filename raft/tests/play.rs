@@ -62,6 +62,7 @@ fn poll_pending_command(run: &TrialRun, ledger: &Ledger, started: &Started) -> b
     let Started {
         server,
         index,
+        term,
         command,
         ..
     } = *started;
@@ -70,8 +71,8 @@ fn poll_pending_command(run: &TrialRun, ledger: &Ledger, started: &Started) -> b
         let other = other.map_or("no command".to_string(), |other| other.to_string());
         on_server(server, || {
             log::info!(
-                "{command} was never committed, so Raft may lose it. Index {index} is now \
-                 committed with {other}"
+                "{command} of term {term} was never committed, so Raft may lose it. Index {index} \
+                 is now committed with {other}"
             );
         });
     }
