@@ -62,7 +62,7 @@ impl ProgressTracker {
 
     pub(super) fn on_acknowledged(&mut self, rpc: &RaftRpc, at: Duration, index: u64) {
         self.update(rpc, at, |progress| {
-            progress.match_index = progress.match_index.max(index);
+            progress.match_index = index.max(progress.match_index);
             progress.next_index = progress.next_index.max(Some(progress.match_index + 1));
         });
     }
