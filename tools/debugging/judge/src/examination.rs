@@ -1,11 +1,11 @@
 //! Examines the recording of a trial once, for both the safety checkers and the persistence audit.
 
-use crate::analysis::checkers::first_safety_violation;
-use crate::analysis::checkers::log_evidence::CheckerInput;
-use crate::analysis::checkers::rule_counts::{RuleCounts, count_checked_messages};
+use crate::analysis::durability::{Promises, Save, promises_per_save};
 use crate::analysis::inference::Analysis;
 use crate::analysis::recording::Recording;
-use crate::promises::{Promises, Save, promises_per_save};
+use crate::analysis::safety::first_safety_violation;
+use crate::analysis::safety::log_evidence::CheckerInput;
+use crate::analysis::safety::rule_counts::{RuleCounts, count_checked_messages};
 use crate::votes::VoteFormat;
 
 /// What the recorded RPCs of one trial (one run of the hunt) show about the servers.

@@ -17,13 +17,13 @@
 mod analysis;
 mod compat;
 mod examination;
-#[path = "../../report/src/promises.rs"]
-mod promises;
 mod votes;
 
-pub use analysis::checkers::has_safety_violation;
-pub use analysis::checkers::rule_counts::RuleCounts;
+pub use analysis::durability::{
+    Circumstances, EntryPromise, Promises, Save, TermPromise, VotePromise,
+};
+pub use analysis::safety::has_safety_violation;
+pub use analysis::safety::rule_counts::RuleCounts;
 pub use compat::*;
 pub use examination::{Examination, examine_and_count, examine_recording};
-pub use promises::{Circumstances, EntryPromise, Promises, Save, TermPromise, VotePromise};
 pub use votes::{Candidacy, RivalRequest, VoteFormat};

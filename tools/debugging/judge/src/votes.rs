@@ -1,8 +1,8 @@
 //! Reads and forges RequestVote RPCs, whose types only the solution knows.
 
 use crate::analysis::decode::VoteReader;
+use crate::analysis::durability::VotePromise;
 use crate::analysis::raft_rpc::RpcKind;
-use crate::promises::VotePromise;
 
 /// The method and the layout of a solution's RequestVote.
 pub struct VoteFormat {

@@ -9,9 +9,9 @@ mod lanes;
 mod rpc_table;
 mod script;
 
-use crate::analysis::client_requests;
 use crate::analysis::event::{Anchor, Event};
 use crate::analysis::inference::Analysis;
+use crate::explain::client_requests;
 use crate::log_replay::{EncodedCommands, LogChange, ProgressChange, replay_logs};
 use crate::report_input::ReportInput;
 use lanes::{Lane, build_lanes, to_micros};

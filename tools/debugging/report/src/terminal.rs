@@ -1,10 +1,10 @@
 //! Formats the parts of a failure message that are printed in the terminal.
 
-use crate::analysis::checkers::diagnosis::DIAGNOSIS_PREFIX;
-use crate::analysis::client_requests::return_time;
+use crate::analysis::diagnosis::DIAGNOSIS_PREFIX;
 use crate::analysis::event::{format_seconds, wrap_line};
 use crate::analysis::inference::Analysis;
 use crate::event_history::EventHistory;
+use crate::explain::client_requests::return_time;
 use record::Invocation;
 use std::time::Duration;
 

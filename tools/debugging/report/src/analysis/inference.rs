@@ -1,18 +1,14 @@
 //! Defines [`Analysis`], which combines a recording with everything that is inferred from it.
 
-use super::applied_logs::AppliedLogs;
 use super::facts::{Fact, collect_facts};
 use super::raft_rpc::RaftRpc;
 use super::recording::Recording;
 use super::roles::{RoleChange, collect_role_changes};
 use super::server_events::{ServerEvent, collect_server_events};
 use super::vec_map::VecMap;
-use record::{CommandStage, Focus, HistoryEntry};
+use record::CommandStage;
 use std::cell::OnceCell;
 use std::ops::Deref;
-
-/// How many of the writes before a wrong get are examined as possible causes.
-const MAX_RELATED_WRITES: usize = 20;
 
 /// The entries of a leader's log that its RPCs revealed, keyed by log index.
 pub(crate) type AdvertisedLog<'a> = VecMap<u64, AdvertisedEntry<'a>>;
@@ -29,16 +25,11 @@ pub(crate) struct AdvertisedEntry<'a> {
 pub struct Analysis<'a> {
     pub(crate) recording: &'a Recording,
     /// The servers' terms and roles, sorted by the time at which they became known.
-    pub(super) facts: Vec<Fact<'a>>,
+    pub(crate) facts: Vec<Fact<'a>>,
     /// Each leader's log, keyed by `(term, leader)`. A leader never changes an entry in its term.
     pub(crate) leader_logs: VecMap<(u64, usize), AdvertisedLog<'a>>,
-    /// The positions in `operations` of the operations that may be involved in the failure.
-    pub(super) related_operations: Vec<usize>,
-    /// The IDs of the operations that returned a wrong result.
-    pub(super) wrong_operation_ids: Vec<u64>,
     server_events: OnceCell<Vec<ServerEvent<'a>>>,
     role_changes: OnceCell<Vec<RoleChange>>,
-    applied_logs: OnceCell<AppliedLogs<'a>>,
     first_fact_by_term: OnceCell<VecMap<(usize, usize, u64), Fact<'a>>>,
 }
 
@@ -53,30 +44,18 @@ impl Deref for Analysis<'_> {
 impl<'a> Analysis<'a> {
     /// Analyzes a recording.
     pub fn new(recording: &'a Recording) -> Analysis<'a> {
-        let focused_operation = recording
-            .operations
-            .iter()
-            .find(|operation| recording.focus == Some(Focus::Operation(operation.id)));
-        let mut wrong_operation_ids = Vec::new();
-        for counterexample in &recording.servers.findings {
-            wrong_operation_ids.extend(&counterexample.refused);
-        }
-        wrong_operation_ids.extend(focused_operation.map(|operation| operation.id));
         Analysis {
             recording,
             facts: collect_facts(recording),
             leader_logs: collect_leader_logs(recording),
-            related_operations: find_related_operations(recording, focused_operation),
-            wrong_operation_ids,
             server_events: OnceCell::new(),
             role_changes: OnceCell::new(),
-            applied_logs: OnceCell::new(),
             first_fact_by_term: OnceCell::new(),
         }
     }
 
     /// Returns the RPCs between servers, but only if none is missing or unrecognized.
-    pub(super) fn complete_rpcs(&self) -> Option<&'a [RaftRpc]> {
+    pub(crate) fn complete_rpcs(&self) -> Option<&'a [RaftRpc]> {
         self.is_complete.then_some(&self.recording.rpcs)
     }
 
@@ -86,12 +65,6 @@ impl<'a> Analysis<'a> {
             .get_or_init(|| collect_role_changes(self.recording, &self.facts))
     }
 
-    /// Returns the logs that the key/value servers applied.
-    pub(crate) fn applied_logs(&self) -> &AppliedLogs<'a> {
-        self.applied_logs
-            .get_or_init(|| AppliedLogs::new(self.recording))
-    }
-
     /// Returns the starts, crashes, commands and messages of all servers in chronological order.
     pub(crate) fn server_events(&self) -> &[ServerEvent<'a>] {
         self.server_events
@@ -99,7 +72,7 @@ impl<'a> Analysis<'a> {
     }
 
     /// Returns the first certain fact for each `(server, incarnation, term)`.
-    pub(super) fn first_fact_by_term(&self) -> &VecMap<(usize, usize, u64), Fact<'a>> {
+    pub(crate) fn first_fact_by_term(&self) -> &VecMap<(usize, usize, u64), Fact<'a>> {
         self.first_fact_by_term.get_or_init(|| {
             let mut first_facts = VecMap::default();
             for fact in self.facts.iter().filter(|fact| fact.is_certain) {
@@ -124,20 +97,20 @@ impl<'a> Analysis<'a> {
     }
 
     /// Returns the log of the leader that sent `rpc`, as far as its RPCs in that term revealed it.
-    pub(super) fn sender_log(&self, rpc: &RaftRpc) -> Option<&AdvertisedLog<'a>> {
+    pub(crate) fn sender_log(&self, rpc: &RaftRpc) -> Option<&AdvertisedLog<'a>> {
         self.leader_logs.get(&(rpc.term?, rpc.from))
     }
 
     /// Returns the term of entry `index` in the log of the leader that sent `rpc`, if any of that
     /// leader's RPCs revealed it.
-    pub(super) fn sender_entry_term(&self, rpc: &RaftRpc, index: u64) -> Option<u64> {
+    pub(crate) fn sender_entry_term(&self, rpc: &RaftRpc, index: u64) -> Option<u64> {
         Some(self.sender_log(rpc)?.get(&index)?.term)
     }
 }
 
 /// Iterates over the requests that running leaders sent, skipping consecutive copies of a request.
 /// Most requests are sent to several followers.
-pub(super) fn distinct_leader_requests(recording: &Recording) -> impl Iterator<Item = &RaftRpc> {
+pub(crate) fn distinct_leader_requests(recording: &Recording) -> impl Iterator<Item = &RaftRpc> {
     let mut previous: Option<&RaftRpc> = None;
     recording
         .rpcs
@@ -166,36 +139,4 @@ fn collect_leader_logs(recording: &Recording) -> VecMap<(u64, usize), Advertised
         });
     }
     logs
-}
-
-/// Returns the positions of the operations that may be involved in the failure.
-///
-/// These are the focused operation, the most recent writes to its key, any write of the value that
-/// the test complained about, and the operations in a linearizability counterexample.
-fn find_related_operations(recording: &Recording, focused: Option<&HistoryEntry>) -> Vec<usize> {
-    let operations = &recording.operations;
-    let mut ids = Vec::new();
-    if let Some(focused) = focused {
-        let is_earlier_write_to_key = |operation: &&HistoryEntry| {
-            let call = &operation.call;
-            call.at <= focused.call.at
-                && call.what.key().is_some()
-                && call.what.key() == focused.call.what.key()
-                && call.what.written_value().is_some()
-        };
-        let writes = operations.iter().rev().filter(is_earlier_write_to_key);
-        ids.extend(writes.take(MAX_RELATED_WRITES).map(|write| write.id));
-        ids.push(focused.id);
-    }
-    let counterexamples = &recording.servers.findings;
-    let is_related = |operation: &HistoryEntry| {
-        ids.contains(&operation.id)
-            || recording.writes_reported_value(operation)
-            || counterexamples
-                .iter()
-                .any(|example| example.part.contains(&operation.id))
-    };
-    (0..operations.len())
-        .filter(|position| is_related(&operations[*position]))
-        .collect()
 }

@@ -1,6 +1,6 @@
 //! A snapshot of the data that the `record` crate collected during a test.
 
-use super::client_requests::ClientRequest;
+use super::client_request::ClientRequest;
 use super::decode::{DecodingGap, VoteReader, decode_rpcs};
 use super::incarnations::Incarnations;
 use super::raft_rpc::{RaftRpc, RpcKind};

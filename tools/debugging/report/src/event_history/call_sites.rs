@@ -1,6 +1,6 @@
 //! Adds to a diagnosis the places in the student's code at which its events happened.
 
-use crate::analysis::checkers::diagnosis::Diagnosis;
+use crate::analysis::diagnosis::Diagnosis;
 use crate::analysis::event::{Anchor, Event};
 use record::{CallSite, Focus};
 

@@ -2,10 +2,10 @@
 //!
 //! These events only describe the messages, so they work even if the RPCs could not be decoded.
 
-use crate::analysis::client_requests::{ClientRequest, return_time};
 use crate::analysis::event::{Anchor, Event, format_time};
 use crate::analysis::inference::Analysis;
 use crate::analysis::raft_rpc::{RaftRpc, RpcKind};
+use crate::explain::client_requests::{ClientRequest, return_time};
 use crate::partitions::partition_changes;
 use record::{Focus, RecordedRpcs, Rpc};
 use std::cmp::Reverse;

@@ -1,9 +1,9 @@
 //! Events for an operation that returned a wrong result, and for the writes before it.
 
-use crate::analysis::client_requests::{ClientRequest, final_request, return_time};
 use crate::analysis::event::{Anchor, Event, format_time};
-use crate::analysis::handling::HandlerRun;
 use crate::analysis::inference::Analysis;
+use crate::explain::client_requests::{ClientRequest, final_request, return_time};
+use crate::explain::handling::HandlerRun;
 use record::{Focus, HistoryEntry, Invocation, TEST_CLIENT_NAME};
 use std::time::Duration;
 

@@ -2,9 +2,9 @@
 //! client and server. The report's script draws them.
 
 use super::connectivity::{Connectivity, connectivity_changes};
-use crate::analysis::client_requests;
 use crate::analysis::facts::Role;
 use crate::analysis::inference::Analysis;
+use crate::explain::client_requests;
 use crate::report_input::ReportInput;
 use lines::{LogLine, LogSource};
 use record::{CommandStage, Focus, NetworkFaults, OpKind, RecordedRpcs};

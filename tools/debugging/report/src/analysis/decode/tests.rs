@@ -5,12 +5,12 @@ use super::wire_formats::{
     EncodedRpc, FIELD_TO_RENAME, FORMATS, PLACEHOLDER_FIELD_NAME, WireFormat,
 };
 use super::{appended_entries, decode_rpcs};
-use crate::analysis::checkers::first_safety_violation;
-use crate::analysis::checkers::log_evidence::CheckerInput;
-use crate::analysis::checkers::raft_model::{InjectedBug, run_model};
 use crate::analysis::inference::Analysis;
 use crate::analysis::raft_rpc::{RaftRpc, RpcKind};
 use crate::analysis::recording::Recording;
+use crate::analysis::safety::first_safety_violation;
+use crate::analysis::safety::log_evidence::CheckerInput;
+use crate::analysis::safety::raft_model::{InjectedBug, run_model};
 use crate::analysis::test_fixtures::{MILLISECOND, recording_from_script};
 use labrpc::{Outlines, Step};
 use lines::ServerState;

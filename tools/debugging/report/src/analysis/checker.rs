@@ -1,0 +1,65 @@
+//! Defines what a checker is, and how one of several diagnoses is chosen.
+
+use super::diagnosis::Diagnosis;
+use super::safety::log_evidence::CheckerInput;
+
+type CheckFn = fn(&CheckerInput<'_, '_>) -> Option<Diagnosis>;
+
+/// A named function that looks for one kind of bug.
+pub(crate) struct Checker<F = CheckFn> {
+    /// The function's path. It heads the checker's test cases in `cases.txt`, and the hunt's
+    /// survey prints it.
+    pub(crate) name: &'static str,
+    pub(crate) check: F,
+    /// The line that describes the bug in docs/reference/diagnoses.md.
+    #[cfg(test)]
+    pub(crate) manual_entry: &'static str,
+}
+
+/// Builds a list of [`Checker`]s from lines of the form `module::function: "manual entry",`.
+macro_rules! checkers {
+    ($($module:ident::$function:ident: $manual_entry:literal,)*) => {
+        &[$(Checker {
+            name: concat!(stringify!($module), "::", stringify!($function)),
+            // The closure lets a function take the `&Analysis` that the input dereferences to.
+            check: |input| $module::$function(input),
+            #[cfg(test)]
+            manual_entry: $manual_entry,
+        }),*]
+    };
+}
+
+pub(crate) use checkers;
+
+/// A diagnosis, together with the name of the checker that made it.
+pub(crate) struct CheckerResult {
+    pub(crate) checker_name: &'static str,
+    pub(crate) diagnosis: Diagnosis,
+}
+
+impl<F> Checker<F> {
+    pub(crate) fn run<I>(&self, input: &I) -> Option<CheckerResult>
+    where
+        F: Fn(&I) -> Option<Diagnosis>,
+    {
+        let diagnosis = (self.check)(input)?;
+        Some(CheckerResult {
+            checker_name: self.name,
+            diagnosis,
+        })
+    }
+}
+
+/// Runs all of `checkers`, and returns the most relevant result. Of several, it returns the one
+/// whose evidence was complete first.
+pub(crate) fn best_result<'a>(
+    input: &CheckerInput<'_, '_>,
+    checkers: impl Iterator<Item = &'a Checker>,
+) -> Option<CheckerResult> {
+    checkers
+        .filter_map(|checker| checker.run(input))
+        .min_by_key(|CheckerResult { diagnosis, .. }| {
+            let proved_at = diagnosis.events.iter().map(|event| event.at).max();
+            (diagnosis.relevance, proved_at)
+        })
+}

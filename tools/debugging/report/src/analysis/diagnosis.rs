@@ -1,0 +1,177 @@
+//! The result of a checker, and the text that students read.
+
+use crate::analysis::event::{Anchor, Event, format_time, wrap_line};
+use crate::analysis::safety::relevance::Relevance;
+use record::Focus;
+use std::fmt;
+use std::time::Duration;
+
+/// The start of the line in a failure message that has the summary of the diagnosis.
+pub const DIAGNOSIS_PREFIX: &str = "Why: ";
+
+/// An explanation of why a test failed. It is displayed like a compiler error:
+///
+/// ```text
+/// Why: double vote. Server 1 voted for two candidates in term 4.
+///   0.0110 s  server 1 voted for server 0 in term 4
+///             raft/src/raft.rs:412 in request_vote
+///   0.0210 s  server 1 voted for server 2 in term 4
+///   rule: a server votes for at most one candidate in a term (section 5.2)
+///   help: check and set votedFor under one lock, and clear it only when the term increases
+/// ```
+#[derive(Clone)]
+pub struct Diagnosis {
+    /// The first line, such as "double vote. Server 1 voted for two candidates in term 4." It must
+    /// be short, so it never contains a key or a value.
+    pub(crate) summary: String,
+    /// The events that prove the bug. They also appear in the event history.
+    pub(crate) events: Vec<Event>,
+    /// Events that help to understand the proof, such as a restart.
+    pub(crate) context: Vec<Event>,
+    /// Facts that have no particular time.
+    notes: Vec<String>,
+    /// The rule that was violated. It is the same for all solutions with this bug.
+    pub(crate) rule: &'static str,
+    /// The help lines, which tell the student what to check. They name only causes that fit the
+    /// evidence.
+    help: Vec<&'static str>,
+    /// The code that has the bug, if the recording shows it.
+    pub(crate) layer: Option<Layer>,
+    /// How the bug relates to the failure.
+    pub(crate) relevance: Relevance,
+}
+
+/// A part of the solution to Lab 3.
+#[derive(Clone, Copy)]
+pub(crate) enum Layer {
+    /// The `raft` crate.
+    Raft,
+    /// The key/value server.
+    Server,
+    /// The server's Get handler, and anything in Raft that lets it bypass the log.
+    ReadPath,
+    /// The key/value clerk.
+    Clerk,
+    /// Either the key/value server or the clerk.
+    Service,
+}
+
+impl Diagnosis {
+    /// Creates a diagnosis without evidence.
+    pub fn new(summary: String, rule: &'static str) -> Diagnosis {
+        Diagnosis {
+            summary,
+            events: Vec::new(),
+            context: Vec::new(),
+            notes: Vec::new(),
+            rule,
+            help: Vec::new(),
+            layer: None,
+            relevance: Relevance::Unknown,
+        }
+    }
+
+    /// Adds the event in which the bug occurred. The failure report opens with this event selected.
+    pub(crate) fn with_cause(mut self, mut event: Event) -> Diagnosis {
+        event.is_cause = true;
+        self.events.insert(0, event);
+        self
+    }
+
+    /// Adds another event that is part of the proof.
+    pub(crate) fn with_evidence(mut self, event: Event) -> Diagnosis {
+        self.events.push(event);
+        self
+    }
+
+    /// Adds an event that helps to understand the proof, if there is one.
+    pub(crate) fn with_context(mut self, event: Option<Event>) -> Diagnosis {
+        self.context.extend(event);
+        self
+    }
+
+    /// Adds an event on `server` that is part of the proof.
+    pub fn event(self, at: Duration, server: usize, description: String) -> Diagnosis {
+        let anchor = Anchor::Focus(Focus::Server(server));
+        self.with_evidence(Event::new(at, anchor, description))
+    }
+
+    /// Adds a `note:` line, for a fact that has no particular time.
+    pub fn note(mut self, text: String) -> Diagnosis {
+        self.notes.push(text);
+        self
+    }
+
+    /// Adds a `help:` line, which tells the student what to check. A duplicate is ignored.
+    pub fn help(mut self, text: &'static str) -> Diagnosis {
+        if !self.help.contains(&text) {
+            self.help.push(text);
+        }
+        self
+    }
+
+    /// Adds a `help:` line only if `fits_evidence` is true.
+    pub(crate) fn help_if(self, fits_evidence: bool, text: &'static str) -> Diagnosis {
+        if fits_evidence { self.help(text) } else { self }
+    }
+
+    /// Sets the part of the solution that has the bug, or `None` if that is unknown.
+    pub(crate) fn with_layer(mut self, layer: Option<Layer>) -> Diagnosis {
+        self.layer = layer;
+        self
+    }
+
+    /// Sets how the bug relates to the failure.
+    pub(crate) fn with_relevance(mut self, relevance: Relevance) -> Diagnosis {
+        self.relevance = relevance;
+        self
+    }
+
+    /// Formats the events in chronological order. Each source location is shown only once.
+    fn format_events(&self) -> Vec<String> {
+        let mut events: Vec<&Event> = self.context.iter().chain(&self.events).collect();
+        events.sort_by_key(|event| event.at);
+        let width = events.last().map_or(0, |last| format_time(last.at).len());
+        let mut lines = Vec::new();
+        for event in events {
+            let prefix = format!("  {:>width$}  ", format_time(event.at));
+            lines.push(wrap_line(&prefix, &event.description));
+            if let Some(location) = &event.source_location {
+                let indent = " ".repeat(prefix.len());
+                let wrapped = location.lines().map(|line| wrap_line(&indent, line));
+                let line = wrapped.collect::<Vec<_>>().join("\n");
+                if !lines.contains(&line) {
+                    lines.push(line);
+                }
+            }
+        }
+        lines
+    }
+}
+
+impl fmt::Display for Diagnosis {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let mut lines = vec![format!("{DIAGNOSIS_PREFIX}{}", self.summary)];
+        lines.append(&mut self.format_events());
+        for note in &self.notes {
+            lines.push(wrap_line("  note: ", note));
+        }
+        lines.push(wrap_line("  rule: ", self.rule));
+        for help in &self.help {
+            lines.push(wrap_line("  help: ", help));
+        }
+        if let Some(layer) = self.layer {
+            let code = match layer {
+                Layer::Raft => "Raft (raft/src), not the key/value service",
+                Layer::Server => "the key/value server (kvraft/src/server.rs)",
+                Layer::ReadPath => {
+                    "the Get handler in kvraft/src/server.rs, and any lease or ReadIndex in Raft"
+                }
+                Layer::Clerk => "the clerk (kvraft/src/client.rs)",
+                Layer::Service => "the key/value service (kvraft/src), not Raft",
+            };
+            lines.push(format!("  look in: {code}"));
+        }
+        f.write_str(&lines.join("\n"))
+    }
+}

@@ -1,0 +1,752 @@
+//! Checkers for Raft's rules about log entries.
+
+use super::log_evidence::{CheckerInput, PrefixProofKind, RequiredEntry, update_max};
+use crate::analysis::diagnosis::Diagnosis;
+use crate::analysis::event::{Anchor, Event};
+use crate::analysis::inference::{Analysis, distinct_leader_requests};
+use crate::analysis::raft_rpc::{RaftRpc, RpcKind};
+use crate::analysis::server_events::{ServerEvent, ServerEventKind};
+use crate::analysis::vec_map::{VecMap, VecSet};
+use record::{CommandEvent, CommandStage};
+use std::cmp::Reverse;
+use std::time::Duration;
+
+/// How long an AppendEntries handler takes to return after it has woken the thread that applies
+/// entries, unless the handler is stalled.
+const MAX_HANDLER_RETURN_DELAY: Duration = Duration::from_millis(1);
+
+/// How long a handler that is not stalled takes to wake the applier.
+const MAX_TIME_TO_WAKE_APPLIER: Duration = Duration::from_millis(5);
+
+const PERSIST_ENTRIES_RULE: &str =
+    "a server persists its log before it acknowledges or commits entries (Figure 2, State)";
+
+const PERSIST_ENTRIES_HELP: &str =
+    "persist after every change to the log, before you release the lock";
+
+const KEEP_ENTRIES_RULE: &str = "a server removes an entry only if it conflicts with a leader's \
+                                 (Figure 2, AppendEntries, step 3)";
+
+pub(crate) const TRUNCATION_HELP: &str = "truncate the log only at a conflicting entry, because an old \
+                               AppendEntries can arrive late";
+
+const LAST_LOG_TERM_RULE: &str = "lastLogTerm is the term of the candidate's last entry (Figure \
+                                  2, RequestVote)";
+
+const CONSISTENCY_CHECK_RULE: &str = "a follower accepts AppendEntries only if its entry at prevLogIndex has prevLogTerm (Figure \
+     2, AppendEntries, step 2)";
+
+/// Finds a server that campaigned or voted as if it lacked an entry that it must have.
+pub(super) fn find_lost_entry(input: &CheckerInput<'_, '_>) -> Option<Diagnosis> {
+    let rpcs = input.complete_rpcs()?;
+    let uses_pre_vote = rpcs.iter().any(|rpc| rpc.kind == RpcKind::PreVote);
+    rpcs.iter()
+        .filter(|rpc| rpc.kind == RpcKind::Vote)
+        .find_map(|vote| check_logs_in_vote(input, vote, uses_pre_vote))
+}
+
+/// Compares the last entry in a RequestVote RPC with the entries that the candidate must have, and
+/// then with those that the voter must have.
+fn check_logs_in_vote(
+    input: &CheckerInput<'_, '_>,
+    vote: &RaftRpc,
+    uses_pre_vote: bool,
+) -> Option<Diagnosis> {
+    let last_index = vote.index?;
+    // Entries from the election's own term do not count. A voter may repeat its vote without
+    // comparing the logs again, and a stalled thread may send a request late.
+    let previous_term = vote.term?.checked_sub(1)?;
+    let required_entry = |server, incarnation, until| {
+        input.last_required_entry(server, incarnation, previous_term, Duration::MAX, until)
+    };
+
+    if let Some(incarnation) = vote.sender_incarnation
+        && let Some(entry) = required_entry(vote.from, incarnation, vote.sent)
+    {
+        // A stalled thread may describe the log as it was in an earlier election or Pre-Vote round
+        // of the same incarnation.
+        let describes_current_log = entry.proof.incarnation < incarnation
+            || (vote.index_term == entry.proof.rpc.term && !uses_pre_vote);
+        let lacks_entry =
+            last_index < entry.index || vote.index_term.is_some_and(|term| term < entry.term);
+        if describes_current_log && lacks_entry {
+            return diagnose_zero_last_term(input, vote)
+                .or_else(|| diagnose_candidate_log(input, vote, entry));
+        }
+    }
+
+    if !vote.is_accepted() {
+        return None;
+    }
+    let entry = required_entry(vote.to, vote.receiver_incarnation?, vote.answered?)?;
+    let is_behind_voter =
+        |rpc: &RaftRpc| (rpc.index_term, rpc.index) < (Some(entry.term), Some(entry.index));
+    // A request with an older log may arrive after another one has already won the vote.
+    let mut requests_to_voter = input.rpcs.iter().filter(|rpc| {
+        rpc.kind == RpcKind::Vote && (rpc.from, rpc.to, rpc.term) == (vote.from, vote.to, vote.term)
+    });
+    if !is_behind_voter(vote) || !requests_to_voter.all(is_behind_voter) {
+        return None;
+    }
+    diagnose_zero_last_term(input, vote).or_else(|| diagnose_voter_log(input, vote, entry))
+}
+
+/// Returns a diagnosis if a candidate with a non-empty log sent 0 as its `lastLogTerm`. This
+/// happens when a solution forgets the term of the last entry in its snapshot.
+fn diagnose_zero_last_term(analysis: &Analysis<'_>, vote: &RaftRpc) -> Option<Diagnosis> {
+    let index = vote.index?;
+    if vote.index_term != Some(0) || index == 0 || !analysis.indexes_match_tests() {
+        return None;
+    }
+    let summary = format!(
+        "wrong lastLogTerm. Server {} requested votes with term 0 for its last entry.",
+        vote.from
+    );
+    let diagnosis = Diagnosis::new(summary, LAST_LOG_TERM_RULE)
+        .with_cause(vote_request_event(vote)?)
+        .help_if(
+            analysis.servers.has_snapshots,
+            "if the log is empty after a snapshot, use lastIncludedTerm",
+        )
+        .help("check how you fill in lastLogTerm");
+    Some(diagnosis)
+}
+
+/// Creates the event for a RequestVote, with the end of the candidate's log.
+fn vote_request_event(vote: &RaftRpc) -> Option<Event> {
+    let index = vote.index?;
+    let mut description = format!(
+        "server {} sent RequestVote with lastLogIndex {index}",
+        vote.from
+    );
+    if let Some(term) = vote.index_term {
+        description += &format!(", lastLogTerm {term}");
+    }
+    Some(vote.request_event(description).with_index(index))
+}
+
+/// Explains that the log in a candidate's RequestVote cannot contain `entry`, which it must have.
+fn diagnose_candidate_log(
+    analysis: &Analysis<'_>,
+    vote: &RaftRpc,
+    entry: RequiredEntry<'_>,
+) -> Option<Diagnosis> {
+    let candidate = vote.from;
+    let cause = vote_request_event(vote)?;
+    if vote.index? < entry.index {
+        return Some(diagnose_lost_entry(analysis, candidate, cause, entry));
+    }
+    let summary = format!(
+        "wrong lastLogTerm. Server {candidate} requested votes with too old a \
+                           term for its log."
+    );
+    let restart = analysis.restart_event(candidate, entry.proof.at, vote.sent);
+    let diagnosis = Diagnosis::new(summary, LAST_LOG_TERM_RULE)
+        .with_cause(cause)
+        .with_evidence(required_entry_event(candidate, entry))
+        .help_if(restart.is_some(), PERSIST_ENTRIES_HELP)
+        .help("check that conflicting entries are replaced, and how you fill in lastLogTerm")
+        .with_context(restart);
+    Some(diagnosis)
+}
+
+/// Explains that a server voted for a candidate whose log is less up to date than the voter's
+/// `entry`. The voter either lost the entry or did not compare the logs correctly.
+fn diagnose_voter_log(
+    analysis: &Analysis<'_>,
+    vote: &RaftRpc,
+    entry: RequiredEntry<'_>,
+) -> Option<Diagnosis> {
+    let &RaftRpc {
+        from: candidate,
+        to: voter,
+        ..
+    } = vote;
+    let index = vote.index?;
+    let index_term = vote.index_term?;
+    let cause = vote.reply_event(format!(
+        "server {voter} voted for server {candidate} (lastLogIndex {index}, lastLogTerm \
+         {index_term})"
+    ));
+    let answered = vote.answered?;
+    let may_have_lost_entry = analysis
+        .last_restart(voter, entry.proof.at, answered)
+        .is_some();
+    let summary = if may_have_lost_entry {
+        format!(
+            "vote for an outdated log. Server {voter} lost entry {} in a restart, or misjudged the \
+             logs.",
+            entry.index
+        )
+    } else {
+        format!(
+            "vote for an outdated log. Server {voter} voted for a candidate that was behind it."
+        )
+    };
+    let rule = "a server votes only for a candidate whose log is at least as up-to-date as its \
+                own (section 5.4.1)";
+    let diagnosis = Diagnosis::new(summary, rule)
+        .with_cause(cause.with_index(entry.index))
+        .with_evidence(required_entry_event(voter, entry));
+    let diagnosis = add_possible_causes_of_lost_entry(diagnosis, analysis, voter, entry, answered)
+        .help(
+            "in RequestVote, compare the last terms first, and the last indexes only if those \
+               are equal",
+        )
+        .help(
+            "AppendEntries must remove a conflicting entry and all that follow it, and no others",
+        );
+    Some(diagnosis)
+}
+
+/// Creates the event that proves that `server` had `entry`.
+pub(crate) fn required_entry_event(server: usize, entry: RequiredEntry<'_>) -> Event {
+    let RequiredEntry { index, term, proof } = entry;
+    let describe = |verb| format!("server {server} {verb} entry {index} (term {term})");
+    let event = match proof.kind {
+        PrefixProofKind::Sent => proof.rpc.request_event(describe("sent")),
+        PrefixProofKind::Confirmed => proof.rpc.reply_event(describe("acknowledged")),
+        PrefixProofKind::CountedSelf => proof
+            .rpc
+            .request_event(describe("counted its own copy to commit")),
+        PrefixProofKind::AppliedAsLeader => Event::new(
+            proof.at,
+            Anchor::Message(server),
+            describe("counted its own copy to apply"),
+        ),
+    };
+    event.with_index(index)
+}
+
+/// Explains that `cause` shows that `server` no longer had `entry`.
+pub(crate) fn diagnose_lost_entry(
+    analysis: &Analysis<'_>,
+    server: usize,
+    cause: Event,
+    entry: RequiredEntry<'_>,
+) -> Diagnosis {
+    let end = cause.at;
+    let has_restarted = analysis.last_restart(server, entry.proof.at, end).is_some();
+    let summary = format!(
+        "lost entry. Server {server} no longer had entry {} in its log.",
+        entry.index
+    );
+    let rule = if has_restarted {
+        PERSIST_ENTRIES_RULE
+    } else {
+        KEEP_ENTRIES_RULE
+    };
+    let diagnosis = Diagnosis::new(summary, rule)
+        .with_cause(cause.with_index(entry.index))
+        .with_evidence(required_entry_event(server, entry));
+    add_possible_causes_of_lost_entry(diagnosis, analysis, server, entry, end)
+        .help_if(!has_restarted, TRUNCATION_HELP)
+}
+
+/// Adds each restart, snapshot or late AppendEntries in which `server` may have lost `entry` before
+/// time `end`.
+pub(crate) fn add_possible_causes_of_lost_entry(
+    diagnosis: Diagnosis,
+    analysis: &Analysis<'_>,
+    server: usize,
+    entry: RequiredEntry<'_>,
+    end: Duration,
+) -> Diagnosis {
+    let restart = analysis.restart_event(server, entry.proof.at, end);
+    let snapshot = analysis
+        .last_installed_snapshot(server, end)
+        .filter(|snapshot| snapshot.answered > Some(entry.proof.at));
+    let late_append = find_late_append(analysis, server, entry, end);
+    diagnosis
+        .help_if(restart.is_some(), PERSIST_ENTRIES_HELP)
+        .help_if(late_append.is_some(), TRUNCATION_HELP)
+        .with_context(late_append)
+        .help_if(
+            restart.is_some() && analysis.servers.has_snapshots,
+            "with a snapshot, persist the current log and state in the same call",
+        )
+        .help_if(
+            snapshot.is_some(),
+            "in InstallSnapshot, keep the entries after the snapshot if its last entry matches, \
+             and ignore a snapshot that is older than commitIndex",
+        )
+        .with_context(restart)
+        .with_context(snapshot.map(RaftRpc::snapshot_event))
+}
+
+/// Finds a delayed AppendEntries that may have made `server` truncate `entry` from its log.
+///
+/// That is the last one that it accepted after it had `entry` and before time `end`, if the
+/// request's entries end before `entry`.
+pub(crate) fn find_late_append(
+    analysis: &Analysis<'_>,
+    server: usize,
+    entry: RequiredEntry<'_>,
+    end: Duration,
+) -> Option<Event> {
+    let accepted = analysis
+        .rpcs
+        .iter()
+        .filter(|rpc| rpc.kind == RpcKind::Append && rpc.to == server && rpc.is_accepted());
+    let last = accepted
+        .filter(|rpc| rpc.answered > Some(entry.proof.at) && rpc.answered <= Some(end))
+        .max_by_key(|rpc| rpc.answered)?;
+    let last_index = last.last_index().filter(|index| *index < entry.index)?;
+    Some(last.reply_event(format!(
+        "server {server} accepted AppendEntries that ended at entry {last_index}"
+    )))
+}
+
+/// An upper bound for the entries that one server can have in its log.
+#[derive(Clone, Default)]
+struct PossibleEntries {
+    /// The `(index, term)` of each entry that a leader sent to the server.
+    received: VecSet<(u64, u64)>,
+    /// The highest index covered by a snapshot or by a request whose entries are not all known.
+    /// The server may have any entry up to this index.
+    unknown_up_to: u64,
+    /// The terms in which the server may have been the leader, and so may have created entries.
+    leader_terms: VecSet<u64>,
+}
+
+impl PossibleEntries {
+    /// Adds the entries that a leader's request may have delivered.
+    fn add_request(&mut self, rpc: &RaftRpc) {
+        rpc.known_entries().for_each(|(index, term)| {
+            if Some(index) > rpc.index {
+                self.received.insert((index, term));
+            }
+        });
+        let known_count = rpc
+            .entries
+            .iter()
+            .filter(|entry| entry.term.is_some())
+            .count() as u64;
+        let are_all_known = rpc.kind == RpcKind::Append
+            && rpc.index.is_some()
+            && rpc.entry_count == Some(known_count);
+        if !are_all_known {
+            update_max(
+                &mut self.unknown_up_to,
+                Some(rpc.last_index().unwrap_or(u64::MAX)),
+            );
+        }
+    }
+
+    /// Whether the server may have the entry with this index and term.
+    fn may_contain(&self, index: u64, term: u64) -> bool {
+        self.received.contains_key(&(index, term))
+            || self.leader_terms.contains_key(&term)
+            || self.unknown_up_to >= index
+    }
+
+    /// Whether the server received an entry of any term at `index`, or may have created one.
+    fn may_reach_index(&self, index: u64) -> bool {
+        let mut received_at_index = self.received.range((index, 0)..=(index, u64::MAX));
+        received_at_index.next().is_some() || !self.leader_terms.is_empty()
+    }
+}
+
+/// Finds a follower that accepted entries although it cannot have the entry at `prevLogIndex`.
+pub(super) fn find_skipped_consistency_check(analysis: &Analysis<'_>) -> Option<Diagnosis> {
+    if !analysis.is_complete {
+        return None;
+    }
+    let mut possible_entries = vec![PossibleEntries::default(); analysis.servers.count];
+    // A request that arrives at the same instant as a reply leaves may have been handled first, so
+    // the replies of each instant are checked last.
+    for simultaneous in analysis
+        .server_events()
+        .chunk_by(|event, next| event.at == next.at)
+    {
+        for &ServerEvent { server, kind, .. } in simultaneous {
+            match kind {
+                ServerEventKind::ReceivedRequest(rpc) if rpc.is_from_leader() => {
+                    possible_entries[server].add_request(rpc);
+                }
+                ServerEventKind::SentRequest(rpc) | ServerEventKind::ReceivedReply(rpc) => {
+                    let may_be_elected = rpc.kind == RpcKind::Vote && rpc.is_granted != Some(false);
+                    if let Some(term) = rpc.term
+                        && (rpc.is_from_leader() || may_be_elected)
+                    {
+                        possible_entries[server].leader_terms.insert(term);
+                    }
+                }
+                _ => {}
+            }
+        }
+        for &ServerEvent { server, kind, .. } in simultaneous {
+            if let ServerEventKind::SentReply(rpc) = kind
+                && rpc.confirmed_index() > rpc.index
+                && let Some(diagnosis) = check_prev_entry(analysis, rpc, &possible_entries[server])
+            {
+                return Some(diagnosis);
+            }
+        }
+    }
+    None
+}
+
+/// Returns a diagnosis if the follower that accepted `rpc` cannot have had its `prevLogIndex`
+/// entry.
+fn check_prev_entry(
+    analysis: &Analysis<'_>,
+    rpc: &RaftRpc,
+    follower_entries: &PossibleEntries,
+) -> Option<Diagnosis> {
+    let &RaftRpc { from, to, .. } = rpc;
+    let (index, term) = rpc.known_entries().next()?;
+    if Some(index) != rpc.index || follower_entries.may_contain(index, term) {
+        return None;
+    }
+    // A follower need not compare an entry that it knows is committed, but it must have one there.
+    if follower_entries.may_reach_index(index)
+        && analysis.may_know_committed(to, index, rpc.answered?)
+    {
+        return None;
+    }
+    let summary = format!(
+        "skipped consistency check. Server {to} accepted entries that do not \
+                           fit its log."
+    );
+    let cause = format!(
+        "server {to} accepted AppendEntries from leader {from} (prevLogIndex \
+                         {index}, prevLogTerm {term})"
+    );
+    let diagnosis = Diagnosis::new(summary, CONSISTENCY_CHECK_RULE)
+        .with_cause(rpc.reply_event(cause).with_index(index))
+        .note(format!(
+            "no leader had sent it entry {index} with term {term}"
+        ))
+        .help(
+            "reply false if the log has no entry at prevLogIndex, or if that entry's term \
+               differs",
+        );
+    Some(diagnosis)
+}
+
+/// Finds a leader that sent two different terms for the same log index during one term.
+pub(super) fn find_changed_entry_term(analysis: &Analysis<'_>) -> Option<Diagnosis> {
+    distinct_leader_requests(analysis.recording).find_map(|rpc| {
+        let log = analysis.sender_log(rpc)?;
+        let (index, term) = rpc.known_entries().find(|(index, term)| {
+            log.get(index)
+                .is_some_and(|original| original.term != *term)
+        })?;
+        let original = log.get(&index)?;
+        let &RaftRpc { from, to, .. } = rpc;
+        let summary = format!(
+            "changed entry. Leader {from} sent entry {index} with two different \
+                               terms."
+        );
+        let rule = "a leader never overwrites or deletes entries in its log (Leader Append-Only, \
+                    Figure 3)";
+        let cause = format!(
+            "leader {from} sent server {to} {} with term {term} for entry {index}",
+            rpc.kind.name()
+        );
+        let evidence = format!(
+            "leader {from} sent {} with term {} for entry {index}",
+            original.first_rpc.kind.name(),
+            original.term
+        );
+        let involves_snapshot =
+            rpc.kind == RpcKind::Snapshot || original.first_rpc.kind == RpcKind::Snapshot;
+        let is_previous_entry =
+            |rpc: &RaftRpc| rpc.kind == RpcKind::Append && rpc.index == Some(index);
+        let diagnosis = Diagnosis::new(summary, rule)
+            .with_cause(rpc.request_event(cause).with_index(index))
+            .with_evidence(original.first_rpc.request_event(evidence).with_index(index))
+            .help_if(
+                involves_snapshot || analysis.servers.has_snapshots,
+                "lastIncludedTerm must be the term of the snapshot's last entry",
+            )
+            .help_if(
+                is_previous_entry(rpc) || is_previous_entry(original.first_rpc),
+                "prevLogTerm must be the term of the entry at prevLogIndex, also after a retry",
+            )
+            .help(
+                "check the term and the role under the same lock under which you read or change \
+                   the log",
+            );
+        Some(diagnosis)
+    })
+}
+
+/// Finds a request that mentions an entry whose term is too new. A leader has no entries from later
+/// terms, and a candidate has none from its own term either.
+pub(super) fn find_entry_from_future_term(analysis: &Analysis<'_>) -> Option<Diagnosis> {
+    let rpcs = analysis.complete_rpcs()?;
+    rpcs.iter()
+        .filter(|rpc| rpc.sender_incarnation.is_some())
+        .find_map(|rpc| {
+            let entry_term = match rpc.kind {
+                RpcKind::Vote if rpc.index_term >= rpc.term => rpc.index_term?,
+                RpcKind::Append => {
+                    let newest_term = rpc.known_entries().map(|(_, term)| term).max();
+                    newest_term.filter(|term| Some(*term) > rpc.term)?
+                }
+                _ => return None,
+            };
+            // A stalled thread may read the log only when it finally sends the request. By then the
+            // server may have received the entry as a follower, or created it as a leader.
+            let server = rpc.from;
+            let may_explain_entry = |other: &RaftRpc| {
+                let was_follower =
+                    other.is_from_leader() && other.to == server && other.has_arrived_by(rpc.sent);
+                let may_be_leader = other.kind == RpcKind::Vote
+                    && other.from == server
+                    && other.may_have_succeeded_by(rpc.sent);
+                (was_follower || may_be_leader) && other.term >= Some(entry_term)
+            };
+            if rpcs.iter().any(may_explain_entry) {
+                return None;
+            }
+            let request = rpc.kind.name();
+            let summary = format!(
+                "impossible entry. Server {server} sent {request} with too new a term for \
+                         an entry."
+            );
+            let rule = "an entry has the term in which a leader received it (section 5.3)";
+            let cause = format!(
+                "server {server} sent {request} in term {}, describing an entry from term \
+                 {entry_term}",
+                rpc.term?
+            );
+            let diagnosis = Diagnosis::new(summary, rule)
+                .with_cause(rpc.request_event(cause))
+                .help_if(
+                    rpc.kind == RpcKind::Vote,
+                    "lastLogTerm is the term of the last entry, not currentTerm",
+                )
+                .help("build the whole request under one lock, with copies of the entries");
+            Some(diagnosis)
+        })
+}
+
+/// Finds a server that committed an entry before a majority had it, or that applied an entry
+/// without having matched it against a leader's log.
+pub(super) fn find_premature_commit(input: &CheckerInput<'_, '_>) -> Option<Diagnosis> {
+    let diagnosis = input.log_evidence().premature_commit.as_ref()?;
+    can_check_commit_indexes(input).then(|| diagnosis.clone())
+}
+
+/// Whether the leaders' requests were decoded well enough to tell if a commit index is too high.
+pub(crate) fn can_check_commit_indexes(input: &Analysis<'_>) -> bool {
+    let rpcs = input.complete_rpcs().unwrap_or_default();
+    let mut leader_requests = rpcs.iter().filter(|rpc| rpc.is_from_leader()).peekable();
+    // The bounds hold only if every request was fully decoded. A commit index beyond the end of the
+    // leader's log suggests that the solution defines it differently from the paper.
+    let is_understood = |rpc: &RaftRpc| {
+        let log_end = input
+            .sender_log(rpc)
+            .and_then(VecMap::last_key)
+            .copied()
+            .unwrap_or(0);
+        let is_commit_within_log = rpc.commit.unwrap_or(0) <= log_end;
+        rpc.last_index().is_some()
+            && rpc.term.is_some()
+            && (rpc.sender_incarnation.is_none() || is_commit_within_log)
+    };
+    leader_requests.peek().is_some() && leader_requests.all(is_understood)
+}
+
+/// Finds a follower that accepted AppendEntries, but then applied an old entry that conflicts with
+/// that leader's log.
+pub(super) fn find_conflicting_apply(analysis: &Analysis<'_>) -> Option<Diagnosis> {
+    if !analysis.is_complete {
+        return None;
+    }
+    let commands = &analysis.servers.marks;
+    let applies = || commands.iter().filter(|event| event.is_applied());
+    let mut first_applied = VecMap::default();
+    let mut conflicting_indexes = VecSet::default();
+    for apply in applies() {
+        if *first_applied.get_or_insert_with(apply.index, || &apply.command) != &apply.command {
+            conflicting_indexes.insert(apply.index);
+        }
+    }
+    if conflicting_indexes.is_empty() || commands.dropped() > 0 || !analysis.indexes_match_tests() {
+        return None;
+    }
+
+    // The term in which each `(index, command)` was started, or `None` if there were several.
+    let mut start_terms: VecMap<(u64, &str), Option<u64>> = VecMap::default();
+    for event in commands.iter() {
+        if let CommandStage::Started(term) = event.step {
+            let known =
+                start_terms.get_or_insert_with((event.index, &event.command), || Some(term));
+            if *known != Some(term) {
+                *known = None;
+            }
+        }
+    }
+    applies()
+        .filter(|apply| conflicting_indexes.contains_key(&apply.index))
+        .find_map(|apply| {
+            let applied_term = (*start_terms.get(&(apply.index, &apply.command))?)?;
+            check_applied_entry(analysis, apply, applied_term)
+                .or_else(|| check_entry_restored_by_restart(analysis, apply, applied_term))
+        })
+}
+
+/// Returns a diagnosis if a server applied an entry that it should have replaced, because it had
+/// accepted AppendEntries from a leader with a different entry at that index. `applied_term` is the
+/// term of the applied entry.
+fn check_applied_entry(
+    analysis: &Analysis<'_>,
+    apply: &CommandEvent,
+    applied_term: u64,
+) -> Option<Diagnosis> {
+    let &CommandEvent {
+        server, index, at, ..
+    } = apply;
+    let received_requests = || {
+        let rpcs = analysis.rpcs.iter();
+        rpcs.filter(|rpc| rpc.is_from_leader() && rpc.to == server && rpc.has_arrived_by(at))
+    };
+    // A wrong apply ends the test at once, often before the handler that caused it has returned.
+    let is_running = |rpc: &RaftRpc| {
+        rpc.answered.is_none()
+            && rpc.commit >= Some(index)
+            && rpc.arrived >= Some(at.saturating_sub(MAX_TIME_TO_WAKE_APPLIER))
+    };
+    let append = received_requests()
+        .filter(|rpc| rpc.kind == RpcKind::Append && (rpc.is_accepted() || is_running(rpc)))
+        .filter(|rpc| rpc.last_index() >= Some(index))
+        .max_by_key(|rpc| (rpc.term, rpc.is_accepted(), Reverse(rpc.answered)))?;
+    let leader_entry_term = analysis.sender_entry_term(append, index)?;
+    // If the handler was still running, the server may have applied the entry before it saw the
+    // request. But a handler that was about to return had already advanced commitIndex.
+    let is_handled = append.answered <= Some(at)
+        || (append.commit >= Some(index) && append.answered <= Some(at + MAX_HANDLER_RETURN_DELAY));
+    if !is_handled || leader_entry_term == applied_term {
+        return None;
+    }
+    // An entry from a later term was created after the request.
+    if Some(applied_term) > append.term {
+        return None;
+    }
+
+    // The server is not to blame if a newer leader restored the entry, if another leader told it
+    // that the index is committed, or if it may have committed the index as a leader itself.
+    let may_restore_entry = |rpc: &RaftRpc| {
+        rpc.term > append.term
+            && analysis
+                .sender_entry_term(rpc, index)
+                .is_none_or(|term| term == applied_term)
+    };
+    let is_commit_from_elsewhere = |(rpc, commit): (&RaftRpc, u64)| {
+        commit >= index && (rpc.from, rpc.term) != (append.from, append.term)
+    };
+    let may_commit_as_leader = |rpc: &RaftRpc| {
+        rpc.from == server
+            && rpc.is_from_leader()
+            && rpc.sent <= at
+            && (rpc.commit >= Some(index)
+                || (rpc.last_index() >= Some(index) && rpc.may_have_succeeded_by(at)))
+    };
+    if received_requests().any(may_restore_entry)
+        || analysis
+            .received_commit_indexes(server, at)
+            .any(is_commit_from_elsewhere)
+        || analysis.rpcs.iter().any(may_commit_as_leader)
+    {
+        return None;
+    }
+
+    let summary = format!(
+        "conflicting entry. Server {server} applied an entry that it should \
+                           have replaced."
+    );
+    let verb = if is_running(append) {
+        "received"
+    } else {
+        "accepted"
+    };
+    let cause = format!(
+        "server {server} {verb} AppendEntries from leader {}, whose entry {index} has term \
+         {leader_entry_term}",
+        append.from
+    );
+    let evidence = format!("server {server} applied entry {index} with term {applied_term}");
+    let restart = analysis.restart_event(server, append.answered.unwrap_or(at), at);
+    let carried_entry = append.index < Some(index);
+    let rule = if restart.is_some() && carried_entry {
+        PERSIST_ENTRIES_RULE
+    } else if carried_entry {
+        "a follower deletes a conflicting entry and all that follow it (Figure 2, AppendEntries, \
+         step 3)"
+    } else {
+        CONSISTENCY_CHECK_RULE
+    };
+    let diagnosis = Diagnosis::new(summary, rule)
+        .with_cause(append.reply_event(cause).with_index(index))
+        .with_evidence(Event::for_command(apply, evidence).with_index(index))
+        .help_if(restart.is_some(), PERSIST_ENTRIES_HELP)
+        .help_if(
+            is_running(append),
+            "advance commitIndex only after the consistency check has passed",
+        )
+        .help_if(
+            !carried_entry,
+            "check prevLogIndex and prevLogTerm in every AppendEntries, even a heartbeat",
+        )
+        .help(
+            "compare the term of every new entry with the one in your log, and replace from the \
+               first that differs",
+        )
+        .with_context(restart);
+    Some(diagnosis)
+}
+
+/// Returns a diagnosis if a server replaced an entry, restarted, and then applied the old entry
+/// although no leader had sent it again. `applied_term` is the term of the applied entry.
+fn check_entry_restored_by_restart(
+    analysis: &Analysis<'_>,
+    apply: &CommandEvent,
+    applied_term: u64,
+) -> Option<Diagnosis> {
+    let &CommandEvent {
+        server, index, at, ..
+    } = apply;
+    let carrying_requests = || {
+        analysis.rpcs.iter().filter(move |rpc| {
+            rpc.is_from_leader()
+                && rpc.to == server
+                && rpc.has_arrived_by(at)
+                && rpc.may_carry_entries()
+                && rpc.last_index().is_none_or(|last| last >= index)
+                && (rpc.kind == RpcKind::Snapshot || rpc.index < Some(index))
+        })
+    };
+    let replacement = carrying_requests().rfind(|rpc| {
+        rpc.confirmed_index() >= Some(index)
+            && rpc.term > Some(applied_term)
+            && analysis
+                .last_restart(server, rpc.answered.unwrap_or(at), at)
+                .is_some()
+    })?;
+    let new_term = analysis.sender_entry_term(replacement, index)?;
+    let may_restore_entry = |rpc: &RaftRpc| {
+        rpc.term >= replacement.term
+            && analysis
+                .sender_entry_term(rpc, index)
+                .is_none_or(|term| term == applied_term)
+    };
+    if carrying_requests().any(may_restore_entry) {
+        return None;
+    }
+    let summary = format!(
+        "lost entry. After a restart, server {server} had an entry {index} that it had replaced."
+    );
+    let cause = format!("server {server} acknowledged entry {index} (term {new_term})");
+    let evidence = format!("server {server} applied entry {index} with term {applied_term}");
+    let diagnosis = Diagnosis::new(summary, PERSIST_ENTRIES_RULE)
+        .with_cause(replacement.reply_event(cause).with_index(index))
+        .with_evidence(Event::for_command(apply, evidence).with_index(index))
+        .with_context(analysis.restart_event(server, replacement.answered?, at))
+        .help("persist the log when entries are replaced, not only when it grows")
+        .help("check that the handler replaces every conflicting entry");
+    Some(diagnosis)
+}

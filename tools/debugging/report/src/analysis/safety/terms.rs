@@ -1,0 +1,417 @@
+//! Checkers for Raft's rules about terms and votes.
+
+use super::relevance::{LeadersByTerm, Relevance};
+use crate::analysis::diagnosis::Diagnosis;
+use crate::analysis::event::{Anchor, Event};
+use crate::analysis::facts::{Fact, Role};
+use crate::analysis::inference::Analysis;
+use crate::analysis::raft_rpc::{RaftRpc, RpcKind};
+use crate::analysis::vec_map::{VecMap, VecSet};
+use std::cell::LazyCell;
+use std::time::Duration;
+
+pub(crate) const REJECT_STALE_TERM_RULE: &str =
+    "a server rejects every RPC from an older term (section 5.1)";
+
+pub(crate) const STALE_SNAPSHOT_TERM_HELP: &str =
+    "in InstallSnapshot, return at once if the request's term is older than currentTerm";
+
+impl Fact<'_> {
+    /// Creates an event for the message or observation that this fact came from.
+    pub(crate) fn source_event(&self, description: String) -> Event {
+        match self.source {
+            Some(rpc) if rpc.to == self.server => rpc.reply_event(description),
+            Some(rpc) => rpc.request_event(description),
+            None => Event::new(self.latest, Anchor::Role(self.server), description),
+        }
+    }
+}
+
+/// Finds a server that accepted a request from an older term, or that lost its term in a restart.
+pub(super) fn find_term_regression(analysis: &Analysis<'_>) -> Option<Diagnosis> {
+    // Collect the facts that have a lower term than an earlier one. Most tests have none.
+    let mut highest_terms = vec![0; analysis.servers.count];
+    let mut suspects = Vec::new();
+    for fact in &analysis.facts {
+        let highest_term = &mut highest_terms[fact.server];
+        if fact.term < *highest_term {
+            suspects.push(fact);
+        } else {
+            *highest_term = fact.term;
+        }
+    }
+    if suspects.is_empty() {
+        return None;
+    }
+
+    let mut first_facts: VecMap<(usize, u64, usize, bool), &Fact<'_>> = VecMap::default();
+    for fact in analysis.facts.iter().filter(|fact| fact.is_certain) {
+        let key = (fact.server, fact.term, fact.incarnation, fact.is_persisted);
+        first_facts.get_or_insert_with(key, || fact);
+    }
+    let regressions = suspects.into_iter().filter_map(|fact| {
+        // Only a request that the server sent or accepted proves that it was in the old term.
+        let rpc = fact
+            .source
+            .filter(|rpc| fact.is_persisted || rpc.from == fact.server)?;
+        let newer_terms = (fact.server, fact.term + 1, 0, false)..(fact.server + 1, 0, 0, false);
+        let (_, newer) = first_facts.range(newer_terms).find(|(_, newer)| {
+            let must_remember = newer.incarnation == fact.incarnation
+                || (newer.incarnation < fact.incarnation && newer.is_persisted);
+            newer.latest < fact.earliest && must_remember
+        })?;
+        Some((*newer, fact, rpc))
+    });
+    let leaders = LazyCell::new(|| LeadersByTerm::new(analysis));
+    let rate = |newer: &Fact<'_>, older: &Fact<'_>| {
+        leaders.lost_term_relevance(analysis, older.server, older.term, newer.term)
+    };
+    let (newer, older, rpc) = regressions.min_by_key(|(newer, older, _)| rate(newer, older))?;
+    Some(diagnose_term_regression(analysis, newer, older, rpc).with_relevance(rate(newer, older)))
+}
+
+/// Explains that a server was in the term of `newer`, and later used the term of `older` in `rpc`.
+fn diagnose_term_regression(
+    analysis: &Analysis<'_>,
+    newer: &Fact<'_>,
+    older: &Fact<'_>,
+    rpc: &RaftRpc,
+) -> Diagnosis {
+    let &Fact { server, term, .. } = older;
+    let newer_term = newer.term;
+    let evidence = newer.source_event(format!("server {server} was in term {newer_term}"));
+    let request = rpc.kind.name();
+    let cause = older.source_event(if rpc.from == server {
+        format!("server {server} sent {request} in term {term}")
+    } else {
+        format!(
+            "server {server} accepted {request} from server {} in term {term}",
+            rpc.from
+        )
+    });
+    if newer.incarnation < older.incarnation {
+        let summary = format!(
+            "term lost. Server {server} went back from term {newer_term} to \
+                               term {term} after a restart."
+        );
+        let rule = "a server persists currentTerm before it responds to an RPC (Figure 2, State)";
+        return Diagnosis::new(summary, rule)
+            .with_context(analysis.restart_event(server, newer.earliest, older.latest))
+            .with_cause(cause)
+            .with_evidence(evidence)
+            .help("persist whenever currentTerm changes, and restore it at startup");
+    }
+    let summary = format!("stale term. Server {server} accepted {request} from an older term.");
+    let stale_snapshot = analysis.rpcs.iter().rfind(|other| {
+        other.kind == RpcKind::Snapshot
+            && other.to == server
+            && other.term <= Some(term)
+            && other.arrived > Some(newer.latest)
+            && other
+                .answered
+                .is_some_and(|answered| answered <= older.latest)
+    });
+    Diagnosis::new(summary, REJECT_STALE_TERM_RULE)
+        .with_cause(cause)
+        .with_evidence(evidence)
+        .with_context(stale_snapshot.map(stale_request_event))
+        .help("compare the request's term with currentTerm under the same lock as the change")
+        .help_if(stale_snapshot.is_some(), STALE_SNAPSHOT_TERM_HELP)
+        .help("check that no request or reply can lower currentTerm")
+}
+
+/// Creates the event for the handling of a request from an older term.
+pub(crate) fn stale_request_event(rpc: &RaftRpc) -> Event {
+    rpc.reply_event(format!(
+        "server {} handled {} from server {} in term {}",
+        rpc.to,
+        rpc.kind.name(),
+        rpc.from,
+        rpc.term.unwrap_or(0)
+    ))
+}
+
+/// For each server and term in which it was the leader, returns the first fact that proves it.
+fn first_leader_facts<'f, 'a>(analysis: &'f Analysis<'a>) -> impl Iterator<Item = &'f Fact<'a>> {
+    let mut seen = VecSet::default();
+    analysis
+        .facts
+        .iter()
+        .filter(|fact| fact.role == Role::Leader && fact.is_certain)
+        .filter(move |fact| seen.insert((fact.server, fact.term)))
+}
+
+/// Iterates over the RequestVote RPCs that a leader sent for its term.
+fn vote_requests<'f>(
+    analysis: &'f Analysis<'_>,
+    leader: &'f Fact<'_>,
+) -> impl Iterator<Item = &'f RaftRpc> {
+    analysis.rpcs.iter().filter(|rpc| {
+        rpc.kind == RpcKind::Vote
+            && rpc.from == leader.server
+            && rpc.sender_incarnation == Some(leader.incarnation)
+            && rpc.term == Some(leader.term)
+    })
+}
+
+/// Returns the other servers whose votes a leader may have received before it acted as the leader.
+fn possible_voters(analysis: &Analysis<'_>, leader: &Fact<'_>) -> Vec<usize> {
+    let mut voters = VecSet::default();
+    for rpc in vote_requests(analysis, leader) {
+        if rpc.to != rpc.from && rpc.may_have_succeeded_by(leader.latest) {
+            voters.insert(rpc.to);
+        }
+    }
+    voters.iter().map(|(voter, ())| *voter).collect()
+}
+
+/// Counts the other servers that had answered a leader's RequestVote before it acted as one.
+fn count_repliers(analysis: &Analysis<'_>, leader: &Fact<'_>) -> usize {
+    let mut repliers = VecSet::default();
+    for rpc in vote_requests(analysis, leader) {
+        if rpc.to != rpc.from && rpc.has_reply && rpc.ended <= Some(leader.latest) {
+            repliers.insert(rpc.to);
+        }
+    }
+    repliers.iter().len()
+}
+
+/// A vote that a server provably cast.
+struct CastVote<'a> {
+    at: Option<Duration>,
+    voter: usize,
+    /// The candidate's RequestVote RPC.
+    request: &'a RaftRpc,
+}
+
+impl CastVote<'_> {
+    fn is_for_self(&self) -> bool {
+        self.voter == self.request.from
+    }
+
+    /// Returns "itself" or "server N".
+    fn candidate_name(&self) -> String {
+        if self.is_for_self() {
+            "itself".to_string()
+        } else {
+            format!("server {}", self.request.from)
+        }
+    }
+
+    fn to_event(&self) -> Event {
+        let description = format!(
+            "server {} voted for {} in term {}",
+            self.voter,
+            self.candidate_name(),
+            self.request.term.unwrap_or(0)
+        );
+        if self.is_for_self() {
+            self.request.request_event(description)
+        } else {
+            self.request.reply_event(description)
+        }
+    }
+}
+
+/// Returns all votes that were provably cast, in chronological order.
+fn collect_cast_votes<'a>(analysis: &'a Analysis<'_>) -> Vec<CastVote<'a>> {
+    let mut votes = Vec::new();
+    for request in &analysis.rpcs {
+        if request.kind == RpcKind::Vote && request.to != request.from && request.is_accepted() {
+            votes.push(CastVote {
+                at: request.answered,
+                voter: request.to,
+                request,
+            });
+        }
+    }
+    // Requesting votes does not prove that a candidate voted for itself. But a leader that needed
+    // its own vote for a majority must have cast and persisted it.
+    if analysis.is_complete {
+        for leader in first_leader_facts(analysis) {
+            if !analysis.is_majority(possible_voters(analysis, leader).len())
+                && let Some(request) = vote_requests(analysis, leader).next()
+            {
+                votes.push(CastVote {
+                    at: Some(request.sent),
+                    voter: request.from,
+                    request,
+                });
+            }
+        }
+    }
+    votes.sort_by_key(|vote| vote.at);
+    votes
+}
+
+/// Finds a server that voted for two different candidates in the same term.
+pub(super) fn find_double_vote(analysis: &Analysis<'_>) -> Option<Diagnosis> {
+    let votes = collect_cast_votes(analysis);
+    let leaders = LazyCell::new(|| LeadersByTerm::new(analysis));
+    // Each server's first vote for each candidate, by voter and term.
+    let mut earlier_votes: VecMap<(usize, u64), Vec<&CastVote<'_>>> = VecMap::default();
+    let mut double_votes = Vec::new();
+    for second in &votes {
+        let Some(term) = second.request.term else {
+            continue;
+        };
+        let earlier = earlier_votes.get_or_insert_with((second.voter, term), Vec::new);
+        let candidate = second.request.from;
+        if earlier.iter().any(|vote| vote.request.from == candidate) {
+            continue;
+        }
+        for &first in earlier.iter() {
+            let candidates = [first.request.from, candidate];
+            let relevance = leaders.double_vote_relevance(analysis, term, candidates);
+            double_votes.push((relevance, first, second));
+        }
+        earlier.push(second);
+    }
+    let (relevance, first, second) = double_votes
+        .into_iter()
+        .min_by_key(|(relevance, ..)| *relevance)?;
+    let mut diagnosis = diagnose_double_vote(analysis, first, second)?;
+    if relevance == Relevance::Harmless {
+        let note = "at most one of them became leader, so these votes did no harm this time";
+        diagnosis = diagnosis.note(note.to_string());
+    }
+    Some(diagnosis.with_relevance(relevance))
+}
+
+/// Explains that one server cast both of these votes in one term.
+fn diagnose_double_vote(
+    analysis: &Analysis<'_>,
+    first: &CastVote<'_>,
+    second: &CastVote<'_>,
+) -> Option<Diagnosis> {
+    let cause = second.to_event();
+    let evidence = first.to_event();
+    let voter = second.voter;
+    let term = second.request.term?;
+    let restart = analysis.restart_event(voter, evidence.at, cause.at);
+    let has_restarted = restart.is_some();
+    let summary = format!("double vote. Server {voter} voted for two candidates in term {term}.");
+    let rule = "a server votes for at most one candidate in a term (section 5.2)";
+    let diagnosis = Diagnosis::new(summary, rule)
+        .with_cause(cause)
+        .with_evidence(evidence)
+        .with_context(restart)
+        .help_if(
+            has_restarted,
+            "persist currentTerm and votedFor before you reply or request votes, and restore them \
+             at startup",
+        )
+        .help_if(
+            first.is_for_self(),
+            "a candidate must record its vote for itself in votedFor",
+        )
+        .help("check and set votedFor under one lock, and clear it only when the term increases");
+    Some(diagnosis)
+}
+
+/// Finds a server that acted as the leader without votes from a majority.
+pub(super) fn find_leader_without_majority(analysis: &Analysis<'_>) -> Option<Diagnosis> {
+    let rpcs = analysis.complete_rpcs()?;
+    let all_vote_requests = || rpcs.iter().filter(|rpc| rpc.kind == RpcKind::Vote);
+    // If no vote seems to have been granted, the field for it was probably not recognized.
+    if !all_vote_requests().any(|rpc| rpc.is_granted == Some(true)) {
+        return None;
+    }
+    let is_unelected = |leader: &&Fact<'_>| {
+        // Nothing can be proved about a term that appears only in `get_state()`.
+        let is_known_term =
+            leader.source.is_some() || all_vote_requests().any(|rpc| rpc.term == Some(leader.term));
+        is_known_term && !analysis.is_majority(possible_voters(analysis, leader).len() + 1)
+    };
+    let leaders = LazyCell::new(|| LeadersByTerm::new(analysis));
+    let leader = first_leader_facts(analysis)
+        .filter(is_unelected)
+        .min_by_key(|leader| leaders.election_relevance(leader.term))?;
+    let diagnosis = diagnose_snapshot_with_wrong_term(analysis, leader)
+        .unwrap_or_else(|| diagnose_unelected_leader(analysis, leader));
+    Some(diagnosis.with_relevance(leaders.election_relevance(leader.term)))
+}
+
+/// Explains that too few servers had voted for `leader` when it acted as the leader.
+fn diagnose_unelected_leader(analysis: &Analysis<'_>, leader: &Fact<'_>) -> Diagnosis {
+    let &Fact { server, term, .. } = leader;
+    let voters = possible_voters(analysis, leader);
+    let names = voters
+        .iter()
+        .map(ToString::to_string)
+        .collect::<Vec<_>>()
+        .join(" and ");
+    let has_campaigned = vote_requests(analysis, leader).next().is_some();
+    let votes = match voters.len() {
+        0 if !has_campaigned => format!("it sent no RequestVote in term {term}"),
+        0 => format!("no other server had voted for it in term {term}"),
+        1 => format!("only server {names} had voted for it in term {term}"),
+        _ => format!("only servers {names} had voted for it in term {term}"),
+    };
+    let summary = format!(
+        "unelected leader. Server {server} acted as leader in term {term} \
+                               without a majority."
+    );
+    let rule = "a candidate becomes leader only with votes from a majority in its term \
+                    (section 5.2)";
+    let cause = match leader.source {
+        Some(rpc) => format!("server {server} sent {} in term {term}", rpc.kind.name()),
+        None => format!(
+            "get_state() on server {server} said that it was leader in term \
+                             {term}"
+        ),
+    };
+    Diagnosis::new(summary, rule)
+        .with_cause(leader.source_event(cause))
+        .note(votes)
+        .help_if(
+            analysis.is_majority(count_repliers(analysis, leader) + 1),
+            "enough servers had replied, but some refused, so count a reply only if \
+                 `vote_granted` is true",
+        )
+        .help_if(
+            has_campaigned,
+            "clear the votes for each election, and count only votes from the current term, \
+                 each voter once",
+        )
+        .help_if(
+            has_campaigned,
+            "check that the votes are more than half of all servers",
+        )
+        .help_if(!has_campaigned, "step down whenever currentTerm increases")
+        .help(
+            "check the role and read the term under the same lock when you become leader or \
+                   build a request",
+        )
+}
+
+/// Returns a diagnosis if a server only seems to have led a term because it sent InstallSnapshot
+/// with the wrong term. That is the case if the request's term equals its `lastIncludedTerm`, and
+/// the server had already led a later term.
+fn diagnose_snapshot_with_wrong_term(
+    analysis: &Analysis<'_>,
+    claim: &Fact<'_>,
+) -> Option<Diagnosis> {
+    let &Fact { server, term, .. } = claim;
+    let request = claim.source?;
+    if request.kind != RpcKind::Snapshot || request.index_term != Some(term) {
+        return None;
+    }
+    let earlier_append = analysis.complete_rpcs()?.iter().rfind(|rpc| {
+        rpc.kind == RpcKind::Append && rpc.from == server && rpc.sent < request.sent
+    })?;
+    let leader_term = earlier_append.term.filter(|later| *later > term)?;
+    let summary = format!(
+        "wrong term. Server {server} led term {leader_term}, but sent InstallSnapshot with term \
+         {term}."
+    );
+    let cause =
+        format!("server {server} sent InstallSnapshot with term {term}, lastIncludedTerm {term}");
+    let diagnosis = Diagnosis::new(
+        summary,
+        "the term of a request is the leader's term (Figure 13)",
+    )
+    .with_cause(claim.source_event(cause))
+    .help("where you build InstallSnapshot, set its term to currentTerm, not to the snapshot's");
+    Some(diagnosis)
+}

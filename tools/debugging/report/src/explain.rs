@@ -1,0 +1,11 @@
+//! Explains a run that has already failed.
+//!
+//! Nothing here can fail a run, so a mistake costs a wrong diagnosis but never a wrong result. The
+//! code that can is in `analysis`, which must not use this module.
+
+pub(crate) mod applied_logs;
+mod capture;
+pub(crate) mod checkers;
+pub(crate) mod client_requests;
+pub(crate) mod handling;
+mod service_analysis;

@@ -1,0 +1,140 @@
+//! Compares the logs that the key/value servers applied with each other, and with the log in the
+//! RPCs.
+//!
+//! The recording has a digest of each value that a server decoded or encoded. A decoded value is a
+//! command if AppendEntries carried values of its type, and a snapshot otherwise. A command does
+//! not contain its index, and a retried one can be at several indexes. Its index is therefore
+//! inferred from the RPCs and from the commands around it.
+
+mod comparison;
+mod sent_log;
+mod steps;
+
+pub(crate) use comparison::{Divergence, Origin, OutOfOrderApply};
+
+use crate::analysis::raft_rpc::{RaftRpc, RpcKind};
+use crate::analysis::recording::Recording;
+use comparison::ApplyOrderCheck;
+use record::ServiceEvent;
+use sent_log::SentLog;
+use std::collections::HashSet;
+use std::time::Duration;
+
+/// The commands and snapshots that the key/value servers applied. There are none in Lab 2.
+#[derive(Default)]
+pub(crate) struct AppliedLogs<'a> {
+    /// The commands that servers applied, in chronological order.
+    commands: Vec<&'a ServiceEvent>,
+    /// The snapshots that servers restored, in chronological order.
+    restores: Vec<&'a ServiceEvent>,
+    /// The first command that a server applied out of log order.
+    pub(crate) first_out_of_order_apply: Option<OutOfOrderApply<'a>>,
+    /// The first index at which two servers applied different commands.
+    pub(crate) first_divergence: Option<Divergence<'a>>,
+    /// Whether every snapshot appears in the recording. That is the case if the servers encode
+    /// their snapshots with labgob, or have taken none.
+    pub(crate) are_snapshots_visible: bool,
+    sent: SentLog,
+    /// Whether every command is known to have been applied in log order.
+    is_order_verified: bool,
+}
+
+impl<'a> AppliedLogs<'a> {
+    pub(super) fn new(recording: &'a Recording) -> AppliedLogs<'a> {
+        let events = &recording.servers.service_events;
+        if events.iter().len() == 0 {
+            return AppliedLogs::default();
+        }
+        let sent = SentLog::new(recording);
+        let decoded = || events.iter().filter(|event| !event.is_encoding);
+        let command_types: HashSet<&str> = decoded()
+            .filter(|event| !sent.indexes_of(event.digest).is_empty())
+            .map(|event| event.type_name)
+            .collect();
+        let (commands, restores): (Vec<_>, Vec<_>) =
+            decoded().partition(|event| command_types.contains(event.type_name));
+
+        let comparison =
+            ApplyOrderCheck::new(steps::collect_steps(recording, &command_types), &sent);
+        let unverified_steps: Vec<usize> = comparison.unverified_steps().collect();
+        // A service may use another format than labgob for its snapshots.
+        let is_snapshot_encoding =
+            |event: &ServiceEvent| event.is_encoding && !command_types.contains(event.type_name);
+        let are_snapshots_visible =
+            !has_snapshot_by(recording, Duration::MAX) || events.iter().any(is_snapshot_encoding);
+        let first_out_of_order_apply = unverified_steps
+            .iter()
+            .find_map(|step| comparison.prove_out_of_order_apply(*step));
+        let first_divergence = comparison.find_divergence();
+        AppliedLogs {
+            is_order_verified: !commands.is_empty() && unverified_steps.is_empty(),
+            commands,
+            restores,
+            are_snapshots_visible,
+            first_out_of_order_apply: first_out_of_order_apply.filter(|jump| {
+                are_snapshots_visible || !has_snapshot_by(recording, jump.command.at)
+            }),
+            first_divergence,
+            sent,
+        }
+    }
+
+    /// Whether all servers applied the same commands in the same order, and continued at the right
+    /// entry after each snapshot. The result is false if that is unknown.
+    pub(crate) fn are_known_identical(&self) -> bool {
+        self.is_order_verified && self.first_divergence.is_none()
+    }
+
+    /// Returns when an AppendEntries first carried `command`, or `None` if no recorded one did.
+    pub(crate) fn first_sent(&self, command: &ServiceEvent) -> Option<Duration> {
+        self.sent.first_sent(command.digest)
+    }
+
+    /// Returns the highest index at which `command` was sent.
+    pub(crate) fn highest_index(&self, command: &ServiceEvent) -> Option<u64> {
+        self.sent.indexes_of(command.digest).pop()
+    }
+
+    /// Iterates over the commands that `server` applied.
+    pub(crate) fn commands_applied_by(
+        &self,
+        server: usize,
+    ) -> impl Iterator<Item = &'a ServiceEvent> {
+        let commands = self.commands.iter().copied();
+        commands.filter(move |event| event.server == server)
+    }
+
+    /// Iterates over the snapshots that `server` restored between `begin` and `end`.
+    pub(crate) fn snapshots_restored_by(
+        &self,
+        server: usize,
+        begin: Duration,
+        end: Duration,
+    ) -> impl Iterator<Item = &'a ServiceEvent> {
+        let restores = self.restores.iter().copied();
+        restores.filter(move |event| event.server == server && (begin..=end).contains(&event.at))
+    }
+}
+
+/// Whether any server may have had a snapshot by `time`.
+pub(crate) fn has_snapshot_by(recording: &Recording, time: Duration) -> bool {
+    let servers = &recording.servers;
+    let is_sent = |rpc: &RaftRpc| rpc.kind == RpcKind::Snapshot && rpc.sent <= time;
+    let is_encoded = |event: &ServiceEvent| event.is_encoding && event.at <= time;
+    servers.has_snapshots
+        && (servers.snapshot_saves.dropped() > 0
+            || servers.snapshot_saves.iter().any(|save| save.at <= time)
+            || servers.service_events.iter().any(is_encoded)
+            || recording.rpcs.iter().any(is_sent))
+}
+
+/// Returns the last event before `restored` in which a server encoded the same snapshot.
+pub(crate) fn find_snapshot_source<'a>(
+    recording: &'a Recording,
+    restored: &ServiceEvent,
+) -> Option<&'a ServiceEvent> {
+    let mut events = recording.servers.service_events.iter();
+    events.rfind(|event| {
+        event.is_encoding && event.digest == restored.digest && event.at < restored.at
+    })
+}

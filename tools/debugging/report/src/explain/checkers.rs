@@ -1,0 +1,204 @@
+//! The checkers that explain a failed test. Each recognizes one kind of bug in its recording.
+//!
+//! A wrong diagnosis is worse than none. A checker therefore reports a bug only if no correct
+//! solution could have sent the same messages, however its threads were stalled. The module
+//! `analysis::facts` explains how much a message proves.
+
+mod applied_order;
+mod applied_state;
+mod applies;
+mod catch_up;
+mod clerks;
+mod election_pace;
+mod elections;
+mod heartbeats;
+mod log_matching;
+mod log_safety;
+mod missing_elections;
+mod operation_queries;
+mod replication;
+mod replies;
+mod request_ids;
+mod restores;
+mod service_evidence;
+#[cfg(test)]
+mod soundness_tests;
+mod split_votes;
+mod terms;
+#[cfg(test)]
+mod tests;
+mod thresholds;
+mod write_effects;
+
+use super::service_analysis::ServiceAnalysis;
+use crate::analysis::checker::{Checker, CheckerResult, best_result, checkers};
+use crate::analysis::diagnosis::{Diagnosis, Layer};
+use crate::analysis::inference::Analysis;
+use crate::analysis::safety::SAFETY_CHECKERS;
+use crate::analysis::safety::log_evidence::CheckerInput;
+use crate::analysis::safety::relevance::Relevance;
+
+type ServiceChecker = Checker<fn(&ServiceAnalysis<'_, '_>) -> Option<Diagnosis>>;
+
+/// Checkers for behavior that is suspicious but could be correct. They can explain a test that has
+/// already failed, but they never make one fail.
+const HEURISTIC_CHECKERS: &[Checker] = checkers! {
+    terms::find_accepted_stale_append:
+        "A follower replies with success to entries from an older term.",
+    terms::find_decreasing_term:
+        "A running server's term decreases, for example on InstallSnapshot.",
+    terms::find_ignored_leader_term:
+        "A server handles a request from a newer leader, but stays in its old term.",
+    terms::find_start_without_election:
+        "`start` accepts a command on a server that is not the leader.",
+    applies::find_out_of_order_apply:
+        "A server applies entries out of order, or applies one twice.",
+    log_safety::find_rejected_matching_append:
+        "A follower rejects AppendEntries although it had the entry at prevLogIndex.",
+    log_matching::find_mixed_request:
+        "A deposed leader sends entries that it got from a newer leader.",
+    log_matching::find_changed_command:
+        "Two entries with the same index and term have different commands.",
+};
+
+/// Checkers for the failures of Lab 3, in order of priority.
+const KEY_VALUE_CHECKERS: &[ServiceChecker] = checkers! {
+    applied_order::find_diverging_logs:
+        "Two key/value servers apply different commands at one index.",
+    applied_order::find_rollback_to_old_snapshot:
+        "A write is lost because Raft gives the service a snapshot that is older than its state.",
+    restores::find_skipped_snapshot:
+        "A key/value server skips a snapshot that its Raft server acknowledged.",
+    applied_order::find_skipped_or_repeated_entry:
+        "A key/value server skips or repeats entries, for example after a snapshot.",
+    clerks::find_reused_request_id:
+        "A write is lost because it has the ID of an earlier one.",
+    clerks::find_return_without_success:
+        "A clerk returns before any server has reported success.",
+    clerks::find_acknowledged_uncommitted_write:
+        "A server acknowledges a write that is not committed.",
+    replies::find_reply_before_own_entry:
+        "A handler replies before its own entry is applied, and a Get returns a wrong value.",
+    write_effects::find_write_without_effect:
+        "A server applies an acknowledged write, but the write has no effect.",
+    clerks::find_write_applied_twice:
+        "A retried write is applied twice, because its ID changed or the server did not detect it.",
+    clerks::find_stale_read:
+        "A Get misses a completed write, because its server was behind or a snapshot lacked it.",
+    applied_state::find_get_missing_write:
+        "A Get reads its value too early, or lacks a write whose entry its server has applied.",
+    clerks::find_state_differing_from_log:
+        "A Get lacks or repeats a write that the committed log has once.",
+    applied_state::find_wrong_result_from_same_log:
+        "A Get returns a wrong value although all servers applied the same log.",
+    clerks::find_clerk_never_trying_leader:
+        "A clerk keeps retrying the same servers and never tries the leader.",
+    clerks::find_leader_rejecting_request:
+        "A leader keeps rejecting a request without adding it to its log.",
+    applied_state::find_unanswered_applied_request:
+        "A handler keeps waiting after its server has applied the request.",
+    restores::find_stall_after_snapshot:
+        "A key/value server applies nothing after its Raft server acknowledged a snapshot.",
+    clerks::find_stuck_handler:
+        "A handler keeps waiting after its entry was committed or lost.",
+};
+
+/// Checkers for behavior that is safe, but that prevents elections or agreement if it persists.
+/// They are listed in order of priority.
+const LIVENESS_CHECKERS: &[Checker] = checkers! {
+    elections::find_leader_ignoring_newer_term:
+        "A leader does not step down after it sees a newer term.",
+    election_pace::find_hasty_elections:
+        "A server starts one election after another without waiting for a timeout.",
+    elections::find_missing_timer_reset:
+        "Followers start elections although heartbeats reach them.",
+    election_pace::find_silent_leaders:
+        "Leaders send no regular heartbeats, so their followers time out.",
+    replication::find_wrong_start_index:
+        "A command is applied at a different index than `start` returned.",
+    replication::find_missing_commit:
+        "A leader does not commit an entry from its term that a majority has.",
+    replication::find_missing_apply:
+        "A server does not apply an entry that it knows is committed.",
+    elections::find_candidate_stuck_in_term:
+        "A candidate keeps requesting votes without starting a new term.",
+    elections::find_sequential_rpcs:
+        "A server waits for one reply before it sends the next request.",
+    elections::find_servers_without_parallel_rpcs:
+        "No server ever has two RPCs in flight, so one slow call blocks it.",
+    heartbeats::find_heartbeats_behind_slow_call:
+        "A leader sends a follower no heartbeats while one slow call to it is in flight.",
+    elections::find_winner_not_becoming_leader:
+        "Candidates keep winning elections, but none acts as leader.",
+    elections::find_wrongly_denied_votes:
+        "A server denies its vote without a reason, term after term.",
+    split_votes::find_repeated_split_votes:
+        "Most servers become candidates at the same time, term after term.",
+    missing_elections::find_server_without_timeout:
+        "There is no leader, and a server that is needed as a candidate never times out.",
+    catch_up::find_follower_rejecting_matching_log:
+        "A follower keeps rejecting AppendEntries although its log matches.",
+    catch_up::find_rejection_after_snapshot:
+        "A follower acknowledges a snapshot, but rejects the entries right after it.",
+    catch_up::find_repeated_snapshot:
+        "A leader keeps sending a snapshot that the follower has acknowledged.",
+    replication::find_next_index_advancing_on_rejection:
+        "A leader never decrements nextIndex after a rejection.",
+    replication::find_repeatedly_rejected_append:
+        "A leader keeps sending the same AppendEntries, and the follower keeps rejecting it.",
+    replication::find_slow_log_backtracking:
+        "A leader backs up by only one entry per rejection.",
+    catch_up::find_rejection_moving_forward:
+        "A leader keeps moving prevLogIndex forward after rejections.",
+    catch_up::find_stuck_follower:
+        "A follower never catches up, and the RPCs do not show which side is wrong.",
+    // This is correct in Lab 2A, so it is reported only if nothing else explains the failure.
+    elections::find_vote_request_without_last_entry:
+        "RequestVote lacks lastLogIndex and lastLogTerm, which every part after 2A needs.",
+};
+
+/// Runs the checkers on a failed test, and returns the best explanation.
+///
+/// The liveness checkers are skipped if `server_thread_failed` is set, because slow progress does
+/// not explain a panic in a server's thread.
+pub(crate) fn diagnose_failure(
+    analysis: &Analysis<'_>,
+    server_thread_failed: bool,
+) -> Option<CheckerResult> {
+    let input = CheckerInput::new(analysis);
+    let liveness_checkers = if server_thread_failed {
+        &[]
+    } else {
+        LIVENESS_CHECKERS
+    };
+    // Lab 2 has only one layer, so naming it would add nothing.
+    let has_service = analysis
+        .operations
+        .iter()
+        .any(|operation| operation.call.what.key().is_some());
+    let blame_raft = |mut result: CheckerResult| {
+        result.diagnosis.layer = has_service.then_some(Layer::Raft);
+        result
+    };
+    let other_explanation = || {
+        let service = ServiceAnalysis::new(analysis);
+        let mut service_results = KEY_VALUE_CHECKERS
+            .iter()
+            .filter_map(|checker| checker.run(&service));
+        let mut liveness_results = liveness_checkers
+            .iter()
+            .filter_map(|checker| checker.run(&input));
+        service_results
+            .next()
+            .or_else(|| liveness_results.next().map(blame_raft))
+    };
+    let Some(violation) = best_result(&input, SAFETY_CHECKERS.iter().chain(HEURISTIC_CHECKERS))
+    else {
+        return other_explanation();
+    };
+    // A failure without a focus may be the hunt's report of this very violation.
+    if violation.diagnosis.relevance == Relevance::Harmless && analysis.focus.is_some() {
+        return other_explanation().or(Some(blame_raft(violation)));
+    }
+    Some(blame_raft(violation))
+}

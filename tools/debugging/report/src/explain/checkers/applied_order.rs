@@ -1,0 +1,262 @@
+//! Checkers for the order in which the key/value servers applied commands and snapshots.
+
+use crate::analysis::diagnosis::{Diagnosis, Layer};
+use crate::analysis::event::Event;
+use crate::explain::applied_logs::{
+    Divergence, Origin, OutOfOrderApply, find_snapshot_source, has_snapshot_by,
+};
+use crate::explain::service_analysis::ServiceAnalysis;
+use record::ServiceEvent;
+use std::time::Duration;
+
+const APPLY_IN_ORDER_RULE: &str =
+    "a server applies each entry once, in index order (Figure 2, All Servers)";
+
+const SNAPSHOT_COVERAGE_RULE: &str =
+    "a snapshot holds the effect of every entry up to its last index (section 7)";
+
+const ATOMIC_SAVE_HELP: &str =
+    "in Raft, persist the snapshot and the trimmed log in one call of `save_state_and_snapshot`";
+
+fn apply_event(command: &ServiceEvent, index: u64) -> Event {
+    Event::for_service(command, &format!("applied entry {index}")).with_index(index)
+}
+
+/// Finds two key/value servers that applied different commands at the same index.
+pub(super) fn find_diverging_logs(analysis: &ServiceAnalysis<'_, '_>) -> Option<Diagnosis> {
+    let Divergence {
+        index,
+        first,
+        second,
+    } = analysis.applied_logs().first_divergence?;
+    // A server that skipped a snapshot may have applied a later copy of its command.
+    let may_be_later_copy = |command: &ServiceEvent| {
+        let snapshot = analysis.last_installed_snapshot(command.server, command.at);
+        analysis.applied_logs().highest_index(command) > Some(index)
+            && snapshot.is_some_and(|snapshot| snapshot.index >= Some(index))
+    };
+    if may_be_later_copy(first) || may_be_later_copy(second) {
+        return None;
+    }
+    let summary =
+        format!("diverging logs. Raft delivered two different commands as entry {index}.");
+    let rule = "no two servers apply different entries at one index (State Machine Safety, Figure \
+                3)";
+    let other_command = format!("applied another command as entry {index}");
+    let diagnosis = Diagnosis::new(summary, rule)
+        .with_cause(Event::for_service(second, &other_command).with_index(index))
+        .with_evidence(apply_event(first, index))
+        .help("run `make hunt LAB=2`, which tests Raft alone and can say more about the cause")
+        .help_if(
+            analysis.servers.has_snapshots,
+            "check how Raft converts log indexes to positions after it has trimmed the log",
+        )
+        .with_layer(Some(Layer::Raft));
+    Some(diagnosis)
+}
+
+/// Finds a key/value server that skipped entries, or that applied some again.
+pub(super) fn find_skipped_or_repeated_entry(
+    analysis: &ServiceAnalysis<'_, '_>,
+) -> Option<Diagnosis> {
+    let jump = analysis.applied_logs().first_out_of_order_apply?;
+    Some(match jump.origin {
+        Origin::Start => diagnose_skip_at_start(analysis, jump),
+        Origin::Command(previous) => diagnose_out_of_order_apply(analysis, jump, previous),
+        Origin::Snapshot { restored, taken } => {
+            diagnose_skip_after_snapshot(analysis, jump, restored, taken)
+        }
+    })
+}
+
+/// Finds a key/value server that lost a write because it restored a snapshot from before that
+/// write. Only the write whose value the test found missing is considered.
+///
+/// A service may decode an old snapshot and then ignore it, so this is reported only for a write
+/// that is really missing.
+pub(super) fn find_rollback_to_old_snapshot(
+    analysis: &ServiceAnalysis<'_, '_>,
+) -> Option<Diagnosis> {
+    if analysis.test.is_repeated {
+        return None;
+    }
+    let write = analysis
+        .operations
+        .iter()
+        .rfind(|write| analysis.writes_reported_value(write))?;
+    let commands = analysis.command_digests_of_write(write);
+    let logs = analysis.applied_logs();
+    let applies = |server| {
+        logs.commands_applied_by(server)
+            .filter(|apply| commands.contains(&apply.digest))
+    };
+    let incarnation =
+        |event: &ServiceEvent| analysis.incarnations.running_at(event.server, event.at);
+    let find_rollback = |restored: &ServiceEvent| {
+        let taken = find_snapshot_source(analysis, restored)?;
+        let is_before_write = applies(taken.server)
+            .find(|apply| incarnation(apply) == incarnation(taken))
+            .is_some_and(|apply| apply.at > taken.at);
+        // If Raft applies the write again after the snapshot, nothing is lost.
+        let applied = applies(restored.server)
+            .filter(|apply| {
+                apply.thread == restored.thread && incarnation(apply) == incarnation(restored)
+            })
+            .last()
+            .filter(|apply| apply.at < restored.at)?;
+        let next = logs
+            .commands_applied_by(restored.server)
+            .find(|command| command.thread == restored.thread && command.at > restored.at)?;
+        is_before_write.then_some((applied, taken, next))
+    };
+    let (restored, (applied, taken, next)) = (0..analysis.servers.count)
+        .flat_map(|server| logs.snapshots_restored_by(server, Duration::ZERO, analysis.end))
+        .filter(|restored| analysis.is_before_shutdown(restored.at))
+        .filter_map(|restored| Some((restored, find_rollback(restored)?)))
+        .min_by_key(|(restored, _)| restored.at)?;
+    let summary = format!(
+        "old snapshot. Raft gave server {} a snapshot that was older than its state.",
+        restored.server
+    );
+    let rule = "a server's state machine never goes back to an earlier index (Figure 2, State)";
+    let diagnosis = Diagnosis::new(summary, rule)
+        .with_cause(Event::for_service(restored, "decoded that snapshot"))
+        .with_evidence(Event::for_service(
+            taken,
+            "encoded a snapshot, before it applied the write",
+        ))
+        .with_evidence(Event::for_service(
+            applied,
+            &format!("applied {}", write.call.what),
+        ))
+        .with_context(Some(Event::for_service(
+            next,
+            "went on without applying the write again",
+        )))
+        .help("in InstallSnapshot, ignore a snapshot that ends at or before commitIndex")
+        .help("send snapshots and entries on the apply channel from one thread, in index order")
+        .help("if your service is meant to ignore old snapshots, check that it does");
+    Some(diagnosis)
+}
+
+/// Explains that a server began in the middle of the log, without a snapshot.
+fn diagnose_skip_at_start(
+    analysis: &ServiceAnalysis<'_, '_>,
+    jump: OutOfOrderApply<'_>,
+) -> Diagnosis {
+    let OutOfOrderApply { command, index, .. } = jump;
+    let server = command.server;
+    let has_snapshots = has_snapshot_by(analysis, command.at);
+    let restart = analysis.restart_event(server, Duration::ZERO, command.at);
+    let occasion = if restart.is_some() {
+        " after a restart"
+    } else {
+        ""
+    };
+    let summary = format!("skipped entries. Server {server} began with entry {index}{occasion}.");
+    let diagnosis = Diagnosis::new(summary, APPLY_IN_ORDER_RULE)
+        .with_cause(apply_event(command, index))
+        .help_if(has_snapshots && restart.is_some(), ATOMIC_SAVE_HELP)
+        .help_if(
+            has_snapshots,
+            "the service must receive and restore the snapshot before any later entry",
+        )
+        .help_if(
+            !has_snapshots || restart.is_some(),
+            "start lastApplied at 0, and do not persist it or take it from a persisted commitIndex",
+        )
+        .with_context(restart);
+    if has_snapshots {
+        diagnosis.note("it had not restored a snapshot of the earlier entries".to_string())
+    } else {
+        diagnosis.with_layer(Some(Layer::Raft))
+    }
+}
+
+/// Explains that a server applied an entry right after `previous`, although their indexes are not
+/// consecutive.
+fn diagnose_out_of_order_apply(
+    analysis: &ServiceAnalysis<'_, '_>,
+    jump: OutOfOrderApply<'_>,
+    previous: &ServiceEvent,
+) -> Diagnosis {
+    let OutOfOrderApply {
+        last_applied,
+        command,
+        index,
+        ..
+    } = jump;
+    let server = command.server;
+    let is_repeat = index <= last_applied;
+    let snapshot = analysis.rpcs.iter().rfind(|rpc| {
+        rpc.is_snapshot_for(server)
+            && rpc.has_arrived_by(command.at)
+            && rpc.index >= Some(last_applied)
+    });
+    // The service may have ignored a snapshot that Raft delivered in the right place.
+    let is_service_suspect = !is_repeat && snapshot.is_some();
+    let summary = format!(
+        "out-of-order apply. Server {server} applied entry {index} right after entry \
+         {last_applied}."
+    );
+    Diagnosis::new(summary, APPLY_IN_ORDER_RULE)
+        .with_cause(apply_event(command, index))
+        .with_evidence(apply_event(previous, last_applied))
+        .with_context(snapshot.map(|rpc| rpc.snapshot_event()))
+        .help_if(
+            is_service_suspect,
+            "Raft must send a snapshot before the entries that follow it, and the service must \
+             restore it",
+        )
+        .help_if(
+            is_repeat,
+            "check that lastApplied cannot decrease, not even when the log is trimmed",
+        )
+        .help_if(
+            analysis.servers.has_snapshots,
+            "in AppendEntries, store each entry at its own index, even if prevLogIndex is inside \
+             the snapshot",
+        )
+        .help("read the entries and advance lastApplied under one lock, on a single thread")
+        .with_layer((!is_service_suspect).then_some(Layer::Raft))
+}
+
+/// Explains that a server skipped the entries right after those in its snapshot.
+fn diagnose_skip_after_snapshot(
+    analysis: &ServiceAnalysis<'_, '_>,
+    jump: OutOfOrderApply<'_>,
+    restored: &ServiceEvent,
+    taken: &ServiceEvent,
+) -> Diagnosis {
+    let OutOfOrderApply {
+        last_applied,
+        command,
+        index,
+        ..
+    } = jump;
+    let server = command.server;
+    let restart = analysis
+        .restart_event(server, taken.at, restored.at)
+        .or_else(|| analysis.restart_event(taken.server, taken.at, restored.at));
+    let summary = format!(
+        "snapshot gap. Server {server} skipped the entries between its snapshot and entry {index}."
+    );
+    let snapshot = format!("encoded a snapshot, having applied up to entry {last_applied}");
+    Diagnosis::new(summary, SNAPSHOT_COVERAGE_RULE)
+        .with_cause(Event::for_service(taken, &snapshot).with_index(last_applied))
+        .with_evidence(Event::for_service(restored, "restored that snapshot"))
+        .with_evidence(apply_event(command, index))
+        .help(
+            "give Raft the index of the last entry that the service has applied, and read it under \
+             the same lock as the state",
+        )
+        .help_if(restart.is_some(), ATOMIC_SAVE_HELP)
+        .help_if(
+            restart.is_some(),
+            "after a restart, set lastApplied to the snapshot's index, and not to a persisted \
+             commitIndex",
+        )
+        .help("check that Raft keeps each snapshot together with its own index")
+        .help("check that Raft sends a snapshot to the service before the entries that follow it")
+        .with_context(restart)
+}

@@ -1,0 +1,100 @@
+//! A checker for the order in which a server applies entries.
+
+use crate::analysis::diagnosis::Diagnosis;
+use crate::analysis::event::Event;
+use crate::analysis::inference::Analysis;
+use crate::analysis::raft_rpc::{RaftRpc, RpcKind};
+use record::{CommandEvent, CommandStage};
+
+/// Finds a server that applied an entry again, or that skipped a command.
+///
+/// Only a server's first incarnation is checked. After a restart, the test may still record entries
+/// that the crashed incarnation had sent.
+pub(super) fn find_out_of_order_apply(analysis: &Analysis<'_>) -> Option<Diagnosis> {
+    let commands = &analysis.servers.marks;
+    if commands.dropped() > 0 {
+        return None;
+    }
+    let mut previous_applies: Vec<Option<&CommandEvent>> = vec![None; analysis.servers.count];
+    commands
+        .iter()
+        .filter(|event| event.is_applied())
+        .find_map(|apply| {
+            if analysis.incarnations.running_at(apply.server, apply.at) != Some(0) {
+                return None;
+            }
+            let previous = previous_applies.get_mut(apply.server)?.replace(apply);
+            check_apply(analysis, previous, apply)
+        })
+}
+
+/// Returns a diagnosis if `apply` cannot follow the server's `previous` one.
+fn check_apply(
+    analysis: &Analysis<'_>,
+    previous: Option<&CommandEvent>,
+    apply: &CommandEvent,
+) -> Option<Diagnosis> {
+    let &CommandEvent {
+        server, index, at, ..
+    } = apply;
+    let last_applied = previous.map_or(0, |previous| previous.index);
+    if index == last_applied + 1 || index == 0 {
+        return None;
+    }
+    let snapshot = analysis
+        .rpcs
+        .iter()
+        .rfind(|rpc| rpc.kind == RpcKind::Snapshot && rpc.to == server && rpc.has_arrived_by(at));
+    let summary = if index <= last_applied {
+        format!(
+            "out-of-order apply. Server {server} applied entry {index} after entry \
+                 {last_applied}."
+        )
+    } else if snapshot.is_none() {
+        let skipped = find_skipped_command(analysis, last_applied, apply)?;
+        format!("out-of-order apply. Server {server} applied entry {index} before entry {skipped}.")
+    } else {
+        return None;
+    };
+    let apply_event = |event: &CommandEvent| {
+        let description = format!("server {server} applied entry {}", event.index);
+        Event::for_command(event, description).with_index(event.index)
+    };
+    let rule = "a server applies each entry once, in index order (Figure 2, All Servers)";
+    let diagnosis = Diagnosis::new(summary, rule)
+        .with_cause(apply_event(apply))
+        .with_context(previous.map(apply_event))
+        .with_context(snapshot.map(RaftRpc::snapshot_event))
+        .help("send on the apply channel from a single thread, in index order")
+        .help_if(
+            index <= last_applied,
+            "check that neither commitIndex nor lastApplied can decrease",
+        )
+        .help_if(
+            snapshot.is_some(),
+            "ignore a snapshot that ends at or before commitIndex",
+        );
+    Some(diagnosis)
+}
+
+/// Returns an index between `last_applied` and that of `apply` that certainly holds a command. A
+/// leader's no-op entries do not count, because applying them is not recorded.
+fn find_skipped_command(
+    analysis: &Analysis<'_>,
+    last_applied: u64,
+    apply: &CommandEvent,
+) -> Option<u64> {
+    let commands = || analysis.servers.marks.iter();
+    let start = commands().find(|event| {
+        !event.is_applied() && event.index == apply.index && event.command == apply.command
+    });
+    // A command that the same leader started earlier in the same term precedes this one in the log.
+    let is_in_log = |event: &CommandEvent| match event.step {
+        CommandStage::Applied => true,
+        CommandStage::Started(_) => start.is_some_and(|start| start.step == event.step),
+    };
+    commands()
+        .filter(|event| last_applied < event.index && event.index < apply.index && is_in_log(event))
+        .map(|event| event.index)
+        .min()
+}

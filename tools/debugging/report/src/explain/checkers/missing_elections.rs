@@ -1,0 +1,190 @@
+//! A checker for a cluster that stays without a leader because an election timer never fires.
+
+use crate::analysis::diagnosis::Diagnosis;
+use crate::analysis::event::{Anchor, Event};
+use crate::analysis::inference::Analysis;
+use crate::analysis::raft_rpc::{RaftRpc, RpcKind};
+use record::CommandStage;
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+/// No election timeout is this long, because the tests allow only five seconds for an election
+/// that may take several rounds.
+const MAX_ELECTION_TIMEOUT: Duration = Duration::from_millis(3500);
+
+/// Finds a server that does not time out, although no other server can become the leader.
+///
+/// That is the case if its log is more up to date than that of every candidate, or if there are no
+/// candidates.
+pub(super) fn find_server_without_timeout(analysis: &Analysis<'_>) -> Option<Diagnosis> {
+    let rpcs = analysis.complete_rpcs()?;
+    let since = analysis.end.checked_sub(MAX_ELECTION_TIMEOUT)?;
+    let has_elections = rpcs.iter().any(|rpc| rpc.kind == RpcKind::Vote);
+    if !has_elections || may_have_had_leader_since(analysis, since) {
+        return None;
+    }
+    (0..analysis.servers.count).find_map(|server| diagnose_idle_server(analysis, server))
+}
+
+/// Returns a diagnosis if `server` should have started an election by the end of the test.
+fn diagnose_idle_server(analysis: &Analysis<'_>, server: usize) -> Option<Diagnosis> {
+    let rpcs = &analysis.recording.rpcs;
+    let start_time = analysis.incarnation_start_time(server, analysis.end)?;
+    let last_reset = rpcs
+        .iter()
+        .filter_map(|rpc| Some((timer_reset_time(rpc, server)?, rpc)))
+        .filter(|(time, _)| *time >= start_time)
+        .max_by_key(|(time, _)| *time);
+    let idle_since = last_reset.map_or(start_time, |(time, _)| time);
+    let idle_time = analysis.end.checked_sub(idle_since)?;
+    let has_blocked_handler = rpcs.iter().any(|rpc| {
+        rpc.to == server
+            && rpc.answered.is_none()
+            && rpc.arrived >= Some(start_time)
+            && rpc.has_arrived_by(analysis.end - MAX_ELECTION_TIMEOUT / 2)
+    });
+    if idle_time < MAX_ELECTION_TIMEOUT
+        || has_blocked_handler
+        || may_still_lead(rpcs, server, start_time)
+    {
+        return None;
+    }
+
+    let is_recent_vote = |rpc: &&RaftRpc| {
+        matches!(rpc.kind, RpcKind::Vote | RpcKind::PreVote)
+            && rpc.arrived > Some(analysis.end - MAX_ELECTION_TIMEOUT)
+    };
+    let recent_votes: Vec<&RaftRpc> = rpcs.iter().filter(is_recent_vote).collect();
+    let denied: Vec<&RaftRpc> = recent_votes
+        .iter()
+        .copied()
+        .filter(|rpc| rpc.to == server && rpc.is_granted == Some(false))
+        .collect();
+    let own_last_entry = newest_known_entry(analysis, server);
+    let has_worse_log = |rpc: &&RaftRpc| {
+        let last_entry = rpc.index_term.zip(rpc.index);
+        last_entry.is_some() && last_entry < own_last_entry
+    };
+    let has_best_log = !denied.is_empty() && denied.iter().all(has_worse_log);
+    if !has_best_log && !recent_votes.is_empty() {
+        return None;
+    }
+
+    let summary = format!(
+        "no timeout. Server {server} started no election for {:.1} s, although there was no leader.",
+        idle_time.as_secs_f64()
+    );
+    let rule =
+        "a server that hears from no leader and grants no vote starts an election (Figure 2)";
+    let last_request = last_reset
+        .map(|(_, rpc)| rpc)
+        .filter(|rpc| rpc.from == server);
+    let was_leader = last_request.is_some_and(RaftRpc::is_from_leader);
+    let was_candidate = last_request.is_some() && !was_leader;
+    let cause = match last_reset {
+        Some((_, rpc)) => reset_event(rpc, server),
+        None => Event::new(
+            start_time,
+            Anchor::Start(server),
+            format!("server {server} started, and has sent no request since"),
+        ),
+    };
+    let mut diagnosis = Diagnosis::new(summary, rule).with_cause(cause);
+    if let Some(last) = denied.last() {
+        let candidate = last.from;
+        diagnosis = diagnosis
+            .with_evidence(last.reply_event(format!(
+                "server {server} denied its vote to server {candidate}, whose log is behind its own"
+            )))
+            .note("it was right to deny its vote, so it has to become a candidate itself".into());
+    }
+    let diagnosis = diagnosis
+        .help_if(
+            has_best_log,
+            "do not reset the election timer for a denied vote, even if its term is newer",
+        )
+        .help_if(
+            was_leader,
+            "make sure that the election timer runs again when a leader steps down",
+        )
+        .help_if(
+            was_candidate,
+            "let a candidate time out too, without waiting for the replies to its requests",
+        )
+        .help_if(
+            last_reset.is_none(),
+            "start the election timer in `make`, whatever state was restored",
+        )
+        .help("check that the thread with the election timer is neither blocked nor finished");
+    Some(diagnosis)
+}
+
+/// Whether the requests of some leader have reached a majority since `time`.
+fn may_have_had_leader_since(analysis: &Analysis<'_>, time: Duration) -> bool {
+    let mut followers: BTreeMap<usize, BTreeSet<usize>> = BTreeMap::new();
+    for rpc in &analysis.rpcs {
+        if rpc.is_from_leader() && rpc.arrived >= Some(time) {
+            followers.entry(rpc.from).or_default().insert(rpc.to);
+        }
+    }
+    followers
+        .values()
+        .any(|followers| followers.len() + 1 > analysis.servers.count / 2)
+}
+
+/// If `rpc` gave `server` a reason to reset its election timer, returns the time of that.
+fn timer_reset_time(rpc: &RaftRpc, server: usize) -> Option<Duration> {
+    if rpc.is_forwarded {
+        return None;
+    }
+    if rpc.from == server {
+        return Some(rpc.sent);
+    }
+    let may_reset = rpc.is_from_leader() || rpc.is_granted != Some(false);
+    rpc.answered.filter(|_| rpc.to == server && may_reset)
+}
+
+/// Describes the last RPC for which `server` could reset its election timer.
+fn reset_event(rpc: &RaftRpc, server: usize) -> Event {
+    let name = rpc.kind.name();
+    if rpc.from == server {
+        rpc.request_event(format!("server {server} sent {name}, its last request"))
+    } else {
+        rpc.reply_event(format!(
+            "server {server} replied to {name}, its last reason to reset its timer"
+        ))
+    }
+}
+
+/// Whether `server` may have won an election since `start_time`, and has seen no newer term.
+fn may_still_lead(rpcs: &[RaftRpc], server: usize, start_time: Duration) -> bool {
+    let winning_term = rpcs
+        .iter()
+        .filter(|rpc| rpc.from == server && rpc.sent >= start_time)
+        .filter(|rpc| rpc.is_from_leader() || rpc.may_have_succeeded_by(Duration::MAX))
+        .filter_map(|rpc| rpc.term)
+        .max();
+    let shows_newer_term = |rpc: &RaftRpc| {
+        let is_receiver = rpc.to == server && rpc.kind != RpcKind::PreVote;
+        let has_seen_reply = rpc.from == server && rpc.has_reply;
+        (is_receiver || has_seen_reply) && rpc.reply_term > winning_term
+    };
+    winning_term.is_some() && !rpcs.iter().any(shows_newer_term)
+}
+
+/// Returns the term and index of the newest entry that `server` created, sent or accepted.
+fn newest_known_entry(analysis: &Analysis<'_>, server: usize) -> Option<(u64, u64)> {
+    let replicated = analysis
+        .rpcs
+        .iter()
+        .filter(|rpc| rpc.is_from_leader())
+        .filter(|rpc| rpc.from == server || (rpc.to == server && rpc.is_accepted()))
+        .flat_map(RaftRpc::known_entries)
+        .map(|(index, term)| (term, index));
+    let commands = analysis.servers.marks.iter();
+    let created = commands.filter_map(|command| match command.step {
+        CommandStage::Started(term) if command.server == server => Some((term, command.index)),
+        _ => None,
+    });
+    replicated.chain(created).max()
+}

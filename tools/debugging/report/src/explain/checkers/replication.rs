@@ -1,0 +1,634 @@
+//! Checkers for liveness bugs that keep entries from being replicated, committed or applied.
+
+use super::catch_up::{BACK_UP_RULE, diagnose_wrong_rejection, may_have_prev_entry};
+use super::thresholds::{
+    MAX_HEARTBEAT_INTERVAL, MAX_REACTION_TIME, MIN_REPEATED_REJECTIONS, MIN_REPEATED_ROUNDS,
+};
+use crate::analysis::diagnosis::Diagnosis;
+use crate::analysis::event::{Event, format_time};
+use crate::analysis::inference::Analysis;
+use crate::analysis::raft_rpc::{RaftRpc, RpcKind};
+use record::{CommandEvent, CommandStage};
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+/// Repeated rejections explain a failure only if the last one came within this time before it.
+const MAX_TIME_SINCE_REJECTIONS: Duration = Duration::from_secs(1);
+
+/// Backing up one entry at a time is harmless if it takes less time than this.
+const MIN_SLOW_BACKTRACKING_TIME: Duration = Duration::from_secs(2);
+
+/// How long the lab's tests wait for agreement on a command.
+const AGREEMENT_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// A rejected AppendEntries RPC and its `prevLogIndex`.
+#[derive(Clone, Copy)]
+struct Rejection<'a> {
+    rpc: &'a RaftRpc,
+    prev_index: u64,
+}
+
+/// Returns each long streak of AppendEntries RPCs from one leader that one follower rejected.
+fn rejection_streaks<'a>(analysis: &'a Analysis<'_>) -> impl Iterator<Item = Vec<Rejection<'a>>> {
+    let mut open_streaks: BTreeMap<(usize, usize), Vec<Rejection<'_>>> = BTreeMap::new();
+    let mut ended_streaks = Vec::new();
+    for rpc in analysis
+        .rpcs
+        .iter()
+        .filter(|rpc| rpc.has_reply && rpc.kind == RpcKind::Append)
+    {
+        let Some(prev_index) = rpc.index else {
+            continue;
+        };
+        let streak = open_streaks.entry((rpc.from, rpc.to)).or_default();
+        let is_rejected = analysis.is_rejected_in_same_term(rpc);
+        if !is_rejected || streak.last().is_some_and(|last| last.rpc.term != rpc.term) {
+            ended_streaks.push(std::mem::take(streak));
+        }
+        if is_rejected {
+            streak.push(Rejection { rpc, prev_index });
+        }
+    }
+    let streaks = ended_streaks.into_iter().chain(open_streaks.into_values());
+    streaks.filter(|streak| streak.len() >= MIN_REPEATED_REJECTIONS)
+}
+
+/// Finds a leader that keeps sending later entries to a follower that rejects them, instead of
+/// backing up `nextIndex`.
+pub(super) fn find_next_index_advancing_on_rejection(analysis: &Analysis<'_>) -> Option<Diagnosis> {
+    let mut requests_by_follower: BTreeMap<_, Vec<&RaftRpc>> = BTreeMap::new();
+    for rpc in analysis.complete_rpcs()? {
+        let is_bare_heartbeat = rpc.index.is_none() && rpc.entry_count.unwrap_or(0) == 0;
+        if rpc.is_from_leader() && rpc.sender_incarnation.is_some() && !is_bare_heartbeat {
+            requests_by_follower
+                .entry((rpc.from, rpc.to, rpc.term))
+                .or_default()
+                .push(rpc);
+        }
+    }
+    requests_by_follower
+        .values()
+        .find_map(|requests| check_leader_backs_up(analysis, requests))
+}
+
+/// Returns a diagnosis if the leader never backed up after a rejection. `requests` are those that
+/// it sent to one follower in one term.
+fn check_leader_backs_up(analysis: &Analysis<'_>, requests: &[&RaftRpc]) -> Option<Diagnosis> {
+    // A leader need not back up if it sends the missing entries in a snapshot.
+    if requests
+        .iter()
+        .any(|rpc| rpc.kind == RpcKind::Snapshot || rpc.index.is_none())
+    {
+        return None;
+    }
+    let last_backup = requests
+        .windows(2)
+        .rposition(|pair| pair[1].index < pair[0].index);
+    let last_success = requests
+        .iter()
+        .rposition(|rpc| rpc.is_granted == Some(true));
+    let stuck = &requests[last_backup
+        .max(last_success)
+        .map_or(0, |position| position + 1)..];
+    let rejections = || {
+        stuck
+            .iter()
+            .filter(|rpc| rpc.has_reply && analysis.is_rejected_in_same_term(rpc))
+    };
+    let rejection_count = rejections().count();
+
+    // A leader may ignore a rejection if it has sent a different `prevLogIndex` in the meantime.
+    let first = rejections().find(|rejected| {
+        let sent_before_reply = stuck
+            .iter()
+            .take_while(|rpc| Some(rpc.sent) <= rejected.ended);
+        sent_before_reply
+            .last()
+            .is_some_and(|newest| newest.index == rejected.index)
+    })?;
+    let index = first.index.filter(|index| *index > 0)?;
+    let reply_received = first.ended?;
+    let later = stuck.iter().find(|rpc| {
+        rpc.sent > reply_received && rpc.index > Some(index) && rpc.entry_count > Some(0)
+    })?;
+    let last_sent = stuck.last()?.sent;
+    if rejection_count < MIN_REPEATED_ROUNDS
+        || last_sent < reply_received + MAX_REACTION_TIME
+        || last_sent + MAX_TIME_SINCE_REJECTIONS < analysis.end
+        || analysis.find_proof_of_prev_entry(first).is_some()
+        || may_have_prev_entry(analysis, first)
+    {
+        return None;
+    }
+
+    let &RaftRpc { from, to, .. } = *first;
+    let summary = format!(
+        "nextIndex not decremented. Leader {from} never backed up for server \
+                           {to}."
+    );
+    let cause = format!(
+        "leader {from} sent server {to} later entries (prevLogIndex {})",
+        later.index?
+    );
+    let diagnosis = Diagnosis::new(summary, BACK_UP_RULE)
+        .with_cause(later.request_event(cause).with_index(index))
+        .with_evidence(first.rejection_event()?.without_handler_location())
+        .note(format!(
+            "server {to} rejected {rejection_count} requests in a row"
+        ))
+        .help("lower nextIndex when a reply has success false and your own term");
+    Some(diagnosis)
+}
+
+/// Finds a leader that keeps sending the same `prevLogIndex` although the follower rejects it.
+pub(super) fn find_repeatedly_rejected_append(analysis: &Analysis<'_>) -> Option<Diagnosis> {
+    rejection_streaks(analysis).find_map(|streak| {
+        let repeats = streak
+            .chunk_by(|one, next| one.prev_index == next.prev_index)
+            .next_back()?;
+        let Rejection {
+            rpc: first,
+            prev_index,
+        } = repeats[0];
+        let last = repeats.last()?.rpc;
+        let first_reply_received = repeats.iter().filter_map(|repeat| repeat.rpc.ended).min()?;
+        let is_prev_entry_known = prev_index == 0 || last.index_term.is_some();
+        if repeats.len() < MIN_REPEATED_REJECTIONS
+            || !is_prev_entry_known
+            || last.sent < first_reply_received + MAX_REACTION_TIME
+            || last.sent + MAX_TIME_SINCE_REJECTIONS < analysis.end
+        {
+            return None;
+        }
+
+        let &RaftRpc { from, to, .. } = first;
+        let cause = first.rejection_event()?;
+        let repetitions = format!(
+            "server {to} rejected {} requests with this prevLogIndex",
+            repeats.len()
+        );
+        if let Some(proof) = analysis.find_proof_of_prev_entry(first) {
+            // If the follower really received the entry, either side could be at fault.
+            if proof.entry_count != Some(0) || proof.kind != RpcKind::Append {
+                return None;
+            }
+            let summary = format!(
+                "inconsistent replies. Server {to} accepted a heartbeat, but rejects the \
+                         entries."
+            );
+            let rule = "the consistency check applies to heartbeats too (Figure 2, AppendEntries, \
+                        step 2)";
+            let evidence = format!(
+                "server {to} accepted a heartbeat with prevLogIndex {}",
+                proof.last_index()?
+            );
+            let diagnosis = Diagnosis::new(summary, rule)
+                .with_cause(cause)
+                .with_evidence(proof.reply_event(evidence).with_index(prev_index))
+                .note(repetitions)
+                .help("check prevLogIndex and prevLogTerm even if there are no entries");
+            return Some(diagnosis);
+        }
+        if prev_index == 0 && !analysis.knows_committed(to, 1, last.sent) {
+            let diagnosis = diagnose_wrong_rejection(analysis, first)?
+                .note(repetitions)
+                .help("every log matches at prevLogIndex 0, so set success to true there");
+            return Some(diagnosis);
+        }
+        // The leader has nowhere to back up to if the logs already match.
+        if may_have_prev_entry(analysis, first) {
+            return None;
+        }
+        let summary = format!(
+            "no progress. Leader {from} kept sending server {to} a request that \
+                               it rejects."
+        );
+        let evidence = format!("leader {from} sent the same prevLogIndex again");
+        let diagnosis = Diagnosis::new(summary, BACK_UP_RULE)
+            .with_cause(cause.without_handler_location())
+            .with_evidence(last.request_event(evidence))
+            .note(repetitions);
+        Some(add_last_next_index_advance(diagnosis, analysis, last))
+    })
+}
+
+/// Adds to `diagnosis` the last request that may have advanced the follower's `nextIndex` before
+/// the leader got stuck on the request `stuck`. Also adds the matching help lines.
+fn add_last_next_index_advance(
+    diagnosis: Diagnosis,
+    analysis: &Analysis<'_>,
+    stuck: &RaftRpc,
+) -> Diagnosis {
+    let &RaftRpc { from, to, .. } = stuck;
+    let progress = analysis.rpcs.iter().rfind(|rpc| {
+        (rpc.from, rpc.to, rpc.term) == (from, to, stuck.term)
+            && rpc.is_from_leader()
+            && (rpc.kind == RpcKind::Snapshot || rpc.may_have_succeeded_by(stuck.sent))
+    });
+    let last_index = progress.and_then(RaftRpc::last_index);
+    let diagnosis = match (progress, last_index) {
+        (Some(rpc), Some(_)) if !rpc.has_reply => {
+            let description =
+                format!("leader {from} sent server {to} InstallSnapshot, and got no reply");
+            diagnosis
+                .with_context(Some(rpc.request_event(description)))
+                .help("send the snapshot again if the call fails")
+        }
+        (Some(rpc), Some(index)) => {
+            let description = format!(
+                "server {to} last accepted {} from leader {from}, up to entry {index}",
+                rpc.kind.name()
+            );
+            let overstates = rpc.accepted_up_to > last_index && rpc.accepted_up_to >= stuck.index;
+            let event = rpc.reply_event(description);
+            diagnosis
+                .with_context(Some(if overstates {
+                    event
+                } else {
+                    event.without_handler_location()
+                }))
+                .help_if(
+                    overstates,
+                    "that reply has a higher index, but a follower may confirm only prevLogIndex \
+                     plus the entries in the request",
+                )
+                .help_if(
+                    last_index < stuck.index,
+                    "after a success, set matchIndex and nextIndex from the request that was sent, \
+                     not from the leader's current log or snapshot",
+                )
+        }
+        _ => diagnosis
+            .note(format!(
+                "it had accepted nothing from leader {from} in this term"
+            ))
+            .help("if nextIndex cannot fall below matchIndex, reset matchIndex to 0 in each term"),
+    };
+    diagnosis
+        .help("check that each rejection lowers nextIndex, whatever hint the reply has")
+        .help_if(
+            analysis.servers.has_snapshots,
+            "send InstallSnapshot if the entry before nextIndex is no longer in the log",
+        )
+}
+
+/// Finds a leader that lost seconds by decrementing `nextIndex` by only one per rejection.
+pub(super) fn find_slow_log_backtracking(analysis: &Analysis<'_>) -> Option<Diagnosis> {
+    rejection_streaks(analysis).find_map(|mut streak| {
+        let rejection_count = streak.len();
+        // The leader repeats a request if its reply is late or lost.
+        streak.dedup_by_key(|rejection| rejection.prev_index);
+        let single_steps = streak
+            .chunk_by(|one, next| one.prev_index == next.prev_index + 1)
+            .max_by_key(|steps| steps.len())?;
+        let &Rejection {
+            rpc: first,
+            prev_index: first_index,
+        } = single_steps.first()?;
+        let &Rejection {
+            rpc: last,
+            prev_index: last_index,
+        } = single_steps.last()?;
+        if single_steps.len() < MIN_REPEATED_REJECTIONS
+            || last.sent < first.sent + MIN_SLOW_BACKTRACKING_TIME
+            || last.sent + AGREEMENT_TIMEOUT < analysis.end
+            || may_have_prev_entry(analysis, first)
+        {
+            return None;
+        }
+        let &RaftRpc { from, to, .. } = first;
+        let summary = format!(
+            "slow backtracking. Leader {from} backed up by only one entry per \
+                               rejection."
+        );
+        let rule = "a rejection can tell the leader how far to back up (end of section 5.3)";
+        let cause = format!(
+            "leader {from} sent server {to} prevLogIndex {}, after {first_index} was rejected",
+            first_index - 1
+        );
+        let diagnosis = Diagnosis::new(summary, rule)
+            .with_cause(single_steps[1].rpc.request_event(cause))
+            .with_evidence(last.rejection_event()?)
+            .note(format!(
+                "{rejection_count} requests in a row were rejected, from index {first_index} down \
+                 to {last_index}"
+            ))
+            .help("return the conflicting term and its first index, and skip that whole term");
+        Some(diagnosis)
+    })
+}
+
+/// The two points in an AppendEntries RPC at which [`find_missing_commit`] looks at the leader.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum AppendPhase {
+    /// The leader must have processed the successful reply by now.
+    ReplyProcessed,
+    /// The leader sent the request.
+    RequestSent,
+}
+
+/// The replication progress that a leader must know about in its term.
+#[derive(Default)]
+struct LeaderProgress<'a> {
+    /// A lower bound for the `matchIndex` of each follower.
+    match_indexes: BTreeMap<usize, u64>,
+    /// The current streak of requests whose commit index was too low.
+    lagging_requests: Vec<&'a RaftRpc>,
+}
+
+/// Finds a leader that does not advance its commit index although a majority has confirmed an entry
+/// from its term.
+pub(super) fn find_missing_commit(analysis: &Analysis<'_>) -> Option<Diagnosis> {
+    let mut events = Vec::new();
+    for rpc in &analysis.rpcs {
+        if rpc.kind != RpcKind::Append || rpc.sender_incarnation.is_none() {
+            continue;
+        }
+        events.push((rpc.sent, AppendPhase::RequestSent, rpc));
+        if let Some(ended) = rpc.ended
+            && rpc.has_reply
+            && rpc.confirmed_index().is_some()
+        {
+            events.push((ended + MAX_REACTION_TIME, AppendPhase::ReplyProcessed, rpc));
+        }
+    }
+    events.sort_by_key(|(at, phase, _)| (*at, *phase));
+
+    let mut leaders: BTreeMap<(usize, u64), LeaderProgress<'_>> = BTreeMap::new();
+    for (_, phase, rpc) in events {
+        let Some(term) = rpc.term else {
+            continue;
+        };
+        let progress = leaders.entry((rpc.from, term)).or_default();
+        match phase {
+            AppendPhase::ReplyProcessed => {
+                let match_index = progress.match_indexes.entry(rpc.to).or_default();
+                *match_index = rpc.confirmed_index().unwrap_or(0).max(*match_index);
+            }
+            AppendPhase::RequestSent => {
+                if let Some(diagnosis) = progress.track_sent_commit_index(analysis, rpc) {
+                    return Some(diagnosis);
+                }
+            }
+        }
+    }
+    None
+}
+
+impl<'a> LeaderProgress<'a> {
+    /// Updates `lagging_requests` for a new request, and returns a diagnosis if the streak is now
+    /// too long.
+    fn track_sent_commit_index(
+        &mut self,
+        analysis: &Analysis<'_>,
+        rpc: &'a RaftRpc,
+    ) -> Option<Diagnosis> {
+        let mut descending: Vec<u64> = self.match_indexes.values().copied().collect();
+        descending.sort_unstable_by_key(|index| Reverse(*index));
+        let followers_needed = analysis.servers.count / 2;
+        let index = *descending.get(followers_needed.checked_sub(1)?)?;
+        // A leader may cap the commit index that it sends at the entries that the follower has.
+        if rpc.last_index() < Some(index)
+            || self.match_indexes.get(&rpc.to) < Some(&index)
+            || analysis.sender_entry_term(rpc, index) != rpc.term
+        {
+            return None;
+        }
+        self.lagging_requests.push(rpc);
+        if rpc.commit? >= index {
+            self.lagging_requests.clear();
+            return None;
+        }
+        // The streak must span some time. After the whole machine has stalled, outdated requests
+        // are sent in a single burst.
+        let first = self.lagging_requests[0];
+        if self.lagging_requests.len() < MIN_REPEATED_ROUNDS
+            || rpc.sent < first.sent + MAX_HEARTBEAT_INTERVAL
+        {
+            return None;
+        }
+        let leader = rpc.from;
+        let summary = format!(
+            "missing commit. Leader {leader} did not commit an entry that a \
+                               majority had."
+        );
+        let rule = "a leader commits an entry from its term once a majority has it (Figure 2, \
+                    Leaders)";
+        let cause = format!(
+            "leader {leader} sent server {} leaderCommit {}",
+            first.to, first.commit?
+        );
+        let replicas = format!(
+            "counting the leader, {} of the {} servers had entry {index} over a second earlier",
+            followers_needed + 1,
+            analysis.servers.count
+        );
+        let diagnosis = Diagnosis::new(summary, rule)
+            .with_cause(first.request_event(cause))
+            .note(replicas)
+            .help(
+                "update matchIndex and commitIndex after each successful reply, and count the \
+                   leader itself",
+            );
+        Some(diagnosis)
+    }
+}
+
+/// Finds a server that has a command and knows that it is committed, but never applies it.
+pub(super) fn find_missing_apply(analysis: &Analysis<'_>) -> Option<Diagnosis> {
+    (0..analysis.servers.count).find_map(|server| check_server_applies(analysis, server))
+}
+
+/// Returns a diagnosis if the last incarnation of `server` should have applied another command.
+fn check_server_applies(analysis: &Analysis<'_>, server: usize) -> Option<Diagnosis> {
+    let commands = &analysis.servers.marks;
+    let incarnation = analysis.incarnations.running_at(server, analysis.end)?;
+    let start_time = analysis.incarnations.start_time(server, incarnation);
+    let applies = || {
+        commands
+            .iter()
+            .filter(|event| event.is_applied() && event.server == server)
+    };
+    let recent_applies = applies().filter(|apply| apply.at >= start_time);
+    let last_applied = match recent_applies.map(|apply| apply.index).max() {
+        Some(index) => index,
+        None if commands.dropped() == 0 => 0,
+        // In a long test, this server's applies may have been dropped from the recording.
+        None => return None,
+    };
+    let index = commands
+        .iter()
+        .map(|event| event.index)
+        .filter(|index| *index > last_applied)
+        .min()?;
+    let cause = find_proof_of_known_commit(analysis, server, incarnation, index)?;
+
+    // A paused server cannot apply anything, so it must have sent a message much later.
+    let is_active_later = analysis.rpcs.iter().any(|rpc| {
+        let deadline = cause.at + MAX_REACTION_TIME;
+        if rpc.from == server {
+            rpc.sent >= deadline
+        } else {
+            rpc.to == server && rpc.answered >= Some(deadline)
+        }
+    });
+    // Entries in a snapshot are not applied one by one.
+    let delivers_entry_in_snapshot = |rpc: &RaftRpc| {
+        rpc.kind == RpcKind::Snapshot && rpc.to == server && rpc.index >= Some(index)
+    };
+    if !is_active_later
+        || analysis.rpcs.iter().any(delivers_entry_in_snapshot)
+        || applies().any(|apply| find_mismatched_start(analysis, apply).is_some())
+    {
+        return None;
+    }
+
+    let has_any_apply = commands.iter().any(CommandEvent::is_applied);
+    let summary = format!("missing apply. Server {server} never applied committed entry {index}.");
+    let rule = "a server applies every entry up to commitIndex (Figure 2, All Servers)";
+    let symptom = if has_any_apply {
+        "it had not applied the entry"
+    } else {
+        "no server had applied anything"
+    };
+    let diagnosis = Diagnosis::new(summary, rule)
+        .help_if(
+            has_any_apply && cause.handled_rpc.is_some(),
+            "advance commitIndex on every AppendEntries that you accept, even a heartbeat",
+        )
+        .help_if(
+            has_any_apply,
+            "wake the applier whenever commitIndex advances, and check its condition under the \
+             lock that it waits with",
+        )
+        .help_if(
+            !has_any_apply,
+            "send each committed entry on the apply channel, with `command_valid` set to true",
+        )
+        .with_cause(cause)
+        .note(format!("{symptom} by {}", format_time(analysis.end)));
+    Some(diagnosis)
+}
+
+/// Returns the first event that shows that an incarnation of `server` had the command at `index`
+/// and knew that it was committed.
+fn find_proof_of_known_commit(
+    analysis: &Analysis<'_>,
+    server: usize,
+    incarnation: usize,
+    index: u64,
+) -> Option<Event> {
+    // The entry must be a command. Applying a new leader's no-op entry is not recorded.
+    let commands: Vec<&CommandEvent> = analysis
+        .servers
+        .marks
+        .iter()
+        .filter(|event| event.index == index)
+        .collect();
+    let commits_command = |rpc: &RaftRpc| {
+        rpc.commit >= Some(index)
+            && commands.iter().any(|event| match event.step {
+                CommandStage::Applied => true,
+                CommandStage::Started(term) => analysis.sender_entry_term(rpc, index) == Some(term),
+            })
+    };
+    let appends = || {
+        analysis
+            .rpcs
+            .iter()
+            .filter(|rpc| rpc.kind == RpcKind::Append)
+    };
+    let handled_appends = || {
+        appends().filter(|rpc| rpc.to == server && rpc.receiver_incarnation == Some(incarnation))
+    };
+
+    let mut first_confirmed_by_term = BTreeMap::new();
+    for rpc in handled_appends().filter(|rpc| rpc.confirmed_index() >= Some(index)) {
+        first_confirmed_by_term
+            .entry(rpc.term)
+            .or_insert(rpc.answered);
+    }
+    let as_follower = handled_appends().find(|rpc| {
+        rpc.is_accepted()
+            && commits_command(rpc)
+            && first_confirmed_by_term
+                .get(&rpc.term)
+                .is_some_and(|since| *since <= rpc.answered)
+    });
+    let as_leader = appends().find(|rpc| {
+        rpc.from == server && rpc.sender_incarnation == Some(incarnation) && commits_command(rpc)
+    });
+
+    let description =
+        format!("server {server} had entry {index} and could tell that it was committed");
+    let events = [
+        as_follower.map(|rpc| rpc.reply_event(description.clone())),
+        as_leader.map(|rpc| rpc.request_event(description.clone())),
+    ];
+    let earliest = events.into_iter().flatten().min_by_key(|event| event.at)?;
+    Some(earliest.with_index(index))
+}
+
+/// If the command in `apply` was applied at an index that no call of `start` returned for it,
+/// returns the first of those calls.
+fn find_mismatched_start<'a>(
+    analysis: &'a Analysis<'_>,
+    apply: &CommandEvent,
+) -> Option<&'a CommandEvent> {
+    let commands = analysis.servers.marks.iter();
+    let mut starts = commands.filter(|event| !event.is_applied() && event.command == apply.command);
+    let first = starts.next()?;
+    let is_mismatch = first.index != apply.index && starts.all(|start| start.index != apply.index);
+    is_mismatch.then_some(first)
+}
+
+/// Finds a command that was applied at a different index than the one that `start` returned.
+pub(super) fn find_wrong_start_index(analysis: &Analysis<'_>) -> Option<Diagnosis> {
+    let commands = &analysis.servers.marks;
+    if commands.dropped() > 0 {
+        return None;
+    }
+    // A call of `start` is recorded when it returns, unless its server has crashed by then. All
+    // calls are therefore known only for commands that were applied well before the first crash.
+    let first_crash = analysis.servers.lives.iter().find(|event| !event.is_up);
+    let cutoff = first_crash.map_or(analysis.end, |crash| crash.at.min(analysis.end));
+    let mut applies = commands
+        .iter()
+        .filter(|event| event.is_applied() && event.at + MAX_REACTION_TIME <= cutoff);
+    applies.find_map(|apply| {
+        let start = find_mismatched_start(analysis, apply)?;
+        // If the command was also started on another leader or in another term, an entry may
+        // simply have been lost.
+        let is_competing_start = |other: &CommandEvent| {
+            !other.is_applied()
+                && other.command == apply.command
+                && (other.server, other.step) != (start.server, start.step)
+        };
+        if commands.iter().any(is_competing_start) {
+            return None;
+        }
+        let summary = format!(
+            "wrong index. Server {} returned an index from `start` that was not the entry's.",
+            start.server
+        );
+        let rule = "`start` returns the entry's log index, and the first index is 1 (Figure 2, \
+                    State)";
+        let cause = format!(
+            "start({}) on server {} returned index {}",
+            apply.command, start.server, start.index
+        );
+        let evidence = format!(
+            "server {} applied this command at index {}",
+            apply.server, apply.index
+        );
+        let diagnosis = Diagnosis::new(summary, rule)
+            .with_cause(Event::for_command(start, cause))
+            .with_evidence(Event::for_command(apply, evidence))
+            .help(
+                "choose the index and append the entry under one lock, and use the same \
+                   numbering for `command_index`",
+            );
+        Some(diagnosis)
+    })
+}

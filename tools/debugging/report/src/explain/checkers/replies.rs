@@ -1,0 +1,117 @@
+//! A checker for handlers that reply before their own entries are applied.
+//!
+//! An early reply alone is no bug. A server may answer a get from a lease, and a write as soon as
+//! it is committed. So only a reply that led to a wrong result is reported.
+
+use super::operation_queries::OperationRequests;
+use super::service_evidence::{
+    OWN_ENTRY_RULE, REPLAYED_ENTRY_HELP, arrival_event, handler_that_reported_success,
+    server_reply_event,
+};
+use crate::analysis::diagnosis::{Diagnosis, Layer};
+use crate::analysis::event::Event;
+use crate::explain::handling::HandlerRun;
+use crate::explain::service_analysis::ServiceAnalysis;
+use record::HistoryEntry;
+
+const OWN_RESULT_HELP: &str = "before a handler accepts a result, check that the applied command \
+                               has the client ID and sequence number of its request";
+
+/// Finds a wrong get, or a write that such a get missed, whose handler reported success although
+/// its server had not applied the request's entry.
+pub(super) fn find_reply_before_own_entry(analysis: &ServiceAnalysis<'_, '_>) -> Option<Diagnosis> {
+    // Unless the applied logs are known to agree, the recording may have missed the entry's apply.
+    if !analysis.applied_logs().are_known_identical() {
+        return None;
+    }
+    analysis.wrong_gets().find_map(|get| {
+        check_missed_write_was_applied(analysis, &get)
+            .or_else(|| check_get_was_applied(analysis, &get))
+    })
+}
+
+/// Returns a diagnosis if the server answered `get` before it had applied the get's own entry.
+fn check_get_was_applied(
+    analysis: &ServiceAnalysis<'_, '_>,
+    get: &OperationRequests<'_>,
+) -> Option<Diagnosis> {
+    let handler = handler_that_reported_success(get)?;
+    let log_command_digest = get.final_request()?.log_command_digest?;
+    let logs = analysis.applied_logs();
+    let applied = logs
+        .commands_applied_by(handler.server)
+        .find(|command| command.digest == log_command_digest);
+    // The entry may have been applied as part of a snapshot.
+    let mut restores =
+        logs.snapshots_restored_by(handler.server, get.operation.call.at, handler.answered);
+    if applied.is_some_and(|applied| applied.at <= handler.answered) || restores.next().is_some() {
+        return None;
+    }
+    let diagnosis = diagnose_early_reply(analysis, get.operation, &handler, "Get");
+    Some(match applied {
+        Some(applied) => {
+            diagnosis.with_evidence(Event::for_service(applied, "applied the Get's entry"))
+        }
+        None => diagnosis.note("the server added the Get to its log, but never applied it".into()),
+    })
+}
+
+/// Returns a diagnosis if `get` missed a write that was acknowledged, but that no server ever
+/// applied. The server that answered `get` must have applied newer commands.
+fn check_missed_write_was_applied(
+    analysis: &ServiceAnalysis<'_, '_>,
+    get: &OperationRequests<'_>,
+) -> Option<Diagnosis> {
+    let missed = analysis.missed_write(get.operation)?;
+    let write = analysis.operation_with_requests(missed);
+    let handler = handler_that_reported_success(&write)?;
+    let reader = handler_that_reported_success(get)?;
+    let commands = analysis.all_command_digests_of_write(missed);
+    let logs = analysis.applied_logs();
+    // A command that no recorded RPC carried may be another copy of the write.
+    let may_be_applied = (0..analysis.servers.count)
+        .flat_map(|server| logs.commands_applied_by(server))
+        .filter(|command| command.at >= missed.call.at)
+        .any(|command| commands.contains(&command.digest) || logs.first_sent(command).is_none());
+    let has_moved_on = logs.commands_applied_by(reader.server).any(|command| {
+        command.at <= reader.answered && logs.first_sent(command) > Some(get.operation.call.at)
+    });
+    if commands.is_empty() || may_be_applied || !has_moved_on {
+        return None;
+    }
+    let diagnosis = diagnose_early_reply(analysis, missed, &handler, "write")
+        .with_context(Some(server_reply_event(analysis, &reader, get.operation)))
+        .note("the write was added to a log, but no server ever applied it".into());
+    Some(diagnosis)
+}
+
+/// Explains that `handler` replied too soon. `noun` names the kind of its `operation`.
+fn diagnose_early_reply(
+    analysis: &ServiceAnalysis<'_, '_>,
+    operation: &HistoryEntry,
+    handler: &HandlerRun,
+    noun: &str,
+) -> Diagnosis {
+    let server = handler.server;
+    let other = analysis
+        .applied_logs()
+        .commands_applied_by(server)
+        .filter(|command| (handler.arrived..=handler.answered).contains(&command.at))
+        .last();
+    let restart = analysis.restart_event_if_replaying(handler);
+    let summary =
+        format!("early reply. Server {server} answered a {noun} before it applied its entry.");
+    Diagnosis::new(summary, OWN_ENTRY_RULE)
+        .with_cause(server_reply_event(analysis, handler, operation))
+        .with_context(Some(arrival_event(operation, server, handler.arrived)))
+        .with_context(other.map(|other| Event::for_service(other, "applied another command")))
+        .help_if(restart.is_some(), REPLAYED_ENTRY_HELP)
+        .help_if(other.is_some(), OWN_RESULT_HELP)
+        .help_if(
+            other.is_none(),
+            "report success only once the entry has arrived on the apply channel, and not after a \
+             timeout or a snapshot",
+        )
+        .with_context(restart)
+        .blame_service(analysis, Layer::Server)
+}

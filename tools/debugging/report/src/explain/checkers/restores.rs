@@ -1,0 +1,180 @@
+//! Checkers for a snapshot that Raft acknowledged, but that the service never restored.
+
+use super::service_evidence::{EITHER_LAYER_NOTE, STATE_MACHINE_RULE, is_stuck_since};
+use crate::analysis::diagnosis::Diagnosis;
+use crate::analysis::event::{Event, format_time};
+use crate::analysis::raft_rpc::{RaftRpc, RpcKind};
+use crate::explain::applied_logs::{Origin, OutOfOrderApply};
+use crate::explain::service_analysis::ServiceAnalysis;
+use record::{HistoryEntry, ServiceEvent};
+use std::time::Duration;
+
+const RESTORE_RULE: &str =
+    "a follower resets its state machine from a snapshot that it installs (Figure 13, step 8)";
+
+/// Finds a service that skipped the entries in an acknowledged snapshot without restoring it.
+pub(super) fn find_skipped_snapshot(analysis: &ServiceAnalysis<'_, '_>) -> Option<Diagnosis> {
+    let OutOfOrderApply {
+        origin,
+        last_applied,
+        command,
+        index,
+    } = analysis.applied_logs().first_out_of_order_apply?;
+    let server = command.server;
+    let started = analysis.incarnation_start_time(server, command.at)?;
+    let snapshot = acknowledged_snapshots(analysis, server, started).rfind(|rpc| {
+        rpc.has_arrived_by(command.at) && rpc.index > Some(last_applied) && rpc.index < Some(index)
+    })?;
+    let logs = analysis.applied_logs();
+    let mut restores = logs.snapshots_restored_by(server, snapshot.arrived?, analysis.end);
+    // A snapshot that is restored after later entries is in the wrong order instead.
+    if restores
+        .any(|restored| analysis.incarnation_start_time(server, restored.at) == Some(started))
+    {
+        return None;
+    }
+    let state = match origin {
+        Origin::Start => "with an empty state".to_string(),
+        _ => format!("to its state after entry {last_applied}"),
+    };
+    let action = format!("applied entry {index} {state}");
+    let diagnosis = diagnose_unrestored_snapshot(snapshot)
+        .with_evidence(Event::for_service(command, &action).with_index(index));
+    Some(diagnosis)
+}
+
+/// Explains that a server skipped `write`. It applied the later command `next` without having
+/// applied the write or restored a snapshot.
+pub(super) fn diagnose_skipped_write(
+    analysis: &ServiceAnalysis<'_, '_>,
+    write: &HistoryEntry,
+    next: &ServiceEvent,
+) -> Diagnosis {
+    let server = next.server;
+    let started = analysis
+        .incarnation_start_time(server, next.at)
+        .unwrap_or_default();
+    let index = analysis.committed_index(write);
+    let snapshot = acknowledged_snapshots(analysis, server, started)
+        .find(|rpc| rpc.has_arrived_by(next.at) && index.is_some() && rpc.index >= index);
+    let restart = analysis.restart_event(server, write.call.at, next.at);
+    let diagnosis = snapshot
+        .map(diagnose_unrestored_snapshot)
+        .unwrap_or_else(|| {
+            let summary = format!(
+                "skipped entries. Server {server} went past a write's entry without applying it."
+            );
+            Diagnosis::new(summary, STATE_MACHINE_RULE)
+            .note(EITHER_LAYER_NOTE.to_string())
+            .help_if(
+                restart.is_some(),
+                "after a restart, the service must get the snapshot and every later entry again",
+            )
+            .help("check that Raft sends each entry on the apply channel once, in order")
+        });
+    diagnosis
+        .with_evidence(Event::for_service(
+            next,
+            "applied a command that is newer than the write",
+        ))
+        .with_context(restart)
+}
+
+/// Finds a key/value server that stopped applying commands after its Raft server acknowledged a
+/// snapshot, and that has a request waiting.
+pub(super) fn find_stall_after_snapshot(analysis: &ServiceAnalysis<'_, '_>) -> Option<Diagnosis> {
+    let logs = analysis.applied_logs();
+    if !logs.are_snapshots_visible {
+        return None;
+    }
+    analysis
+        .related_operations_where(|operation| operation.ret.is_none())
+        .find_map(|pending| {
+            let mut accepted = analysis.rpcs.iter().filter(|rpc| rpc.is_accepted());
+            let server = accepted.rfind(|rpc| rpc.is_from_leader())?.from;
+            let started = analysis.incarnation_start_time(server, analysis.end)?;
+            let last_command = logs
+                .commands_applied_by(server)
+                .last()
+                .filter(|c| c.at >= started);
+            let since = last_command.map_or(started, |command| command.at);
+            let last_applied = last_command.map_or(Some(0), |c| logs.highest_index(c))?;
+            if logs
+                .snapshots_restored_by(server, since, analysis.end)
+                .count()
+                > 0
+            {
+                return None;
+            }
+            let snapshot = acknowledged_snapshots(analysis, server, since)
+                .find(|rpc| rpc.index > Some(last_applied))?;
+            let commit = find_commit_of_new_command(analysis, server, snapshot.answered?)?;
+            let is_waiting_here = pending
+                .requests
+                .iter()
+                .any(|request| request.server == Some(server) && request.arrived > Some(since));
+            if !is_waiting_here || !is_stuck_since(analysis, &pending.operation.call, commit.sent) {
+                return None;
+            }
+            let description = format!(
+                "server {server} was the leader, and had committed entry {}",
+                commit.commit?
+            );
+            let diagnosis = diagnose_unrestored_snapshot(snapshot)
+                .with_evidence(commit.request_event(description))
+                .note(format!(
+                    "by {}, its service had decoded neither that snapshot nor any later entry",
+                    format_time(analysis.end)
+                ))
+                .help("check that neither Raft's applier nor the service's apply loop is blocked");
+            Some(diagnosis)
+        })
+}
+
+/// Returns a request in which `leader` announced that it had committed a command that it created
+/// after `since`.
+fn find_commit_of_new_command<'a>(
+    analysis: &'a ServiceAnalysis<'_, '_>,
+    leader: usize,
+    since: Duration,
+) -> Option<&'a RaftRpc> {
+    let requests = || {
+        let rpcs = analysis.rpcs.iter();
+        rpcs.filter(move |rpc| rpc.from == leader && rpc.sent > since)
+    };
+    let term = requests().rfind(|rpc| rpc.kind == RpcKind::Append)?.term;
+    let (index, _) = requests()
+        .flat_map(RaftRpc::indexed_entries)
+        .find(|(_, entry)| entry.term == term && !entry.command.is_empty())?;
+    requests().find(|rpc| rpc.term == term && rpc.commit >= Some(index))
+}
+
+/// Iterates over the InstallSnapshot RPCs that reached `server` after `since` and were not
+/// rejected. RPCs that may carry only a chunk of a snapshot are left out.
+fn acknowledged_snapshots<'a>(
+    analysis: &'a ServiceAnalysis<'_, '_>,
+    server: usize,
+    since: Duration,
+) -> impl DoubleEndedIterator<Item = &'a RaftRpc> {
+    analysis.rpcs.iter().filter(move |rpc| {
+        rpc.is_snapshot_for(server)
+            && !rpc.is_snapshot_chunk
+            && rpc.arrived >= Some(since)
+            && rpc.index.is_some()
+            && rpc.receiver_incarnation.is_some()
+            && rpc.is_granted != Some(false)
+            && rpc.reply_term.is_none_or(|term| Some(term) <= rpc.term)
+    })
+}
+
+fn diagnose_unrestored_snapshot(snapshot: &RaftRpc) -> Diagnosis {
+    let summary = format!(
+        "snapshot not restored. Server {} acknowledged a snapshot that its service never decoded.",
+        snapshot.to
+    );
+    Diagnosis::new(summary, RESTORE_RULE)
+        .with_cause(snapshot.snapshot_event())
+        .note("either Raft did not deliver the snapshot, or the service ignored it".to_string())
+        .help("after InstallSnapshot, send the snapshot on the apply channel before later entries")
+        .help("in the apply loop, restore every snapshot that is newer than the service's state")
+}

@@ -1,0 +1,148 @@
+//! The events, rules and advice that the checkers of the key/value service share.
+
+use super::operation_queries::OperationRequests;
+use crate::analysis::diagnosis::{Diagnosis, Layer};
+use crate::analysis::event::{Anchor, Event};
+use crate::explain::applied_logs::find_snapshot_source;
+use crate::explain::client_requests::return_time;
+use crate::explain::handling::HandlerRun;
+use crate::explain::service_analysis::ServiceAnalysis;
+use record::{Focus, HistoryEntry, Invocation, OpKind, ServiceEvent};
+use std::time::Duration;
+
+/// How long an operation must have waited to count as stuck. The hunt allows it 5 s.
+const MIN_STUCK_OPERATION_TIME: Duration = Duration::from_secs(4);
+
+pub(super) const FRESH_READ_RULE: &str =
+    "a Get reflects every write that completed before it was called (section 8)";
+
+pub(super) const SNAPSHOT_CONTENTS_HELP: &str = "a snapshot must hold the values and the duplicate \
+    table exactly as of its last index, and restoring it must replace both";
+
+pub(super) const READ_THROUGH_LOG_HELP: &str =
+    "send Gets through the log, and reply only when the Get's own entry is applied";
+
+pub(super) const STATE_MACHINE_RULE: &str =
+    "a server's state is the result of applying each committed entry once, in order (section 5.3)";
+
+pub(super) const OWN_ENTRY_RULE: &str =
+    "a server replies only after it has applied the request's own entry (section 5.3)";
+
+pub(super) const REPLAYED_ENTRY_HELP: &str =
+    "an entry that is applied again after a restart must not answer a new request";
+
+pub(super) const EITHER_LAYER_NOTE: &str =
+    "this run does not clear Raft, so either Raft or the key/value service may be at fault";
+
+impl Diagnosis {
+    /// Blames `layer`, which is a part of the service, if the run rules out a bug in Raft.
+    /// Otherwise, adds a note that either Raft or the service may be at fault.
+    pub(super) fn blame_service(
+        self,
+        analysis: &ServiceAnalysis<'_, '_>,
+        layer: Layer,
+    ) -> Diagnosis {
+        if analysis.is_raft_verified() {
+            return self.with_layer(Some(layer));
+        }
+        self.note(EITHER_LAYER_NOTE.to_string())
+    }
+}
+
+impl ServiceAnalysis<'_, '_> {
+    /// Whether the run rules out a bug in Raft: all RPCs between servers could be checked, and all
+    /// servers applied the same log. This assumes that the safety checkers found nothing, which is
+    /// true whenever the service's checkers run.
+    pub(super) fn is_raft_verified(&self) -> bool {
+        self.is_complete && self.applied_logs().are_known_identical()
+    }
+
+    /// Returns the last restart of the server that ran `handler`, if the server was still
+    /// reapplying commands from before that restart while the handler ran.
+    pub(super) fn restart_event_if_replaying(&self, handler: &HandlerRun) -> Option<Event> {
+        let restart = self.restart_event(handler.server, Duration::ZERO, handler.arrived)?;
+        let logs = self.applied_logs();
+        let is_replaying = logs.commands_applied_by(handler.server).any(|command| {
+            (handler.arrived..=handler.answered).contains(&command.at)
+                && logs.first_sent(command).is_some_and(|at| at < restart.at)
+        });
+        is_replaying.then_some(restart)
+    }
+}
+
+/// Creates an event in which the client of `operation` performs `action`.
+pub(super) fn client_event(at: Duration, operation: &HistoryEntry, action: &str) -> Event {
+    let description = format!("{} {action}", operation.call.who);
+    Event::new(
+        at,
+        Anchor::Focus(Focus::Operation(operation.id)),
+        description,
+    )
+}
+
+/// Creates the event for a server's reply to `operation`.
+pub(super) fn server_reply_event(
+    analysis: &ServiceAnalysis<'_, '_>,
+    handler: &HandlerRun,
+    operation: &HistoryEntry,
+) -> Event {
+    let what = &operation.call.what;
+    let action = match (what, operation.returned_value()) {
+        (OpKind::Get(_), Some(value)) => format!("answered {what} with {value}"),
+        _ => format!("acknowledged {what}"),
+    };
+    handler.reply_event(analysis.role_changes(), &action)
+}
+
+/// Creates the event in which `write` returned to its client.
+pub(super) fn completion_event(write: &HistoryEntry) -> Option<Event> {
+    Some(client_event(
+        return_time(write)?,
+        write,
+        &format!("completed {}", write.call.what),
+    ))
+}
+
+/// Returns the handler run that completed an operation, if its reply is known to report success.
+pub(super) fn handler_that_reported_success(
+    operation: &OperationRequests<'_>,
+) -> Option<HandlerRun> {
+    let request = operation
+        .final_request()
+        .filter(|request| request.is_success == Some(true))?;
+    HandlerRun::from_request(request)
+}
+
+/// Whether a pending operation has been blocked since `since` for long enough to explain the
+/// failure. It must have been blocked for at least half of its duration, because a correct handler
+/// may wait a few seconds before it times out.
+pub(super) fn is_stuck_since(
+    analysis: &ServiceAnalysis<'_, '_>,
+    call: &Invocation,
+    since: Duration,
+) -> bool {
+    let blocked_time = analysis.end.saturating_sub(since);
+    let total_time = analysis.end.saturating_sub(call.at);
+    blocked_time >= MIN_STUCK_OPERATION_TIME && 2 * blocked_time >= total_time
+}
+
+/// Creates the event in which a request for `operation` reached `server`.
+pub(super) fn arrival_event(operation: &HistoryEntry, server: usize, at: Duration) -> Event {
+    let Invocation { who, what, .. } = &operation.call;
+    let description = format!("{what} from {who} reached server {server}");
+    Event::new(at, Anchor::Message(server), description)
+}
+
+/// Returns the events in which a snapshot was encoded and then `restored`, as far as they are
+/// known.
+pub(super) fn snapshot_events(
+    analysis: &ServiceAnalysis<'_, '_>,
+    restored: Option<&ServiceEvent>,
+) -> impl Iterator<Item = Event> + use<> {
+    let taken = restored.and_then(|restored| find_snapshot_source(analysis, restored));
+    let events = [
+        taken.map(|event| Event::for_service(event, "encoded a snapshot")),
+        restored.map(|event| Event::for_service(event, "restored a snapshot")),
+    ];
+    events.into_iter().flatten()
+}
