@@ -44,10 +44,10 @@ enum InvalidValue {
 }
 
 /// The values that turn a flag on. They are case-insensitive.
-const TRUTHY_VALUES: [&str; 4] = ["1", "true", "yes", "on"];
+const TRUTHY_VALUES: [&str; 5] = ["1", "true", "yes", "y", "on"];
 
 /// The values that turn any variable off. They are case-insensitive.
-const FALSY_VALUES: [&str; 4] = ["0", "false", "no", "off"];
+const FALSY_VALUES: [&str; 5] = ["0", "false", "no", "n", "off"];
 
 /// All `LAB_*` variables, in the order in which `docs/variables.md` lists them.
 ///
@@ -416,4 +416,18 @@ pub fn strategy_from_env() -> Result<sim::Strategy> {
 pub(crate) fn non_empty_var(name: &str) -> Option<String> {
     let value = std::env::var_os(name).filter(|value| !value.is_empty())?;
     Some(value.to_string_lossy().into_owned())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn flags_accept_y_and_n_in_either_case() {
+        for (value, is_on) in [("y", true), ("Y", true), ("n", false), ("N", false)] {
+            let values = BTreeMap::from([("LAB_STRICT".to_string(), value.to_string())]);
+            let (environment, _) = parse_settings(&values).unwrap();
+            assert_eq!(environment.options.is_strict, is_on, "{value}");
+        }
+    }
 }
