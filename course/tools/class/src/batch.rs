@@ -1,33 +1,33 @@
 //! Grades a class from start to finish. The tables are up to date whenever the run is interrupted,
 //! and the next run resumes from there.
 
-use crate::autolab_export::AutolabGradeExport;
-use crate::autolab_import::AutolabImport;
 use crate::cli::Arguments;
 use crate::configuration::Configuration;
-use crate::console::{Console, format_changes};
-use crate::corrections::{ClassData, CorrectionSemantics, Corrections};
-use crate::corrections_table::{CORRECTIONS_FILE, CorrectionsTable};
-use crate::grade_book::GradeBook;
-use crate::grade_history::GradeHistory;
-use crate::grades::{Grade, GradingScheme, Status};
+use crate::grading::grades::{Grade, GradingScheme, Status};
+use crate::grading::shutdown::Shutdown;
+use crate::grading::test_runs::StoredTestResults;
+use crate::grading::workers::{Grader, GradingJob};
+use crate::import::autolab_export::AutolabGradeExport;
+use crate::import::grade_book::GradeBook;
+use crate::import::matching::Class;
+use crate::import::roster::Roster;
 use crate::intake::{CollectedUploads, IntakeOptions};
-use crate::journal::Journal;
-use crate::ledger::Ledger;
-use crate::ledger_view::{self, abbreviate_names};
-use crate::legacy_folder::LegacyLedger;
-use crate::matching::Class;
-use crate::output::OutputWriter;
-use crate::question::Question;
-use crate::results_folder::{
+use crate::ledger::corrections::{ClassData, CorrectionSemantics, Corrections};
+use crate::ledger::corrections_table::{CORRECTIONS_FILE, CorrectionsTable};
+use crate::ledger::journal::Journal;
+use crate::ledger::question::Question;
+use crate::ledger::records::Ledger;
+use crate::ledger::view::{self, abbreviate_names};
+use crate::model::submission::file_name;
+use crate::results::autolab_import::AutolabImport;
+use crate::results::console::{Console, format_changes};
+use crate::results::folder::{
     LEDGER_FILE, MOODLE_FEEDBACK_FILE, REPORT_FILE, ResultsFolder, WORKBOOK_FILE,
 };
-use crate::roster::Roster;
-use crate::shutdown::Shutdown;
-use crate::submission::file_name;
-use crate::table_writer::{spreadsheet_table, to_aligned_text, to_csv};
-use crate::test_runs::StoredTestResults;
-use crate::workers::{Grader, GradingJob};
+use crate::results::grade_history::GradeHistory;
+use crate::results::legacy_folder::LegacyLedger;
+use crate::results::output::OutputWriter;
+use crate::tables::writer::{spreadsheet_table, to_aligned_text, to_csv};
 use anyhow::{Result, bail, ensure};
 use grade::Options;
 use grade::lab::Lab;
@@ -89,10 +89,8 @@ pub fn run(
     shutdown.check()?;
     let table = update_corrections(arguments, results.as_ref(), &data, &mut journal)?;
     let ledger = build_ledger(&table, &data, grade_book.as_ref(), lab, &mut journal)?;
-    let ledger_table = ledger_view::format_table(&ledger, &policy);
-    console.print(&ledger_view::format_summary(
-        &ledger, &found, folder, &policy,
-    ))?;
+    let ledger_table = view::format_table(&ledger, &policy);
+    console.print(&view::format_summary(&ledger, &found, folder, &policy))?;
     if let Some(results) = &results {
         results.save_settings(&settings)?;
         results.save_journal(&journal)?;
@@ -107,10 +105,10 @@ pub fn run(
         }
         console.print(&format!("\n{}", to_aligned_text(&ledger_table)))?;
     }
-    console.print(&ledger_view::format_questions(&ledger))?;
+    console.print(&view::format_questions(&ledger))?;
     let Some(results) = results.as_ref().filter(|_| !arguments.list) else {
         let edits = results.iter().flat_map(ResultsFolder::list_discarded_edits);
-        return console.print(&ledger_view::format_notices(&ledger, edits.collect()));
+        return console.print(&view::format_notices(&ledger, edits.collect()));
     };
 
     let solutions = read_solutions(&ledger, lab)?;
@@ -450,9 +448,9 @@ fn print_final_report(
     if arguments.share.is_none() {
         GradeHistory::save(results, &grades)?;
     }
-    console.print(&ledger_view::format_questions(output.ledger))?;
+    console.print(&view::format_questions(output.ledger))?;
     let edits = output.results.list_discarded_edits();
-    console.print(&ledger_view::format_notices(output.ledger, edits))?;
+    console.print(&view::format_notices(output.ledger, edits))?;
 
     let has_failed = |grade: &&Grade| grade.status == Status::GraderFailed;
     let failure_count = grades.iter().filter(has_failed).count();

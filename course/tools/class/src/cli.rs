@@ -1,6 +1,6 @@
 //! The command line of `grade folder`.
 
-use crate::lateness::parse_deadline;
+use crate::model::lateness::parse_deadline;
 use clap::{Parser, ValueEnum};
 use jiff::tz::TimeZone;
 use std::ffi::OsString;

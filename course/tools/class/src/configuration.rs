@@ -1,10 +1,10 @@
 //! The options for one run, from the command line and from the results folder.
 
 use crate::cli::{Arguments, SettingName};
-use crate::console::{Console, format_changes};
-use crate::journal::Journal;
-use crate::legacy_folder;
-use crate::results_folder::ResultsFolder;
+use crate::ledger::journal::Journal;
+use crate::results::console::{Console, format_changes};
+use crate::results::folder::ResultsFolder;
+use crate::results::legacy_folder;
 use crate::settings::Settings;
 use anyhow::{Result, ensure};
 use clap::Parser;

@@ -2,12 +2,12 @@
 //! the uploads that earlier runs saw, and those that only the export's metadata or the roster
 //! mentions.
 
-use crate::discover::{DiscoveredFiles, find_submissions};
-use crate::journal::Journal;
-use crate::legacy_folder::LegacyLedger;
-use crate::matching::Class;
-use crate::roster::Roster;
-use crate::roster_uploads;
+use crate::import::discover::{DiscoveredFiles, find_submissions};
+use crate::import::matching::Class;
+use crate::import::roster::Roster;
+use crate::ledger::journal::Journal;
+use crate::ledger::roster_uploads;
+use crate::results::legacy_folder::LegacyLedger;
 use anyhow::{Result, ensure};
 use grade::lab::Lab;
 use jiff::tz::TimeZone;

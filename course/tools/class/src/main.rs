@@ -1,14 +1,15 @@
 //! `grade folder`, which grades a whole class.
 //!
-//! A run has four stages, which [`batch`] connects:
+//! The code has layers, and each one imports only from those that are listed before it:
 //!
-//! 1. The [`intake`] collects every upload from a course system's export and from the [`journal`]
-//!    of earlier runs. It never chooses among them.
-//! 2. The [`ledger`] records who made each one and how late it is, and [`choice`] decides which one
-//!    counts. They apply the instructor's [`corrections`], and ask a question instead of guessing.
-//! 3. The [`workers`] run the tests on each submission that counts and has no stored result.
-//! 4. [`grades`] computes each grade from the test results, the ledger and the [`settings`], and
-//!    [`output`] writes the tables and the feedback.
+//! 1. [`tables`] reads and writes CSV files and workbooks.
+//! 2. [`model`] describes an upload.
+//! 3. [`import`] finds every upload in a course system's export. It never chooses among them.
+//! 4. [`ledger`] records who made each upload, how late it is, and whether it counts.
+//! 5. [`cli`] and [`settings`] hold the instructor's options.
+//! 6. [`grading`] runs the tests, stores their results, and computes the grades.
+//! 7. [`results`] writes the tables, the feedback and the report.
+//! 8. [`intake`], [`configuration`] and [`batch`] connect the layers into a run.
 //!
 //! The modules share these terms:
 //!
@@ -22,69 +23,24 @@
 //! - A *run* is one invocation of `grade folder`. A results folder numbers its runs from 1.
 #![forbid(unsafe_code)]
 
-mod attempt;
-mod autolab_export;
-mod autolab_import;
-mod autolab_problems;
-mod autolab_table;
 mod batch;
-mod choice;
 mod cli;
-mod columns;
 mod configuration;
-mod console;
-mod correction_values;
-mod corrections;
-mod corrections_table;
-mod discover;
-mod edits;
-mod export_archive;
-mod export_metadata;
-mod failure_summary;
-mod feedback;
-mod git;
-mod grade_book;
-mod grade_history;
-mod grader_process;
-mod grades;
-mod identifier;
-mod ilias;
+mod grading;
+mod import;
 mod intake;
-mod journal;
-mod late_findings;
-mod lateness;
 mod ledger;
-mod ledger_view;
-mod legacy_folder;
-mod legacy_results;
-mod lms;
-mod matching;
-mod moodle;
-mod output;
-mod ownership;
-mod question;
-mod report;
-mod results_folder;
-mod roster;
-mod roster_uploads;
-mod score_export;
+mod model;
+mod results;
 mod settings;
-mod shutdown;
-mod spreadsheet_date;
-mod stable_hash;
-mod submission;
-mod table_reader;
-mod table_writer;
-mod test_runs;
+mod tables;
 #[cfg(test)]
 mod tests;
-mod versions;
-mod workers;
 
 use anyhow::Result;
 use clap::Parser;
-use console::Console;
-use shutdown::Shutdown;
+use grading::shutdown::Shutdown;
+use results::console::Console;
 use std::env;
 use std::io::{self, Write};
 use std::process::ExitCode;

@@ -1,7 +1,7 @@
 //! The settings that turn test results into grades. The results folder remembers them.
 
 use crate::cli::{Arguments, SettingName};
-use crate::lateness::{LatePolicy, parse_deadline};
+use crate::model::lateness::{LatePolicy, parse_deadline};
 use anyhow::{Context, Result, ensure};
 use jiff::tz::TimeZone;
 use serde::{Deserialize, Serialize};

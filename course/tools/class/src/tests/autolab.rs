@@ -2,7 +2,7 @@
 
 use super::autolab_model::Assessment;
 use super::{TestClass, assert_contains};
-use crate::lateness::{days_late, parse_deadline};
+use crate::model::lateness::{days_late, parse_deadline};
 use grade::lab::Part;
 use jiff::SignedDuration;
 use jiff::tz::TimeZone;

@@ -12,8 +12,8 @@ mod instructor;
 mod world;
 
 use super::TestClass;
-use crate::lms::COURSE_SYSTEMS;
-use crate::results_folder::ResultsFolder;
+use crate::model::lms::COURSE_SYSTEMS;
+use crate::results::folder::ResultsFolder;
 use clap::Parser;
 use downloads::Downloader;
 use grade::Options;

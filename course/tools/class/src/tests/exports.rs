@@ -2,7 +2,7 @@
 
 use super::{TWO_STUDENT_ROSTER, TestClass, assert_contains};
 use crate::cli::Arguments;
-use crate::lms::{COLLECTED_BY_HAND, COURSE_SYSTEMS};
+use crate::model::lms::{COLLECTED_BY_HAND, COURSE_SYSTEMS};
 use clap::CommandFactory;
 use std::fs;
 

@@ -1,7 +1,7 @@
 //! Graders that fail, runs that are interrupted, and jobs that run at the same time.
 
 use super::{TestClass, assert_contains};
-use crate::shutdown::Shutdown;
+use crate::grading::shutdown::Shutdown;
 use signal_hook::consts::SIGINT;
 use std::fs;
 use std::io::{self, ErrorKind, Write};

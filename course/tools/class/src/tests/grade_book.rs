@@ -1,9 +1,9 @@
 //! Reading rosters, and writing the grade book and the feedback.
 
 use super::{TWO_STUDENT_ROSTER, TestClass, assert_contains};
-use crate::grade_book::GradeBook;
-use crate::roster::Roster;
-use crate::table_reader::parse_table;
+use crate::import::grade_book::GradeBook;
+use crate::import::roster::Roster;
+use crate::tables::reader::parse_table;
 use std::fs::File;
 use std::io::read_to_string;
 use zip::ZipArchive;

@@ -1,7 +1,7 @@
 //! The late policy, and the sources of lateness.
 
 use super::{TWO_STUDENT_ROSTER, TestClass, assert_contains};
-use crate::lateness::{parse_deadline, parse_time};
+use crate::model::lateness::{parse_deadline, parse_time};
 use jiff::tz::TimeZone;
 
 const LATE_RULE_ARGS: [&str; 3] = ["--due", "2026-12-01 23:59", "--late-rule"];

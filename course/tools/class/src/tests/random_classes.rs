@@ -1,7 +1,7 @@
 //! Generates random classes in the format of every course system.
 
 use super::TestClass;
-use crate::lms::{COLLECTED_BY_HAND, COURSE_SYSTEMS};
+use crate::model::lms::{COLLECTED_BY_HAND, COURSE_SYSTEMS};
 use rand::rngs::SmallRng;
 use rand::seq::{IndexedRandom, SliceRandom};
 use rand::{RngExt, SeedableRng};

@@ -1,10 +1,10 @@
 //! The class report and the score tables.
 
 use super::{LATE_RULE_ARGS, TestClass, assert_contains};
-use crate::failure_summary::FailureCause;
-use crate::grades::{Grade, Status};
-use crate::score_export;
-use crate::table_reader::parse_table;
+use crate::grading::failure_summary::FailureCause;
+use crate::grading::grades::{Grade, Status};
+use crate::results::score_export;
+use crate::tables::reader::parse_table;
 use grade::{GradingResult, REVIEW_MARKER};
 
 /// Returns the grade for one test that failed with this `hint`.

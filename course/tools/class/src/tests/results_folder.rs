@@ -1,8 +1,8 @@
 //! Resuming, remembered settings, shards, and results folders from earlier releases.
 
 use super::{TWO_STUDENT_ROSTER, TestClass, assert_contains};
-use crate::grade_history::GradeHistory;
-use crate::grades::Grade;
+use crate::grading::grades::Grade;
+use crate::results::grade_history::GradeHistory;
 use crate::settings::Settings;
 use std::fs;
 use std::process::Command;

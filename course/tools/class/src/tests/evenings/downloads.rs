@@ -1,7 +1,7 @@
 //! Renders a class as each course system exports it at a given time.
 
 use super::world::{DAY, DEADLINE_UNIX_SECONDS, HOUR, Person, Team, Upload};
-use crate::lms::{self, CourseSystem};
+use crate::model::lms::{self, CourseSystem};
 use crate::tests::{TestClass, create_git_history, pack_raft_source};
 use jiff::Timestamp;
 use rand::RngExt;

@@ -1,6 +1,6 @@
 //! An invented class, and its true grades. Nothing here uses the code under test.
 
-use crate::lms::{self, CourseSystem};
+use crate::model::lms::{self, CourseSystem};
 use rand::RngExt;
 use rand::rngs::SmallRng;
 

@@ -1,0 +1,349 @@
+//! Computes grades. A grade is a pure function of the test results, the student's record in the
+//! ledger, and the settings.
+
+use crate::import::grade_book::GradeBook;
+use crate::ledger::attempt::{Attempt, Decision};
+use crate::ledger::records::StudentRecord;
+use crate::model::lateness::Lateness;
+use crate::settings::Settings;
+use anyhow::{Result, ensure};
+use grade::{GradingResult, LATE_PENALTY_PERCENT_PER_DAY, MAX_LATE_DAYS, Options, Reason};
+
+/// The name that stands in for a test's name in a list of failures, if the submission failed to
+/// build.
+pub const BUILD_STAGE: &str = "the build";
+
+/// How points become a grade.
+pub struct GradingScheme {
+    /// The points for all tests, including extra credit.
+    pub points_with_extra_credit: f64,
+    /// The points for a perfect score without extra credit.
+    pub full_marks: f64,
+    /// The factor that converts points to the grade book's scale.
+    scale: f64,
+    /// The highest grade that the grade book accepts.
+    max_accepted_grade: Option<f64>,
+    /// The maximum grade to enter if a new column is added to the grade book.
+    pub new_column_maximum: f64,
+    has_late_penalty: bool,
+}
+
+impl GradingScheme {
+    pub fn new(
+        options: &Options,
+        settings: &Settings,
+        grade_book: Option<&GradeBook<'_>>,
+    ) -> Result<GradingScheme> {
+        let points_with_extra_credit: f64 =
+            options.selected_tests()?.iter().map(|test| test.1).sum();
+        let full_marks = options.max_regular_points()?;
+        let scale = match (settings.full_marks, settings.out_of) {
+            (Some(max_grade), _) => max_grade / full_marks,
+            (None, Some(max_grade)) => max_grade / points_with_extra_credit,
+            (None, None) => 1.0,
+        };
+        ensure!(
+            scale.is_finite(),
+            "The grades cannot be scaled, because the selected tests have no regular points."
+        );
+        let max_accepted_grade = grade_book
+            .filter(|book| settings.full_marks.is_some() && book.rejects_grades_above_maximum())
+            .and_then(GradeBook::max_grade);
+        let chosen_maximum = settings.full_marks.or(settings.out_of);
+        Ok(GradingScheme {
+            points_with_extra_credit,
+            full_marks,
+            scale,
+            max_accepted_grade,
+            new_column_maximum: chosen_maximum.unwrap_or(points_with_extra_credit),
+            has_late_penalty: settings.late_rule,
+        })
+    }
+
+    /// Returns advice for the instructor if full marks do not equal the grade book's maximum, or if
+    /// the grade book would reject extra credit.
+    pub fn describe_scale_mismatch(&self, grade_book: &GradeBook<'_>) -> Option<String> {
+        let max_grade = grade_book.max_grade()?;
+        let full_grade = self.to_grade(self.full_marks);
+        if full_grade != max_grade && self.full_marks > 0.0 {
+            return Some(format!(
+                "The grade book's maximum is {max_grade}, but full marks earn {full_grade}. To \
+                 scale them, pass --full-marks {max_grade}."
+            ));
+        }
+        let is_rejected = grade_book.rejects_grades_above_maximum()
+            && self.to_grade(self.points_with_extra_credit) > max_grade;
+        is_rejected.then(|| {
+            format!(
+                "Moodle rejects extra credit above the maximum. To cap it, pass --full-marks \
+                 {max_grade}."
+            )
+        })
+    }
+
+    /// Returns a sentence that says how points convert to grades, such as
+    /// "45 points give the grade 90."
+    pub fn describe_scale(&self) -> String {
+        if self.scale == 1.0 && self.max_accepted_grade.is_none() {
+            return "The grades are the points, without scaling.".to_string();
+        }
+        let full_grade = self.to_grade(self.full_marks);
+        let mut text = format!("{} points give the grade {full_grade}", self.full_marks);
+        if self.points_with_extra_credit > self.full_marks {
+            let highest = self.to_grade(self.points_with_extra_credit);
+            text += &format!(
+                ", and {} points give {highest}",
+                self.points_with_extra_credit
+            );
+        }
+        text + "."
+    }
+
+    fn to_grade(&self, points: f64) -> f64 {
+        let grade = (points * self.scale * 100.0).round() / 100.0;
+        self.max_accepted_grade
+            .map_or(grade, |max_accepted_grade| grade.min(max_accepted_grade))
+    }
+}
+
+/// Whether a student has a grade, and if not, why.
+#[derive(Clone, Copy, Debug, Default, PartialEq)]
+pub enum Status {
+    Graded,
+    /// The tests have not run yet.
+    #[default]
+    Pending,
+    NoSubmission,
+    Excused,
+    /// The grade depends on a question that the instructor has to answer in `corrections.csv`.
+    NeedsCorrection,
+    /// The grader stopped without a score, which is not the student's fault.
+    GraderFailed,
+}
+
+/// One student's grade, and how it came about.
+#[derive(Clone, Debug, Default)]
+pub struct Grade {
+    pub student: String,
+    pub emails: Vec<String>,
+    pub status: Status,
+    pub test_results: Option<GradingResult>,
+    /// The points after the late penalty and any adjustment.
+    pub points: Option<f64>,
+    /// The grade to enter in the grade book, which is `points` after scaling.
+    pub scaled_grade: Option<f64>,
+    /// A one-line explanation for the score table.
+    pub reason: String,
+    /// The steps by which the grade was calculated, one per line of the student's feedback.
+    pub calculation_steps: Vec<String>,
+}
+
+impl Grade {
+    /// Computes a student's grade. `log` is the grader's output for the student's chosen
+    /// submission, or `None` if the tests have not run.
+    pub fn compute(record: &StudentRecord, log: Option<&str>, scheme: &GradingScheme) -> Grade {
+        let mut grade = Grade {
+            student: record.name.clone(),
+            emails: record.emails.clone(),
+            test_results: log.and_then(GradingResult::parse),
+            ..Grade::default()
+        };
+        let mut notes = Vec::new();
+        grade.status = if record.excused_by.is_some() {
+            notes.push("excused".to_string());
+            Status::Excused
+        } else if let Some(question) = &record.question {
+            notes.push(format!("needs a correction: {}", question.problem));
+            Status::NeedsCorrection
+        } else if !record.has_submission() {
+            notes.push("nothing was submitted".to_string());
+            match record.corrections.adjustment {
+                Some(_) => Status::Graded,
+                None => Status::NoSubmission,
+            }
+        } else if grade.test_results.is_some() {
+            Status::Graded
+        } else if let Some(log) = log {
+            let last_line = log.lines().next_back();
+            notes.push(
+                last_line
+                    .unwrap_or("the grader printed nothing")
+                    .to_string(),
+            );
+            Status::GraderFailed
+        } else {
+            notes.push("not graded yet".to_string());
+            Status::Pending
+        };
+        if grade.status == Status::Graded {
+            grade.calculate(record, scheme, &mut notes);
+        }
+        notes.extend(grade.summarize_failures());
+        grade.reason = notes.join("; ");
+        grade
+    }
+
+    /// Applies the late penalty, any manual adjustment and the scaling to the test points. It
+    /// stores the result and the steps in `self`, and adds remarks for the score table to `notes`.
+    fn calculate(
+        &mut self,
+        record: &StudentRecord,
+        scheme: &GradingScheme,
+        notes: &mut Vec<String>,
+    ) {
+        let results = self.test_results.as_ref();
+        let mut points = round(results.map_or(0.0, GradingResult::total_points));
+        if let Some(attempt) = record.graded_attempt() {
+            notes.extend(describe_graded_submission(record));
+            if let Some(choice) = describe_graded_submission(record) {
+                self.calculation_steps.push(format!("Graded: {choice}"));
+            }
+            self.calculation_steps.push(format!(
+                "Tests: {points} of {} points",
+                scheme.points_with_extra_credit
+            ));
+            let lateness = attempt.late_finding.lateness;
+            if let Lateness::Days(days @ 1..) = lateness
+                && scheme.has_late_penalty
+            {
+                let percent = if days > MAX_LATE_DAYS {
+                    100.0
+                } else {
+                    LATE_PENALTY_PERCENT_PER_DAY * f64::from(days)
+                };
+                points = round(points * (1.0 - percent / 100.0));
+                let note = format!("{lateness}, which costs {percent}%");
+                self.calculation_steps
+                    .push(format!("{note}: {points} points"));
+                notes.push(note);
+            } else if lateness.is_late() {
+                notes.push(lateness.to_string());
+            }
+        } else {
+            self.calculation_steps
+                .push("No submission: 0 points".to_string());
+        }
+        if let Some(adjustment) = &record.corrections.adjustment {
+            points = round((points + adjustment.value).max(0.0));
+            let note = format!("adjusted by {:+}", adjustment.value);
+            self.calculation_steps
+                .push(format!("Manually {note}: {points} points"));
+            notes.push(note);
+        }
+        if scheme.scale != 1.0 {
+            let full_marks = scheme.full_marks;
+            let full_grade = round(full_marks * scheme.scale);
+            let step = format!("Scaled so that {full_marks} points are worth {full_grade}");
+            self.calculation_steps.push(step);
+        }
+        if let Some(max_accepted_grade) = scheme
+            .max_accepted_grade
+            .filter(|max_accepted_grade| round(points * scheme.scale) > *max_accepted_grade)
+        {
+            self.calculation_steps
+                .push(format!("Capped at the maximum of {max_accepted_grade}"));
+        }
+        self.points = Some(points);
+        self.scaled_grade = Some(scheme.to_grade(points));
+    }
+
+    /// Returns the name and the points of each test that has points.
+    pub fn test_scores(&self) -> Option<Vec<(&str, f64)>> {
+        let tests = self.test_results.as_ref()?.tests.iter();
+        let scores = tests.filter_map(|test| Some((test.name.as_str(), test.score?)));
+        Some(scores.collect())
+    }
+
+    /// Returns the failed build or the failed tests.
+    pub fn failures(&self) -> Vec<GraderMessage<'_>> {
+        let build = self.test_results.iter().filter_map(|results| {
+            Some(GraderMessage {
+                stage: BUILD_STAGE,
+                reason: results.build.as_ref()?,
+            })
+        });
+        build.chain(self.test_messages(false)).collect()
+    }
+
+    /// Returns the reason why an instructor should read the submission by hand, if there is one.
+    /// Either the submission did not build, or a test suspects that its servers communicate without
+    /// RPCs.
+    pub fn review_request(&self) -> Option<String> {
+        let mut findings = self.test_messages(true).chain(self.failures());
+        let finding = findings.find(|one| one.reason.look || one.stage == BUILD_STAGE)?;
+        Some(finding.describe())
+    }
+
+    fn test_messages(&self, has_passed: bool) -> impl Iterator<Item = GraderMessage<'_>> {
+        let tests = self.test_results.iter().flat_map(|results| &results.tests);
+        let tests = tests.filter(move |test| test.has_passed == has_passed);
+        tests.filter_map(|test| {
+            Some(GraderMessage {
+                stage: &test.name,
+                reason: test.reason.as_ref()?,
+            })
+        })
+    }
+
+    fn summarize_failures(&self) -> Option<String> {
+        let failures = self.failures();
+        let first = failures.first()?.describe();
+        Some(match failures.len() {
+            1 => first,
+            count => format!("{count} tests failed; {first}"),
+        })
+    }
+}
+
+/// A message from the grader, together with the name of the test that it is about. For a message
+/// about the build, `stage` is [`BUILD_STAGE`].
+pub struct GraderMessage<'a> {
+    pub stage: &'a str,
+    pub reason: &'a Reason,
+}
+
+impl GraderMessage<'_> {
+    fn describe(&self) -> String {
+        let text = self.reason.single_line_text();
+        if self.stage == BUILD_STAGE {
+            text
+        } else {
+            format!("{}: {text}", self.stage)
+        }
+    }
+}
+
+/// Explains which submission was graded, if the student has several.
+fn describe_graded_submission(record: &StudentRecord) -> Option<String> {
+    // Count only the uploads that were downloaded. A placeholder for missing versions can stand for
+    // any number of them.
+    let is_listed = |attempt: &&Attempt| attempt.submission.identity.fingerprint.is_some();
+    let count = record.attempts.iter().filter(is_listed).count();
+    let has = |decision| record.attempts.iter().any(|a| a.decision == decision);
+    if count < 2 {
+        None
+    } else if has(Decision::OtherAccountAssigned)
+        || has(Decision::Discarded)
+        || record.instructors_choice_line.is_some()
+    {
+        Some("the submission that the instructor chose".to_string())
+    } else if let Some(commit) = record
+        .graded_attempt()
+        .and_then(|a| a.submission.commit.as_ref())
+    {
+        Some(format!("commit {}", commit.hash))
+    } else if has(Decision::Inactive) && !has(Decision::TooLate) {
+        Some("the active version".to_string())
+    } else if has(Decision::TooLate) && has(Decision::Counts) {
+        Some(format!(
+            "the newest submission that is at most {MAX_LATE_DAYS} days late"
+        ))
+    } else {
+        Some(format!("the newest of {count} submissions"))
+    }
+}
+
+/// Rounds to six decimal places, which removes floating-point error. It also turns -0 into 0.
+pub fn round(points: f64) -> f64 {
+    (points * 1e6).round() / 1e6 + 0.0
+}

@@ -1,0 +1,107 @@
+//! Reads Autolab's grade export ("Bulk export grades"), which serves as a roster.
+//!
+//! Its columns are `Submission Time`, `Email`, `Total`, one for each problem, `First name`,
+//! `Last name`, `Section` and `Lecture`. The time is that of the student's latest submission.
+
+use crate::import::autolab_table::{find_column, find_time_and_total_columns};
+use crate::import::roster::Roster;
+use crate::model::identifier::{Kind, normalize_id, normalize_name};
+use crate::model::lms;
+use crate::model::submission::Submission;
+use crate::tables::reader::cell;
+use jiff::Timestamp;
+
+/// A view of a roster that was downloaded from Autolab with "Bulk export grades".
+#[derive(Clone, Copy)]
+pub struct AutolabGradeExport<'a> {
+    roster: &'a Roster,
+    header: &'a [String],
+    time_column: usize,
+    total_column: usize,
+}
+
+impl<'a> AutolabGradeExport<'a> {
+    /// Returns `None` if the roster is another kind of table.
+    pub fn from_roster(roster: &'a Roster) -> Option<AutolabGradeExport<'a>> {
+        let header = &roster.table.rows[roster.layout.header_row?];
+        let (time_column, total_column) = find_time_and_total_columns(header)?;
+        Some(AutolabGradeExport {
+            roster,
+            header,
+            time_column,
+            total_column,
+        })
+    }
+
+    /// Returns the names of the assessment's problems (Autolab's term for scored items), in the
+    /// order in which Autolab imports them. They are the columns between `Total` and `First name`,
+    /// so this returns `None` if the instructor moved or deleted those columns.
+    pub fn problems(&self) -> Option<Vec<String>> {
+        let end = find_column(self.header, "firstname")?;
+        let names = self.header.get(self.total_column + 1..end)?;
+        let is_in_place = self.time_column < self.total_column && !names.is_empty();
+        is_in_place.then(|| names.iter().map(|name| name.trim().to_string()).collect())
+    }
+
+    pub fn has_submission(&self, student: usize) -> bool {
+        !self.cell(student, self.time_column).is_empty()
+    }
+
+    pub fn is_excused(&self, student: usize) -> bool {
+        normalize_name(self.cell(student, self.total_column)) == "excused"
+    }
+
+    /// Returns whether the student is marked as "zeroed" in Autolab, which makes the total zero
+    /// regardless of the scores.
+    pub fn is_zeroed(&self, student: usize) -> bool {
+        normalize_name(self.cell(student, self.total_column)) == "zeroed"
+    }
+
+    /// Returns the time of the student's latest submission. The error says why it is unknown.
+    pub fn submission_time(&self, student: usize) -> Result<Timestamp, String> {
+        let text = self.cell(student, self.time_column);
+        parse_time_with_offset(text).ok_or_else(|| {
+            let line = self.roster.table.line_numbers[self.roster.students[student].row];
+            format!(
+                "line {line} of the roster has {text:?}, but Autolab exports times such as \
+                 \"2026-12-01 23:59:30 -0500\""
+            )
+        })
+    }
+
+    fn cell(&self, student: usize, column: usize) -> &'a str {
+        let row = self.roster.students[student].row;
+        cell(&self.roster.table.rows[row], column)
+    }
+}
+
+/// Returns the index in `submissions` of the highest version that the account `email` submitted to
+/// Autolab.
+pub fn find_latest_autolab_submission(submissions: &[Submission], email: &str) -> Option<usize> {
+    let email = normalize_id(email);
+    (0..submissions.len())
+        .filter(|&id| autolab_account_email(&submissions[id]).as_ref() == Some(&email))
+        .max_by_key(|&id| submissions[id].sequence)
+}
+
+/// Returns the normalized email address of the Autolab account that made a submission. Returns
+/// `None` if the submission is not from Autolab.
+pub fn autolab_account_email(submission: &Submission) -> Option<String> {
+    let email = submission.authors.first()?.get(Kind::Email)?;
+    (*submission.system == lms::AUTOLAB).then(|| normalize_id(email))
+}
+
+/// Parses a time such as "2026-12-01 23:59:30 -0500" or "2026-12-02 04:59:30 UTC".
+///
+/// Returns `None` if the text has no UTC offset. The offset cannot be guessed, because Autolab
+/// exports times in the zone of the instructor's browser.
+fn parse_time_with_offset(text: &str) -> Option<Timestamp> {
+    let words: Vec<&str> = text.split_whitespace().collect();
+    match words[..] {
+        [day, clock, zone] if zone.eq_ignore_ascii_case("UTC") => {
+            format!("{day}T{clock}Z").parse().ok()
+        }
+        [day, clock, offset] => format!("{day}T{clock}{offset}").parse().ok(),
+        _ => text.parse().ok(),
+    }
+}

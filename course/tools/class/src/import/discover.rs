@@ -1,0 +1,496 @@
+//! Finds the submissions in a folder that an instructor collected or a course system exported.
+//!
+//! A folder counts as a system's export only if its entries fit that system's pattern. Otherwise
+//! each archive and each subfolder is one submission, named after its student.
+//!
+//! Every upload is reported, whether or not it can count. Only the ledger chooses among them.
+
+use crate::import::export_archive::is_zip_of_unpacked_export;
+use crate::import::export_metadata::{
+    SUBMITTY_SETTINGS_FILE, SubmissionMetadata, SubmittyVersion, is_submitty_auxiliary_folder,
+    lacks_blackboard_files, read_metadata,
+};
+use crate::import::ilias;
+use crate::import::roster::Roster;
+use crate::import::versions;
+use crate::model::identifier::{Author, Identifier, Kind, join_author_labels, to_file_name};
+use crate::model::lateness::{Lateness, LatenessFinding, parse_time};
+use crate::model::lms::{self, EXPORT_FORMATS, ExportFormat};
+use crate::model::submission::{Submission, SubmissionTime, file_name, list_folder};
+use anyhow::{Context, Result};
+use grade::is_archive;
+use grade::lab::Lab;
+use jiff::Timestamp;
+use jiff::tz::TimeZone;
+use regex_lite::{Captures, Regex, escape};
+use std::collections::{BTreeMap, HashMap, HashSet};
+use std::mem;
+use std::path::{Path, PathBuf};
+
+/// The contents of a class's folder.
+#[derive(Default)]
+pub struct DiscoveredFiles {
+    pub submissions: Vec<Submission>,
+    /// The files that are not submissions.
+    pub ignored_files: Vec<PathBuf>,
+}
+
+/// Searches `folder`, including any subfolders for the course's sections, but not the `excluded`
+/// paths. Times without an offset are in `zone`.
+pub fn find_submissions(
+    folder: &Path,
+    excluded: &[PathBuf],
+    roster: Option<&Roster>,
+    zone: &TimeZone,
+    lab: Lab,
+) -> Result<DiscoveredFiles> {
+    let real_folder = folder
+        .canonicalize()
+        .with_context(|| format!("cannot find {}", folder.display()))?;
+    let excluded = excluded.iter().filter_map(|path| path.canonicalize().ok());
+    let ancestors = real_folder.ancestors().map(Path::to_path_buf);
+    let mut scanner = FolderScanner {
+        roster,
+        zone,
+        visited: excluded.chain(ancestors).collect(),
+        has_late_folder: false,
+        found: DiscoveredFiles::default(),
+    };
+    scanner.visit(folder, "", false)?;
+
+    let mut found = scanner.found;
+    add_section_to_ambiguous_accounts(&mut found.submissions);
+    for mut submission in mem::take(&mut found.submissions) {
+        let is_by_hand = *submission.system == lms::COLLECTED_BY_HAND;
+        if is_by_hand && scanner.has_late_folder && submission.late_mark.is_none() {
+            let mark = LatenessFinding::new(Lateness::ON_TIME, "not in the late folder");
+            submission.late_mark = Some(mark);
+        }
+        found
+            .submissions
+            .extend(versions::split_into_uploads(submission, lab));
+    }
+    Ok(found)
+}
+
+/// Appends the name of the course section to each account name that occurs in more than one
+/// section. Names are compared without regard to case, because they become file names.
+fn add_section_to_ambiguous_accounts(submissions: &mut [Submission]) {
+    let mut sections: HashMap<String, HashSet<String>> = HashMap::new();
+    for submission in submissions.iter() {
+        let account = submission.account.to_lowercase();
+        let section = submission.section.clone();
+        sections.entry(account).or_default().insert(section);
+    }
+    for submission in submissions {
+        let is_ambiguous = sections[&submission.account.to_lowercase()].len() > 1;
+        if is_ambiguous && !submission.section.is_empty() {
+            submission.account = format!("{} ({})", submission.account, submission.section);
+        }
+    }
+}
+
+struct FolderScanner<'a> {
+    roster: Option<&'a Roster>,
+    zone: &'a TimeZone,
+    /// The canonical paths to skip, because they were already scanned or are excluded. This keeps
+    /// symbolic links from causing cycles or duplicates.
+    visited: HashSet<PathBuf>,
+    has_late_folder: bool,
+    found: DiscoveredFiles,
+}
+
+impl FolderScanner<'_> {
+    fn visit(&mut self, folder: &Path, section: &str, is_late: bool) -> Result<()> {
+        let mut entries =
+            list_folder(folder).with_context(|| format!("cannot read {}", folder.display()))?;
+        entries.retain(|path| !is_submitty_auxiliary_folder(path));
+        entries.retain(|path| path.canonicalize().is_ok_and(|p| self.visited.insert(p)));
+
+        for path in entries.clone() {
+            if is_zip_of_unpacked_export(&path, &entries)? {
+                entries.retain(|other| *other != path);
+                self.found.ignored_files.push(path);
+            }
+        }
+
+        let mut submissions = Vec::new();
+        if let Some(format) = self.detect_format(folder, &entries) {
+            let is_exported = |path: &PathBuf| format.pattern.is_match(&file_name(path));
+            let (exported, others) = entries.into_iter().partition(is_exported);
+            submissions = read_export(&format, folder, exported, self.zone)?;
+            entries = others;
+        }
+        // A folder with one archive is either a student's folder or a section with one student.
+        let expects_sections = self.roster.is_some()
+            || entries
+                .iter()
+                .any(|path| self.count_submissions_in(path) > 1);
+        for path in entries {
+            let name = file_name(&path);
+            let is_named_after_student = self.is_named_after_student(&path);
+            let is_small_section = || {
+                expects_sections && self.count_submissions_in(&path) == 1 && !has_lab_files(&path)
+            };
+            if !is_named_after_student && (self.is_section_folder(&path) || is_small_section()) {
+                if has_late_in_name(&path) {
+                    self.has_late_folder = true;
+                    self.visit(&path, section, true)?;
+                } else {
+                    self.visit(&path, &name, is_late)?;
+                }
+            } else if is_named_after_student
+                || path.is_dir()
+                || is_archive(&name)
+                || self.roster.is_some() && has_lab_files(&path)
+            {
+                submissions.extend(read_entry_named_after_student(path, section));
+            } else {
+                self.found.ignored_files.push(path);
+            }
+        }
+        if is_late {
+            for submission in &mut submissions {
+                let mark = LatenessFinding::new(Lateness::LateByUnknownDays, "in the late folder");
+                submission.late_mark = Some(mark);
+            }
+        }
+        self.found.submissions.extend(submissions);
+        Ok(())
+    }
+
+    /// Returns whether `path` is named after a student or a group on the roster. It returns false
+    /// for a folder that holds other students' submissions, whatever its name is.
+    fn is_named_after_student(&self, path: &Path) -> bool {
+        let Some(roster) = self.roster else {
+            return false;
+        };
+        let name = file_name(path);
+        if !path.is_dir() {
+            return roster.has_student_or_group(strip_extension(&name));
+        }
+        if !roster.has_student_or_group(&name) {
+            return false;
+        }
+        let entries = list_folder(path).unwrap_or_default();
+        !entries.iter().any(|path| self.is_named_after_student(path))
+            && self.detect_format(path, &entries).is_none()
+    }
+
+    /// Returns the course system whose naming pattern the `entries` of `folder` follow, if there is
+    /// one. Folders for course sections, and files that are named after students, need not follow
+    /// the pattern.
+    fn detect_format(&self, folder: &Path, entries: &[PathBuf]) -> Option<ExportFormat> {
+        let names: Vec<String> = entries.iter().map(|path| file_name(path)).collect();
+        let fits = |format: &ExportFormat| {
+            let is_allowed = |(path, name): (&PathBuf, &String)| {
+                format.pattern.is_match(name)
+                    || self.is_named_after_student(path)
+                    || self.is_section_folder(path)
+                    || path.is_file() && !is_archive(name) && !has_lab_files(path)
+            };
+            if !has_plausible_matches(&format.pattern, &names) {
+                return false;
+            }
+            let stray_count = entries
+                .iter()
+                .zip(&names)
+                .filter(|e| !is_allowed(*e))
+                .count();
+            let match_count = names.iter().filter(|n| format.pattern.is_match(n)).count();
+            // If the system marks late files, a wrong guess would declare all files on time. Such a
+            // format therefore has to fit without exceptions.
+            stray_count == 0 || !format.system.marks_late_submissions && stray_count < match_count
+        };
+        let fixed_format = EXPORT_FORMATS.iter().find(|format| fits(format)).cloned();
+        fixed_format.or_else(|| github_classroom_format(folder, entries).filter(fits))
+    }
+
+    /// Counts the submissions in a folder, without following symbolic links.
+    ///
+    /// Callers need only to distinguish none, one and several, so this returns 2 for any export
+    /// from a course system.
+    fn count_submissions_in(&self, path: &Path) -> usize {
+        let entries = if path.is_symlink() {
+            Vec::new()
+        } else {
+            list_folder(path).unwrap_or_default()
+        };
+        let is_from_submitty = |entry: &PathBuf| entry.join(SUBMITTY_SETTINGS_FILE).exists();
+        if self.detect_format(path, &entries).is_some() || entries.iter().any(is_from_submitty) {
+            return 2;
+        }
+        if has_lab_files(path) {
+            return 1;
+        }
+        entries
+            .iter()
+            .map(|entry| {
+                self.count_submissions_in(entry) + usize::from(is_archive(&file_name(entry)))
+            })
+            .sum()
+    }
+
+    /// Returns whether `path` is a folder that groups students' submissions, such as the folder of
+    /// a course section or one named `late`.
+    fn is_section_folder(&self, path: &Path) -> bool {
+        let is_late_folder =
+            || file_name(path).eq_ignore_ascii_case("late") && !has_lab_files(path);
+        path.is_dir() && (self.count_submissions_in(path) > 1 || is_late_folder())
+    }
+}
+
+/// Returns whether at least one of the `names` matches a course system's `pattern`, and the matches
+/// look real.
+///
+/// Each student's name must contain a letter, each ID must belong to one name, and file numbers
+/// must be unique. For example, `2026_12_21_anna.tar` matches Canvas's pattern, but no student is
+/// named 2026.
+fn has_plausible_matches(pattern: &Regex, names: &[String]) -> bool {
+    let mut names_by_id = HashMap::new();
+    let mut file_numbers = HashSet::new();
+    let mut has_match = false;
+    for groups in names.iter().filter_map(|name| pattern.captures(name)) {
+        let group = |key| groups.name(key).map(|group| group.as_str());
+        let name = group("name");
+        let is_consistent = name.is_none_or(|name| name.contains(char::is_alphabetic))
+            && group("file").is_none_or(|number| file_numbers.insert((number, group("late"))))
+            && group("id").is_none_or(|id| *names_by_id.entry(id).or_insert(name) == name);
+        if !is_consistent {
+            return false;
+        }
+        has_match = true;
+    }
+    has_match
+}
+
+/// Returns the submissions in a file or a folder that is named after its student. There is just
+/// one, unless it is a Submitty folder with several versions.
+fn read_entry_named_after_student(path: PathBuf, section: &str) -> Vec<Submission> {
+    let name = file_name(&path);
+    let account = if path.is_dir() {
+        &name
+    } else {
+        strip_extension(&name)
+    };
+    let author = Author(vec![Identifier::new(Kind::Any, account)]);
+    let mut unsplit = Submission::new(&lms::COLLECTED_BY_HAND, account.to_string(), vec![author]);
+    unsplit.section = section.to_string();
+    let Some(versions) = SubmittyVersion::read_all(&path) else {
+        unsplit.paths = vec![path];
+        return vec![unsplit];
+    };
+    let to_submission = |version| read_submitty_version(&unsplit, version);
+    versions.iter().map(to_submission).collect()
+}
+
+fn read_submitty_version(unsplit: &Submission, version: &SubmittyVersion) -> Submission {
+    let mut submission = Submission {
+        system: &lms::SUBMITTY,
+        time: SubmissionTime::new(version.time, "Submitty's time"),
+        paths: vec![version.folder.clone()],
+        sequence: version.number,
+        is_inactive: version.is_inactive,
+        ..unsplit.clone()
+    };
+    if !version.folder.exists() {
+        submission.missing_because = Some("only Submitty's history lists it".to_string());
+    } else if version.is_git_submission() {
+        submission.export_entry = Some(version.folder.clone());
+        match version.find_checkout() {
+            Some(checkout) => submission.paths = vec![checkout],
+            None => {
+                let cause = "it was submitted with git, and has no `checkout` folder";
+                submission.missing_because = Some(cause.to_string());
+            }
+        }
+    }
+    submission
+}
+
+/// Converts the files and folders of a course system's export to submissions. Files that a student
+/// submitted together become one submission.
+fn read_export(
+    format: &ExportFormat,
+    folder: &Path,
+    mut entries: Vec<PathBuf>,
+    zone: &TimeZone,
+) -> Result<Vec<Submission>> {
+    let metadata = read_metadata(folder, &entries, zone)?;
+    let is_gradescope = *format.system == lms::GRADESCOPE;
+    if is_gradescope {
+        let listed = metadata.keys().map(|key| folder.join(key));
+        entries.extend(listed.filter(|path| !path.exists()));
+    }
+    let mut attempts = BTreeMap::new();
+    let mut unexported = Vec::new();
+    for path in entries {
+        let name = file_name(&path);
+        let Some(groups) = format.pattern.captures(&name) else {
+            continue;
+        };
+        let group = |key| groups.name(key).map_or("", |group| group.as_str());
+        let metadata = metadata.get(group("key"));
+        let new = parse_exported_name(format, &groups, metadata, zone);
+        let key = [group("key"), &new.account, group("attempt"), group("late")].map(str::to_string);
+        let submission = attempts.entry(key).or_insert(new);
+        if let Ok(file_number) = group("file").parse() {
+            submission.sequence = submission.sequence.max(file_number);
+        }
+        submission.paths.push(path);
+        for &time in metadata
+            .iter()
+            .flat_map(|metadata| &metadata.unexported_submission_times)
+        {
+            unexported.push(placeholder_from_gradescope_history(submission, time));
+        }
+    }
+    let mut submissions: Vec<Submission> = attempts.into_values().collect();
+    for submission in &mut submissions {
+        if is_gradescope && !submission.paths[0].exists() {
+            submission.missing_because = Some("only Gradescope's metadata lists it".to_string());
+        } else if *format.system == lms::BLACKBOARD && lacks_blackboard_files(&submission.paths) {
+            submission.missing_because = Some("its receipt came without the files".to_string());
+        }
+    }
+    if *format.system == lms::ILIAS {
+        return Ok(ilias::split_uploads(folder, submissions));
+    }
+    submissions.extend(unexported);
+    Ok(submissions)
+}
+
+/// Returns a placeholder for a submission that Gradescope lists in its history but does not export.
+/// The authors of the exported (`active`) submission made it at `time`.
+fn placeholder_from_gradescope_history(active: &Submission, time: Timestamp) -> Submission {
+    let name = format!("{}'s upload of {time:.0}", to_file_name(&active.account));
+    Submission {
+        paths: vec![active.paths[0].with_file_name(name)],
+        time: SubmissionTime::new(Some(time), "time in the metadata"),
+        is_inactive: active.timestamp().is_some_and(|active| time > active),
+        missing_because: Some("Gradescope exports only the active submission".to_string()),
+        ..active.clone()
+    }
+}
+
+/// Creates a submission from its `metadata` and from the parts of its file name that the pattern
+/// captured (`groups`). The caller adds the submission's paths.
+fn parse_exported_name(
+    format: &ExportFormat,
+    groups: &Captures<'_>,
+    metadata: Option<&SubmissionMetadata>,
+    zone: &TimeZone,
+) -> Submission {
+    let group = |key| groups.name(key).map_or("", |group| group.as_str());
+    let authors = match metadata {
+        Some(metadata) => metadata.authors.clone(),
+        None => parse_author(groups).into_iter().collect(),
+    };
+    let account = if authors.is_empty() {
+        group("key").to_string()
+    } else {
+        join_author_labels(&authors)
+    };
+    let mut identifiers = authors.iter().flat_map(|author| &author.0);
+    let has_only_names = identifiers.all(|identifier| identifier.kind == Kind::Name);
+
+    let mut submission = Submission::new(format.system, account, authors);
+    submission.time = SubmissionTime::new(metadata.and_then(|m| m.time), "time in the metadata")
+        .or_else(|| {
+            SubmissionTime::new(parse_time(group("attempt"), zone), "time in the file name")
+        });
+    submission.sequence = group("attempt").parse().unwrap_or_default();
+    if has_only_names {
+        submission.section = group("key").to_string();
+    }
+    if format.system.marks_late_submissions {
+        let system = format.system.name;
+        submission.late_mark = Some(if group("late").is_empty() {
+            LatenessFinding::new(Lateness::ON_TIME, format!("no late mark from {system}"))
+        } else {
+            LatenessFinding::new(Lateness::LateByUnknownDays, format!("{system}'s late mark"))
+        });
+    }
+    submission
+}
+
+fn parse_author(groups: &Captures<'_>) -> Option<Author> {
+    let kinds = [
+        ("email", Kind::Email),
+        ("login", Kind::Login),
+        ("name", Kind::Name),
+        ("id", Kind::Id),
+    ];
+    let identifiers: Vec<Identifier> = kinds
+        .into_iter()
+        .filter_map(|(key, kind)| Some(Identifier::new(kind, groups.name(key)?.as_str())))
+        .collect();
+    (!identifiers.is_empty()).then_some(Author(identifiers))
+}
+
+/// Returns the naming pattern of a GitHub Classroom export, whose git clones are named
+/// `ASSIGNMENT-LOGIN`. Returns `None` if the assignment's name cannot be inferred.
+fn github_classroom_format(folder: &Path, entries: &[PathBuf]) -> Option<ExportFormat> {
+    let folder_name = file_name(&folder.canonicalize().ok()?);
+    let assignment = match folder_name.strip_suffix("-submissions") {
+        Some(assignment) => assignment.to_string(),
+        None => common_clone_prefix(entries)?,
+    };
+    Some(ExportFormat {
+        system: &lms::GITHUB_CLASSROOM,
+        pattern: Regex::new(&format!("^{}-(?<login>.+)$", escape(&assignment))).ok()?,
+    })
+}
+
+/// Returns the prefix that the names of all clones share, up to its last hyphen. Returns `None` if
+/// there are fewer than two clones.
+fn common_clone_prefix(entries: &[PathBuf]) -> Option<String> {
+    let mut names = entries
+        .iter()
+        .filter(|path| path.join(".git").exists())
+        .map(|path| file_name(path));
+    let first = names.next()?;
+    let common_length = |other: String| {
+        let pairs = first.bytes().zip(other.bytes());
+        pairs.take_while(|(a, b)| a == b).count()
+    };
+    let prefix = first.get(..names.map(common_length).min()?)?;
+    Some(prefix.rsplit_once('-')?.0.to_string())
+}
+
+/// Removes a file name's extension, which can be a double one such as `.tar.gz`.
+fn strip_extension(name: &str) -> &str {
+    let stem = name.rsplit_once('.').map_or(name, |(stem, _)| stem);
+    match stem.rsplit_once('.') {
+        Some((inner_stem, extension)) if extension.eq_ignore_ascii_case("tar") => inner_stem,
+        _ => stem,
+    }
+}
+
+/// Returns whether `path` has the name of something in a student's solution, such as `raft.rs` or
+/// `src`. If `path` is a folder, its direct entries are checked instead.
+fn has_lab_files(path: &Path) -> bool {
+    let is_lab_file = |path: &Path| {
+        let name = file_name(path).to_lowercase();
+        let is_packed = is_archive(&name) && name.starts_with("lab") && name.contains("-handin");
+        let known_names = [
+            "src",
+            "raft",
+            "kvraft",
+            "cargo.toml",
+            SUBMITTY_SETTINGS_FILE,
+        ];
+        is_packed || name.ends_with(".rs") || known_names.contains(&name.as_str())
+    };
+    if path.is_dir() {
+        list_folder(path).is_ok_and(|entries| entries.iter().any(|entry| is_lab_file(entry)))
+    } else {
+        is_lab_file(path)
+    }
+}
+
+fn has_late_in_name(path: &Path) -> bool {
+    file_name(path)
+        .split(|c: char| !c.is_alphanumeric())
+        .any(|word| word.eq_ignore_ascii_case("late"))
+}

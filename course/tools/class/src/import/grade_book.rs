@@ -1,0 +1,180 @@
+//! Fills the grades into a copy of the roster, which the instructor imports into the course system.
+
+use crate::import::autolab_export::AutolabGradeExport;
+use crate::import::roster::{Roster, is_points_possible_row};
+use crate::model::identifier::normalize_name;
+use crate::tables::reader::{Table, cell, parse_number};
+use crate::tables::writer::to_csv;
+use anyhow::{Result, bail};
+use regex_lite::Regex;
+
+/// The words with which grade books mark an excused student, in the form that [`normalize_name`]
+/// returns.
+const EXCUSED_MARKS: [&str; 4] = ["ex", "excused", "exempt", "exempted"];
+
+/// The placeholders that grade books show instead of a missing grade, in the form that
+/// [`normalize_name`] returns. That function turns a dash into the empty string.
+const NO_GRADE_MARKS: [&str; 4] = ["", "needsgrading", "needsmarking", "inprogress"];
+
+/// The existing contents of a student's cell in the grade book.
+#[derive(Clone, Debug, PartialEq)]
+pub enum ExistingGrade {
+    Empty,
+    Number(f64),
+    Excused,
+    /// Text that is neither a number nor a known mark. It could mean "excused" in another language.
+    Unrecognized(String),
+}
+
+/// A roster, and the column that receives the grades.
+pub struct GradeBook<'a> {
+    pub roster: &'a Roster,
+    /// The index of the column that receives the grades, or `None` if a new column has to be added.
+    column: Option<usize>,
+}
+
+impl<'a> GradeBook<'a> {
+    /// Selects the column whose header is `name` or starts with it. The default is Moodle's grade
+    /// column, or else a new column.
+    pub fn new(roster: &'a Roster, name: Option<&str>) -> Result<GradeBook<'a>> {
+        let Some(name) = name else {
+            let column = roster.layout.moodle_max_grade_column.map(|index| index - 1);
+            return Ok(GradeBook { roster, column });
+        };
+        let header = header(roster);
+        let find = |fold: fn(&str) -> String| -> Vec<usize> {
+            let is_match = |&index: &usize| fold(cell(header, index)).starts_with(&fold(name));
+            (0..header.len()).filter(is_match).collect()
+        };
+        let mut matches = find(str::to_string);
+        if matches.is_empty() {
+            matches = find(str::to_lowercase);
+        }
+        let exact = matches.iter().find(|&&index| cell(header, index) == name);
+        let column = match (exact, &matches[..]) {
+            (Some(&index), _) | (None, &[index]) => Some(index),
+            (None, []) => bail!("--column {name}: no column of the roster starts with this name"),
+            _ => bail!("--column {name}: several columns of the roster start with this name"),
+        };
+        Ok(GradeBook { roster, column })
+    }
+
+    /// Returns the assignment's maximum grade, if the grade book states it.
+    pub fn max_grade(&self) -> Option<f64> {
+        let column = self.column?;
+        let rows = &self.roster.table.rows;
+        // Brightspace writes "<Numeric MaxPoints:60>", and Blackboard "[Total Pts: 60 Score]".
+        let pattern = Regex::new(r"(?:MaxPoints:|Total Pts: )\D*(\d+(\.\d+)?)").ok()?;
+        if let Some(groups) = pattern.captures(cell(header(self.roster), column)) {
+            return parse_number(&groups[1]);
+        }
+        if self.rejects_grades_above_maximum() {
+            return parse_number(cell(&rows[self.roster.students[0].row], column + 1));
+        }
+        let canvas_row = rows.iter().find(|row| is_points_possible_row(row))?;
+        parse_number(cell(canvas_row, column))
+    }
+
+    /// Returns whether the grades go into Moodle's grade column. Moodle rejects any grade above the
+    /// assignment's maximum, such as one with extra credit.
+    pub fn rejects_grades_above_maximum(&self) -> bool {
+        let max_grade_column = self.roster.layout.moodle_max_grade_column;
+        self.column.is_some_and(|c| max_grade_column == Some(c + 1))
+    }
+
+    /// Returns the existing contents of a student's cell.
+    pub fn existing_grade(&self, student: usize) -> ExistingGrade {
+        if AutolabGradeExport::from_roster(self.roster)
+            .is_some_and(|export| export.is_excused(student))
+        {
+            return ExistingGrade::Excused;
+        }
+        let row = &self.roster.table.rows[self.roster.students[student].row];
+        let text = self.column.map_or("", |column| cell(row, column));
+        let word = normalize_name(text);
+        // Blackboard adds the previous grade to its placeholders, as in "Needs Grading(7.00)".
+        let word = word.trim_end_matches(|c: char| c.is_ascii_digit());
+        if let Some(number) = parse_number(text) {
+            ExistingGrade::Number(number)
+        } else if EXCUSED_MARKS.contains(&word) {
+            ExistingGrade::Excused
+        } else if NO_GRADE_MARKS.contains(&word) {
+            ExistingGrade::Empty
+        } else {
+            ExistingGrade::Unrecognized(text.to_string())
+        }
+    }
+
+    /// Returns the roster as CSV, with the `grades` filled in. If a student's grade is `None`, the
+    /// existing cell is kept. If a new column is needed, `title` is its name and `max_grade` is its
+    /// maximum grade.
+    pub fn to_csv(&self, title: &str, max_grade: f64, grades: &[Option<f64>]) -> Result<Vec<u8>> {
+        let mut table = self.roster.table.clone();
+        let column = match self.column {
+            Some(column) => column,
+            None => self.add_column(&mut table, title, max_grade),
+        };
+        for (student, grade) in self.roster.students.iter().zip(grades) {
+            if let Some(grade) = grade {
+                let row = &mut table.rows[student.row];
+                row.resize(row.len().max(column + 1), String::new());
+                row[column] = grade.to_string();
+            }
+        }
+        to_csv(&table)
+    }
+
+    /// Returns a phrase that tells the instructor which column receives the grades. `title` is the
+    /// name that a new column would get.
+    pub fn describe_column(&self, title: &str) -> String {
+        match self.column {
+            Some(column) => format!(
+                "the existing column {:?}",
+                cell(header(self.roster), column)
+            ),
+            None if self.roster.layout.header_row.is_none() => "a new last column".to_string(),
+            None => format!(
+                "a new column, {:?} (to fill an existing one, pass --column)",
+                self.new_header(title)
+            ),
+        }
+    }
+
+    fn new_header(&self, title: &str) -> String {
+        match self.brightspace_end_column() {
+            Some(_) => format!("{title} Points Grade"),
+            None => title.to_string(),
+        }
+    }
+
+    /// Returns the index of Brightspace's "End-of-Line Indicator" column, which must remain the
+    /// last one.
+    fn brightspace_end_column(&self) -> Option<usize> {
+        let is_end = |name: &String| normalize_name(name) == "endoflineindicator";
+        header(self.roster).iter().position(is_end)
+    }
+
+    /// Adds a column to `table`, and returns its index.
+    fn add_column(&self, table: &mut Table, title: &str, max_grade: f64) -> usize {
+        let width = table.rows.iter().map(Vec::len).max().unwrap_or_default();
+        let column = self.brightspace_end_column().unwrap_or(width);
+        for (index, row) in table.rows.iter_mut().enumerate() {
+            let is_header = self.roster.layout.header_row == Some(index);
+            let text = if is_header {
+                self.new_header(title)
+            } else if is_points_possible_row(row) {
+                max_grade.to_string()
+            } else {
+                String::new()
+            };
+            row.resize(row.len().max(column), String::new());
+            row.insert(column, text);
+        }
+        column
+    }
+}
+
+fn header(roster: &Roster) -> &[String] {
+    let index = roster.layout.header_row;
+    index.map_or(&[], |index| &roster.table.rows[index])
+}

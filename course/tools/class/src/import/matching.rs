@@ -1,0 +1,249 @@
+//! Matches submissions to students, using only the export and the roster.
+
+use crate::import::roster::Roster;
+use crate::model::identifier::{Author, Kind, is_email, normalize_name, to_file_name};
+use crate::model::lms::{self, COURSE_SYSTEMS, CourseSystem};
+use crate::model::submission::Submission;
+use std::collections::{BTreeMap, HashSet};
+
+/// The students of a class. Without a roster, there is one for each account in the export.
+pub struct Class<'a> {
+    pub roster: Option<&'a Roster>,
+    pub members: Vec<Member>,
+}
+
+/// A student in the class, who gets one row in the score table. Without a roster, a member is an
+/// account, which may belong to a group.
+pub struct Member {
+    pub name: String,
+    /// The member's email addresses. There can be several if the member is a group's account.
+    pub emails: Vec<String>,
+}
+
+/// The conclusion that a certain student made a submission, or may have made it.
+#[derive(Clone)]
+pub struct AuthorClaim {
+    pub student: usize,
+    /// The submission's author as the course system names it. This distinguishes two people who
+    /// have the same name.
+    pub account: String,
+    /// What the match is based on, such as "login". The ledger shows it.
+    pub source: String,
+    /// Whether the match is unambiguous. It is false if the author's identifiers fit several
+    /// students.
+    pub is_certain: bool,
+}
+
+impl<'a> Class<'a> {
+    pub fn new(roster: Option<&'a Roster>, submissions: &[Submission]) -> Class<'a> {
+        let mut members = Vec::new();
+        if let Some(roster) = roster {
+            members.extend(roster.students.iter().map(|student| Member {
+                name: student.name.clone(),
+                emails: student.email().into_iter().map(str::to_string).collect(),
+            }));
+        } else {
+            let accounts: BTreeMap<String, &str> = submissions
+                .iter()
+                .map(|one| (to_file_name(&one.account), one.account.as_str()))
+                .collect();
+            for (name, account) in accounts {
+                let emails = account.split(' ').filter(|word| is_email(word));
+                let emails = emails.map(str::to_string).collect();
+                members.push(Member { name, emails });
+            }
+        }
+        Class { roster, members }
+    }
+
+    /// Returns the indexes of the students who match `text`, which is a name, a login, an ID or an
+    /// email address that the instructor typed.
+    pub fn find(&self, text: &str) -> Vec<usize> {
+        if let Some(roster) = self.roster {
+            return roster.find(text);
+        }
+        if let Some(index) = self.members.iter().position(|member| member.name == text) {
+            return vec![index];
+        }
+        let name = normalize_name(text);
+        (0..self.members.len())
+            .filter(|&index| normalize_name(&self.members[index].name) == name)
+            .collect()
+    }
+
+    /// Returns, for each submission, the students who made it or may have made it.
+    pub fn match_submissions(&self, submissions: &[Submission]) -> Vec<Vec<AuthorClaim>> {
+        let Some(roster) = self.roster else {
+            return submissions
+                .iter()
+                .map(|s| self.claim_by_account(s))
+                .collect();
+        };
+        let mut claims = vec![Vec::new(); submissions.len()];
+        for system in &COURSE_SYSTEMS {
+            let matcher = RosterMatcher::new(roster, system, submissions);
+            for (submission, claims) in submissions.iter().zip(&mut claims) {
+                if let Some(student) = submission.placeholder_for_student {
+                    *claims = vec![AuthorClaim {
+                        student,
+                        account: String::new(),
+                        source: "the roster".to_string(),
+                        is_certain: true,
+                    }];
+                } else if submission.system == system {
+                    *claims = matcher.claims(submission);
+                }
+            }
+        }
+        claims
+    }
+
+    fn claim_by_account(&self, submission: &Submission) -> Vec<AuthorClaim> {
+        let students = self.find(&to_file_name(&submission.account));
+        let to_claim = |student| AuthorClaim {
+            student,
+            account: String::new(),
+            source: "name in the export".to_string(),
+            is_certain: true,
+        };
+        students.into_iter().map(to_claim).collect()
+    }
+}
+
+/// Looks up the authors of one course system's submissions in the roster.
+struct RosterMatcher<'a> {
+    roster: &'a Roster,
+    system: &'a CourseSystem,
+    /// Whether every author's name seems to start with the name of a group, as in Moodle's "Lab
+    /// group 2-Anna Bell".
+    has_group_prefixes: bool,
+    /// The kinds of identifiers that can be used to look up an author in the roster, most reliable
+    /// first.
+    trusted_kinds: Vec<Kind>,
+}
+
+impl<'a> RosterMatcher<'a> {
+    fn new(roster: &'a Roster, system: &'a CourseSystem, all: &[Submission]) -> RosterMatcher<'a> {
+        let mut authors: Vec<&Author> = all
+            .iter()
+            .filter(|submission| submission.system == system)
+            .flat_map(|submission| &submission.authors)
+            .collect();
+        // Count each author once, however many uploads the author has.
+        let mut labels = HashSet::new();
+        authors.retain(|author| labels.insert(author.label()));
+        let has_prefix = |author: &&Author| author.get(Kind::Name).is_some_and(|n| n.contains('-'));
+        let mut matcher = RosterMatcher {
+            roster,
+            system,
+            has_group_prefixes: authors.iter().all(has_prefix),
+            trusted_kinds: Vec::new(),
+        };
+        for kind in [Kind::Email, Kind::Id, Kind::Login] {
+            let is_internal = kind == Kind::Id && system.has_internal_ids;
+            if !is_internal && matcher.is_reliable_identifier_kind(kind, &authors) {
+                matcher.trusted_kinds.push(kind);
+            }
+        }
+        matcher.trusted_kinds.extend([Kind::Name, Kind::Any]);
+        matcher
+    }
+
+    /// Returns whether this `kind` of identifier means the same in the export as in the roster.
+    ///
+    /// That is assumed if it matches most `authors` to exactly one student each, and their names
+    /// agree. Otherwise the export and the roster use different IDs or logins, so any match is a
+    /// coincidence.
+    fn is_reliable_identifier_kind(&self, kind: Kind, authors: &[&Author]) -> bool {
+        let mut total = 0;
+        let mut confirmed = 0;
+        for author in authors {
+            let Some(students) = self.look_up(author, kind) else {
+                continue;
+            };
+            total += 1;
+            if let [student] = students[..] {
+                let has_name = !self.roster.students[student].name_spellings.is_empty();
+                let namesakes = self.look_up(author, Kind::Name);
+                if !has_name || namesakes.is_none_or(|found| found.contains(&student)) {
+                    confirmed += 1;
+                }
+            }
+        }
+        2 * confirmed > self.roster.students.len().min(total)
+    }
+
+    /// Returns the students on the roster who have the same identifier of this `kind` as `author`.
+    /// Returns `None` if the author has no such identifier.
+    fn look_up(&self, author: &Author, kind: Kind) -> Option<Vec<usize>> {
+        let mut text = author.get(kind)?;
+        loop {
+            let students = self.roster.find_by(kind, text);
+            let can_retry = students.is_empty() && kind == Kind::Name && self.has_group_prefixes;
+            match text.split_once('-') {
+                Some((_, rest)) if can_retry => text = rest,
+                _ => return Some(students),
+            }
+        }
+    }
+
+    /// Looks up `author` in the roster by the most reliable identifier that the author has. Returns
+    /// the kind of that identifier and the matching students.
+    ///
+    /// If that identifier matches no student, the result is `None`, even if a student has the
+    /// author's name.
+    fn identify(&self, author: &Author) -> Option<(Kind, Vec<usize>)> {
+        let look_up = |kind: Kind| Some((kind, self.look_up(author, kind)?));
+        look_up(Kind::Email)
+            .filter(|(_, students)| !students.is_empty())
+            .or_else(|| self.trusted_kinds.iter().copied().find_map(look_up))
+            .filter(|(_, students)| !students.is_empty())
+    }
+
+    fn claims(&self, submission: &Submission) -> Vec<AuthorClaim> {
+        let mut claims: Vec<AuthorClaim> = Vec::new();
+        for author in &submission.authors {
+            let name = author.get(Kind::Name).or(author.get(Kind::Any));
+            let group = self.roster.find_group(name.unwrap_or_default());
+            // Moodle numbers groups and students separately, so a group's number means nothing.
+            let is_moodle_group = *self.system == lms::MOODLE && !group.is_empty();
+            let individual = self.identify(author).filter(|_| !is_moodle_group);
+            // Canvas names a group's file after the group, and adds the ID of one member.
+            let is_for_group = |(kind, students): &(Kind, Vec<usize>)| {
+                *kind == Kind::Id && students.iter().all(|student| group.contains(student))
+            };
+            let mut claim = AuthorClaim {
+                student: 0,
+                account: format!("{} {}", author.label(), submission.section),
+                source: "group".to_string(),
+                is_certain: true,
+            };
+            let students = match individual {
+                Some(found) if !is_for_group(&found) => {
+                    let (kind, mut students) = found;
+                    if kind == Kind::Id {
+                        // The name is that of a group, but the ID is not that of a member.
+                        students.extend(group);
+                    }
+                    claim.source = kind.describe().to_string();
+                    claim.is_certain = students.len() == 1;
+                    students
+                }
+                _ => {
+                    if *self.system == lms::CANVAS {
+                        claim.account = name.unwrap_or_default().to_string();
+                    }
+                    group
+                }
+            };
+            for student in students {
+                claims.retain(|claim| claim.student != student);
+                claims.push(AuthorClaim {
+                    student,
+                    ..claim.clone()
+                });
+            }
+        }
+        claims
+    }
+}

@@ -1,0 +1,242 @@
+//! Reads Moodle's grading worksheet in any language.
+//!
+//! The worksheet's columns are always in this order: the participant's number, the full name, any
+//! identity fields such as the email address, the status, the group and the marker if there are
+//! any, the grade, the maximum grade, and then several others, including the submission's time.
+
+use crate::model::identifier::{Kind, is_number, normalize_name};
+use crate::model::lateness::{Lateness, LatenessFinding};
+use crate::model::lms::RosterColumn;
+use crate::tables::reader::{Row, cell, parse_number};
+use anyhow::{Result, ensure};
+
+/// The minimum length of the word "participant" in any of Moodle's languages. This limit
+/// distinguishes a cell such as "Participant 123" from an ID such as `s123`.
+const MIN_PARTICIPANT_WORD_BYTES: usize = 7;
+
+/// The header of the "Maximum grade" column in various languages. Each is normalized to lowercase
+/// letters, and they are separated by spaces.
+const MAX_GRADE_HEADERS: &str =
+    "maximumgrade bestwertung calificacionmaxima notemaximale notamaxima valutazionemassima";
+
+/// Prefixes of the word for "day" in various languages.
+const DAY_WORDS: &str = "day dag dia día die egun giorn gün jour tag zi ημέρ ден дн يوم أيام دن \
+                         日 天 일";
+
+/// Prefixes of the words for "hour", "minute" and "second" in various languages.
+const HOUR_MINUTE_SECOND_WORDS: &str = "\
+    hour heur hor ora ordu ore oră saat stund timm uren uur valand ώρ \
+    годин ч. час ساع گھنٹ 時間 小时 시 \
+    min dk λεπτ мин хв دقي دقا منٹ 分 분 \
+    sec seg sek sn δευτ сек ثان ثوان سیکنڈ 秒 초";
+
+/// The word for "draft" in various languages. If Moodle uses a language that is not listed here,
+/// drafts are treated as submitted.
+const DRAFT_WORDS: &str = "draft entwurf brouillon borrador esborrany bozza rascunho concept \
+                           utkast kladde luonnos szkic robocza koncept taslak черновик чернетка \
+                           下書き 草稿 초안";
+
+/// What the worksheet says about a student's last upload.
+#[derive(Clone, Debug)]
+pub struct Status {
+    pub late_finding: LatenessFinding,
+    /// The time of the upload, as unparsed text. It is `None` if the worksheet shows no time.
+    pub time: Option<String>,
+    /// Whether the student uploaded files without submitting them.
+    pub is_draft: bool,
+}
+
+/// Extracts the number from "Participant 123", or from "Teilnehmer/in123" in another language.
+pub fn participant_number(cell: &str) -> Option<&str> {
+    let word = cell.trim_end_matches(|c: char| c.is_ascii_digit());
+    let number = &cell[word.len()..];
+    let is_word = word.len() >= MIN_PARTICIPANT_WORD_BYTES && !word.contains(char::is_numeric);
+    (is_word && is_number(number)).then_some(number)
+}
+
+/// Returns the index of the "Maximum grade" column, or `None` if the table is not a Moodle grading
+/// worksheet. `rows` are the rows below the `header`.
+pub fn find_max_grade_column(header: &[String], rows: &[Row]) -> Option<usize> {
+    let is_known = |name: &String| {
+        let name = normalize_name(name);
+        MAX_GRADE_HEADERS.split(' ').any(|known| known == name)
+    };
+    if let Some(column) = header.iter().position(is_known) {
+        return Some(column).filter(|column| *column > 0);
+    }
+    let rows = participant_rows(rows);
+    let first = *rows.first()?;
+    // Search from the right, because all grades can be equal too.
+    (3..first.len()).rev().find(|&column| {
+        let max_grade = cell(first, column);
+        // A spreadsheet may have dropped the decimals that Moodle writes.
+        let has_decimals = max_grade.contains(['.', ',']);
+        let is_before_time = first[column..].iter().any(|c| is_date(c) || c == "-");
+        let is_after_grade = |row: &&Row| {
+            let grade = cell(row, column - 1);
+            grade.is_empty() || parse_number(grade).is_some()
+        };
+        parse_number(max_grade).is_some_and(|max_grade| max_grade > 0.0)
+            && (has_decimals || is_before_time)
+            && rows.iter().all(|row| cell(row, column) == max_grade)
+            && rows.iter().all(is_after_grade)
+    })
+}
+
+/// Fails if the "Grade" column does not come directly before the "Maximum grade" column. The grader
+/// finds the column to fill by that position, so it would overwrite another one.
+pub fn check_column_order(header: &[String], max_grade_column: Option<usize>) -> Result<()> {
+    let is_grade = |name: &String| normalize_name(name) == "grade";
+    let columns = header.iter().position(is_grade).zip(max_grade_column);
+    ensure!(
+        columns.is_none_or(|(grade, max_grade)| grade + 1 == max_grade),
+        "its \"Grade\" column is not just before the maximum grade. Keep the columns of Moodle's \
+         worksheet in their order."
+    );
+    Ok(())
+}
+
+/// Returns the index of the column with the time of each student's last upload. Only the English
+/// header is recognized.
+pub fn find_time_column(header: &[String]) -> Option<usize> {
+    let is_time = |name: &String| normalize_name(name) == "lastmodifiedsubmission";
+    header.iter().position(is_time)
+}
+
+fn participant_rows(rows: &[Row]) -> Vec<&Row> {
+    let is_participant = |row: &&Row| participant_number(cell(row, 0)).is_some();
+    rows.iter().filter(is_participant).collect()
+}
+
+/// Fills in the meaning of a worksheet's `columns` from their positions. This handles worksheets in
+/// languages whose headers are not recognized.
+pub fn identify_columns(
+    columns: &mut [Option<RosterColumn>],
+    max_grade_column: usize,
+    rows: &[Row],
+) {
+    let rows = participant_rows(rows);
+    let grade_column = max_grade_column - 1;
+    if rows.is_empty() || columns.len() <= max_grade_column {
+        return;
+    }
+    columns[0] = Some(RosterColumn::Identifier(Kind::Id));
+    // With anonymous grading, there is no name between the number and the status.
+    let has_name = columns.contains(&Some(RosterColumn::Identifier(Kind::Name)));
+    if grade_column > 2 && !has_name && columns[1] != Some(RosterColumn::Status) {
+        columns[1] = Some(RosterColumn::Identifier(Kind::Name));
+    }
+    let known_status = columns
+        .iter()
+        .position(|c| *c == Some(RosterColumn::Status));
+    let Some(status) = known_status.or_else(|| find_status_column(columns, grade_column, &rows))
+    else {
+        return;
+    };
+    columns[status] = Some(RosterColumn::Status);
+    if status + 1 < grade_column && !columns.contains(&Some(RosterColumn::Group)) {
+        columns[status + 1] = Some(RosterColumn::Group);
+    }
+}
+
+/// Returns the index of the submission status column, which is one of the three columns before the
+/// grade.
+///
+/// It prefers a column that mentions a duration, such as "2 days late". If there is none, no
+/// submission is late, so choosing the wrong column is harmless.
+fn find_status_column(
+    columns: &[Option<RosterColumn>],
+    grade_column: usize,
+    rows: &[&Row],
+) -> Option<usize> {
+    let is_text = |column: usize| {
+        let mut cells = rows.iter().map(|row| cell(row, column));
+        cells.all(|cell| cell.contains(char::is_alphabetic))
+    };
+    let candidates: Vec<usize> = (grade_column.saturating_sub(3)..grade_column)
+        .filter(|&column| columns[column].is_none() && is_text(column))
+        .collect();
+    let has_duration = |column: &&usize| {
+        let mut cells = rows.iter().map(|row| cell(row, **column));
+        cells.any(|cell| find_late_duration(cell).is_some())
+    };
+    let best = candidates.iter().find(has_duration);
+    best.or(candidates.first()).copied()
+}
+
+/// Reads a student's row of the worksheet.
+pub fn parse_status(row: &[String], status_column: usize, time_column: Option<usize>) -> Status {
+    let status = cell(row, status_column);
+    // Without a submission, the time is a dash and the status shows how long the work is overdue.
+    let mut later_cells = row.iter().skip(status_column + 1).map(|cell| cell.trim());
+    let time = match time_column {
+        Some(column) => Some(cell(row, column)).filter(|time| !time.is_empty()),
+        None => later_cells.find(|cell| *cell == "-" || is_date(cell)),
+    };
+    if status.is_empty() || time == Some("-") {
+        return Status {
+            late_finding: LatenessFinding::new(
+                Lateness::Unknown,
+                "Moodle's worksheet shows no submission",
+            ),
+            time: None,
+            is_draft: false,
+        };
+    }
+    let lowercase = status.to_lowercase();
+    Status {
+        late_finding: parse_lateness(status),
+        time: time.map(str::to_string),
+        is_draft: DRAFT_WORDS.split(' ').any(|word| lowercase.contains(word)),
+    }
+}
+
+/// Reads the lateness from a status such as "Submitted for grading - 2 days 3 hours late".
+fn parse_lateness(status: &str) -> LatenessFinding {
+    let Some(duration) = find_late_duration(status) else {
+        return LatenessFinding::new(Lateness::ON_TIME, "Moodle's status");
+    };
+    let source = format!("Moodle's status \"{duration}\"");
+    let from_count = duration.trim_start_matches(|c: char| !c.is_ascii_digit());
+    let after_count = from_count.trim_start_matches(|c: char| c.is_ascii_digit());
+    let Ok(count) = from_count[..from_count.len() - after_count.len()].parse::<u32>() else {
+        return LatenessFinding::new(Lateness::LateByUnknownDays, source);
+    };
+    let unit = after_count.trim_start().to_lowercase();
+    let is_one_of = |words: &str| words.split(' ').any(|word| unit.starts_with(word));
+    let lateness = if is_one_of(DAY_WORDS) {
+        let has_hours = unit.contains(char::is_numeric);
+        if !has_hours && count <= grade::MAX_LATE_DAYS {
+            // Moodle shows two units, so "2 days" can hide up to 59 minutes of a third day.
+            let source = format!("{source}, which omits any minutes");
+            return LatenessFinding::new(Lateness::LateByUnknownDays, source);
+        }
+        Lateness::Days(count.saturating_add(has_hours.into()))
+    } else if is_one_of(HOUR_MINUTE_SECOND_WORDS) || unit.split(' ').next() == Some("s") {
+        Lateness::Days(1)
+    } else if unit.starts_with("year") {
+        Lateness::Days(count.saturating_mul(365))
+    } else {
+        Lateness::LateByUnknownDays
+    };
+    LatenessFinding::new(lateness, source)
+}
+
+/// Returns the part of a submission's status that says how late it is, such as "2 days 3 hours
+/// late". It is the first part that contains a number and is not a date.
+fn find_late_duration(status: &str) -> Option<String> {
+    // A spreadsheet may have turned the hyphens into dashes, or the spaces into no-break spaces.
+    let status = status
+        .replace(['–', '—'], "-")
+        .replace(char::is_whitespace, " ");
+    let mut parts = status.split(" - ").skip(1);
+    let duration = parts.find(|part| part.contains(char::is_numeric) && !is_date(part))?;
+    Some(duration.trim().to_string())
+}
+
+/// Returns whether `text` contains a year and at least one other number.
+fn is_date(text: &str) -> bool {
+    let runs = text.split(|c: char| !c.is_numeric());
+    let numbers: Vec<&str> = runs.filter(|run| !run.is_empty()).collect();
+    numbers.len() > 1 && numbers.iter().any(|number| number.chars().count() == 4)
+}

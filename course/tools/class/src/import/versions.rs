@@ -1,0 +1,204 @@
+//! Splits a submitted folder or repository that holds several versions of a solution.
+//!
+//! If the grader got all versions at once, it would pick one by its name or its modification time.
+//! Each archive, each set of source files and each commit therefore becomes a separate upload, and
+//! the ledger chooses among them.
+
+use crate::model::git::Commit;
+use crate::model::identifier::is_number;
+use crate::model::lms;
+use crate::model::stable_hash::hash_contents;
+use crate::model::submission::{Submission, SubmissionTime, file_name, list_folder};
+use grade::is_archive;
+use grade::lab::Lab;
+use handin::Solution;
+use std::collections::BTreeMap;
+use std::fs;
+use std::path::{Path, PathBuf};
+
+/// How many digits of a commit's hash the ledger shows.
+const SHORT_HASH_DIGITS: usize = 8;
+
+/// Returns one upload for each version of the solution in `unsplit`, each with a hash of its
+/// contents.
+pub fn split_into_uploads(unsplit: Submission, lab: Lab) -> Vec<Submission> {
+    if unsplit.is_missing() {
+        return vec![unsplit];
+    }
+    let mut uploads = if *unsplit.system == lms::ILIAS && unsplit.export_entry.is_some() {
+        vec![unsplit]
+    } else {
+        split_commits(&unsplit, lab).unwrap_or_else(|| split_files(unsplit))
+    };
+    for upload in &mut uploads {
+        upload.identity.fingerprint = Some(compute_fingerprint(upload));
+    }
+    uploads
+}
+
+fn compute_fingerprint(upload: &Submission) -> u64 {
+    if let Some(commit) = &upload.commit {
+        return hash_contents([&commit.hash]);
+    }
+    // The grader takes a single file for an archive, whatever its name is.
+    let files = match &upload.paths[..] {
+        [path] if path.is_file() => vec![path.clone()],
+        paths => list_solution_files(paths),
+    };
+    hash_contents(files.iter().map(|path| fs::read(path).unwrap_or_default()))
+}
+
+/// Returns an upload for each commit that changes a source file, and one for any uncommitted
+/// changes. Returns `None` if `unsplit` should not be treated as a git repository, or has no such
+/// commits.
+fn split_commits(unsplit: &Submission, lab: Lab) -> Option<Vec<Submission>> {
+    let can_be_clone = [&lms::COLLECTED_BY_HAND, &lms::GITHUB_CLASSROOM].contains(&unsplit.system);
+    // The instructor's `late` folder overrides a commit's time, which the student can forge.
+    if !can_be_clone || unsplit.is_marked_late() {
+        return None;
+    }
+    let mut commits = Commit::list(&unsplit.paths[0])?;
+    let head = commits.last_mut()?;
+    let committed = head.read_solution(lab).ok()?;
+    let is_clean = without_crlf(committed) == without_crlf(unsplit.read_solution(lab));
+    head.is_checked_out = is_clean;
+
+    let mut uploads = Vec::new();
+    for commit in commits {
+        uploads.push(Submission {
+            time: SubmissionTime::new(Some(commit.time), "the commit's time"),
+            version: Some(commit.hash.chars().take(SHORT_HASH_DIGITS).collect()),
+            commit: Some(commit),
+            ..unsplit.clone()
+        });
+    }
+    if !is_clean {
+        uploads.push(Submission {
+            version: Some("uncommitted".to_string()),
+            ..unsplit.clone()
+        });
+    }
+    Some(uploads)
+}
+
+/// Returns the text of each of the solution's files without carriage returns. Git on Windows adds
+/// them to the working tree, which must not count as a change.
+fn without_crlf(solution: Option<Solution>) -> Vec<String> {
+    let files = solution.into_iter().flat_map(|solution| solution.files);
+    files.map(|(_, text)| text.replace('\r', "")).collect()
+}
+
+/// Returns an upload for each archive, and for each version of the source files outside them.
+fn split_files(unsplit: Submission) -> Vec<Submission> {
+    let files = list_solution_files(&unsplit.paths).into_iter();
+    let (archives, sources): (Vec<_>, Vec<_>) = files.partition(|p| is_archive(&file_name(p)));
+    let mut versions = split_source_versions(&unsplit, &sources);
+    if versions.len() == 1 {
+        // A folder stays whole, because the grader finds modules by their paths in it.
+        versions[0] = unsplit.paths.clone();
+        versions[0].retain(|path| !archives.contains(path));
+    }
+    versions.extend(archives.into_iter().map(|archive| vec![archive]));
+    if versions.len() < 2 {
+        return vec![unsplit];
+    }
+    let to_upload = |paths: Vec<PathBuf>| {
+        let numbers = paths.iter().filter_map(|p| canvas_file_number(&unsplit, p));
+        let holder = unsplit.paths.iter().find(|own| paths[0].starts_with(own));
+        let folder = holder.filter(|path| path.is_dir()).cloned();
+        Submission {
+            sequence: numbers.max().unwrap_or(unsplit.sequence),
+            export_entry: unsplit.export_entry.clone().or(folder),
+            paths,
+            ..unsplit.clone()
+        }
+    };
+    versions.into_iter().map(to_upload).collect()
+}
+
+/// Groups loose source files into successive versions of the solution.
+///
+/// A new version starts at each file that is a newer copy of another, such as `raft (1).rs` after
+/// `raft.rs`. Each version also includes the latest copy of every file that it does not replace.
+fn split_source_versions(unsplit: &Submission, sources: &[PathBuf]) -> Vec<Vec<PathBuf>> {
+    let Some(first) = sources.first() else {
+        return Vec::new();
+    };
+    if sources.iter().any(|path| path.parent() != first.parent()) {
+        return vec![sources.to_vec()];
+    }
+    let mut files: Vec<SourceFile> = sources
+        .iter()
+        .map(|p| SourceFile::new(unsplit, p))
+        .collect();
+    files.sort_by_key(|file| file.number);
+
+    let mut versions = Vec::new();
+    let mut newest: BTreeMap<&str, &SourceFile> = BTreeMap::new();
+    let mut names_in_version = Vec::new();
+    for (index, file) in files.iter().enumerate() {
+        newest.insert(&file.original_name, file);
+        names_in_version.push(&file.original_name);
+        let next = files.get(index + 1);
+        if next.is_none_or(|next| names_in_version.contains(&&next.original_name)) {
+            let mut version: Vec<&SourceFile> = newest.values().copied().collect();
+            version.sort_by_key(|file| file.number);
+            versions.push(version.iter().map(|file| file.path.clone()).collect());
+            names_in_version.clear();
+        }
+    }
+    versions
+}
+
+/// A submitted source file, whose name may show that it is a newer copy of another file.
+struct SourceFile {
+    path: PathBuf,
+    /// The name in lowercase, without the extension and the numbers that were added to it.
+    original_name: String,
+    /// A number that orders the copies of a file. It is Canvas's file number, or else the 1 in a
+    /// name such as `raft (1).rs`.
+    number: i64,
+}
+
+impl SourceFile {
+    fn new(unsplit: &Submission, path: &Path) -> SourceFile {
+        let full_name = file_name(path);
+        let from_canvas = lms::split_canvas_name(&full_name);
+        let from_canvas = from_canvas.filter(|_| *unsplit.system == lms::CANVAS);
+        let name = from_canvas.map_or(&*full_name, |(_, name)| name);
+        let name = name.to_lowercase();
+        let stem = name.trim_end_matches(".txt").trim_end_matches(".rs");
+        let (original_name, copy) = match stem.trim_end_matches(')').rsplit_once(['(', '-']) {
+            Some((original, copy)) if is_number(copy) => (original, copy),
+            _ => (stem, ""),
+        };
+        SourceFile {
+            path: path.to_path_buf(),
+            original_name: original_name.trim().to_string(),
+            number: from_canvas.map_or(copy.parse().unwrap_or_default(), |(number, _)| number),
+        }
+    }
+}
+
+fn canvas_file_number(unsplit: &Submission, path: &Path) -> Option<i64> {
+    let (number, _) = lms::split_canvas_name(&file_name(path))?;
+    (*unsplit.system == lms::CANVAS).then_some(number)
+}
+
+/// Lists the archives and the source files among `paths` and below them, except for build output.
+fn list_solution_files(paths: &[PathBuf]) -> Vec<PathBuf> {
+    let mut files = Vec::new();
+    for path in paths {
+        let name = file_name(path).to_lowercase();
+        if path.is_dir() {
+            let mut entries = list_folder(path).unwrap_or_default();
+            entries.retain(|entry| !entry.is_symlink() && !entry.ends_with("target"));
+            files.extend(list_solution_files(&entries));
+        } else if path.is_file()
+            && (is_archive(&name) || name.trim_end_matches(".txt").ends_with(".rs"))
+        {
+            files.push(path.clone());
+        }
+    }
+    files
+}

@@ -1,0 +1,151 @@
+//! One upload in one student's record, and the order in which a student's uploads arrived.
+
+use crate::import::matching::AuthorClaim;
+use crate::ledger::corrections::{Corrected, UploadVerdict};
+use crate::model::lateness::LatenessFinding;
+use crate::model::lms;
+use crate::model::submission::Submission;
+use grade::lab::Lab;
+
+/// An upload that a given student made, or may have made. Each attempt is one row of the ledger.
+pub struct Attempt {
+    /// The upload's index among all uploads of the class. If a group made the upload, its members'
+    /// attempts have the same index.
+    pub upload_id: usize,
+    pub submission: Submission,
+    /// The upload's name in the ledger.
+    pub file: String,
+    /// The evidence that this student made the upload.
+    pub claim: AuthorClaim,
+    /// The names of all students who may have made the upload, joined by "or". They are shown to
+    /// the instructor if the author is uncertain.
+    pub possible_author_names: String,
+    /// The line of `corrections.csv` that assigns this upload to the student, either directly or by
+    /// assigning the account that uploaded it.
+    pub assigned_on_line: Option<usize>,
+    /// The instructor's latest decision on whether this upload is the one to grade.
+    pub verdict: Option<UploadVerdict>,
+    /// The line of `corrections.csv` that says whether to grade an earlier upload with the same
+    /// file name. That line predates this upload, so it may not be meant for it.
+    pub outdated_verdict_line: Option<usize>,
+    /// The number of days late, if the instructor set it in `corrections.csv`.
+    pub corrected_days_late: Option<Corrected<u32>>,
+    /// How late the upload is, after subtracting any extension.
+    pub late_finding: LatenessFinding,
+    /// Whether the instructor has to restate the student's extension as a number of days. That is
+    /// necessary if the extension is a date, but the upload's lateness is known only in days.
+    pub needs_extension_in_days: bool,
+    /// Whether Moodle's worksheet says that the student uploaded files without submitting them.
+    pub is_draft: bool,
+    /// Whether the upload is a git commit that course staff may have made. The grader suspects this
+    /// if the commit's author also committed to another student's repository.
+    pub may_be_staff_commit: bool,
+    pub decision: Decision,
+}
+
+/// Whether the student's grade is based on an attempt, and if not, why.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub enum Decision {
+    /// The student's grade is based on this attempt.
+    Counts,
+    /// Another upload is graded instead. It is either newer, or arrived at the same time and
+    /// contains the solution.
+    Superseded,
+    /// It is a late commit with the same solution as an earlier commit, which is graded instead.
+    LateCommitWithSameSolution,
+    /// The instructor assigned an upload from another account to the student, which rules out the
+    /// uploads from this account.
+    OtherAccountAssigned,
+    /// The instructor chose another upload.
+    NotChosen,
+    /// The instructor said that this upload must not be graded.
+    Discarded,
+    /// The student canceled it, or selected an earlier version in the course system.
+    Inactive,
+    /// It is too many days late to be accepted.
+    TooLate,
+    /// It has not been decided yet, or it depends on the instructor's answer to a question.
+    Undecided,
+}
+
+impl Attempt {
+    /// Returns whether a correction assigns this upload to the student.
+    pub fn is_assigned_by_instructor(&self) -> bool {
+        self.assigned_on_line.is_some()
+    }
+
+    /// Returns whether the decision to grade or to skip this attempt has yet to be made.
+    pub fn is_undecided(&self) -> bool {
+        self.decision == Decision::Undecided
+    }
+
+    pub fn has_solution(&self, lab: Lab) -> bool {
+        self.submission.read_solution(lab).is_some()
+    }
+
+    pub fn has_same_code(&self, other: &Attempt, lab: Lab) -> bool {
+        let solution = self.submission.read_solution(lab);
+        solution.is_some() && solution == other.submission.read_solution(lab)
+    }
+
+    /// Returns whether this upload is known to have come after `other`. If this is false in both
+    /// directions, their order is unknown.
+    pub fn is_newer_than(&self, other: &Attempt) -> bool {
+        let a = &self.submission;
+        let b = &other.submission;
+        // A placeholder that was made from the roster stands for the student's last upload.
+        if a.placeholder_for_student.is_some() || b.placeholder_for_student.is_some() {
+            return b.placeholder_for_student.is_none();
+        }
+        if a.has_same_repository(b) && !a.is_missing() && !b.is_missing() {
+            return match (&a.commit, &b.commit) {
+                (Some(a), Some(b)) => a.descends_from(b),
+                (uncommitted, _) => uncommitted.is_none(),
+            };
+        }
+        let is_same_system = a.system == b.system;
+        let is_same_account = a.has_same_account(b) || self.claim.account == other.claim.account;
+        if is_same_system
+            && is_same_account
+            && a.system.has_sequential_upload_numbers
+            && a.sequence != b.sequence
+        {
+            return a.sequence > b.sequence;
+        }
+        if let Some((a, b)) = a.timestamp().zip(b.timestamp())
+            && a != b
+        {
+            return a > b;
+        }
+        let have_marks = is_same_system || a.late_mark.is_some() && b.late_mark.is_some();
+        if have_marks && a.is_marked_late() != b.is_marked_late() {
+            return a.is_marked_late();
+        }
+        if is_same_system && *a.system == lms::ILIAS && a.sequence != b.sequence {
+            return a.sequence > b.sequence;
+        }
+        b.is_missing() && a.identity.first_run > b.identity.last_run
+    }
+}
+
+/// Returns the newest of the `candidates`, which are indexes into `attempts`. Returns several if
+/// their order is unknown.
+pub fn find_newest(attempts: &[Attempt], candidates: &[usize]) -> Vec<usize> {
+    let is_newest = |&index: &usize| {
+        let is_newer = |&other: &usize| attempts[other].is_newer_than(&attempts[index]);
+        !candidates.iter().any(is_newer)
+    };
+    let newest: Vec<usize> = candidates.iter().copied().filter(is_newest).collect();
+    // If each candidate seems older than another, the evidence is contradictory, so all are tied.
+    if newest.is_empty() {
+        candidates.to_vec()
+    } else {
+        newest
+    }
+}
+
+/// Returns the indexes of the attempts that satisfy `is_match`.
+pub fn indexes_where(attempts: &[Attempt], is_match: impl Fn(&Attempt) -> bool) -> Vec<usize> {
+    let indexes = 0..attempts.len();
+    indexes.filter(|&i| is_match(&attempts[i])).collect()
+}

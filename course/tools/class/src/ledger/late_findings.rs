@@ -1,0 +1,295 @@
+//! Works out how late each of a student's uploads is.
+
+use crate::ledger::attempt::{Attempt, Decision, find_newest, indexes_where};
+use crate::ledger::correction_values::Extension;
+use crate::ledger::corrections::{
+    ClassData, Corrected, Corrections, DaysLateCorrection, DaysLateTarget, MatchingUploads,
+    describe_correction_line,
+};
+use crate::ledger::journal::{CorrectionLineRecord, Journal};
+use crate::ledger::roster_uploads::OUTDATED_ROSTER_MESSAGE;
+use crate::model::lateness::{Lateness, LatenessFinding, days_late, format_time};
+use crate::model::lms;
+use grade::lab::Lab;
+use jiff::ZonedDateTime;
+
+/// Works out the lateness of one student's uploads.
+pub struct LatenessFinder<'a> {
+    pub data: &'a ClassData<'a>,
+    pub corrections: &'a Corrections,
+    pub student: usize,
+    pub lab: Lab,
+    /// The index of the attempt that the instructor chose to grade, if any.
+    pub instructors_choice: Option<usize>,
+}
+
+impl LatenessFinder<'_> {
+    /// Determines how late each of the `attempts` is, and stores the result in it.
+    ///
+    /// This also records in the `journal` which uploads each `days late` correction applies to, so
+    /// that later runs do not apply the correction to newer uploads.
+    pub fn set_lateness(&self, attempts: &mut [Attempt], journal: &mut Journal) {
+        let newest = match self.instructors_choice {
+            Some(index) => vec![index],
+            None => find_newest(attempts, &indexes_where(attempts, Attempt::is_undecided)),
+        };
+        // A `days late` line can name an attempt's file or student, but have been written for an
+        // earlier upload. This holds the number of such a line for each attempt. The lateness of
+        // that attempt is unknown.
+        let mut outdated_lines = vec![None; attempts.len()];
+        for line in &self.corrections.days_late {
+            let (targets, possible_targets) = match &line.subject {
+                DaysLateTarget::File(file) => (
+                    self.find_attempts_for_file_correction(attempts, file),
+                    indexes_where(attempts, |attempt| {
+                        file.arrived_later.contains(&attempt.upload_id)
+                    }),
+                ),
+                DaysLateTarget::Student { student, key } if *student == self.student => {
+                    let seen = journal.lines.entry(key.clone()).or_default();
+                    (
+                        self.find_attempts_for_student_correction(attempts, line, seen),
+                        newest.clone(),
+                    )
+                }
+                DaysLateTarget::Student { .. } => continue,
+            };
+            for index in targets {
+                attempts[index].corrected_days_late = Some(Corrected {
+                    value: line.days,
+                    line: line.line,
+                });
+            }
+            for index in possible_targets {
+                outdated_lines[index] = Some(line.line);
+            }
+        }
+
+        let corrections = self.corrections.students.get(&self.student);
+        let extension = corrections.and_then(|one| one.extension.as_ref());
+        for (index, outdated_line) in outdated_lines.into_iter().enumerate() {
+            attempts[index].late_finding = if let Some(days) = &attempts[index].corrected_days_late
+            {
+                LatenessFinding::new(Lateness::Days(days.value), days.source())
+            } else if let Some(line) = outdated_line {
+                let source = format!(
+                    "{} was about another upload",
+                    describe_correction_line(line)
+                );
+                attempts[index].late_finding = LatenessFinding::new(Lateness::Unknown, source);
+                continue;
+            } else {
+                self.lateness_from_export(attempts, index, newest.contains(&index))
+            };
+            if let Some(extension) = extension {
+                self.apply_extension(&mut attempts[index], extension);
+            }
+        }
+    }
+
+    /// Returns the indexes of the attempts to which a `days late` correction for `file` applies.
+    /// They are the newest upload with that name, and any files that were submitted together with
+    /// it.
+    fn find_attempts_for_file_correction(
+        &self,
+        attempts: &[Attempt],
+        file: &MatchingUploads,
+    ) -> Vec<usize> {
+        let named = indexes_where(attempts, |attempt| {
+            file.existing_when_written.contains(&attempt.upload_id)
+        });
+        let newest = find_newest(attempts, &named);
+        let came_with = |attempt: &Attempt, target: &Attempt| {
+            let upload = &attempt.submission;
+            upload.commit.is_none()
+                && upload.time.is_some()
+                && upload.timestamp() == target.submission.timestamp()
+                && upload.has_same_account(&target.submission)
+                && upload.identity.first_run <= file.written_after_run
+        };
+        indexes_where(attempts, |attempt| {
+            let mut targets = newest.iter().map(|&index| &attempts[index]);
+            targets
+                .any(|target| target.upload_id == attempt.upload_id || came_with(attempt, target))
+        })
+    }
+
+    /// Returns the indexes of the attempts to which a `days late` correction applies if it names
+    /// only the student. They are the student's newest uploads at the time when the `line` was
+    /// written. The result is saved in `seen` for later runs.
+    fn find_attempts_for_student_correction(
+        &self,
+        attempts: &[Attempt],
+        line: &DaysLateCorrection,
+        seen: &mut CorrectionLineRecord,
+    ) -> Vec<usize> {
+        let name = &self.data.class.members[self.student].name;
+        let serial = |attempt: &Attempt| attempt.submission.identity.serial;
+        if let Some(serials) = seen.targets.get(name) {
+            return indexes_where(attempts, |attempt| serials.contains(&serial(attempt)));
+        }
+        let written_after_run = seen.written_after_run(attempts.iter().map(|one| &one.submission));
+        let known = indexes_where(attempts, |attempt| {
+            let is_discarded_later = attempt.decision == Decision::Discarded
+                && attempt.verdict.as_ref().is_some_and(|v| v.line > line.line);
+            attempt.submission.identity.first_run <= written_after_run
+                && (attempt.is_undecided() || is_discarded_later)
+        });
+        let mut targets = find_newest(attempts, &known);
+        if let Some(instructors_choice) = self
+            .instructors_choice
+            .filter(|instructors_choice| targets.contains(instructors_choice))
+        {
+            targets = vec![instructors_choice];
+        } else if targets.len() > 1 {
+            let mut solutions = targets.iter().map(|&index| &attempts[index]);
+            let first = solutions.find(|attempt| attempt.has_solution(self.lab));
+            let differs = |other: &Attempt| {
+                other.has_solution(self.lab)
+                    && first.is_some_and(|first| !first.has_same_code(other, self.lab))
+            };
+            // The instructor will be asked which of them to grade. Until then, the line applies to
+            // none.
+            if solutions.any(differs) {
+                targets.clear();
+            }
+        }
+        if !targets.is_empty() {
+            let serials = targets.iter().map(|&index| serial(&attempts[index]));
+            seen.targets.insert(name.clone(), serials.collect());
+        }
+        targets
+    }
+
+    /// Returns how late an attempt is, ignoring extensions and corrections. It compares the
+    /// upload's time with the deadline if both are known. Otherwise it relies on the course
+    /// system's late mark or status.
+    fn lateness_from_export(
+        &self,
+        attempts: &[Attempt],
+        index: usize,
+        is_newest: bool,
+    ) -> LatenessFinding {
+        let submission = &attempts[index].submission;
+        if let Some(time) = submission.time
+            && let Some(deadline) = &self.data.policy.deadline
+        {
+            let days = days_late(time.timestamp, deadline);
+            if days > 0
+                && submission
+                    .commit
+                    .as_ref()
+                    .is_some_and(|c| c.is_shallow_boundary)
+            {
+                let source = "the clone is shallow, so the solution may be older than this commit";
+                return LatenessFinding::new(Lateness::Unknown, source);
+            }
+            return LatenessFinding::new(Lateness::Days(days), time.source);
+        }
+        let status = self.read_moodle_status(attempts, index, is_newest);
+        let mark = submission.late_mark.clone();
+        let best = if status.as_ref().is_some_and(|one| one.lateness.is_late()) {
+            status
+        } else {
+            mark.or(status)
+        };
+        best.unwrap_or_else(|| {
+            let source = match submission.time {
+                Some(_) => "no deadline was given with --due",
+                None if submission.is_missing() => "the upload is missing",
+                None if *submission.system == lms::MOODLE => {
+                    "the roster has no status from Moodle's worksheet"
+                }
+                None if *submission.system == lms::AUTOLAB => {
+                    "only Autolab's grade export (--roster) has times, for the latest submissions"
+                }
+                None if submission.version.is_some() => "the changes were not committed",
+                None => "the export has no time",
+            };
+            LatenessFinding::new(Lateness::Unknown, source)
+        })
+    }
+
+    /// Returns the lateness that Moodle's worksheet implies for an attempt. The worksheet describes
+    /// only the student's last upload.
+    fn read_moodle_status(
+        &self,
+        attempts: &[Attempt],
+        index: usize,
+        is_newest: bool,
+    ) -> Option<LatenessFinding> {
+        let student = &self.data.class.roster?.students[self.student];
+        let status = student.moodle_status.as_ref()?.late_finding.clone();
+        let attempt = &attempts[index];
+        let is_late = status.lateness.is_late();
+        let is_from_moodle =
+            |one: &Attempt| *one.submission.system == lms::MOODLE && !one.submission.is_missing();
+        // If the last upload was on time, that says nothing about a file that came in another way.
+        if attempt.submission.is_missing() || !(is_from_moodle(attempt) || is_late && is_newest) {
+            return None;
+        }
+        if attempt.submission.identity.first_run > self.data.roster_current_until_runs[self.student]
+        {
+            return Some(LatenessFinding::new(
+                Lateness::Unknown,
+                OUTDATED_ROSTER_MESSAGE,
+            ));
+        }
+        let is_other_version = |other: &Attempt| {
+            other.upload_id != attempt.upload_id
+                && is_from_moodle(other)
+                && other.has_solution(self.lab)
+                && !attempt.has_same_code(other, self.lab)
+        };
+        if is_late && is_from_moodle(attempt) && attempts.iter().any(is_other_version) {
+            let source = format!("{} may be about another file", status.source);
+            return Some(LatenessFinding::new(Lateness::Unknown, source));
+        }
+        Some(status)
+    }
+
+    fn apply_extension(&self, attempt: &mut Attempt, extension: &Corrected<Extension>) {
+        let before = attempt.late_finding.lateness;
+        if before == Lateness::ON_TIME || extension.value == Extension::Days(0) {
+            return;
+        }
+        // If the instructor set the days late, ignore the upload's time, which may be wrong.
+        let is_corrected = attempt.corrected_days_late.is_some();
+        let time = attempt.submission.timestamp().filter(|_| !is_corrected);
+        let (extra_days, length) = match &extension.value {
+            Extension::Days(1) => (Some(1), "of 1 day".to_string()),
+            Extension::Days(days) => (Some(*days), format!("of {days} days")),
+            Extension::Until(until) => (
+                self.extension_in_whole_days(until).filter(|_| is_corrected),
+                format!("to {}", format_time(until)),
+            ),
+        };
+        let commit = attempt.submission.commit.as_ref();
+        let is_upper_bound =
+            !is_corrected && commit.is_some_and(|commit| commit.is_shallow_boundary);
+        attempt.late_finding.lateness = match (&extension.value, time, before, extra_days) {
+            (Extension::Until(until), Some(time), ..) => match days_late(time, until) {
+                1.. if is_upper_bound => Lateness::Unknown,
+                days => Lateness::Days(days),
+            },
+            (_, _, Lateness::Days(days), Some(extra)) => Lateness::Days(days.saturating_sub(extra)),
+            (_, _, Lateness::Days(_), None) => {
+                attempt.needs_extension_in_days = true;
+                Lateness::Unknown
+            }
+            _ => Lateness::Unknown,
+        };
+        attempt.late_finding.source += &format!(", extension {length} in {}", extension.source());
+        if attempt.needs_extension_in_days {
+            attempt.late_finding.source +=
+                " (give it in days, because the lateness is known only in days)";
+        }
+    }
+
+    /// Returns the length in days of an extension that ends at `until`. Returns `None` if there is
+    /// no deadline, or if the length is not a whole number of days.
+    fn extension_in_whole_days(&self, until: &ZonedDateTime) -> Option<u32> {
+        let deadline = self.data.policy.deadline.as_ref()?;
+        (until.time() == deadline.time()).then(|| days_late(until.timestamp(), deadline))
+    }
+}

@@ -1,0 +1,96 @@
+//! Decides which students own each upload. It starts from the authors that the course system names,
+//! and applies the instructor's corrections.
+
+use crate::import::matching::AuthorClaim;
+use crate::ledger::corrections::{
+    ClassData, Corrections, OwnerAssignment, describe_correction_line,
+};
+use crate::model::lms;
+
+/// Which students own each upload, with the instructor's corrections applied.
+pub struct Ownership<'a> {
+    data: &'a ClassData<'a>,
+    corrections: &'a Corrections,
+    /// For each upload, the correction line that names its owners, if there is one.
+    assignments: Vec<Option<&'a OwnerAssignment>>,
+}
+
+impl<'a> Ownership<'a> {
+    pub fn new(data: &'a ClassData<'a>, corrections: &'a Corrections) -> Ownership<'a> {
+        let mut ownership = Ownership {
+            data,
+            corrections,
+            assignments: Vec::new(),
+        };
+        let ids = 0..data.submissions.len();
+        ownership.assignments = ids.map(|id| ownership.find_assignment(id)).collect();
+        ownership
+    }
+
+    pub fn assignment(&self, id: usize) -> Option<&'a OwnerAssignment> {
+        self.assignments[id]
+    }
+
+    /// Returns the correction that decides who owns upload `id`. A line that names the upload
+    /// itself takes precedence over one that names another upload from the same account. Otherwise,
+    /// the last line wins.
+    fn find_assignment(&self, id: usize) -> Option<&'a OwnerAssignment> {
+        let lines = self.corrections.assignments.iter().rev();
+        let own = lines
+            .clone()
+            .find(|line| line.file.existing_when_written.contains(&id));
+        let mut covering = lines.filter(|line| self.assignment_applies_to(line, id));
+        // For an upload that arrived after a line discarded its account, prefer any line that
+        // assigns the account to a student.
+        let first_run = self.data.submissions[id].identity.first_run;
+        let is_meant = |line: &&OwnerAssignment| {
+            !line.students.is_empty() || first_run <= line.file.written_after_run
+        };
+        own.or(covering.clone().find(is_meant)).or(covering.next())
+    }
+
+    /// Returns whether `assignment` applies to upload `id`. It does if that upload comes from the
+    /// same account as the file that the assignment names.
+    pub fn assignment_applies_to(&self, assignment: &OwnerAssignment, id: usize) -> bool {
+        let upload = &self.data.submissions[id];
+        let file = &assignment.file;
+        let is_same_account = |&named: &usize| {
+            let named = &self.data.submissions[named];
+            if *upload.system != lms::COLLECTED_BY_HAND {
+                return upload.has_same_account(named);
+            }
+            // Files that were collected by hand have no account. A later file with the same name
+            // may be another student's.
+            let was_known = upload.identity.first_run <= file.written_after_run;
+            upload.containing_entry() == named.containing_entry()
+                && (was_known || upload.has_same_repository(named))
+        };
+        file.existing_when_written
+            .iter()
+            .chain(&file.arrived_later)
+            .any(is_same_account)
+    }
+
+    /// Returns the students who made an upload, or may have made it.
+    pub fn claims(&self, id: usize) -> Vec<AuthorClaim> {
+        if let Some(assignment) = self.assignment(id) {
+            let to_claim = |&student| AuthorClaim {
+                student,
+                account: self.data.submissions[id].account.clone(),
+                source: describe_correction_line(assignment.line),
+                is_certain: true,
+            };
+            return assignment.students.iter().map(to_claim).collect();
+        }
+        // Drop an uncertain claim if a correction assigned another upload to its student.
+        let is_plausible =
+            |claim: &&AuthorClaim| claim.is_certain || !self.has_assignment(claim.student);
+        let claims = self.data.claims[id].iter();
+        claims.filter(is_plausible).cloned().collect()
+    }
+
+    fn has_assignment(&self, student: usize) -> bool {
+        let mut assignments = self.assignments.iter().flatten();
+        assignments.any(|assignment| assignment.students.contains(&student))
+    }
+}

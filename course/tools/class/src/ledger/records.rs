@@ -1,0 +1,506 @@
+//! The ledger: a row for each upload, with who made it, how late it is, and whether it counts.
+//!
+//! Every fact has a source that the instructor can check. If a fact that affects a grade is unknown
+//! or ambiguous, the ledger records a [`Question`], and the grade stays empty.
+
+use crate::import::grade_book::{ExistingGrade, GradeBook};
+use crate::import::matching::AuthorClaim;
+use crate::ledger::attempt::{Attempt, Decision};
+use crate::ledger::choice::{AccountOverride, UploadChooser};
+use crate::ledger::corrections::{
+    ClassData, Corrections, DaysLateTarget, OwnerAssignment, StudentCorrections, UploadVerdict,
+    describe_correction_line,
+};
+use crate::ledger::journal::Journal;
+use crate::ledger::late_findings::LatenessFinder;
+use crate::ledger::ownership::Ownership;
+use crate::ledger::question::Question;
+use crate::model::lateness::{Lateness, LatenessFinding};
+use crate::model::lms;
+use crate::model::submission::{Submission, relative_path};
+use grade::lab::Lab;
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, HashMap, HashSet};
+use std::path::Path;
+
+/// The table of all uploads. It says who made each one, how late it is, and whether it is graded.
+#[derive(Default)]
+pub struct Ledger {
+    /// One record per student, in the order of the class.
+    pub records: Vec<StudentRecord>,
+    /// The submissions that belong to no student.
+    pub unowned: Vec<UnownedSubmission>,
+    /// Warnings about lines of `corrections.csv` that have no effect, or may have an unintended
+    /// one.
+    pub notices: Vec<String>,
+}
+
+/// The ledger's entries for one student.
+pub struct StudentRecord {
+    pub name: String,
+    pub emails: Vec<String>,
+    /// The student's uploads, newest first as far as their order is known.
+    pub attempts: Vec<Attempt>,
+    /// The index of the attempt whose tests are run.
+    graded_index: Option<usize>,
+    /// The line of `corrections.csv` in which the instructor chose the attempt to grade, if any.
+    pub instructors_choice_line: Option<usize>,
+    /// If the student is excused, where that is recorded, such as "the grade book".
+    pub excused_by: Option<String>,
+    /// What the instructor has to answer before the student can get a grade, if anything.
+    pub question: Option<Question>,
+    pub corrections: StudentCorrections,
+}
+
+impl StudentRecord {
+    /// Returns the attempt whose tests are run.
+    pub fn graded_attempt(&self) -> Option<&Attempt> {
+        self.graded_index.map(|index| &self.attempts[index])
+    }
+
+    /// Returns whether the student has an upload that was neither discarded nor withdrawn.
+    pub fn has_submission(&self) -> bool {
+        let mut decisions = self.attempts.iter().map(|attempt| attempt.decision);
+        decisions.any(|decision| !matches!(decision, Decision::Discarded | Decision::Inactive))
+    }
+
+    fn would_get_grade(&self) -> bool {
+        self.graded_index.is_some() || self.corrections.adjustment.is_some()
+    }
+}
+
+/// An upload that is not attributed to any student.
+pub struct UnownedSubmission {
+    pub submission: Submission,
+    pub file: String,
+    /// Why the upload has no owner. The ledger shows this in its "student from" column.
+    pub source: String,
+    pub is_discarded: bool,
+    /// The question that asks the instructor who made the upload. If an account has several unowned
+    /// uploads, only the first gets a question, because the answer applies to all of them.
+    pub question: Option<Question>,
+}
+
+impl Ledger {
+    /// Builds the ledger. `lab` is needed to read the source files, which are compared if a student
+    /// has several uploads.
+    pub fn build(
+        data: &ClassData<'_>,
+        corrections: &Corrections,
+        grade_book: Option<&GradeBook<'_>>,
+        lab: Lab,
+        journal: &mut Journal,
+    ) -> Ledger {
+        let ownership = Ownership::new(data, corrections);
+        let ids = 0..data.submissions.len();
+        let builder = LedgerBuilder {
+            data,
+            corrections,
+            lab,
+            claims: ids.map(|id| ownership.claims(id)).collect(),
+            ownership,
+            staff_authors: find_authors_of_several_clones(data.submissions),
+        };
+        let build_record = |student| {
+            let existing_grade =
+                grade_book.map_or(ExistingGrade::Empty, |book| book.existing_grade(student));
+            builder.build_record(student, existing_grade, journal)
+        };
+        let students = 0..data.class.members.len();
+        let records: Vec<StudentRecord> = students.map(build_record).collect();
+        Ledger {
+            notices: builder.list_notices(&records),
+            unowned: builder.list_unowned(),
+            records,
+        }
+    }
+
+    /// Asks the instructor to choose an upload for each student for whom an earlier release would
+    /// have graded a different one. `legacy` is the same class's ledger, built with that release's
+    /// interpretation of the corrections.
+    pub fn ask_if_legacy_choice_differs(&mut self, legacy: &Ledger) {
+        for (record, old) in self.records.iter_mut().zip(&legacy.records) {
+            let graded_upload_id =
+                |record: &StudentRecord| record.graded_attempt().map(|attempt| attempt.upload_id);
+            let verdict = record.graded_attempt().and_then(|one| one.verdict.as_ref());
+            let is_confirmed = verdict.is_some_and(|verdict| !verdict.is_legacy);
+            let was_undecided = old.question.is_some() && old.graded_index.is_none();
+            let is_settled = record.excused_by.is_some() || is_confirmed || was_undecided;
+            if is_settled || graded_upload_id(record) == graded_upload_id(old) {
+                continue;
+            }
+            let Some(index) = record.graded_index.take() else {
+                continue;
+            };
+            let before = old
+                .graded_attempt()
+                .map_or("no upload", |attempt| &attempt.file);
+            let attempt = &mut record.attempts[index];
+            attempt.decision = Decision::Undecided;
+            let problem = format!(
+                "the corrections now select {}, but an earlier release graded {before}",
+                attempt.file
+            );
+            record.question = Some(Question::about_whether_to_grade(problem, &attempt.file));
+        }
+    }
+
+    /// Returns every open question, with the student or the file that it is about.
+    pub fn questions(&self) -> Vec<(&str, &Question)> {
+        let records = self.records.iter().map(|one| (&one.name, &one.question));
+        let unowned = self.unowned.iter().map(|one| (&one.file, &one.question));
+        records
+            .chain(unowned)
+            .filter_map(|(subject, question)| Some((subject.as_str(), question.as_ref()?)))
+            .collect()
+    }
+}
+
+struct LedgerBuilder<'a> {
+    data: &'a ClassData<'a>,
+    corrections: &'a Corrections,
+    lab: Lab,
+    ownership: Ownership<'a>,
+    /// For each submission, the students who made it or may have made it, with the instructor's
+    /// corrections applied.
+    claims: Vec<Vec<AuthorClaim>>,
+    /// The commit authors who are probably course staff, because they committed to several
+    /// students' repositories.
+    staff_authors: HashSet<&'a str>,
+}
+
+impl LedgerBuilder<'_> {
+    fn build_record(
+        &self,
+        student: usize,
+        existing_grade: ExistingGrade,
+        journal: &mut Journal,
+    ) -> StudentRecord {
+        let member = &self.data.class.members[student];
+        let corrections = self.corrections.students.get(&student);
+        let corrections = corrections.cloned().unwrap_or_default();
+        let excused_by = match &corrections.excused {
+            _ if existing_grade == ExistingGrade::Excused => Some("the grade book".to_string()),
+            Some(excused) if excused.value => Some(excused.source()),
+            _ => None,
+        };
+        let mut attempts = self.collect_attempts(student);
+        let account_override = self.apply_account_override(student, &mut attempts);
+        let instructors_choice = find_instructors_choice(&mut attempts, account_override);
+        let lateness_finder = LatenessFinder {
+            data: self.data,
+            corrections: self.corrections,
+            student,
+            lab: self.lab,
+            instructors_choice,
+        };
+        lateness_finder.set_lateness(&mut attempts, journal);
+
+        let chooser = UploadChooser {
+            student: &member.name,
+            lab: self.lab,
+            has_late_penalty: self.data.policy.has_late_penalty,
+            instructors_choice,
+            account_override,
+        };
+        let (graded_index, mut question) = match chooser.choose(&mut attempts) {
+            Ok(graded_index) => (graded_index, None),
+            Err(question) => (None, Some(question)),
+        };
+        if let Some(index) = graded_index
+            && let Err(about_lateness) = chooser.check_lateness_is_known(&attempts[index])
+        {
+            attempts[index].decision = Decision::Undecided;
+            question = Some(about_lateness);
+        }
+        let verdict = instructors_choice.and_then(|index| attempts[index].verdict.as_ref());
+        let mut record = StudentRecord {
+            name: member.name.clone(),
+            emails: member.emails.clone(),
+            instructors_choice_line: verdict.map(|verdict| verdict.line),
+            attempts,
+            graded_index,
+            question: question.filter(|_| excused_by.is_none()),
+            excused_by,
+            corrections,
+        };
+        if let ExistingGrade::Unrecognized(text) = existing_grade
+            && record.corrections.excused.is_none()
+            && record.question.is_none()
+            && record.would_get_grade()
+        {
+            let problem = format!("the grade book has {text:?}, which may mean excused");
+            let question = Question::about_student(problem, &record.name, "yes or no", "excused");
+            record.question = Some(question);
+        }
+        record
+    }
+
+    /// Returns the student's attempts, newest first. Their lateness is not filled in yet.
+    fn collect_attempts(&self, student: usize) -> Vec<Attempt> {
+        let mut attempts = Vec::new();
+        for (id, claims) in self.claims.iter().enumerate() {
+            if let Some(claim) = claims.iter().find(|claim| claim.student == student) {
+                attempts.push(self.build_attempt(id, claim));
+            }
+        }
+        // If a correction assigned an unmatched upload to the student, that is the upload which the
+        // roster mentions. Drop the placeholder for it.
+        let is_unmatched = |one: &Attempt| self.data.claims[one.upload_id].is_empty();
+        if attempts.iter().any(is_unmatched) {
+            attempts.retain(|attempt| attempt.submission.placeholder_for_student.is_none());
+        }
+        let count_newer = |attempt: &Attempt| {
+            let newer = attempts.iter().filter(|one| one.is_newer_than(attempt));
+            (attempt.upload_id, newer.count())
+        };
+        let newer_counts: HashMap<usize, usize> = attempts.iter().map(count_newer).collect();
+        attempts
+            .sort_by_key(|attempt| (newer_counts[&attempt.upload_id], Reverse(attempt.upload_id)));
+        attempts
+    }
+
+    fn build_attempt(&self, id: usize, claim: &AuthorClaim) -> Attempt {
+        let submission = &self.data.submissions[id];
+        let class = self.data.class;
+        let is_for_student = |verdict: &&UploadVerdict| {
+            verdict.students.is_empty() || verdict.students.contains(&claim.student)
+        };
+        let mut verdicts = self
+            .corrections
+            .verdicts
+            .iter()
+            .rev()
+            .filter(is_for_student);
+        let verdict = verdicts
+            .clone()
+            .find(|one| one.file.existing_when_written.contains(&id));
+        let outdated_verdict = verdicts.find(|one| one.file.arrived_later.contains(&id));
+        let status = class
+            .roster
+            .and_then(|roster| roster.students[claim.student].moodle_status.as_ref());
+        let claims = self.claims[id].iter();
+        let names: Vec<&str> = claims.map(|c| &*class.members[c.student].name).collect();
+        let author = submission.commit.as_ref().map(|commit| &*commit.author);
+        Attempt {
+            upload_id: id,
+            submission: submission.clone(),
+            file: submission.display_path(self.data.folder),
+            claim: claim.clone(),
+            possible_author_names: names.join(" or "),
+            assigned_on_line: self.ownership.assignment(id).map(|one| one.line),
+            verdict: verdict.cloned(),
+            outdated_verdict_line: outdated_verdict.map(|verdict| verdict.line),
+            corrected_days_late: None,
+            late_finding: LatenessFinding::new(Lateness::Unknown, ""),
+            needs_extension_in_days: false,
+            is_draft: *submission.system == lms::MOODLE && status.is_some_and(|one| one.is_draft),
+            may_be_staff_commit: author.is_some_and(|author| self.staff_authors.contains(author)),
+            decision: match verdict {
+                Some(verdict) if !verdict.counts => Decision::Discarded,
+                _ if submission.is_inactive => Decision::Inactive,
+                _ => Decision::Undecided,
+            },
+        }
+    }
+
+    /// If the instructor assigned an account to the student in place of all others, rules out the
+    /// student's attempts from those other accounts. Returns the last correction that does this, if
+    /// there is one.
+    fn apply_account_override(
+        &self,
+        student: usize,
+        attempts: &mut [Attempt],
+    ) -> Option<AccountOverride> {
+        let find_covered = |line: &OwnerAssignment| {
+            let is_covered = |one: &&Attempt| {
+                one.is_undecided() && self.ownership.assignment_applies_to(line, one.upload_id)
+            };
+            let account = &attempts.iter().find(is_covered)?.submission.account;
+            Some(account.clone())
+        };
+        let (line, account) = (self.corrections.assignments.iter().rev())
+            .filter(|line| line.overrides_other_accounts && line.students.contains(&student))
+            .find_map(|line| Some((line, find_covered(line)?)))?;
+        for attempt in attempts.iter_mut().filter(|attempt| attempt.is_undecided()) {
+            if !attempt.is_assigned_by_instructor() || attempt.submission.account != account {
+                attempt.decision = Decision::OtherAccountAssigned;
+            }
+        }
+        Some(AccountOverride {
+            line: line.line,
+            written_after_run: line.file.written_after_run,
+        })
+    }
+
+    fn list_unowned(&self) -> Vec<UnownedSubmission> {
+        let folder = self.data.folder;
+        let mut unowned: Vec<UnownedSubmission> = Vec::new();
+        for (id, submission) in self.data.submissions.iter().enumerate() {
+            if !self.claims[id].is_empty() {
+                continue;
+            }
+            let mut verdicts = self.corrections.verdicts.iter().rev();
+            let verdict = verdicts.find(|verdict| verdict.file.existing_when_written.contains(&id));
+            let verdict_line = verdict.filter(|one| !one.counts).map(|one| one.line);
+            let discarding_line = verdict_line.or(self.ownership.assignment(id).map(|a| a.line));
+            let source = match discarding_line {
+                Some(line) => describe_correction_line(line),
+                None if submission.authors.is_empty() => "the export names no author".to_string(),
+                None if self.data.claims[id].is_empty() => {
+                    "it matches no student on the roster".to_string()
+                }
+                None => "the students with this name have other submissions".to_string(),
+            };
+            let has_question = |other: &UnownedSubmission| {
+                let is_same_source = *submission.system != lms::COLLECTED_BY_HAND
+                    || submission.containing_entry() == other.submission.containing_entry();
+                other.question.is_some()
+                    && is_same_source
+                    && submission.has_same_account(&other.submission)
+            };
+            let needs_question = discarding_line.is_none()
+                && !submission.is_missing()
+                && !unowned.iter().any(has_question);
+            let path = relative_path(submission.main_path(), folder);
+            unowned.push(UnownedSubmission {
+                submission: submission.clone(),
+                file: submission.display_path(folder),
+                question: needs_question.then(|| Question::about_owner(source.clone(), &path)),
+                source,
+                is_discarded: discarding_line.is_some(),
+            });
+        }
+        unowned
+    }
+
+    /// Returns warnings for the instructor about `corrections.csv`, including one for each line
+    /// that has no effect on any grade.
+    fn list_notices(&self, records: &[StudentRecord]) -> Vec<String> {
+        let mut notices = self.corrections.notices.clone();
+        let mut add_notice = |line: usize, text: &str| {
+            let texts = notices.entry(line).or_default();
+            if !texts.iter().any(|other| other == text) {
+                texts.push(text.to_string());
+            }
+        };
+        let attempts = || records.iter().flat_map(|record| &record.attempts);
+        let has_late_penalty = self.data.policy.has_late_penalty;
+        for line in &self.corrections.days_late {
+            let is_applied = |attempt: &Attempt| {
+                let matters = matches!(
+                    attempt.decision,
+                    Decision::Counts | Decision::TooLate | Decision::Undecided
+                );
+                matters
+                    && attempt.corrected_days_late.as_ref().map(|one| one.line) == Some(line.line)
+            };
+            let is_waiting = matches!(line.subject, DaysLateTarget::Student { student, .. }
+                if records[student].question.is_some());
+            if !has_late_penalty {
+                add_notice(
+                    line.line,
+                    "its \"days late\" costs nothing without --late-rule",
+                );
+            } else if !is_waiting && !attempts().any(is_applied) {
+                let text = "its \"days late\" is ignored, because its upload does not count or a \
+                            later line replaces it";
+                add_notice(line.line, text);
+            }
+        }
+        for verdict in &self.corrections.verdicts {
+            let has_this_verdict =
+                |one: &Attempt| one.verdict.as_ref().map(|v| v.line) == Some(verdict.line);
+            let is_applied = if verdict.counts {
+                let mut choices = records.iter().map(|record| record.instructors_choice_line);
+                choices.any(|line| line == Some(verdict.line))
+            } else {
+                let mut named = verdict.file.existing_when_written.iter();
+                attempts().any(has_this_verdict) || named.any(|&id| self.claims[id].is_empty())
+            };
+            if !is_applied {
+                let text = "what it says about which upload counts is ignored, because a later \
+                            line replaces it or the upload is not the student's";
+                add_notice(verdict.line, text);
+            }
+        }
+        for line in &self.corrections.assignments {
+            let is_in_effect = |&id: &usize| {
+                let last = self.ownership.assignment(id);
+                last.is_some_and(|last| last.students == line.students)
+            };
+            if !line.file.existing_when_written.iter().any(is_in_effect)
+                && !line.file.existing_when_written.is_empty()
+            {
+                add_notice(line.line, "a later line gives its file another owner");
+            }
+        }
+        for record in records {
+            let corrections = &record.corrections;
+            if let Some(extension) = corrections.extension.as_ref().filter(|_| !has_late_penalty) {
+                add_notice(
+                    extension.line,
+                    "its \"extension\" changes nothing without --late-rule",
+                );
+            }
+            let Some(source) = &record.excused_by else {
+                continue;
+            };
+            let text = format!("it is ignored, because {source} excuses {}", record.name);
+            let not_excused = corrections.excused.as_ref().filter(|one| !one.value);
+            let adjustment_line = corrections.adjustment.as_ref().map(|one| one.line);
+            for line in adjustment_line
+                .into_iter()
+                .chain(not_excused.map(|e| e.line))
+            {
+                add_notice(line, &text);
+            }
+        }
+        format_notices(&notices)
+    }
+}
+
+fn format_notices(notices: &BTreeMap<usize, Vec<String>>) -> Vec<String> {
+    let mut lines = Vec::new();
+    for (&line, texts) in notices {
+        let source = describe_correction_line(line);
+        lines.extend(texts.iter().map(|text| format!("{source}: {text}.")));
+    }
+    lines
+}
+
+/// Returns the index of the attempt that the instructor most recently chose to grade. The choice
+/// takes precedence over earlier reasons to skip that attempt, so its decision is reset to
+/// undecided.
+fn find_instructors_choice(
+    attempts: &mut [Attempt],
+    account_override: Option<AccountOverride>,
+) -> Option<usize> {
+    let choice_line = |attempt: &Attempt| {
+        let line = attempt.verdict.as_ref().filter(|one| one.counts)?.line;
+        let is_replaced = attempt.decision == Decision::OtherAccountAssigned
+            && account_override.is_some_and(|overriding| overriding.line > line);
+        (!is_replaced).then_some(line)
+    };
+    let choices = attempts.iter().enumerate();
+    let choices = choices.filter_map(|(index, attempt)| Some((choice_line(attempt)?, index)));
+    let (_, index) = choices.max()?;
+    attempts[index].decision = Decision::Undecided;
+    Some(index)
+}
+
+fn find_authors_of_several_clones(submissions: &[Submission]) -> HashSet<&str> {
+    let mut first_clones: HashMap<&str, &Path> = HashMap::new();
+    let mut authors = HashSet::new();
+    for submission in submissions {
+        if let Some(commit) = &submission.commit
+            && *first_clones
+                .entry(&commit.author)
+                .or_insert(submission.containing_entry())
+                != submission.containing_entry()
+        {
+            authors.insert(commit.author.as_str());
+        }
+    }
+    authors
+}

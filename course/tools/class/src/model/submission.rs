@@ -1,0 +1,209 @@
+//! One upload of a student's or a group's work, with the facts that the course system provides
+//! about it.
+
+use crate::model::git::Commit;
+use crate::model::identifier::Author;
+use crate::model::lateness::LatenessFinding;
+use crate::model::lms::CourseSystem;
+use grade::lab::Lab;
+use handin::Solution;
+use jiff::Timestamp;
+use std::path::{Path, PathBuf};
+use std::{fs, io};
+
+/// The file in which Gradescope lists the authors of each submission.
+pub const GRADESCOPE_METADATA_FILE: &str = "submission_metadata.yml";
+
+/// One version of a student's or a group's work: an archive, a set of source files, or a commit.
+#[derive(Clone, Debug)]
+pub struct Submission {
+    /// The name of the account that made the upload. It is usually made from the authors' email
+    /// addresses, logins or names. Without a roster, it also serves as the student's name.
+    pub account: String,
+    pub authors: Vec<Author>,
+    /// The paths of the uploaded archive, folder or source files, oldest first. The list is never
+    /// empty. If the upload is missing, it has a path that serves only as a name.
+    pub paths: Vec<PathBuf>,
+    /// The file or folder in the course system's export that contains `paths`. It is `None` if the
+    /// export has `paths` directly.
+    pub export_entry: Option<PathBuf>,
+    /// The git commit that this upload represents, if `paths` is a repository.
+    pub commit: Option<Commit>,
+    /// A label that distinguishes uploads with the same path, such as a short commit hash.
+    pub version: Option<String>,
+    pub system: &'static CourseSystem,
+    pub time: Option<SubmissionTime>,
+    /// Whether the upload is late, judging only by how the course system or the instructor named
+    /// its file or folder.
+    pub late_mark: Option<LatenessFinding>,
+    /// The upload's position among those of the same account, where a later upload has a greater
+    /// number. It is 0 if the course system does not number uploads.
+    pub sequence: i64,
+    /// The course section that the submission came from. It distinguishes students with the same
+    /// name in different sections.
+    pub section: String,
+    /// Whether the student canceled this upload, or chose an earlier one in the course system.
+    pub is_inactive: bool,
+    /// If the upload is known to exist but its files are not in the folder, a phrase that says why.
+    pub missing_because: Option<String>,
+    /// If this is a placeholder for an upload that only the roster mentions, the index of the
+    /// student who made it.
+    pub placeholder_for_student: Option<usize>,
+    pub identity: UploadIdentity,
+}
+
+/// Identifies an upload across runs of `grade folder`. Each results folder numbers its runs from 1.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct UploadIdentity {
+    /// A number that is unique among all uploads that the results folder has ever seen.
+    pub serial: u32,
+    /// A hash of the submitted files. It is `None` if those files were never downloaded.
+    pub fingerprint: Option<u64>,
+    /// The first run that saw the upload.
+    pub first_run: u32,
+    /// The last run in which the submissions folder contained the upload, or its metadata or the
+    /// roster mentioned it.
+    pub last_run: u32,
+}
+
+/// When a submission was made.
+#[derive(Clone, Copy, Debug)]
+pub struct SubmissionTime {
+    pub timestamp: Timestamp,
+    /// Where the time came from, such as "the commit's time". The ledger shows it.
+    pub source: &'static str,
+}
+
+impl SubmissionTime {
+    pub fn new(timestamp: Option<Timestamp>, source: &'static str) -> Option<SubmissionTime> {
+        timestamp.map(|timestamp| SubmissionTime { timestamp, source })
+    }
+}
+
+impl Submission {
+    pub fn new(system: &'static CourseSystem, account: String, authors: Vec<Author>) -> Submission {
+        Submission {
+            account,
+            authors,
+            paths: Vec::new(),
+            export_entry: None,
+            commit: None,
+            version: None,
+            system,
+            time: None,
+            late_mark: None,
+            sequence: 0,
+            section: String::new(),
+            is_inactive: false,
+            missing_because: None,
+            placeholder_for_student: None,
+            identity: UploadIdentity::default(),
+        }
+    }
+
+    /// Returns the path by which the upload is known. It is the newest archive among its paths, or
+    /// else its newest path.
+    pub fn main_path(&self) -> &Path {
+        let mut newest_first = self.paths.iter().rev();
+        let archive = newest_first.find(|path| grade::is_archive(&file_name(path)));
+        archive.unwrap_or(&self.paths[self.paths.len() - 1])
+    }
+
+    /// Returns the file or folder in the course system's export that contains this upload. A folder
+    /// may contain other uploads too.
+    pub fn containing_entry(&self) -> &Path {
+        self.export_entry.as_deref().unwrap_or(self.main_path())
+    }
+
+    /// Returns the upload's name in the ledger. It is the path relative to `folder`, followed by
+    /// `@` and the version if there is one.
+    pub fn display_path(&self, folder: &Path) -> String {
+        let path = relative_path(self.main_path(), folder);
+        match &self.version {
+            Some(version) => format!("{path}@{version}"),
+            None => path,
+        }
+    }
+
+    /// Returns whether `path` is one of the submission's files or its entry in the export.
+    pub fn has_path(&self, path: &Path) -> bool {
+        let mut own_paths = self.paths.iter().chain(&self.export_entry);
+        own_paths.any(|own| own == path)
+    }
+
+    pub fn timestamp(&self) -> Option<Timestamp> {
+        self.time.map(|time| time.timestamp)
+    }
+
+    pub fn is_missing(&self) -> bool {
+        self.missing_because.is_some()
+    }
+
+    pub fn is_marked_late(&self) -> bool {
+        let mark = self.late_mark.as_ref();
+        mark.is_some_and(|mark| mark.lateness.is_late())
+    }
+
+    /// Returns whether both uploads came from one account of one course system.
+    pub fn has_same_account(&self, other: &Submission) -> bool {
+        self.system == other.system && self.account == other.account
+    }
+
+    /// Returns whether both uploads come from the same git repository.
+    pub fn has_same_repository(&self, other: &Submission) -> bool {
+        (self.commit.is_some() || other.commit.is_some())
+            && self.containing_entry() == other.containing_entry()
+    }
+
+    /// Returns the upload's commit if its files have to be extracted from the git history. Returns
+    /// `None` if it is not a commit, or if the working tree already has its solution.
+    pub fn commit_to_extract(&self) -> Option<&Commit> {
+        self.commit.as_ref().filter(|one| !one.is_checked_out)
+    }
+
+    /// Reads the source code. Returns `None` if it is missing or the grader would reject it.
+    pub fn read_solution(&self, lab: Lab) -> Option<Solution> {
+        if self.is_missing() {
+            return None;
+        }
+        match self.commit_to_extract() {
+            Some(commit) => commit.read_solution(lab).ok()?,
+            None => read_solution(&self.paths, lab),
+        }
+    }
+}
+
+/// Reads the source code in `paths`. Returns `None` if the grader would reject it.
+pub fn read_solution(paths: &[PathBuf], lab: Lab) -> Option<Solution> {
+    Some(grade::read_submission(paths, lab).ok()?.ok()?.solution)
+}
+
+/// Lists a folder in sorted order. It skips results folders, and the files that course systems and
+/// editors add.
+pub fn list_folder(folder: &Path) -> io::Result<Vec<PathBuf>> {
+    let mut paths = Vec::new();
+    for entry in fs::read_dir(folder)? {
+        let path = entry?.path();
+        let name = file_name(&path);
+        let is_clutter = name.starts_with('.')
+            || ["__MACOSX", "index.html", GRADESCOPE_METADATA_FILE].contains(&name.as_str());
+        let is_results_folder = fs::read(path.join("scores.csv"))
+            .is_ok_and(|table| table.starts_with(b"hand-in,points"));
+        if !is_clutter && !is_results_folder {
+            paths.push(path);
+        }
+    }
+    paths.sort();
+    Ok(paths)
+}
+
+pub fn file_name(path: &Path) -> String {
+    let name = path.file_name().unwrap_or_default();
+    name.to_string_lossy().into_owned()
+}
+
+/// Returns `path` relative to `folder`, or unchanged if it is outside.
+pub fn relative_path(path: &Path, folder: &Path) -> String {
+    let relative = path.strip_prefix(folder).unwrap_or(path);
+    relative.to_string_lossy().into_owned()
+}

@@ -1,0 +1,12 @@
+//! Everything that a run leaves for the instructor: the results folder and the printed report.
+
+pub mod autolab_import;
+pub mod console;
+pub mod edits;
+pub mod feedback;
+pub mod folder;
+pub mod grade_history;
+pub mod legacy_folder;
+pub mod output;
+pub mod report;
+pub mod score_export;

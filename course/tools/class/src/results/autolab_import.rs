@@ -1,0 +1,399 @@
+//! Writes the file for Autolab's "Bulk import grades", and says what that file cannot express.
+//!
+//! The file has no header. A row has an email address, a score for each problem, and optionally a
+//! grade type. Autolab gives the scores to the student's latest submission, and applies that
+//! submission's late penalty to their sum. For a student without a submission, it creates one that
+//! is on time. There is no cell for an adjustment, an extension or a comment.
+
+use crate::grading::grades::{Grade, Status, round};
+use crate::import::autolab_export::{
+    AutolabGradeExport, autolab_account_email, find_latest_autolab_submission,
+};
+use crate::import::autolab_problems::AutolabProblems;
+use crate::ledger::attempt::Attempt;
+use crate::ledger::corrections::ClassData;
+use crate::ledger::records::{Ledger, StudentRecord};
+use crate::ledger::view::abbreviate_names;
+use crate::model::lateness::{Lateness, days_late};
+use crate::tables::reader::{Row, Table};
+use crate::tables::writer::{escape_formula, to_csv};
+use anyhow::Result;
+use grade::{LATE_PENALTY_PERCENT_PER_DAY, Options};
+use jiff::SignedDuration;
+use std::collections::BTreeMap;
+use std::path::Path;
+
+/// The largest difference between two totals that is only a rounding error.
+const MAX_ROUNDING_ERROR: f64 = 1e-4;
+
+/// A warning about one student's grade, which the instructor should read before importing the
+/// grades into Autolab.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum ImportCaveat {
+    NoGrade,
+    NoEmailAddress,
+    SubmissionNotDownloaded,
+    CannotCompensateForLatePenalty,
+    ScoresIncludeAdjustment,
+    ScoresCompensateForLatePenalty,
+    LatePenaltyScalesAdjustment,
+    GradedVersionIsNotLatest,
+    LatenessCorrected,
+    SubmittedInLastMinute,
+    ZeroedInAutolab,
+}
+
+impl ImportCaveat {
+    fn describe(self) -> &'static str {
+        match self {
+            ImportCaveat::NoGrade => "No scores, because there is no grade yet",
+            ImportCaveat::NoEmailAddress => {
+                "Left out for lack of a usable email address; grade them by hand"
+            }
+            ImportCaveat::SubmissionNotDownloaded => {
+                "Autolab has a submission that the folder lacks"
+            }
+            ImportCaveat::CannotCompensateForLatePenalty => {
+                "No scores, because Autolab's penalty is unknown or total; grade them by hand"
+            }
+            ImportCaveat::ScoresIncludeAdjustment => {
+                "The scores of the last problems include an adjustment"
+            }
+            ImportCaveat::ScoresCompensateForLatePenalty => {
+                "The scores were changed so that the total is right after Autolab's late penalty"
+            }
+            ImportCaveat::LatePenaltyScalesAdjustment => {
+                "A late penalty in Autolab also scales the adjustment"
+            }
+            ImportCaveat::GradedVersionIsNotLatest => {
+                "Autolab gives the scores to its latest submission, which is not the graded one"
+            }
+            ImportCaveat::LatenessCorrected => {
+                "Extensions and days late cannot be imported; make Autolab agree with the ledger"
+            }
+            ImportCaveat::SubmittedInLastMinute => {
+                "Submitted in the deadline's last minute; check Autolab's days late"
+            }
+            ImportCaveat::ZeroedInAutolab => "Zeroed in Autolab, so the scores do not count",
+        }
+    }
+}
+
+/// Converts a class's grades into the file that Autolab imports.
+pub struct AutolabImport<'a> {
+    data: &'a ClassData<'a>,
+    export: Option<AutolabGradeExport<'a>>,
+    problems: AutolabProblems,
+}
+
+/// The rows of the file that Autolab imports, and the names of the students to whom each warning
+/// applies.
+#[derive(Default)]
+struct ImportTable {
+    rows: Vec<Row>,
+    caveats: BTreeMap<ImportCaveat, Vec<String>>,
+}
+
+/// The submission in Autolab to which the import attaches a student's scores.
+enum TargetSubmission<'a> {
+    /// The student has no submission, so Autolab creates an empty one that is on time.
+    CreatedByImport,
+    /// The student's latest submission in Autolab, which is this attempt.
+    Attempt(&'a Attempt),
+    /// Autolab has a submission that is not among the student's uploads in the ledger.
+    NotInLedger,
+}
+
+impl TargetSubmission<'_> {
+    fn lateness(&self) -> Lateness {
+        match self {
+            TargetSubmission::CreatedByImport => Lateness::ON_TIME,
+            TargetSubmission::Attempt(attempt) => attempt.late_finding.lateness,
+            TargetSubmission::NotInLedger => Lateness::Unknown,
+        }
+    }
+}
+
+impl<'a> AutolabImport<'a> {
+    /// Returns `None` if neither the submissions nor the roster are from Autolab.
+    pub fn new(
+        data: &'a ClassData<'a>,
+        export: Option<AutolabGradeExport<'a>>,
+        options: &Options,
+    ) -> Result<Option<AutolabImport<'a>>> {
+        let mut emails = data.submissions.iter().filter_map(autolab_account_email);
+        if export.is_none() && emails.next().is_none() {
+            return Ok(None);
+        }
+        Ok(Some(AutolabImport {
+            data,
+            export,
+            problems: AutolabProblems::new(options, export)?,
+        }))
+    }
+
+    /// Returns the file, or `None` if there is nothing that Autolab could import.
+    pub fn to_csv(&self, ledger: &Ledger, grades: &[Grade]) -> Result<Option<Vec<u8>>> {
+        let table = Table {
+            rows: self.build_table(ledger, grades).rows,
+            separator: b',',
+            ..Table::default()
+        };
+        if table.rows.is_empty() || !self.problems.missing_from_assessment().is_empty() {
+            return Ok(None);
+        }
+        to_csv(&table).map(Some)
+    }
+
+    /// Returns the lines that tell the instructor where the import file is (`path`), and which
+    /// students need attention before it is imported.
+    pub fn describe(&self, path: &Path, ledger: &Ledger, grades: &[Grade]) -> Vec<String> {
+        let missing = self.problems.missing_from_assessment();
+        if !missing.is_empty() {
+            return vec![
+                "There is no file for Autolab, because its grade export lacks graded tests.".into(),
+                format!("  Missing problems: {}", abbreviate_names(&missing)),
+                "  Grade with the assessment's --part, --tests and --extra.".into(),
+            ];
+        }
+        let sheet = self.build_table(ledger, grades);
+        let mut heading = "There is no file for Autolab, because it would be empty.".to_string();
+        let mut notes = Vec::new();
+        if !sheet.rows.is_empty() {
+            heading = format!("For Autolab's \"Bulk import grades\": {}", path.display());
+            notes = self.problems.describe();
+            notes.push("It has unscaled points, to which Autolab applies its late penalty.".into());
+            if self.data.policy.has_late_penalty {
+                notes.push(format!(
+                    "It assumes the same deadline there, {LATE_PENALTY_PERCENT_PER_DAY}% a day, \
+                     and no grace days."
+                ));
+            }
+        }
+        // The instructor has to act on each name, so these lists are never abbreviated.
+        for (caveat, names) in &sheet.caveats {
+            notes.push(format!("{} ({}):", caveat.describe(), names.len()));
+            notes.push(format!("  {}", names.join("; ")));
+        }
+        let mut lines = vec![heading];
+        lines.extend(notes.iter().map(|note| format!("  {note}")));
+        lines
+    }
+
+    fn build_table(&self, ledger: &Ledger, grades: &[Grade]) -> ImportTable {
+        let mut sheet = ImportTable::default();
+        for (student, (record, grade)) in ledger.records.iter().zip(grades).enumerate() {
+            let mut caveats = Vec::new();
+            let row = self.build_row(student, record, grade, &mut caveats);
+            sheet.rows.extend(row);
+            for caveat in caveats {
+                let names = sheet.caveats.entry(caveat).or_default();
+                names.push(record.name.clone());
+            }
+        }
+        sheet
+    }
+
+    /// Returns a student's row of the import file, or `None` if there is nothing to import for that
+    /// student. Adds any warnings about the student to `caveats`.
+    fn build_row(
+        &self,
+        student: usize,
+        record: &StudentRecord,
+        grade: &Grade,
+        caveats: &mut Vec<ImportCaveat>,
+    ) -> Option<Row> {
+        // Without a correction, the student keeps any grade type that was set in Autolab.
+        let grade_type = match &record.corrections.excused {
+            Some(excused) if excused.value => Some("excused"),
+            Some(_) if grade.status != Status::Excused => Some("normal"),
+            _ => None,
+        };
+        let email = find_email(record);
+        let mut scores = None;
+        match grade.status {
+            Status::Graded => {
+                if let Some(email) = &email {
+                    let target = self.find_target_submission(student, record, email, caveats);
+                    scores = self.compute_scores(record, grade, &target, caveats);
+                }
+                if grade_type.is_none() && self.export.is_some_and(|e| e.is_zeroed(student)) {
+                    caveats.push(ImportCaveat::ZeroedInAutolab);
+                }
+            }
+            Status::Excused => {}
+            Status::NoSubmission => {
+                if self.export.is_some_and(|e| e.has_submission(student)) {
+                    caveats.push(ImportCaveat::SubmissionNotDownloaded);
+                }
+            }
+            Status::Pending | Status::NeedsCorrection | Status::GraderFailed => {
+                caveats.push(ImportCaveat::NoGrade);
+            }
+        }
+        let Some(email) = email else {
+            if grade.status == Status::Graded || grade_type.is_some() {
+                caveats.push(ImportCaveat::NoEmailAddress);
+            }
+            return None;
+        };
+        if scores.is_none() && grade_type.is_none() {
+            return None;
+        }
+        let mut row = vec![email];
+        row.extend(self.problems.to_cells(&scores.unwrap_or_default()));
+        row.extend(grade_type.map(String::from));
+        Some(row)
+    }
+
+    fn find_target_submission<'r>(
+        &self,
+        student: usize,
+        record: &'r StudentRecord,
+        email: &str,
+        caveats: &mut Vec<ImportCaveat>,
+    ) -> TargetSubmission<'r> {
+        let Some(id) = find_latest_autolab_submission(self.data.submissions, email) else {
+            if self.export.is_some_and(|e| e.has_submission(student)) {
+                caveats.push(ImportCaveat::SubmissionNotDownloaded);
+                return TargetSubmission::NotInLedger;
+            }
+            return TargetSubmission::CreatedByImport;
+        };
+        if record
+            .graded_attempt()
+            .is_none_or(|counted| counted.upload_id != id)
+        {
+            caveats.push(ImportCaveat::GradedVersionIsNotLatest);
+        }
+        let Some(attempt) = record
+            .attempts
+            .iter()
+            .find(|attempt| attempt.upload_id == id)
+        else {
+            return TargetSubmission::NotInLedger;
+        };
+        caveats.extend(self.find_lateness_caveat(record, attempt));
+        TargetSubmission::Attempt(attempt)
+    }
+
+    /// Returns a warning if Autolab may disagree with the ledger about how many days late `attempt`
+    /// is.
+    fn find_lateness_caveat(
+        &self,
+        record: &StudentRecord,
+        attempt: &Attempt,
+    ) -> Option<ImportCaveat> {
+        let lateness = attempt.late_finding.lateness;
+        let deadline = self.data.policy.deadline.as_ref();
+        let Some((time, deadline)) = attempt.submission.time.zip(deadline) else {
+            let is_corrected =
+                matches!(lateness, Lateness::Days(_)) || record.corrections.extension.is_some();
+            return is_corrected.then_some(ImportCaveat::LatenessCorrected);
+        };
+        let days = days_late(time.timestamp, deadline);
+        if lateness != Lateness::Days(days) {
+            return Some(ImportCaveat::LatenessCorrected);
+        }
+        // Autolab's form drops the seconds of a due time, while --due lasts to the minute's end.
+        let seconds = i64::from(deadline.second());
+        let shifted = time
+            .timestamp
+            .checked_add(SignedDuration::from_secs(seconds + 1));
+        (days_late(shifted.ok()?, deadline) != days).then_some(ImportCaveat::SubmittedInLastMinute)
+    }
+
+    /// Returns the score to import for each graded problem.
+    ///
+    /// Without `--late-rule`, the scores add up to the student's points. With it, those points
+    /// already include our late penalty, and Autolab will apply its own. The scores are therefore
+    /// chosen so that Autolab's penalty reduces their sum to the student's points.
+    fn compute_scores(
+        &self,
+        record: &StudentRecord,
+        grade: &Grade,
+        target: &TargetSubmission<'_>,
+        caveats: &mut Vec<ImportCaveat>,
+    ) -> Option<Vec<f64>> {
+        let Some((mut scores, points)) = self.test_scores(grade).zip(grade.points) else {
+            caveats.push(ImportCaveat::NoGrade);
+            return None;
+        };
+        let has_late_penalty = self.data.policy.has_late_penalty;
+        let total = if has_late_penalty {
+            total_before_penalty(points, target.lateness())
+        } else {
+            Some(points)
+        };
+        let Some(total) = total else {
+            caveats.push(ImportCaveat::CannotCompensateForLatePenalty);
+            return None;
+        };
+
+        let test_total: f64 = scores.iter().sum();
+        let adjustment = record.corrections.adjustment.as_ref().map(|one| one.value);
+        if adjustment.is_some() {
+            caveats.push(ImportCaveat::ScoresIncludeAdjustment);
+            if !has_late_penalty && target.lateness() != Lateness::ON_TIME {
+                caveats.push(ImportCaveat::LatePenaltyScalesAdjustment);
+            }
+        }
+        let adjusted_total = (test_total + adjustment.unwrap_or_default()).max(0.0);
+        if (total - adjusted_total).abs() > MAX_ROUNDING_ERROR {
+            caveats.push(ImportCaveat::ScoresCompensateForLatePenalty);
+        }
+        if (total - test_total).abs() > MAX_ROUNDING_ERROR {
+            add_to_last_scores(&mut scores, total - test_total);
+        }
+        Some(scores)
+    }
+
+    /// Returns the score that the tests gave for each graded problem. All scores are zero if
+    /// nothing was submitted.
+    fn test_scores(&self, grade: &Grade) -> Option<Vec<f64>> {
+        let graded = &self.problems.graded;
+        let Some(scores) = grade.test_scores() else {
+            return Some(vec![0.0; graded.len()]);
+        };
+        let find = |problem: &&str| Some(scores.iter().find(|(name, _)| name == problem)?.1);
+        graded.iter().map(find).collect()
+    }
+}
+
+/// Returns the email address that identifies a student in Autolab.
+fn find_email(record: &StudentRecord) -> Option<String> {
+    // A file that the instructor assigned may come from another student's account.
+    let own_attempts = record
+        .attempts
+        .iter()
+        .filter(|one| !one.is_assigned_by_instructor());
+    let mut accounts = own_attempts
+        .filter(|attempt| attempt.claim.is_certain)
+        .filter_map(|attempt| autolab_account_email(&attempt.submission));
+    let email = accounts.next().or(record.emails.first().cloned())?;
+    // Escaping would change the address, so skip one that a spreadsheet would run as a formula.
+    (escape_formula(&email) == email).then_some(email)
+}
+
+/// Returns the sum that the imported scores must have, so that `points` remain after Autolab
+/// applies its late penalty. Returns `None` if the penalty is unknown or takes all points.
+fn total_before_penalty(points: f64, lateness: Lateness) -> Option<f64> {
+    if points == 0.0 {
+        return Some(0.0);
+    }
+    let Lateness::Days(days) = lateness else {
+        return None;
+    };
+    let kept_percent = 100.0 - LATE_PENALTY_PERCENT_PER_DAY * f64::from(days);
+    (kept_percent > 0.0).then(|| points * 100.0 / kept_percent)
+}
+
+/// Adds `change` to the last score. If a negative `change` is larger than that score, the remainder
+/// is subtracted from the preceding scores, so that no score becomes negative.
+fn add_to_last_scores(scores: &mut [f64], mut change: f64) {
+    for score in scores.iter_mut().rev() {
+        let applied = change.max(-*score);
+        change -= applied;
+        *score = round(*score + applied);
+    }
+}

@@ -1,0 +1,175 @@
+//! Keeps the tables, the report and the feedback in the results folder up to date.
+
+use crate::grading::grades::{Grade, GradingScheme};
+use crate::import::grade_book::{ExistingGrade, GradeBook};
+use crate::ledger::records::Ledger;
+use crate::ledger::view::abbreviate_names;
+use crate::model::lateness::LatePolicy;
+use crate::results::autolab_import::AutolabImport;
+use crate::results::feedback::{build_moodle_feedback_archive, feedback_text};
+use crate::results::folder::{
+    AUTOLAB_FILE, GRADE_BOOK_FILE, MOODLE_FEEDBACK_FILE, REPORT_FILE, ResultsFolder, SCORES_FILE,
+    WORKBOOK_FILE, feedback_file_name,
+};
+use crate::results::report::{Report, ReportInput};
+use crate::results::score_export;
+use anyhow::Result;
+use handin::Solution;
+use jiff::ZonedDateTime;
+
+/// Writes the output files, and holds the data from which they are derived.
+pub struct OutputWriter<'a> {
+    pub results: &'a ResultsFolder,
+    pub ledger: &'a Ledger,
+    pub grade_book: Option<&'a GradeBook<'a>>,
+    /// `None` if the class does not use Autolab.
+    pub autolab: Option<AutolabImport<'a>>,
+    pub scheme: &'a GradingScheme,
+    pub policy: &'a LatePolicy,
+    /// The assignment's name, such as "Lab 3A".
+    pub assignment: String,
+    /// Each student's solution.
+    pub solutions: &'a [Option<Solution>],
+    /// The grader's output for each student, if the tests have run.
+    pub logs: Vec<Option<String>>,
+}
+
+impl OutputWriter<'_> {
+    pub fn grade(&self, student: usize) -> Grade {
+        let log = self.logs[student].as_deref();
+        Grade::compute(&self.ledger.records[student], log, self.scheme)
+    }
+
+    pub fn grades(&self) -> Vec<Grade> {
+        (0..self.logs.len()).map(|i| self.grade(i)).collect()
+    }
+
+    pub fn write_feedback(&self, student: usize) -> Result<()> {
+        let record = &self.ledger.records[student];
+        let text = feedback_text(record, &self.grade(student), self.logs[student].as_deref());
+        let name = feedback_file_name(&record.name);
+        self.results.write_or_remove(&name, text)
+    }
+
+    /// Writes the score tables, the grade book and the report, and returns the report.
+    pub fn write_tables(&self) -> Result<Report> {
+        let results = self.results;
+        let grades = self.grades();
+        let date = ZonedDateTime::now().strftime("%-d %B %Y");
+        let title = format!("{}, {date}", self.assignment);
+        results.write_output(SCORES_FILE, score_export::to_csv(&grades))?;
+        results.write_output(WORKBOOK_FILE, score_export::to_workbook(&grades, &title)?)?;
+        let autolab_csv = match &self.autolab {
+            Some(autolab) => autolab.to_csv(self.ledger, &grades)?,
+            None => score_export::to_autolab_csv(&grades).map(String::into_bytes),
+        };
+        results.write_or_remove(AUTOLAB_FILE, autolab_csv)?;
+        if let Some(book) = self.grade_book {
+            let values: Vec<Option<f64>> = grades.iter().map(|grade| grade.scaled_grade).collect();
+            let csv = book.to_csv(&self.assignment, self.scheme.new_column_maximum, &values)?;
+            results.write_output(GRADE_BOOK_FILE, csv)?;
+        }
+        let report = Report::new(&ReportInput {
+            title: &title,
+            grades: &grades,
+            ledger: self.ledger,
+            solutions: self.solutions,
+            scheme: self.scheme,
+            policy: self.policy,
+            import_instructions: self.describe_import_file(),
+            scale_advice: self
+                .grade_book
+                .and_then(|book| self.scheme.describe_scale_mismatch(book)),
+            edits: results.list_discarded_edits(),
+        });
+        results.write_output(REPORT_FILE, report.to_html())?;
+        Ok(report)
+    }
+
+    /// Returns a sentence that tells the instructor which file and column to import into the course
+    /// system.
+    fn describe_import_file(&self) -> String {
+        match (&self.autolab, self.grade_book) {
+            (Some(_), _) => format!(
+                "Autolab imports {AUTOLAB_FILE}, which has a column for each problem. The run's \
+                 output lists what that file cannot express."
+            ),
+            (None, Some(book)) => {
+                let column = book.describe_column(&self.assignment);
+                format!("In {GRADE_BOOK_FILE}, the grades are in {column}.")
+            }
+            (None, None) => "None was filled, because the run had no --roster.".to_string(),
+        }
+    }
+
+    /// Writes Moodle's feedback archive if the class uses Moodle. Returns notes for the instructor.
+    pub fn write_moodle_feedback(&self) -> Result<Vec<String>> {
+        let roster = self.grade_book.map(|book| book.roster);
+        let Some(archive) =
+            build_moodle_feedback_archive(self.ledger, roster, &self.grades(), &self.logs)?
+        else {
+            return Ok(Vec::new());
+        };
+        self.results
+            .write_output(MOODLE_FEEDBACK_FILE, archive.bytes)?;
+        let path = self.results.path.join(MOODLE_FEEDBACK_FILE);
+        let mut notes = vec![format!("Feedback for Moodle: {}", path.display())];
+        if !archive.missing_students.is_empty() {
+            let names = abbreviate_names(&archive.missing_students);
+            notes.push(format!(
+                "  It omits students without a Moodle number: {names}"
+            ));
+        }
+        Ok(notes)
+    }
+
+    /// Returns lines for the instructor about the file that Autolab imports, and its caveats.
+    pub fn describe_autolab_import(&self) -> Vec<String> {
+        let path = self.results.path.join(AUTOLAB_FILE);
+        match &self.autolab {
+            Some(autolab) => autolab.describe(&path, self.ledger, &self.grades()),
+            None => Vec::new(),
+        }
+    }
+
+    /// Returns lines for the instructor that say where the filled-in grade book is, and which of
+    /// its existing grades were replaced or kept.
+    pub fn describe_grade_book(&self) -> Vec<String> {
+        let Some(book) = self.grade_book else {
+            return Vec::new();
+        };
+        let mut replaced = Vec::new();
+        let mut kept = Vec::new();
+        for (student, grade) in self.grades().iter().enumerate() {
+            let old = match book.existing_grade(student) {
+                ExistingGrade::Empty => continue,
+                ExistingGrade::Number(number) => number.to_string(),
+                ExistingGrade::Excused => "excused".to_string(),
+                ExistingGrade::Unrecognized(text) => text,
+            };
+            match grade.scaled_grade.map(|new| new.to_string()) {
+                Some(new) if new == old => {}
+                Some(new) => replaced.push(format!("{} ({old} -> {new})", grade.student)),
+                None => kept.push(format!("{} ({old})", grade.student)),
+            }
+        }
+        let path = self.results.path.join(GRADE_BOOK_FILE);
+        let mut lines = vec![format!("Grade book: {}", path.display())];
+        let column = book.describe_column(&self.assignment);
+        lines.push(format!("  The grades are in {column}."));
+        if self.autolab.is_some() {
+            lines.push("  Autolab cannot import it.".to_string());
+        }
+        for (verb, cells) in [("replaced", replaced), ("kept", kept)] {
+            if !cells.is_empty() {
+                let count = cells.len();
+                lines.push(format!(
+                    "  Filled cells {verb} ({count}): {}",
+                    abbreviate_names(&cells)
+                ));
+            }
+        }
+        lines.extend(self.scheme.describe_scale_mismatch(book));
+        lines
+    }
+}

@@ -1,0 +1,489 @@
+//! The class report: the open questions, the rules of the grading, the grades, the common failures,
+//! and the students who need attention.
+
+use crate::grading::failure_summary::{FailureCause, find_diagnosis};
+use crate::grading::grades::{BUILD_STAGE, Grade, GradingScheme, Status, round};
+use crate::ledger::attempt::Decision;
+use crate::ledger::corrections_table::CORRECTIONS_FILE;
+use crate::ledger::records::Ledger;
+use crate::ledger::view::abbreviate_names;
+use crate::model::lateness::LatePolicy;
+use crate::results::folder::feedback_file_name;
+use crate::tables::reader::Row;
+use crate::tables::writer::to_aligned_text;
+use grade::{LATE_PENALTY_PERCENT_PER_DAY, MAX_LATE_DAYS, escape_html};
+use handin::Solution;
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet, HashMap};
+
+/// The length of the longest bar in the text report.
+const MAX_BAR_CHARS: usize = 60;
+
+/// The width, in CSS `em` units, of a histogram bar that represents all graded students in the HTML
+/// report.
+const FULL_BAR_WIDTH_EM: f64 = 12.0;
+
+/// The number of histogram buckets for scores below full marks.
+const HISTOGRAM_BUCKET_COUNT: usize = 10;
+
+const PAGE_TEMPLATE: &str = include_str!("report.html");
+
+/// The data for a report. `grades` and `solutions` have one entry for each record in the ledger.
+pub struct ReportInput<'a> {
+    pub title: &'a str,
+    pub grades: &'a [Grade],
+    pub ledger: &'a Ledger,
+    pub solutions: &'a [Option<Solution>],
+    pub scheme: &'a GradingScheme,
+    pub policy: &'a LatePolicy,
+    /// A sentence that says which file and column to import into the course system.
+    pub import_instructions: String,
+    /// Advice for the instructor if the scaled grades do not fit the grade book's maximum.
+    pub scale_advice: Option<String>,
+    /// Warnings about generated files that the instructor edited, and that a run has since
+    /// overwritten.
+    pub edits: Vec<String>,
+}
+
+pub struct Report {
+    title: String,
+    graded_count: usize,
+    summary: String,
+    /// The sections that have at least one row.
+    sections: Vec<Section>,
+}
+
+#[derive(Default)]
+struct Section {
+    title: &'static str,
+    /// A sentence above the table.
+    introduction: String,
+    /// The headers, if the table has any.
+    columns: &'static [&'static str],
+    rows: Vec<Vec<Cell>>,
+    /// Whether the instructor has to act on it.
+    is_urgent: bool,
+    /// Whether the section is left out of the text report. Such a section is either long, or is
+    /// printed to the terminal separately.
+    is_html_only: bool,
+}
+
+enum Cell {
+    Text(String),
+    /// A word or a number that must stay on one line.
+    NoWrapText(String),
+    /// A student's name, which links to the feedback file.
+    StudentLink(String),
+    /// A number of students, which is shown with a bar.
+    CountWithBar(usize),
+}
+
+impl Report {
+    pub fn new(input: &ReportInput<'_>) -> Report {
+        let ReportInput {
+            grades,
+            ledger,
+            scheme,
+            ..
+        } = *input;
+        let mut points: Vec<f64> = grades.iter().filter_map(|grade| grade.points).collect();
+        points.sort_by(f64::total_cmp);
+        let summary = summarize(&points, grades.len(), scheme);
+        let mut sections = vec![
+            open_questions(ledger),
+            ignored_edits_section(input),
+            needs_review_section(grades),
+            overview_section(input, &summary),
+            score_distribution(&points, scheme),
+            common_failures(grades),
+            grade_table(grades, scheme),
+            late_submissions(ledger),
+            missing_submissions(ledger),
+            identical_submissions(ledger, input.solutions),
+        ];
+        sections.retain(|section| !section.rows.is_empty());
+        Report {
+            title: input.title.to_string(),
+            graded_count: points.len(),
+            summary,
+            sections,
+        }
+    }
+
+    pub fn to_text(&self) -> String {
+        let format_cell = |cell: &Cell| match cell {
+            Cell::Text(text) | Cell::NoWrapText(text) | Cell::StudentLink(text) => text.clone(),
+            Cell::CountWithBar(count) => {
+                format!("{count:>3} {}", "#".repeat(MAX_BAR_CHARS.min(*count)))
+            }
+        };
+        let mut text = format!("{}\n", self.summary);
+        for section in self.sections.iter().filter(|one| !one.is_html_only) {
+            let header: Row = section.columns.iter().map(|c| c.to_string()).collect();
+            let mut rows = vec![header];
+            for row in &section.rows {
+                rows.push(row.iter().map(format_cell).collect());
+            }
+            text += &format!("\n{}\n", section.title);
+            if !section.introduction.is_empty() {
+                text += &format!("  {}\n", section.introduction);
+            }
+            text += &to_aligned_text(&rows);
+        }
+        text
+    }
+
+    /// Returns a self-contained page.
+    pub fn to_html(&self) -> String {
+        let mut html = String::new();
+        for section in &self.sections {
+            let class = if section.is_urgent {
+                " class=urgent"
+            } else {
+                ""
+            };
+            html += &format!("<section{class}>\n<h2>{}</h2>\n", section.title);
+            if !section.introduction.is_empty() {
+                html += &format!("<p>{}</p>\n", escape_html(&section.introduction));
+            }
+            html += "<table>\n";
+            if !section.columns.is_empty() {
+                html += &format!("<tr><th>{}\n", section.columns.join("<th>"));
+            }
+            for row in &section.rows {
+                let cells: String = row.iter().map(|cell| self.cell_html(cell)).collect();
+                html += &format!("<tr>{cells}\n");
+            }
+            html += "</table>\n</section>\n";
+        }
+        PAGE_TEMPLATE
+            .replace("@TITLE@", &self.title)
+            .replace("@SECTIONS@", &html)
+    }
+
+    fn cell_html(&self, cell: &Cell) -> String {
+        match cell {
+            Cell::Text(text) => format!("<td>{}", escape_html(text)),
+            Cell::NoWrapText(text) => format!("<td class=label>{}", escape_html(text)),
+            Cell::StudentLink(name) => {
+                let url = percent_encode(&feedback_file_name(name));
+                format!("<td><a href=\"{url}\">{}</a>", escape_html(name))
+            }
+            Cell::CountWithBar(count) => {
+                let width =
+                    FULL_BAR_WIDTH_EM * *count as f64 / self.graded_count.max(*count).max(1) as f64;
+                format!("<td class=label>{count}<i style=\"width:{width:.2}em\"></i>")
+            }
+        }
+    }
+}
+
+/// Returns how many students have a score, with the mean and the median. `points` must be sorted.
+fn summarize(points: &[f64], student_count: usize, scheme: &GradingScheme) -> String {
+    let count = points.len();
+    let mut summary = format!("{count} of {student_count} students have a score.");
+    if count > 0 {
+        let mean = points.iter().sum::<f64>() / count as f64;
+        let median = round((points[count / 2] + points[(count - 1) / 2]) / 2.0);
+        let full_marks = scheme.full_marks;
+        summary += &format!(" Mean {mean:.1}, median {median}, where full marks are {full_marks}.");
+    }
+    summary
+}
+
+fn open_questions(ledger: &Ledger) -> Section {
+    let rows = ledger.questions().into_iter().map(|(subject, question)| {
+        let texts = [subject, &question.problem, &question.how_to_answer];
+        texts.map(|text| Cell::Text(text.to_string())).into()
+    });
+    Section {
+        title: "Open questions",
+        introduction: "These have no grade until you answer, and run the command again.".into(),
+        columns: &["student or file", "question", "how to answer"],
+        rows: rows.collect(),
+        is_urgent: true,
+        is_html_only: true,
+    }
+}
+
+fn ignored_edits_section(input: &ReportInput<'_>) -> Section {
+    let notices = input.ledger.notices.iter().chain(&input.edits);
+    Section {
+        title: "Check these edits",
+        rows: notices.map(|text| vec![Cell::Text(text.clone())]).collect(),
+        is_urgent: true,
+        is_html_only: true,
+        ..Section::default()
+    }
+}
+
+fn overview_section(input: &ReportInput<'_>, summary: &str) -> Section {
+    let ReportInput { scheme, policy, .. } = *input;
+    let deadline = policy.describe_deadline().unwrap_or_else(|| {
+        "None was given with --due, so only the course system's marks show lateness.".to_string()
+    });
+    let penalty = if policy.has_late_penalty {
+        format!(
+            "{LATE_PENALTY_PERCENT_PER_DAY}% a day. A submission that is more than \
+             {MAX_LATE_DAYS} days late is not accepted."
+        )
+    } else {
+        "None, because the run had no --late-rule.".to_string()
+    };
+    let mut points = format!("Full marks are {} points.", scheme.full_marks);
+    let extra_credit = round(scheme.points_with_extra_credit - scheme.full_marks);
+    if extra_credit > 0.0 {
+        points += &format!(" Extra credit adds up to {extra_credit}.");
+    }
+    let mut scale = scheme.describe_scale();
+    if let Some(scale_advice) = &input.scale_advice {
+        scale += &format!(" {scale_advice}");
+    }
+    let rows = [
+        ("Results", summary.to_string()),
+        ("Deadline", deadline),
+        ("Late penalty", penalty),
+        ("Points", points),
+        ("Scale", scale),
+        ("Grade book", input.import_instructions.clone()),
+    ];
+    let to_row =
+        |(name, text): (&str, String)| vec![Cell::NoWrapText(name.into()), Cell::Text(text)];
+    Section {
+        title: "Overview",
+        rows: rows.map(to_row).into(),
+        is_html_only: true,
+        ..Section::default()
+    }
+}
+
+fn score_distribution(points: &[f64], scheme: &GradingScheme) -> Section {
+    let full_marks = scheme.full_marks;
+    let to_row = |label: String, is_in_range: &dyn Fn(f64) -> bool| {
+        let count = points.iter().filter(|p| is_in_range(**p)).count();
+        vec![Cell::NoWrapText(label), Cell::CountWithBar(count)]
+    };
+    let mut rows = Vec::new();
+    if scheme.points_with_extra_credit > full_marks || points.iter().any(|p| *p > full_marks) {
+        let label = format!("above {full_marks} (extra credit)");
+        rows.push(to_row(label, &|p| p > full_marks));
+    }
+    rows.push(to_row(format!("{full_marks} (full marks)"), &|p| {
+        p == full_marks
+    }));
+    let bound = |index: usize| round(full_marks * index as f64 / HISTOGRAM_BUCKET_COUNT as f64);
+    for index in (0..HISTOGRAM_BUCKET_COUNT)
+        .rev()
+        .filter(|_| full_marks > 0.0)
+    {
+        let range = bound(index)..bound(index + 1);
+        let label = format!("{} to under {}", range.start, range.end);
+        rows.push(to_row(label, &|p| range.contains(&p)));
+    }
+    Section {
+        title: "Scores",
+        columns: &["points", "students"],
+        rows,
+        ..Section::default()
+    }
+}
+
+/// The students and tests that failed for the same reason, with one example message.
+#[derive(Default)]
+struct FailureGroup<'a> {
+    students: BTreeSet<&'a str>,
+    tests: BTreeSet<&'a str>,
+    example: Option<String>,
+}
+
+fn common_failures(grades: &[Grade]) -> Section {
+    let mut groups: BTreeMap<FailureCause, FailureGroup<'_>> = BTreeMap::new();
+    for grade in grades {
+        for failure in grade.failures() {
+            let cause = match failure.stage {
+                BUILD_STAGE => FailureCause::from_build_failure(failure.reason),
+                _ => FailureCause::from_test_failure(failure.reason),
+            };
+            let group = groups.entry(cause).or_default();
+            group.students.insert(&grade.student);
+            group.tests.insert(failure.stage);
+            group.example.get_or_insert_with(|| {
+                let diagnosis = find_diagnosis(failure.reason);
+                let text = diagnosis.unwrap_or_else(|| failure.reason.single_line_text());
+                format!("{}: {text}", grade.student)
+            });
+        }
+    }
+    let mut groups: Vec<_> = groups.into_iter().collect();
+    groups.sort_by_key(|(_, group)| Reverse(group.students.len()));
+    let rows = groups.into_iter().map(|(cause, group)| {
+        let mut tests = group.tests.first().copied().unwrap_or_default().to_string();
+        if group.tests.len() > 1 {
+            tests += &format!(" and {} more", group.tests.len() - 1);
+        }
+        vec![
+            Cell::Text(cause.describe()),
+            Cell::CountWithBar(group.students.len()),
+            Cell::Text(tests),
+            Cell::Text(group.example.unwrap_or_default()),
+        ]
+    });
+    Section {
+        title: "Failures",
+        columns: &["diagnosis", "students", "tests", "example"],
+        rows: rows.collect(),
+        ..Section::default()
+    }
+}
+
+fn grade_table(grades: &[Grade], scheme: &GradingScheme) -> Section {
+    let to_cell =
+        |number: Option<f64>| Cell::NoWrapText(number.map_or(String::new(), |n| n.to_string()));
+    let rows = grades.iter().map(|grade| {
+        let mark = match grade.points {
+            Some(points) if points > scheme.full_marks => {
+                format!("full marks + {} extra", round(points - scheme.full_marks))
+            }
+            Some(points) if points == scheme.full_marks => "full marks".to_string(),
+            _ => String::new(),
+        };
+        let has_feedback = grade.points.is_some() || grade.test_results.is_some();
+        let name = grade.student.clone();
+        vec![
+            if has_feedback {
+                Cell::StudentLink(name)
+            } else {
+                Cell::Text(name)
+            },
+            to_cell(grade.points),
+            to_cell(grade.scaled_grade),
+            Cell::NoWrapText(mark),
+            Cell::Text(grade.reason.clone()),
+        ]
+    });
+    Section {
+        title: "Grades",
+        columns: &["student", "points", "grade", "", "notes"],
+        rows: rows.collect(),
+        is_html_only: true,
+        ..Section::default()
+    }
+}
+
+fn needs_review_section(grades: &[Grade]) -> Section {
+    let mut rows = Vec::new();
+    for grade in grades {
+        let grader_error = (grade.status == Status::GraderFailed).then(|| grade.reason.clone());
+        if let Some(reason) = grade.review_request().or(grader_error) {
+            rows.push(vec![
+                Cell::StudentLink(grade.student.clone()),
+                Cell::Text(reason),
+            ]);
+        }
+    }
+    Section {
+        title: "Needs review",
+        columns: &["student", "why"],
+        rows,
+        ..Section::default()
+    }
+}
+
+fn late_submissions(ledger: &Ledger) -> Section {
+    let mut rows = Vec::new();
+    for record in &ledger.records {
+        let mut texts = Vec::new();
+        for attempt in &record.attempts {
+            let lateness = attempt.late_finding.lateness;
+            let text = match attempt.decision {
+                Decision::TooLate => format!("{lateness}, not accepted"),
+                Decision::Counts | Decision::Undecided if lateness.is_late() => {
+                    lateness.to_string()
+                }
+                _ => continue,
+            };
+            if !texts.contains(&text) {
+                texts.push(text);
+            }
+        }
+        if !texts.is_empty() {
+            rows.push(vec![
+                Cell::Text(record.name.clone()),
+                Cell::Text(abbreviate_names(&texts)),
+            ]);
+        }
+    }
+    Section {
+        title: "Late submissions",
+        columns: &["student", "how late"],
+        rows,
+        ..Section::default()
+    }
+}
+
+fn missing_submissions(ledger: &Ledger) -> Section {
+    let records = ledger.records.iter().filter(|one| !one.has_submission());
+    let rows = records.map(|record| {
+        let grade = match (&record.excused_by, &record.corrections.adjustment) {
+            (Some(_), _) => "excused".to_string(),
+            (None, Some(adjustment)) => format!("from {}", adjustment.source()),
+            (None, None) => "none".to_string(),
+        };
+        vec![Cell::Text(record.name.clone()), Cell::Text(grade)]
+    });
+    Section {
+        title: "No submission",
+        introduction: format!(
+            "To give 0, add a line to {CORRECTIONS_FILE} with the student and 0 under \
+             \"adjustment\"."
+        ),
+        columns: &["student", "grade"],
+        rows: rows.collect(),
+        ..Section::default()
+    }
+}
+
+/// Lists the students who have the same code in different submissions. A group's members share one
+/// submission, so they are listed only if another submission has their code.
+fn identical_submissions(ledger: &Ledger, solutions: &[Option<Solution>]) -> Section {
+    let mut students_by_solution: HashMap<&Solution, Vec<usize>> = HashMap::new();
+    for (student, solution) in solutions.iter().enumerate() {
+        if let Some(solution) = solution {
+            let students = students_by_solution.entry(solution).or_default();
+            students.push(student);
+        }
+    }
+    let submission_id = |student: usize| {
+        ledger.records[student]
+            .graded_attempt()
+            .map(|one| one.upload_id)
+    };
+    let mut sets: Vec<Vec<usize>> = students_by_solution.into_values().collect();
+    sets.retain(|set| {
+        set.iter()
+            .any(|&s| submission_id(s) != submission_id(set[0]))
+    });
+    sets.sort();
+    let rows = sets.iter().map(|set| {
+        let names: Vec<&str> = set.iter().map(|&s| &*ledger.records[s].name).collect();
+        vec![Cell::CountWithBar(set.len()), Cell::Text(names.join("; "))]
+    });
+    Section {
+        title: "Identical submissions",
+        columns: &["students", "names"],
+        rows: rows.collect(),
+        ..Section::default()
+    }
+}
+
+/// Encodes a file name as a relative URL.
+fn percent_encode(name: &str) -> String {
+    let encode = |byte: u8| {
+        if byte.is_ascii_alphanumeric() || b"-_.".contains(&byte) {
+            char::from(byte).to_string()
+        } else {
+            format!("%{byte:02X}")
+        }
+    };
+    name.bytes().map(encode).collect()
+}
