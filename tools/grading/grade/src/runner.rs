@@ -16,8 +16,8 @@ use rustix::process::getuid;
 use std::path::Path;
 use std::time::Duration;
 
-/// The lowest thread limit under which tests are run in real time. A correct solution that starts a
-/// thread for each RPC uses up to 255.
+/// The lowest thread limit under which tests are run in real time. It leaves room for a correct
+/// solution that starts a thread for each RPC.
 const MIN_REAL_TIME_THREAD_LIMIT: u64 = 300;
 
 /// The result of one test process, and the text that it printed. `P` is the type that holds the
