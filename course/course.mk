@@ -57,8 +57,7 @@ arm-check:
 	course/arm/check
 
 page-check:
-	$(CARGO) test --package page --test page -- --ignored --nocapture
-	$(CARGO) test --package play --test play -- --ignored --nocapture --skip in_copy
+	$(CARGO) test --package page --test page --test play -- --ignored --nocapture --skip in_copy
 
 # For example, with LAB=2B the assessment is called lab2b and its handout is lab2.tar.
 LAB_NAME = $(call QUERY_LAB,name)

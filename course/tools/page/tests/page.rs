@@ -1,19 +1,19 @@
 //! Tests the HTML failure report in headless Chromium.
 //!
 //! Each test runs a failing sample test and adds a script, such as `navigation_test.js`, to a copy
-//! of its report. The script operates the page and writes its results into the document.
+//! of its report. The script operates the page and collects the results of its checks.
 
 #![allow(
     clippy::unwrap_used,
     reason = "clippy.toml allows `unwrap` in test functions, but not in their helpers"
 )]
 
+use browser::Chromium;
 use std::fs;
-use std::path::{Path, PathBuf};
-use std::process::{Command, Output};
+use std::path::Path;
+use std::process::Command;
 
-/// The names under which Chromium may be installed.
-const CHROMIUM_NAMES: [&str; 4] = ["chromium", "chromium-browser", "google-chrome", "chrome"];
+const WINDOW_SIZE: (u32, u32) = (1280, 800);
 
 /// The syntax and the functions that Safari 15.0 lacks.
 const FEATURES_MISSING_IN_SAFARI_15_0: [&str; 12] = [
@@ -47,41 +47,6 @@ const SIMULATED: &[(&str, &str)] = if harness::CAN_SIMULATE {
     &[]
 };
 
-fn find_chromium() -> PathBuf {
-    let path = std::env::var_os("PATH").unwrap_or_default();
-    for name in CHROMIUM_NAMES {
-        for folder in std::env::split_paths(&path) {
-            if folder.join(name).is_file() {
-                return folder.join(name);
-            }
-        }
-    }
-    panic!("none of {CHROMIUM_NAMES:?} is installed. On Debian, run: apt-get install chromium")
-}
-
-/// Opens an HTML file in Chromium, which prints the document to stdout after its scripts have run.
-fn dump_dom_with_chromium(html_file: &Path, profile_folder: &Path) -> Output {
-    Command::new(find_chromium())
-        .args([
-            "--headless",
-            // Chromium's sandbox does not work for root. The browser opens only our own page.
-            "--no-sandbox",
-            "--disable-gpu",
-            "--disable-quic",
-            "--no-first-run",
-            "--disable-background-networking",
-            "--disable-component-update",
-            "--disable-sync",
-            "--window-size=1280,800",
-            "--virtual-time-budget=20000",
-            "--dump-dom",
-        ])
-        .arg(format!("--user-data-dir={}", profile_folder.display()))
-        .arg(format!("file://{}", html_file.display()))
-        .output()
-        .unwrap()
-}
-
 /// Runs a sample test that fails, and returns the HTML of its report.
 #[track_caller]
 fn run_sample_and_read_report(sample: &str, environment: &[(&str, &str)]) -> String {
@@ -105,33 +70,19 @@ fn run_sample_and_read_report(sample: &str, environment: &[(&str, &str)]) -> Str
 fn assert_script_passes(report: &str, test_script: &str) {
     assert!(!report.contains("http"), "the report must work offline");
 
-    // Each browser needs its own profile. Otherwise it would hand its page to a running instance,
-    // and print nothing.
     let folder = tempfile::tempdir().unwrap();
     let html_file = folder.path().join("page.html");
     let support = include_str!("test_support.js");
     let scripts = format!("<script>{support}</script>\n<script>{test_script}</script>\n</html>");
     fs::write(&html_file, report.replace("</html>", &scripts)).unwrap();
-    let output = dump_dom_with_chromium(&html_file, &folder.path().join("profile"));
-    // This can fail, because the browser's child processes may still be writing to the folder.
-    let _ = folder.close();
+    let mut browser = Chromium::start(WINDOW_SIZE).unwrap();
+    let url = format!("file://{}", html_file.display());
+    browser.open(&url).unwrap();
 
-    let document = String::from_utf8_lossy(&output.stdout);
-    let Some((results, _)) = document
-        .split_once("<pre id=\"results\">")
-        .and_then(|(_, rest)| rest.split_once("</pre>"))
-    else {
-        let stderr = String::from_utf8_lossy(&output.stderr);
-        panic!(
-            "the script did not finish: {document}\n{}: {stderr}",
-            output.status
-        );
-    };
+    let results = browser.evaluate("finalResults").unwrap();
+    let results = results.as_str().expect("the script should call runTests");
     println!("{results}");
-    assert!(
-        results.ends_with("end of the results") && !results.contains("FAILED: "),
-        "{results}"
-    );
+    assert!(!results.contains("FAILED: "), "{results}");
     assert!(results.contains("ok: "), "the script checked nothing");
 }
 

@@ -1,5 +1,5 @@
 // The test runner and the shared functions for the `*_test.js` files. page.rs adds this file and
-// one of those to a failure report, and reads the results from the document.
+// one of those to a failure report, and awaits `finalResults`.
 "use strict";
 
 const { view, rpcs, selectedItem, revealItem, timeToX } = report;
@@ -62,7 +62,7 @@ function filterMessages(method) {
   report.drawTimeline();
 }
 
-// Lets pending events run, and then draws. A headless browser produces no animation frames.
+// Lets pending events run, and then draws. It does not depend on animation frames.
 async function nextFrame() {
   await new Promise((resolve) => setTimeout(resolve, 20));
   report.drawTimeline();
@@ -80,17 +80,21 @@ function check(expectation, holds) {
   checkResults.push(`${holds ? "ok" : "FAILED"}: ${expectation}`);
 }
 
-// Runs the test functions in order, and writes the results into the document. The functions share
-// one page, so each starts in the state that the previous one left.
-async function runTests(...tests) {
+// A promise of all results, one per line.
+let finalResults = null;
+
+// Runs the test functions in order. They share one page, so each starts in the state that the
+// previous one left.
+function runTests(...tests) {
+  finalResults = collectResults(tests);
+}
+
+async function collectResults(tests) {
   try {
     await nextFrame();
     for (const test of tests) await test();
   } catch (error) {
     check(`no exception is thrown: ${error.stack}`, false);
   }
-  const output = document.createElement("pre");
-  output.id = "results";
-  output.textContent = `\n${checkResults.join("\n")}\nend of the results`;
-  document.body.append(output);
+  return checkResults.join("\n");
 }

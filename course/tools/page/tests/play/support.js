@@ -1,5 +1,5 @@
-// Functions that read and operate the page. chromium.rs puts this file before each test script, and
-// defines ROUNDS.
+// Functions that read and operate the page. play_page.rs puts this file before each test script,
+// and defines ROUNDS.
 
 const { cluster } = report;
 const selectAll = (selector) => [...document.querySelectorAll(selector)];
@@ -26,7 +26,7 @@ function assertEqual(actual, expected, what = "") {
   assert(actualText === expectedText, `${what} ${expectedText}, not ${actualText}`);
 }
 
-// Sends a request to chromium.rs, and waits until it has been served.
+// Sends a request to play_page.rs, and waits until it has been served.
 function askDriver(method, params) {
   return new Promise((resolve) => {
     window.resumeScript = resolve;

@@ -3,6 +3,7 @@
 use crate::play_process::PlayProcess;
 use std::io::{Read, Write};
 use std::net::TcpStream;
+use std::process::Command;
 use std::time::Duration;
 
 fn connect_to_play(port: u16) -> TcpStream {
@@ -37,7 +38,8 @@ fn assert_rejected(port: u16, method_and_path: &str, headers: &str, reason: &str
 /// requests. All the checks share one server, because starting a server runs cargo.
 #[test]
 fn server_accepts_only_authorized_and_valid_requests() {
-    let play = PlayProcess::start(&["--steps", "1 crash 1", "--servers", "3"]);
+    let command = Command::new(env!("CARGO_BIN_EXE_play"));
+    let play = PlayProcess::start(command, &["--steps", "1 crash 1", "--servers", "3"]);
     let get = format!("GET {}", play.path);
     check_printed_url_is_served(play.port, &get);
     check_other_origins_are_rejected(play.port, &get);

@@ -1,12 +1,10 @@
-//! Tests `make play` the way students use it: over HTTP and in a browser.
+//! Tests `make play`'s web server and its builds.
 
 #![allow(
     clippy::unwrap_used,
     reason = "clippy.toml allows `unwrap` in test functions, but not in their helpers"
 )]
 
-mod browser;
-mod chromium;
 mod http;
 mod play_process;
 mod workspace;

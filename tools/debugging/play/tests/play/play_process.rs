@@ -11,21 +11,14 @@ pub struct PlayProcess {
     pub path: String,
 }
 
-/// Returns a command that runs `play` with a fixed seed, and without opening a browser.
-pub fn play_command() -> Command {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_play"));
-    command
-        .args(["--seed", "7"])
-        .env_remove("DISPLAY")
-        .env_remove("WAYLAND_DISPLAY");
-    command
-}
-
 impl PlayProcess {
-    /// Starts `play` on a free port, and waits until it prints its URL.
-    pub fn start(arguments: &[&str]) -> PlayProcess {
-        let mut child = play_command()
-            .args(["--port", "0"])
+    /// Runs a command that starts `play`, and waits until it prints its URL. It uses a free port
+    /// and a fixed seed, and opens no browser.
+    pub fn start(mut play: Command, arguments: &[&str]) -> PlayProcess {
+        let mut child = play
+            .args(["--seed", "7", "--port", "0"])
+            .env_remove("DISPLAY")
+            .env_remove("WAYLAND_DISPLAY")
             .args(arguments)
             .stdout(Stdio::piped())
             .stderr(Stdio::null())

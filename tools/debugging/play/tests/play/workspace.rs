@@ -1,8 +1,8 @@
 //! Tests that `play` builds the code of the workspace that it is run in.
 
-use crate::play_process::play_command;
 use std::fs;
 use std::net::TcpListener;
+use std::process::Command;
 
 /// In a copy of the workspace, `play` builds the copy's code and not the original's. This could go
 /// wrong because the copy reuses the `play` binary that was built in the original folder.
@@ -20,7 +20,7 @@ fn play_in_a_copied_workspace_builds_the_copy() {
     let port = occupied.local_addr().unwrap().port();
 
     // This is the environment that `cargo run --package play` sets up in the copy.
-    let output = play_command()
+    let output = Command::new(env!("CARGO_BIN_EXE_play"))
         .args(["--port", &port.to_string()])
         .env(
             "CARGO_MANIFEST_DIR",

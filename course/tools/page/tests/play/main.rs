@@ -4,24 +4,24 @@
 //! scene of the lecture and the exercises. `make page-check` runs all tests except those in
 //! [`in_copy`].
 
-use crate::chromium::Chromium;
-use crate::play_process::PlayProcess;
+#![allow(
+    clippy::unwrap_used,
+    reason = "clippy.toml allows `unwrap` in test functions, but not in their helpers"
+)]
+
+mod play_page;
+#[path = "../../../../../tools/debugging/play/tests/play/play_process.rs"]
+mod play_process;
+
+use play_page::PlayPage;
 
 const LAPTOP: (u32, u32) = (1280, 720);
 const PROJECTOR: (u32, u32) = (1920, 1080);
 
-/// Starts `play` for a part of the lab, and opens its page.
-fn open_page(lab: &str, size: (u32, u32)) -> (PlayProcess, Chromium) {
-    let play = PlayProcess::start(&["--lab", lab]);
-    let mut browser = Chromium::start(size);
-    browser.open(&format!("http://127.0.0.1:{}{}", play.port, play.path));
-    (play, browser)
-}
-
 fn run_scripts(lab: &str, size: (u32, u32), scripts: &[&str]) {
-    let (_play, mut browser) = open_page(lab, size);
+    let mut page = PlayPage::open(lab, size);
     for script in scripts {
-        browser.run_script(script);
+        page.run_script(script);
     }
 }
 
@@ -60,12 +60,11 @@ fn drop_and_delay_affect_exactly_the_clicked_message() {
 #[test]
 #[ignore = "needs chromium; make page-check runs it"]
 fn steps_can_be_edited_and_the_view_survives_a_reload() {
-    let (_play, mut browser) = open_page("2", LAPTOP);
-    browser.run_script(include_str!("editing.js"));
-    browser.run_script("await typeSteps('1 crash 1'); await seek(2.5); await seek(5.5);");
-    browser.reload();
-    browser
-        .run_script("await settle(); assertEqual([cluster.time(), roles()[1]], [5.5e6, 'down']);");
+    let mut page = PlayPage::open("2", LAPTOP);
+    page.run_script(include_str!("editing.js"));
+    page.run_script("await typeSteps('1 crash 1'); await seek(2.5); await seek(5.5);");
+    page.browser.reload().unwrap();
+    page.run_script("await settle(); assertEqual([cluster.time(), roles()[1]], [5.5e6, 'down']);");
 }
 
 /// Tests that `course/check play` runs in a copy of the workspace, with another solution.
@@ -93,14 +92,14 @@ mod in_copy {
         let path = lab::workspace_root().unwrap().join("raft/src/raft.rs");
         let source = std::fs::read_to_string(&path).unwrap();
         assert!(source.contains("HEARD"), "this test must run in a copy");
-        let (_play, mut browser) = open_page("2", LAPTOP);
-        browser.run_script("await typeSteps('1 crash 1'); await seek(2.5);");
+        let mut page = PlayPage::open("2", LAPTOP);
+        page.run_script("await typeSteps('1 crash 1'); await seek(2.5);");
 
         std::fs::write(&path, format!("{source}\nnot Rust")).unwrap();
-        browser.run_script("await waitUntil(() => textOf('#notice').includes('not compile'));");
+        page.run_script("await waitUntil(() => textOf('#notice').includes('not compile'));");
 
         std::fs::write(&path, source.replace("HEARD", "EDITED")).unwrap();
-        browser.run_script(
+        page.run_script(
             "await clickOn('#retry');
              await waitUntil(() => allItems().some((item) => item.what.includes('EDITED')));
              assertEqual([cluster.time(), roles()[1]], [2.5e6, 'down']);
