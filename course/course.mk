@@ -22,7 +22,7 @@ help-course: help-students
 	@echo "  make gallery           Grade submissions of every kind, and check each score (20 min)."
 	@echo "  make mutants           Check that the tests or the hunt catch each deliberate bug."
 	@echo "  make right             Check that correct solutions in other styles pass every test."
-	@echo "  make full-check        Run every check of which .ci/run runs only a sample (many hours)."
+	@echo "  make full-check        Run every check (hours). Resumes where it stopped on this commit."
 	@echo
 	@echo "For maintainers: benchmarks (see course/docs/performance.md)"
 	@echo "  make bench             Measure the libraries, and compare the tools with BASE=commit."
@@ -45,16 +45,16 @@ lab2.tar lab3.tar:
 	$(PACK_HANDOUT) $@
 
 starter-check:
-	course/starter/check
+	course/check starter
 
 handin-check:
-	course/handin/check
+	course/check handin
 
 systems-check:
-	CARGO="$(CARGO)" course/systems/check
+	CARGO="$(CARGO)" course/check --of platforms macos musl aarch64 oldest-rust
 
 arm-check:
-	course/arm/check
+	course/check 'platforms/arm-*'
 
 page-check:
 	$(CARGO) test --package page --test page --test play -- --ignored --nocapture --skip in_copy
@@ -72,26 +72,26 @@ gradescope:
 	$(ASSESS)-gradescope.zip --gradescope --part $(call QUERY_LAB,part) $(GRADESCOPE)
 
 gradescope-check:
-	course/tools/autolab/gradescope/check
+	course/check autolab/gradescope
 
 e2e:
-	course/tools/autolab/e2e
+	course/check autolab/e2e
 
 gallery:
-	course/gallery/run
+	course/check --of grader
 
 memory:
 	@$(MAKE) --no-print-directory cost LAB=3B
 	@$(MAKE) --no-print-directory cost LAB=3A
 
 mutants:
-	course/mutants/run
+	course/check --of mutants
 
 right:
-	course/right/run
+	course/check --of right
 
 full-check:
-	course/check-everything
+	course/check --full --resume '*'
 
 bench-porcupine:
 	@$(CARGO) run --quiet --release --package bench -- porcupine "$(PORCUPINE)"
@@ -102,4 +102,4 @@ compare:
 
 bench:
 	$(CARGO) run --quiet --release --package bench
-	BASE="$(BASE)" course/speed
+	BASE="$(BASE)" course/benchmarks/speed

@@ -2,7 +2,7 @@
 # Writes a plain (ustar) tar archive that does not record its author's user name or ID. Works with
 # both GNU tar and BSD tar.
 #
-#   course/ustar ARCHIVE FOLDER NAME...
+#   course/starter/pack-tar.sh ARCHIVE FOLDER NAME...
 #
 # Each NAME is a path relative to FOLDER. The files are archived in the order given.
 set -euo pipefail

@@ -6,7 +6,7 @@ The script waits until the grader has started a process of the stage, stops that
 the fault, and lets the process continue. The grader must then exit with code 1 and print no score.
 If the stage can survive the fault, the full score is also accepted.
 
-It must run as root in a mount namespace of its own, as course/faults/check arranges.
+It must run as root in a mount namespace of its own, as the checks in this folder arrange.
 """
 
 import contextlib

@@ -7,7 +7,7 @@ from pathlib import Path
 
 from cluster import HOST, Cluster, StoreTest, find_free_ports, wait_until
 
-STORED = Path(__file__).parent.parent / "promises" / "stored"
+STORED = Path(__file__).parents[2] / "promises" / "stored"
 
 
 def is_synced(log: Path, text: bytes) -> bool:

@@ -15,7 +15,7 @@ const PAGES_WITH_COMMANDS: [&str; 7] = [
 ];
 
 /// The file that lists the documented commands that no check runs, each with the reason.
-const NOT_RUN_PATH: &str = "course/manual/not-run";
+const NOT_RUN_PATH: &str = "course/checks/manual/not-run";
 
 /// The programs whose commands are also recognized inside a sentence. Most other code spans in a
 /// sentence are not commands.
@@ -62,10 +62,10 @@ fn documented_commands() -> BTreeSet<String> {
     pages.flat_map(|page| find_commands(&page)).collect()
 }
 
-/// Returns the commands of `.ci/run` and of the checks in `course/manual`.
+/// Returns the commands of `.ci/run` and of the checks in `course/checks/manual`.
 fn checked_commands() -> BTreeSet<String> {
     let mut commands: BTreeSet<String> = read_file(".ci/run").lines().map(String::from).collect();
-    for path in tracked_files(&["course/manual/*.check"]) {
+    for path in tracked_files(&["course/checks/manual/*.check"]) {
         for line in read_file(path).lines() {
             if let Some(("Type" | "Start", command)) = line.split_once(": ") {
                 commands.insert(command.to_string());
@@ -88,7 +88,7 @@ fn the_list_of_commands_that_are_not_run_is_exact() {
     let unchecked = &documented_commands() - &checked_commands();
     let excused = commands_listed_as_not_run();
     assert_no_problems(
-        &format!("add these commands to a check in course/manual, or to {NOT_RUN_PATH}"),
+        &format!("add these commands to a check in course/checks/manual, or to {NOT_RUN_PATH}"),
         &Vec::from_iter(&unchecked - &excused),
     );
     assert_no_problems(

@@ -81,7 +81,7 @@ fn referenced_paths(module: &ModulePath, source: &str) -> Vec<ModulePath> {
 /// Reads the modules of every crate, keyed by the crate's folder.
 fn read_crates() -> BTreeMap<String, ModuleSources> {
     let mut crates: BTreeMap<String, ModuleSources> = BTreeMap::new();
-    for file in tracked_files(&["*/src/*.rs", ":!course/right", ":!course/gallery"]) {
+    for file in tracked_files(&["*/src/*.rs", ":!course/right", ":!course/checks"]) {
         let (folder, path) = file.split_once("/src/").expect("the pathspec has src");
         let segments = path.trim_end_matches(".rs").split('/');
         let mut module: ModulePath = segments.map(str::to_string).collect();

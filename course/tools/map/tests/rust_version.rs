@@ -1,6 +1,6 @@
 //! Checks that the manifests and the manual agree on the oldest supported Rust version.
 //!
-//! `course/check systems/oldest-rust` compiles the workspace with that version.
+//! `course/check platforms/oldest-rust` compiles the workspace with that version.
 
 use map::{assert_no_problems, read_file, tracked_files};
 

@@ -1,5 +1,5 @@
 // Compares everything that the page shows about the servers with the state that they log
-// themselves, over random runs. It needs course/play/true-state.patch.
+// themselves, over random runs. It needs course/checks/play/true-state.patch.
 
 const RUNS_PER_ROUND = 4;
 const SAMPLES_PER_RUN = 120;

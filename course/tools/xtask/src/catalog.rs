@@ -1,0 +1,161 @@
+//! The list of all checks, and the patterns that select from it.
+
+use crate::case::{self, RENAMED_FEATURES, Script, Solution, Step};
+use crate::checks::{self, FUNCTION_CHECKS};
+use crate::context::{Context, Repository};
+use anyhow::{Context as _, Result, bail, ensure};
+use regex_lite::Regex;
+
+/// The earlier names of single checks, each with today's name. They still select the checks.
+const RENAMED_CHECKS: [(&str, &str); 17] = [
+    ("arm/39-bits", "platforms/arm-39-bits"),
+    ("arm/same-runs", "platforms/arm-same-runs"),
+    ("arm/simulator", "platforms/arm-simulator"),
+    ("mutants/audit-stale-read", "hunt/audit-stale-read"),
+    (
+        "mutants/audits-in-other-styles",
+        "hunt/audits-in-other-styles",
+    ),
+    ("mutants/blindness", "hunt/blindness"),
+    ("mutants/call-sites", "diagnoses/call-sites"),
+    ("mutants/own-thread-names", "diagnoses/own-thread-names"),
+    ("mutants/promising-handler", "diagnoses/promising-handler"),
+    ("mutants/replays", "hunt/replays"),
+    ("mutants/service-audit", "hunt/service-audit"),
+    ("mutants/service-rules", "diagnoses/service-rules"),
+    ("right/wire-formats", "wire-formats/correct-solution"),
+    ("systems/aarch64", "platforms/aarch64"),
+    ("systems/macos", "platforms/macos"),
+    ("systems/musl", "platforms/musl"),
+    ("systems/oldest-rust", "platforms/oldest-rust"),
+];
+
+pub struct Check<'a> {
+    /// FEATURE/NAME.
+    pub name: String,
+    pub description: String,
+    /// Whether the check takes too long for CI's slice.
+    pub is_slow: bool,
+    definition: Definition<'a>,
+}
+
+enum Definition<'a> {
+    Script(Script),
+    Solution(&'a Solution),
+    Function(fn(&Context<'_>) -> Result<()>),
+}
+
+impl Check<'_> {
+    pub fn run(&self, context: &Context<'_>) -> Result<()> {
+        match &self.definition {
+            Definition::Script(script) => checks::run_script(context, &self.name, script),
+            Definition::Solution(solution) => checks::check_solution(context, solution),
+            Definition::Function(function) => function(context),
+        }
+    }
+
+    /// Returns today's name and any earlier ones.
+    fn all_names(&self) -> Vec<String> {
+        let mut names = vec![self.name.clone()];
+        for (old, new) in RENAMED_FEATURES {
+            if let Some(rest) = self.name.strip_prefix(&format!("{new}/")) {
+                names.push(format!("{old}/{rest}"));
+            }
+        }
+        for (old, new) in RENAMED_CHECKS {
+            if self.name == new {
+                names.push(old.to_string());
+            }
+        }
+        names
+    }
+}
+
+pub struct Catalog<'a> {
+    /// Sorted by name.
+    pub checks: Vec<Check<'a>>,
+}
+
+impl<'a> Catalog<'a> {
+    pub fn load(repository: &'a Repository) -> Result<Catalog<'a>> {
+        let mut checks = Vec::new();
+        for solution in repository.solutions.iter() {
+            checks.push(Check {
+                name: solution.name.clone(),
+                description: solution.description.clone(),
+                is_slow: solution.is_slow,
+                definition: Definition::Solution(solution),
+            });
+        }
+        for (name, script) in case::load_scripts(&repository.root)? {
+            for step in &script.steps {
+                if let Step::EnterClone { solution } = step {
+                    let context = || format!("the base of {name}");
+                    repository.solution(solution).with_context(context)?;
+                }
+            }
+            checks.push(Check {
+                name,
+                description: script.description.clone(),
+                is_slow: script.is_slow,
+                definition: Definition::Script(script),
+            });
+        }
+        for check in FUNCTION_CHECKS {
+            checks.push(Check {
+                name: check.name.to_string(),
+                description: check.description.to_string(),
+                is_slow: check.is_slow,
+                definition: Definition::Function(check.function),
+            });
+        }
+        checks.sort_by(|a, b| a.name.cmp(&b.name));
+        if let Some(pair) = checks.windows(2).find(|pair| pair[0].name == pair[1].name) {
+            bail!("two checks are named {}. Rename one of them.", pair[0].name);
+        }
+        Ok(Catalog { checks })
+    }
+
+    /// Returns the checks that match, once each and in the order of the patterns. It is an error if
+    /// a pattern matches nothing.
+    pub fn select(&self, patterns: &[String]) -> Result<Vec<&Check<'a>>> {
+        let mut selected: Vec<&Check<'a>> = Vec::new();
+        for pattern in patterns {
+            let regex = compile_glob(pattern)?;
+            let mut has_match = false;
+            for check in &self.checks {
+                if check.all_names().iter().any(|name| regex.is_match(name)) {
+                    has_match = true;
+                    if !selected.iter().any(|other| other.name == check.name) {
+                        selected.push(check);
+                    }
+                }
+            }
+            ensure!(
+                has_match,
+                "no check matches \"{pattern}\". Run course/check --list to see them all."
+            );
+        }
+        Ok(selected)
+    }
+}
+
+/// Compiles a glob that must match the feature, the rest of the name, or both.
+fn compile_glob(glob: &str) -> Result<Regex> {
+    let mut pattern = String::new();
+    let mut is_in_class = false;
+    for character in glob.chars() {
+        match character {
+            '[' | ']' => {
+                is_in_class = character == '[';
+                pattern.push(character);
+            }
+            '!' if is_in_class && pattern.ends_with('[') => pattern.push('^'),
+            _ if is_in_class => pattern.push(character),
+            '*' => pattern.push_str(".*"),
+            '?' => pattern.push('.'),
+            _ => pattern.push_str(&regex_lite::escape(&character.to_string())),
+        }
+    }
+    Regex::new(&format!("(^|/){pattern}(/|$)")).with_context(|| format!("invalid glob \"{glob}\""))
+}

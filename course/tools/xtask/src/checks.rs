@@ -1,0 +1,202 @@
+//! What each check does. The modules are named after the features.
+
+pub mod autolab;
+mod cost;
+mod grader;
+mod handin;
+mod hunt;
+mod languages;
+mod lint;
+mod mutants;
+mod platforms;
+mod play;
+mod promises;
+mod right;
+mod script;
+mod starter;
+mod store;
+pub mod wire_formats;
+
+pub use script::run_script;
+
+use crate::case::Solution;
+use crate::context::Context;
+use crate::workspace;
+use anyhow::Result;
+
+/// A check that needs more than a list of commands.
+pub struct FunctionCheck {
+    pub name: &'static str,
+    pub description: &'static str,
+    /// Whether the check takes too long for CI's slice, or needs more than CI installs.
+    pub is_slow: bool,
+    pub function: fn(&Context<'_>) -> Result<()>,
+}
+
+const fn quick(
+    name: &'static str,
+    function: fn(&Context<'_>) -> Result<()>,
+    description: &'static str,
+) -> FunctionCheck {
+    FunctionCheck {
+        name,
+        description,
+        is_slow: false,
+        function,
+    }
+}
+
+const fn slow(
+    name: &'static str,
+    function: fn(&Context<'_>) -> Result<()>,
+    description: &'static str,
+) -> FunctionCheck {
+    FunctionCheck {
+        is_slow: true,
+        ..quick(name, function, description)
+    }
+}
+
+pub const FUNCTION_CHECKS: &[FunctionCheck] = &[
+    slow(
+        "autolab/e2e",
+        autolab::check_autolab,
+        "The reference solution earns all points in time in Autolab's image.",
+    ),
+    slow(
+        "autolab/gradescope",
+        autolab::check_gradescope,
+        "Gradescope's scripts install the grader and grade each kind of upload.",
+    ),
+    quick(
+        "hunt/replays",
+        hunt::check_replays,
+        "A run is the same in a search as in the replay that records more details.",
+    ),
+    quick(
+        "lint/javascript",
+        languages::check_javascript,
+        "New JavaScript passes ESLint, and tsc unless it is a test.",
+    ),
+    quick(
+        "lint/patches",
+        lint::check_patches,
+        "Every patch applies, and names only tests that exist.",
+    ),
+    quick(
+        "lint/python",
+        languages::check_python,
+        "New Python passes ruff, and mypy unless it is a test.",
+    ),
+    quick(
+        "lint/shellcheck",
+        lint::check_shell_scripts,
+        "Every shell script passes shellcheck.",
+    ),
+    quick(
+        "platforms/aarch64",
+        platforms::check_aarch64,
+        "The two CPU-specific crates compile without warnings for Linux on aarch64.",
+    ),
+    slow(
+        "platforms/arm-39-bits",
+        platforms::check_arm_address_space,
+        "Simulation works in the 39-bit address space of Raspberry Pi OS.",
+    ),
+    slow(
+        "platforms/arm-same-runs",
+        platforms::check_arm_determinism,
+        "On aarch64, a seed gives the same run in any process and with either switcher.",
+    ),
+    slow(
+        "platforms/arm-simulator",
+        platforms::check_arm_simulator,
+        "The simulator's tests and the harness's simulation tests pass on aarch64.",
+    ),
+    quick(
+        "platforms/macos",
+        platforms::check_macos,
+        "The handout's crates compile without warnings for macOS.",
+    ),
+    quick(
+        "platforms/musl",
+        platforms::check_musl,
+        "The handout's crates compile without warnings for Linux with musl.",
+    ),
+    quick(
+        "platforms/oldest-rust",
+        platforms::check_oldest_rust,
+        "The whole workspace compiles with the oldest Rust that the README allows.",
+    ),
+    quick(
+        "play/no-leader",
+        play::check_starter_code,
+        "The starter code elects no leader, and the page says so.",
+    ),
+    quick(
+        "promises/api",
+        promises::check_api,
+        "Every library still has the public interface of the newest release.",
+    ),
+    quick(
+        "promises/by-git",
+        promises::check_git_dependency,
+        "A program that depends on the five libraries by git URL compiles.",
+    ),
+    quick(
+        "promises/store-data",
+        promises::check_store_data,
+        "The store serves the data folders of earlier releases.",
+    ),
+    quick(
+        "promises/targets",
+        promises::check_make_targets,
+        "Every released make target exists and uses its variables.",
+    ),
+    quick(
+        "starter/model",
+        starter::check_model_answer,
+        "The model answer has no warnings in the handout, with or without snapshots.",
+    ),
+    quick(
+        "starter/next",
+        starter::check_make_next,
+        "make next shows one short failure and the next step, and make sim one summary.",
+    ),
+    quick(
+        "starter/tar",
+        starter::check_archive,
+        "The handout is reproducible, and contains nothing from the reference solution.",
+    ),
+    quick(
+        "starter/tests",
+        starter::check_tests_fail_cleanly,
+        "The starter code has no warnings, and its tests fail quickly with a message.",
+    ),
+    quick(
+        "store/build-command",
+        store::check_build_command,
+        "The prompt's build command starts the new code, and stops if that fails.",
+    ),
+    quick(
+        "wire-formats/correct-solution",
+        wire_formats::check_correct_solution,
+        "A correct solution passes the hunt in each wire format, which the hunt reads.",
+    ),
+];
+
+/// Applies a solution to a copy of the workspace, and checks what its header states.
+pub fn check_solution(context: &Context<'_>, solution: &Solution) -> Result<()> {
+    // Most solutions are expected to fail, so spend no time on failure reports.
+    context.shell.set_var("LAB_PICTURE", "0");
+    workspace::enter_copy(context, solution)?;
+    match solution.feature() {
+        "cost" => cost::check(context, solution),
+        "grader" => grader::check(context, solution),
+        "handin" => handin::check(context, solution),
+        "mutants" => mutants::check(context, solution),
+        "play" => play::check(context, solution),
+        "right" => right::check(context, solution),
+        feature => unreachable!("the parser rejects a patch of {feature}"),
+    }
+}

@@ -1,0 +1,274 @@
+//! Builds the images for Autolab and Gradescope, and grades submissions in them.
+
+use super::grader::assert_feedback;
+use crate::context::Context;
+use crate::lab_tools::{pack_submission, total_points};
+use crate::output::Output;
+use crate::workspace::{enter_copy, use_mock_docker};
+use anyhow::{Context as _, Result, ensure};
+use serde_json::Value;
+use std::path::{Path, PathBuf};
+use std::time::{Duration, Instant};
+use xshell::{Cmd, cmd};
+
+const DEFAULT_IMAGE_JOBS: [&str; 6] = [
+    "reference",
+    "reference",
+    "syntax-error",
+    "forks",
+    "eats-threads",
+    "hangs-in-clerk",
+];
+/// Tango, Autolab's job runner, runs this many jobs at a time.
+const CONCURRENT_JOBS: usize = 2;
+const JOB_TIMEOUT: Duration = Duration::from_secs(60 * 60);
+
+/// An unpacked assessment whose image has been built.
+struct Assessment {
+    folder: PathBuf,
+    max_points: f64,
+}
+
+impl Assessment {
+    /// Runs `make assessment` with these variables, and builds the image as the manual says.
+    fn build(context: &Context<'_>, lab: &str, variables: &[String]) -> Result<Assessment> {
+        let shell = &context.shell;
+        let name = query_lab(context, "name", lab)?;
+        context.run(cmd!(shell, "make assessment LAB={lab} {variables...}"))?;
+        let folder = shell.create_dir(context.scratch.join("image"))?;
+        context.run(cmd!(
+            shell,
+            "tar -xf {name}-assessment.tar -C {folder} --strip-components=1"
+        ))?;
+        shell.copy_file("course/tools/autolab/Dockerfile", &folder)?;
+
+        let settings = shell.read_file(folder.join(format!("{name}.yml")))?;
+        let values = |key: &'static str| {
+            let lines = settings.lines();
+            lines.filter_map(move |line| line.trim_start().strip_prefix(key))
+        };
+        let image = values("autograde_image: ").next();
+        let image = image.context("the assessment names no image")?;
+        context.run(cmd!(shell, "docker build -t {image} {folder}"))?;
+        let scores = values("max_score: ").map(str::parse::<f64>);
+        let max_points = scores.sum::<Result<f64, _>>()?;
+        ensure!(max_points > 0.0, "the assessment has no points");
+        Ok(Assessment { folder, max_points })
+    }
+
+    fn job<'a>(&self, context: &'a Context<'_>, submission: &Path) -> Cmd<'a> {
+        let job = context.root.join("course/tools/autolab/job");
+        context.shell.cmd(job).arg(&self.folder).arg(submission)
+    }
+}
+
+fn query_lab(context: &Context<'_>, query: &str, lab: &str) -> Result<String> {
+    let command = cmd!(context.shell, "cargo run --quiet -p lab -- {query} {lab}");
+    Ok(context.read(command)?.trim_end().to_string())
+}
+
+fn assert_points(output: &Output, expected: f64) -> Result<()> {
+    let has_points = total_points(output) == Some(expected);
+    output.ensure(has_points, format!("expected {expected} points"))
+}
+
+/// Grades the reference solution with the process limit that the manual recommends.
+pub fn check_autolab(context: &Context<'_>) -> Result<()> {
+    let settings = context.settings;
+    let lab = settings.part.as_deref().unwrap_or("3A");
+    let max_seconds = match lab {
+        "both" | "3" => 720,
+        "2A" | "2B" => 300,
+        _ => 480,
+    };
+    let time = settings.grading_time.as_deref().unwrap_or("real");
+    let mut options = format!("ASSESSMENT=--time {time}");
+    if let Some(seed_count) = settings.seed_count {
+        options += &format!(" --seeds {seed_count}");
+    }
+    if let Some(seconds) = settings.hunt_seconds {
+        // Deduct points for a bug, so that this check fails if the hunt finds one.
+        options += &format!(" --hunt {seconds} --hunt-points 10");
+    }
+    use_mock_docker(context)?;
+    context.run(cmd!(context.shell, "make handin LAB={lab}"))?;
+    let assessment = Assessment::build(context, lab, &[options])?;
+
+    let submission = context.root.join(query_lab(context, "handin", lab)?);
+    let started = Instant::now();
+    let output = context.run(assessment.job(context, &submission).env("LIMIT", "500"))?;
+    let seconds = started.elapsed().as_secs();
+    assert_points(&output, assessment.max_points)?;
+    println!("  {} points, in {seconds} s", assessment.max_points);
+    ensure!(
+        seconds <= max_seconds,
+        "grading took more than {max_seconds} s"
+    );
+    Ok(())
+}
+
+/// Implements `course/tools/autolab/image`.
+pub fn grade_in_image(context: &Context<'_>, names: &[String]) -> Result<()> {
+    let default_names = DEFAULT_IMAGE_JOBS.map(String::from);
+    let names = if names.is_empty() {
+        &default_names
+    } else {
+        names
+    };
+    let mut solutions = Vec::new();
+    for name in names {
+        let feature = if name == "reference" {
+            "right"
+        } else {
+            "grader"
+        };
+        solutions.push(context.repository.solution(&format!("{feature}/{name}"))?);
+    }
+    ensure!(context.is_installed("docker"), "docker is not installed");
+    let lab = context.settings.lab.as_deref().unwrap_or_default();
+    let assessment = Assessment::build(context, lab, &[])?;
+
+    let folder = context.root.join("target/image");
+    context.shell.remove_path(&folder)?;
+    context.shell.create_dir(&folder)?;
+    let mut jobs = Vec::new();
+    for solution in solutions {
+        let archive = folder.join(format!("{}-{}.tar", jobs.len() + 1, solution.short_name()));
+        enter_copy(context, solution)?;
+        pack_submission(context, &archive, lab)?;
+        jobs.push((solution, archive));
+    }
+
+    let mut failed_count = 0;
+    for batch in jobs.chunks(CONCURRENT_JOBS) {
+        let mut processes = Vec::new();
+        for (_, archive) in batch {
+            processes.push(context.start(assessment.job(context, archive))?);
+        }
+        for ((solution, archive), mut process) in batch.iter().zip(processes) {
+            process.wait(JOB_TIMEOUT)?;
+            let output = process.output()?;
+            let feedback = archive.with_extension("feedback");
+            context.shell.write_file(&feedback, &output.text)?;
+            let is_reference = solution.feature() == "right";
+            let points = if is_reference {
+                assessment.max_points
+            } else {
+                0.0
+            };
+            match assert_points(&output, points).and(assert_feedback(solution, &output)) {
+                Ok(()) => println!(
+                    "{}: {points} points ({})",
+                    solution.name,
+                    feedback.display()
+                ),
+                Err(error) => {
+                    println!(
+                        "{error}\n{}: FAILED ({})",
+                        solution.name,
+                        feedback.display()
+                    );
+                    failed_count += 1;
+                }
+            }
+        }
+    }
+    ensure!(
+        failed_count == 0,
+        "{failed_count} jobs had the wrong result"
+    );
+    Ok(())
+}
+
+pub fn check_gradescope(context: &Context<'_>) -> Result<()> {
+    let shell = &context.shell;
+    use_mock_docker(context)?;
+    context.run(cmd!(shell, "make handin"))?;
+    let time = context.settings.grading_time.as_ref();
+    let variable = time.map(|time| format!("GRADESCOPE=--time {time}"));
+    context.run(cmd!(shell, "make gradescope {variable...}"))?;
+    build_gradescope_image(context)?;
+
+    let submission = shell.create_dir(context.scratch.join("submission"))?;
+    let expect = |options: &str, points: f64, text: &str| {
+        assert_gradescope_result(context, &submission, options, points, text)
+    };
+    let one_test = "--time simulated --seeds 1 --tests one_partition";
+    expect(
+        "",
+        0.0,
+        "is missing raft.rs, server.rs, client.rs, common.rs.",
+    )?;
+
+    shell.copy_file("lab3-handin.tar", &submission)?;
+    expect("", 60.0, "60 of 60 points")?;
+    let rescaled = format!("{one_test} --gradescope-points 100");
+    expect(&rescaled, 100.0, "\"max_score\": 33.33")?;
+    expect("--seeds 1000", 0.0, "The grader failed.")?;
+
+    shell.remove_path(submission.join("lab3-handin.tar"))?;
+    context.run(cmd!(shell, "tar -xf lab3-handin.tar -C {submission}"))?;
+    shell.write_file(submission.join("README.md"), "my notes\n")?;
+    expect(one_test, 15.0, "15 of 15 points")?;
+
+    let server = submission.join("server.rs");
+    let source = shell.read_file(&server)?;
+    let wrong_value = source.replace("= (Err::OK, value),", "= (Err::OK, value + \"!\"),");
+    shell.write_file(&server, wrong_value)?;
+    expect(one_test, 0.0, r#"expected \"14\", received \"14!\""#)?;
+    shell.write_file(&server, source + "fn broken() -> u64 { \"no number\" }\n")?;
+    expect("", 0.0, "It does not compile: kvraft/src/server.rs, line ")?;
+    shell.remove_path(&server)?;
+    expect("", 0.0, "The submission is missing server.rs.")
+}
+
+/// Builds the image `gradescope`. Like Gradescope, it unpacks the zip in `source`, copies
+/// `run_autograder` next to that folder, and runs `setup.sh` once.
+fn build_gradescope_image(context: &Context<'_>) -> Result<()> {
+    let shell = &context.shell;
+    let folder = context.scratch.join("gradescope-image");
+    let source = shell.create_dir(folder.join("source"))?;
+    context.run(cmd!(shell, "bsdtar -xf lab3-gradescope.zip -C {source}"))?;
+    let mut dockerfile = "FROM debian:bookworm-slim\n".to_string();
+    if let Some(image) = &context.settings.cache_image {
+        dockerfile += &format!("COPY --from={image} /opt/lab3/cache /opt/lab3/cache/\n");
+    }
+    dockerfile += "COPY source/* /autograder/source/\n\
+                   RUN cp /autograder/source/run_autograder /autograder/run_autograder\n\
+                   RUN /autograder/source/setup.sh\n\
+                   WORKDIR /autograder\n";
+    shell.write_file(folder.join("Dockerfile"), dockerfile)?;
+    context.run(cmd!(shell, "docker build -t gradescope {folder}"))?;
+    Ok(())
+}
+
+/// Grades the files in a folder with extra grader options. The results must have this score, and
+/// contain this text.
+fn assert_gradescope_result(
+    context: &Context<'_>,
+    submission: &Path,
+    options: &str,
+    points: f64,
+    text: &str,
+) -> Result<()> {
+    let shell = &context.shell;
+    let folder = context.scratch.join("gradescope-results");
+    shell.remove_path(&folder)?;
+    shell.create_dir(&folder)?;
+    let mut variable = Vec::new();
+    if !options.is_empty() {
+        variable = vec!["--env".to_string(), format!("OPTIONS={options}")];
+    }
+    context.run(cmd!(
+        shell,
+        "docker run --rm --network none {variable...}
+         --volume {submission}:/autograder/submission --volume {folder}:/autograder/results
+         gradescope /autograder/run_autograder"
+    ))?;
+    let results = Output::from_text(shell.read_file(folder.join("results.json"))?);
+    let score = serde_json::from_str::<Value>(&results.text)?["score"].as_f64();
+    results.ensure(score == Some(points), format!("expected {points} points"))?;
+    results.assert_contains(text)?;
+    println!("  {points} points, and the results contain: {text}");
+    Ok(())
+}

@@ -1,0 +1,76 @@
+//! The grader must give each submission the expected score and feedback.
+
+use crate::case::{Points, Solution};
+use crate::context::Context;
+use crate::lab_tools::{pack_submission, total_points, workspace_tool};
+use crate::output::Output;
+use anyhow::{Context as _, Result};
+use serde_json::Value;
+
+pub fn check(context: &Context<'_>, solution: &Solution) -> Result<()> {
+    let options = &solution.grader_options;
+    let mut after_part = options.iter().skip_while(|option| *option != "--part");
+    let part = after_part.nth(1).map_or("", String::as_str);
+    let archive = context.scratch.join("handin.tar");
+    pack_submission(context, &archive, part)?;
+
+    let results_path = context.scratch.join("results.json");
+    let mut command = workspace_tool(context, "grade")
+        .arg("handin")
+        .arg(&archive)
+        .arg("--cache")
+        .arg(context.root.join("target/gallery"))
+        .arg("--gradescope")
+        .arg(&results_path)
+        .args(options);
+    if let Some(time) = &context.settings.grading_time {
+        command = command.args(["--time", time]);
+    }
+    if let Some(seed_count) = context.settings.seed_count {
+        command = command.args(["--seeds", &seed_count.to_string()]);
+    }
+    let output = context.run(command)?;
+
+    let results: Value = serde_json::from_str(&context.shell.read_file(&results_path)?)?;
+    let expected = solution.points.as_ref().context("Points is missing")?;
+    let Some(points) = total_points(&output) else {
+        return Err(output.error("the grader printed no scores"));
+    };
+    output.ensure(
+        is_expected_score(expected, &results),
+        format!("got {points} points, which does not agree with the Points header"),
+    )?;
+    assert_feedback(solution, &output)?;
+    println!("  {points} points");
+    Ok(())
+}
+
+pub fn assert_feedback(solution: &Solution, output: &Output) -> Result<()> {
+    for text in &solution.required_texts {
+        output.assert_contains(text)?;
+    }
+    for text in &solution.forbidden_texts {
+        output.assert_lacks(text)?;
+    }
+    Ok(())
+}
+
+/// Compares a `Points` header with the file that the grader's option `--gradescope` writes.
+fn is_expected_score(expected: &Points, results: &Value) -> bool {
+    let Some(score) = results["score"].as_f64() else {
+        return false;
+    };
+    let all_tests = results["tests"].as_array().into_iter().flatten();
+    let tests: Vec<&Value> = all_tests.filter(|t| t["score"].is_number()).collect();
+    let max_score: f64 = tests.iter().filter_map(|t| t["max_score"].as_f64()).sum();
+    let has_points = |test: &Value| test["score"].as_f64() > Some(0.0);
+    match expected {
+        Points::Zero => score == 0.0,
+        Points::All => score > 0.0 && score == max_score && tests.iter().all(|t| has_points(t)),
+        Points::AllBut(lost_points) => score > 0.0 && score == max_score - lost_points,
+        Points::ForTests(text) => {
+            let is_named = |test: &Value| test["name"].as_str().is_some_and(|n| n.contains(text));
+            score > 0.0 && tests.iter().all(|test| has_points(test) == is_named(test))
+        }
+    }
+}

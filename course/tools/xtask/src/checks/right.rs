@@ -1,0 +1,79 @@
+//! Neither a test nor the hunt may blame a correct solution.
+
+use crate::case::Solution;
+use crate::context::Context;
+use crate::lab_tools::{compile_tests, failed_tests, run_hunt, with_simulation};
+use crate::output::Output;
+use anyhow::Result;
+use xshell::cmd;
+
+const TEST_OPTIONS: [&str; 6] = ["-p", "raft", "-p", "kvraft", "--test", "test_test"];
+/// How long a solution with a `Lacks` header is hunted if the settings ask for no hunt.
+const MIN_HUNT_SECONDS: u64 = 8;
+
+pub fn check(context: &Context<'_>, solution: &Solution) -> Result<()> {
+    assert_tests_pass(context, solution)?;
+    let needs_hunt = !solution.forbidden_texts.is_empty();
+    let default_seconds = needs_hunt.then_some(MIN_HUNT_SECONDS);
+    if let Some(seconds) = context.settings.hunt_seconds.or(default_seconds) {
+        for package in ["raft", "kvraft"] {
+            assert_hunt_passes(context, solution, package, seconds)?;
+        }
+    }
+    Ok(())
+}
+
+/// Simulates the tests of both labs, except those in the `Skip` header.
+fn assert_tests_pass(context: &Context<'_>, solution: &Solution) -> Result<()> {
+    compile_tests(context, &TEST_OPTIONS)?;
+    let seed_count = context.settings.seed_count.unwrap_or(1);
+    let skips = solution.skipped_tests.iter().map(|w| format!("--skip={w}"));
+    let command = cmd!(
+        context.shell,
+        "cargo test -q {TEST_OPTIONS...} --no-fail-fast -- --format json {skips...}"
+    );
+    let command = with_simulation(command, context.settings.first_seed, seed_count);
+    let output = context.capture(command.env("LAB_KEEP_GOING", "1"))?;
+
+    let events = output.json_lines();
+    let passed_count: u64 = events.iter().filter_map(|e| e["passed"].as_u64()).sum();
+    let failures = failed_tests(&output);
+    let failed_count = failures.len();
+    println!("  tests: {passed_count} pass, {failed_count} fail (seeds: {seed_count})");
+    if output.is_success() {
+        return output.ensure(passed_count > 0, "no test ran");
+    }
+    let mut report = String::new();
+    for test in &failures {
+        report += &format!("{}: {}\n", test.name, test.message);
+    }
+    let shown = if failures.is_empty() {
+        output
+    } else {
+        Output::from_text(report)
+    };
+    Err(shown.error(format!(
+        "not all tests passed. Before you replay one, run: course/judge change {}",
+        solution.name
+    )))
+}
+
+pub fn assert_hunt_passes(
+    context: &Context<'_>,
+    solution: &Solution,
+    package: &str,
+    seconds: u64,
+) -> Result<Output> {
+    let mut options = Vec::new();
+    if package == "kvraft" && solution.supports_snapshots() {
+        options.push("--snapshots");
+    }
+    let output = run_hunt(context, package, seconds, &options)?;
+    output.ensure(output.is_success(), format!("the {package} hunt failed"))?;
+    let summary = output.assert_matches("^hunt: [1-9][0-9]* runs? in ")?;
+    for text in &solution.forbidden_texts {
+        output.assert_lacks(text)?;
+    }
+    println!("  {package}, {summary}");
+    Ok(output)
+}

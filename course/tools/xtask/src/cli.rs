@@ -1,0 +1,152 @@
+//! The command line.
+
+use anyhow::{Result, ensure};
+use clap::{Args, Parser, Subcommand};
+use std::path::PathBuf;
+
+const CHECK_HELP: &str = "\
+Variables:
+  SEEDS=N             Simulate N seeds of each test (mutants, right, grader, autolab), or measure
+                      with seed N (cost)
+  FIRST_SEED=N        Start simulations and hunts at seed N (mutants, right; default: 1)
+  SECONDS_PER_HUNT=N  Give up the hunt for a mutant after N seconds (default: 60)
+  HUNT=N              Also hunt a correct solution for N seconds (right, wire-formats, autolab/e2e)
+  TIME=simulated      Grade only in simulated time (grader, autolab). A few checks of the grader
+                      then fail, because they expect a result from real time
+  PART=2A             Grade another part than 3A (autolab/e2e)
+  PATTERN=REGEX       Run these tests on the starter code (starter/tests)
+  DOCKER=real         Use Docker instead of its stand-in, which needs root
+  KEEP_IMAGES=1       Keep the stand-in's images for a later check
+  CACHE_FROM=lab3     Start with the build cache of this image (autolab/gradescope)
+
+The exit code is 1 if a check fails, and 2 if the checks cannot run.";
+
+const JUDGE_HELP: &str = "\
+Variables:
+  SEEDS=N       The number of seeds, for diagnoses, styles, grades (default: 10) and costs (3)
+  FIRST_SEED=N  The first seed, for diagnoses and styles (default: 1)
+  STYLES=NAMES  The wire formats and the solutions in course/right, for styles (default: all)
+  RUNS=N        The number of runs for each mutant, for times (default: 1000)
+  SHARES=TEXT   The weight of each fault, alone and combined with others, for times. An example is
+                \"adaptive 10 0, crash 0 1, any 1\"
+
+The exit code is 1 if a survey misses an expected result, and 2 if it cannot run.";
+
+#[derive(Parser)]
+pub struct Cli {
+    /// The root of the repository
+    #[arg(long, default_value = ".")]
+    pub root: PathBuf,
+    #[command(subcommand)]
+    pub command: Command,
+}
+
+#[derive(Subcommand)]
+pub enum Command {
+    /// Runs checks of the lab itself: its tests, its grader, its handout and its compatibility
+    #[command(override_usage = "course/check [OPTIONS] [NAME]...", after_help = CHECK_HELP)]
+    Check(CheckOptions),
+    /// Applies, packs and measures the solutions in course/
+    #[command(override_usage = "course/judge <COMMAND>", after_help = JUDGE_HELP)]
+    Judge {
+        #[command(subcommand)]
+        command: JudgeCommand,
+    },
+    /// Runs a few of the checks that .ci/run does not name, chosen by the commit's hash
+    Slice(SliceOptions),
+    /// Builds the Autolab image with Docker, and grades submissions in it
+    Image {
+        /// `reference`, or a check of the grader that earns no points
+        names: Vec<String>,
+    },
+}
+
+#[derive(Args, Default)]
+pub struct CheckOptions {
+    /// List the checks instead of running them
+    #[arg(long)]
+    pub list: bool,
+    /// Use the settings of the full check: longer hunts, and mutants in simulation
+    #[arg(long)]
+    pub full: bool,
+    /// Skip the checks that have passed with --resume on this commit, with the same settings
+    #[arg(long)]
+    pub resume: bool,
+    /// Select only among the checks of this feature
+    #[arg(long, value_name = "FEATURE")]
+    pub of: Option<String>,
+    /// A full name such as grader/deadlock, either half of one, or a glob such as 'grader/lab2-*'
+    #[arg(value_name = "NAME")]
+    pub names: Vec<String>,
+}
+
+impl CheckOptions {
+    /// Returns the patterns that select the checks.
+    pub fn patterns(&self) -> Result<Vec<String>> {
+        let mut patterns = self.names.clone();
+        if patterns.is_empty() {
+            ensure!(
+                self.list || self.of.is_some(),
+                "name at least one check. Run course/check --list to see them all."
+            );
+            patterns.push("*".to_string());
+        }
+        if let Some(feature) = &self.of {
+            for pattern in &mut patterns {
+                *pattern = format!("{feature}/{pattern}");
+            }
+        }
+        Ok(patterns)
+    }
+}
+
+#[derive(Args)]
+pub struct SliceOptions {
+    /// The number of checks
+    pub count: usize,
+    /// Print the command without running it
+    #[arg(long)]
+    pub dry_run: bool,
+}
+
+#[derive(Subcommand)]
+pub enum JudgeCommand {
+    /// Prints how often the hunt catches each mutant, and which checker diagnoses it
+    Times { names: Vec<String> },
+    /// Prints whether each mutant gets its expected diagnosis, and saves the messages
+    Diagnoses { names: Vec<String> },
+    /// Prints whether each mutant gets its expected diagnosis in each style
+    Styles { names: Vec<String> },
+    /// Prints how many seeds of Lab 3A's tests each mutant passes
+    Grades { names: Vec<String> },
+    /// Measures the correct solutions. If all are measured, rewrites tools/cost/core/ranges
+    Costs { names: Vec<String> },
+    /// Applies a solution, such as right/model, to the workspace in the current folder
+    Change { solution: String },
+    /// Packs a solution as a submission for a part of the lab
+    Pack {
+        solution: String,
+        file: PathBuf,
+        part: Option<String>,
+    },
+    /// Takes a screenshot of the failure report for the first seed with which a test fails
+    Draw(DrawOptions),
+    /// The same as course/check --of mutants
+    Mutants { names: Vec<String> },
+    /// The same as course/check --of right
+    Right { names: Vec<String> },
+    /// The same as course/check --of grader
+    Gallery { names: Vec<String> },
+    /// The same as course/check --of cost
+    Wasteful { names: Vec<String> },
+}
+
+#[derive(Args)]
+pub struct DrawOptions {
+    pub solution: String,
+    pub test: String,
+    /// The PNG file to write
+    pub image: PathBuf,
+    /// A JavaScript file that runs on the page first
+    pub script: Option<PathBuf>,
+}

@@ -1,0 +1,113 @@
+//! The program behind `course/check` and `course/judge`.
+//!
+//! `course/CONTRIBUTING.md` describes the checks and their files. Start reading at `catalog.rs`,
+//! which lists the checks, and `runner.rs`, which runs them.
+#![forbid(unsafe_code)]
+
+mod api;
+mod case;
+mod catalog;
+mod checks;
+mod cli;
+mod context;
+mod failure;
+mod interrupt;
+mod lab_tools;
+mod output;
+mod process;
+mod progress;
+mod runner;
+mod settings;
+mod slice;
+mod surveys;
+mod workspace;
+
+use anyhow::Result;
+use catalog::Catalog;
+use clap::Parser;
+use cli::{CheckOptions, Cli, Command, JudgeCommand};
+use context::Repository;
+use runner::Outcome;
+use settings::Settings;
+use std::process::ExitCode;
+
+fn main() -> ExitCode {
+    let result = run(Cli::parse());
+    if interrupt::is_requested() {
+        eprintln!("interrupted");
+        return ExitCode::from(130);
+    }
+    match result {
+        Ok(Outcome::Passed) => ExitCode::SUCCESS,
+        Ok(Outcome::Failed) => ExitCode::from(1),
+        Err(error) => {
+            eprintln!("error: {error:#}");
+            ExitCode::from(2)
+        }
+    }
+}
+
+fn run(cli: Cli) -> Result<Outcome> {
+    interrupt::install_handlers()?;
+    let is_full = matches!(&cli.command, Command::Check(options) if options.full);
+    let repository = Repository::open(&cli.root, Settings::from_environment(is_full)?)?;
+    match cli.command {
+        Command::Check(options) => check(&repository, &options),
+        Command::Judge { command } => judge(&repository, command),
+        Command::Slice(options) => slice::run(&repository, &options),
+        Command::Image { names } => runner::run_task(&repository, |context| {
+            checks::autolab::grade_in_image(context, &names)
+        }),
+    }
+}
+
+fn check(repository: &Repository, options: &CheckOptions) -> Result<Outcome> {
+    let catalog = Catalog::load(repository)?;
+    let checks = catalog.select(&options.patterns()?)?;
+    if options.list {
+        for check in checks {
+            println!("{}: {}", check.name, check.description);
+        }
+        return Ok(Outcome::Passed);
+    }
+    runner::run_checks(repository, &checks, options.resume)
+}
+
+fn judge(repository: &Repository, command: JudgeCommand) -> Result<Outcome> {
+    let check_feature = |feature: &str, names| {
+        let options = CheckOptions {
+            of: Some(feature.to_string()),
+            names,
+            ..CheckOptions::default()
+        };
+        check(repository, &options)
+    };
+    match command {
+        JudgeCommand::Times { names } => surveys::times::run(repository, &names),
+        JudgeCommand::Diagnoses { names } => surveys::diagnoses::run(repository, &names),
+        JudgeCommand::Styles { names } => surveys::styles::run(repository, &names),
+        JudgeCommand::Grades { names } => surveys::grades::run(repository, &names),
+        JudgeCommand::Costs { names } => surveys::costs::run(repository, &names),
+        JudgeCommand::Change { solution } => {
+            workspace::apply_in_current_folder(repository, &solution)?;
+            Ok(Outcome::Passed)
+        }
+        JudgeCommand::Pack {
+            solution,
+            file,
+            part,
+        } => {
+            let solution = repository.solution(&solution)?;
+            let archive = std::path::absolute(file)?;
+            runner::run_task(repository, |context| {
+                workspace::enter_copy(context, solution)?;
+                lab_tools::pack_submission(context, &archive, &part.unwrap_or_default())
+            })
+        }
+        JudgeCommand::Draw(options) => surveys::draw::run(repository, &options),
+        JudgeCommand::Mutants { names } => check_feature("mutants", names),
+        JudgeCommand::Right { names } => check_feature("right", names),
+        JudgeCommand::Gallery { names } => check_feature("grader", names),
+        JudgeCommand::Wasteful { names } => check_feature("cost", names),
+    }
+}
