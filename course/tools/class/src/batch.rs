@@ -5,37 +5,50 @@ use crate::cli::Arguments;
 use crate::configuration::Configuration;
 use crate::grading::grades::{Grade, GradingScheme, Status};
 use crate::grading::shutdown::Shutdown;
+use crate::grading::similarity::describe_resemblance;
 use crate::grading::test_runs::StoredTestResults;
-use crate::grading::workers::{Grader, GradingJob};
-use crate::import::autolab_export::AutolabGradeExport;
+use crate::grading::workers::Grader;
+use crate::import::autolab_export::{AutolabGradeExport, remove_submissions_created_by_import};
 use crate::import::grade_book::GradeBook;
 use crate::import::matching::Class;
 use crate::import::roster::Roster;
 use crate::intake::{CollectedUploads, IntakeOptions};
+use crate::ledger::attempt_rule::TestPoints;
 use crate::ledger::corrections::{ClassData, CorrectionSemantics, Corrections};
 use crate::ledger::corrections_table::{CORRECTIONS_FILE, CorrectionsTable};
 use crate::ledger::journal::Journal;
 use crate::ledger::question::Question;
-use crate::ledger::records::Ledger;
+use crate::ledger::records::{ChoiceOptions, Ledger};
 use crate::ledger::view::{self, abbreviate_names};
-use crate::model::submission::file_name;
+use crate::model::stable_hash::derive_first_seed;
+use crate::model::submission::LazyContents;
 use crate::results::autolab_import::AutolabImport;
 use crate::results::console::{Console, format_changes};
 use crate::results::folder::{
-    LEDGER_FILE, MOODLE_FEEDBACK_FILE, REPORT_FILE, ResultsFolder, WORKBOOK_FILE,
+    LEDGER_FILE, MOODLE_FEEDBACK_FILE, REPORT_FILE, RUBRIC_FILE, ResultsFolder, WORKBOOK_FILE,
 };
 use crate::results::grade_history::GradeHistory;
+use crate::results::kept_uploads;
 use crate::results::legacy_folder::LegacyLedger;
 use crate::results::output::OutputWriter;
+use crate::rounds::TestRounds;
 use crate::tables::writer::{spreadsheet_table, to_aligned_text, to_csv};
 use anyhow::{Result, bail, ensure};
-use grade::Options;
 use grade::lab::Lab;
-use handin::{Solution, write_atomically};
+use handin::Solution;
+use std::collections::HashMap;
 use std::ffi::OsString;
-use std::fs;
 use std::path::Path;
-use std::time::{Duration, Instant};
+
+/// What stays the same while a run builds the ledger and grades.
+struct ClassRun<'a> {
+    arguments: &'a Arguments,
+    configuration: &'a Configuration,
+    data: &'a ClassData<'a>,
+    corrections: CorrectionsTable,
+    grade_book: Option<&'a GradeBook<'a>>,
+    scheme: &'a GradingScheme,
+}
 
 /// Runs `grade folder`. `grader` is the program that grades one submission.
 pub fn run(
@@ -48,16 +61,19 @@ pub fn run(
     let results = arguments.out.clone().map(|path| ResultsFolder { path });
     let journal = results.as_ref().map(ResultsFolder::read_journal);
     let mut journal = journal.transpose()?.unwrap_or_default();
+    let configuration = Configuration::load(arguments, results.as_ref(), &mut journal, console)?;
     let Configuration {
-        settings,
-        grader_args,
-        options,
-    } = Configuration::load(arguments, results.as_ref(), &mut journal, console)?;
+        settings, options, ..
+    } = &configuration;
     let policy = settings.late_policy()?;
-    let roster = settings.roster.as_deref().map(Roster::read).transpose()?;
+    let mut roster = settings.roster.as_deref().map(Roster::read).transpose()?;
+    if let (Some(roster), Some(deadline)) = (&mut roster, &policy.deadline) {
+        let imported = &journal.imported_without_submission;
+        remove_submissions_created_by_import(roster, imported, deadline);
+    }
     let to_grade_book = |roster| GradeBook::new(roster, settings.column.as_deref());
     let grade_book = roster.as_ref().map(to_grade_book).transpose()?;
-    let scheme = GradingScheme::new(&options, &settings, grade_book.as_ref())?;
+    let scheme = GradingScheme::new(options, settings, grade_book.as_ref())?;
 
     let lab = options.part.lab();
     let excluded = arguments.out.iter().chain(&settings.roster);
@@ -71,39 +87,51 @@ pub fn run(
     };
     let CollectedUploads {
         class,
-        found,
+        mut found,
         roster_current_until_runs,
     } = intake.collect(&mut journal)?;
+    if let Some(results) = &results {
+        let names: Vec<&str> = class.members.iter().map(|one| one.name.as_str()).collect();
+        results.check_no_user_files_are_replaced(folder, &names)?;
+        kept_uploads::restore(results, &mut found.submissions, lab);
+    }
+    let contents = found.submissions.iter().map(|_| LazyContents::default());
     let data = ClassData {
         class: &class,
         submissions: &found.submissions,
+        contents: &contents.collect::<Vec<_>>(),
         claims: &class.match_submissions(&found.submissions),
         roster_current_until_runs: &roster_current_until_runs,
         folder,
         policy: &policy,
     };
-    if let Some(results) = &results {
-        let names: Vec<&str> = class.members.iter().map(|one| one.name.as_str()).collect();
-        results.check_no_user_files_are_replaced(folder, &names)?;
-    }
     shutdown.check()?;
-    let table = update_corrections(arguments, results.as_ref(), &data, &mut journal)?;
-    let ledger = build_ledger(&table, &data, grade_book.as_ref(), lab, &mut journal)?;
-    let ledger_table = view::format_table(&ledger, &policy);
+    let run = ClassRun {
+        arguments,
+        configuration: &configuration,
+        data: &data,
+        corrections: update_corrections(arguments, results.as_ref(), &data, &mut journal)?,
+        grade_book: grade_book.as_ref(),
+        scheme: &scheme,
+    };
+    let stored = results.as_ref().zip(configuration.first_seed());
+    let stored = stored.map(|(results, seed)| run.open_stored_results(results, seed));
+    let stored = stored.transpose()?;
+    let ledger = run.build_ledger(stored.as_ref(), &mut journal)?;
     console.print(&view::format_summary(&ledger, &found, folder, &policy))?;
     if let Some(results) = &results {
-        results.save_settings(&settings)?;
+        results.save_settings(settings)?;
         results.save_journal(&journal)?;
-        results.write_output(LEDGER_FILE, to_csv(&spreadsheet_table(&ledger_table))?)?;
+        kept_uploads::save(results, data.submissions, data.contents, lab)?;
+        run.write_ledger(results, &ledger)?;
     }
     if arguments.list {
-        if let Some(scale_advice) = grade_book
-            .as_ref()
-            .and_then(|book| scheme.describe_scale_mismatch(book))
-        {
+        let describe_scale = |book| scheme.describe_scale_mismatch(book);
+        if let Some(scale_advice) = grade_book.as_ref().and_then(describe_scale) {
             console.print_line(scale_advice)?;
         }
-        console.print(&format!("\n{}", to_aligned_text(&ledger_table)))?;
+        let table = view::format_table(&ledger, &policy);
+        console.print(&format!("\n{}", to_aligned_text(&table)))?;
     }
     console.print(&view::format_questions(&ledger))?;
     let Some(results) = results.as_ref().filter(|_| !arguments.list) else {
@@ -111,40 +139,177 @@ pub fn run(
         return console.print(&view::format_notices(&ledger, edits.collect()));
     };
 
-    let solutions = read_solutions(&ledger, lab)?;
+    let solutions = read_solutions(&ledger, lab);
+    check_most_are_for_lab(&ledger, lab)?;
     let regraded = find_students_to_regrade(&arguments.again, &class, &ledger)?;
     let history = results.read_history();
-    let runs = results.open_stored_results(&grader_args, &options, &solutions)?;
-    if let Some(cause) = &runs.invalidation_reason {
+    // Machines that each grade a shard of the class must agree on the seed.
+    let first_seed = configuration.first_seed();
+    let first_seed = first_seed.unwrap_or_else(|| derive_first_seed(&solutions));
+    let setup = &configuration.setup;
+    setup.save(results, &configuration.grader_args, first_seed)?;
+    let stored = match stored {
+        Some(stored) => stored,
+        None => run.open_stored_results(results, first_seed)?,
+    };
+    if let Some(previous) = &setup.previous_conditions
+        && *previous != stored.conditions
+    {
         console.print_line(format!(
-            "The stored test results do not apply, because {cause}."
+            "The stored test results do not apply, because the options changed from `{previous}` \
+             to `{}`.",
+            stored.conditions
         ))?;
     }
     for solution in regraded.iter().filter_map(|&i| solutions[i].as_ref()) {
-        runs.discard(solution)?;
+        stored.discard(solution)?;
     }
-    console.print_lines(&describe_untrusted_results(&runs, &ledger, &solutions))?;
-    let read_log = |solution: &Option<Solution>| runs.read_log(solution.as_ref()?);
-    let autolab_export = roster.as_ref().and_then(AutolabGradeExport::from_roster);
-    let mut output = OutputWriter {
-        results,
-        ledger: &ledger,
-        grade_book: grade_book.as_ref(),
-        autolab: AutolabImport::new(&data, autolab_export, &options)?,
-        scheme: &scheme,
-        policy: &policy,
-        assignment: format!("Lab {}", options.part),
-        solutions: &solutions,
-        logs: solutions.iter().map(read_log).collect(),
-    };
+    console.print_lines(&describe_untrusted_results(&stored, &ledger, &solutions))?;
     let grader = Grader {
         program: grader,
-        args: add_seed_and_cache_args(grader_args, &options, runs.first_seed)?,
+        args: complete_grader_args(&configuration, results, &stored, first_seed)?,
         work_dir: options.work.as_deref(),
         shutdown,
     };
-    run_tests(arguments, &grader, &runs, &mut output, console)?;
-    print_final_report(arguments, &output, history.as_ref(), console)
+    run.grade(
+        results,
+        &stored,
+        grader,
+        history.as_ref(),
+        &mut journal,
+        console,
+    )
+}
+
+impl ClassRun<'_> {
+    fn lab(&self) -> Lab {
+        self.configuration.options.part.lab()
+    }
+
+    fn open_stored_results(
+        &self,
+        results: &ResultsFolder,
+        first_seed: u64,
+    ) -> Result<StoredTestResults> {
+        let Configuration { options, setup, .. } = self.configuration;
+        setup.open_stored_results(results, options, first_seed, self.arguments.retest)
+    }
+
+    /// Builds the ledger from the uploads, the instructor's corrections and the `stored` results.
+    ///
+    /// Earlier releases interpreted some corrections differently. If that difference changes which
+    /// of a student's uploads is graded, the ledger asks the instructor to choose.
+    fn build_ledger(
+        &self,
+        stored: Option<&StoredTestResults>,
+        journal: &mut Journal,
+    ) -> Result<Ledger> {
+        let find_points =
+            |solution: &Solution| Some(stored?.read(solution)?.scores?.total_points());
+        let options = ChoiceOptions {
+            lab: self.lab(),
+            rule: self.configuration.settings.attempt,
+            points: TestPoints {
+                max: self.scheme.points_with_extra_credit,
+                find: &find_points,
+            },
+        };
+        let table = &self.corrections;
+        let has_legacy_lines = journal.lines.values().any(|line| line.is_legacy);
+        let mut build = |semantics| -> Result<Ledger> {
+            let corrections = Corrections::resolve(table, self.data, journal, semantics)?;
+            Ok(Ledger::build(
+                self.data,
+                &corrections,
+                self.grade_book,
+                options,
+                journal,
+            ))
+        };
+        let mut ledger = build(CorrectionSemantics::Current)?;
+        if has_legacy_lines {
+            ledger.ask_if_legacy_choice_differs(&build(CorrectionSemantics::Legacy)?);
+        }
+        let asks_what_counts =
+            |(_, question): &(&str, &Question)| question.column == Some("counts");
+        if table.column("counts").is_none() && ledger.questions().iter().any(asks_what_counts) {
+            let notice = format!("{CORRECTIONS_FILE}: add the column \"counts\" to its header.");
+            ledger.notices.push(notice);
+        }
+        Ok(ledger)
+    }
+
+    fn write_ledger(&self, results: &ResultsFolder, ledger: &Ledger) -> Result<()> {
+        let table = view::format_table(ledger, self.data.policy);
+        results.write_output(LEDGER_FILE, to_csv(&spreadsheet_table(&table))?)
+    }
+
+    /// Tests until every grade is settled or needs an answer, and reports the grades.
+    fn grade(
+        &self,
+        results: &ResultsFolder,
+        stored: &StoredTestResults,
+        grader: Grader<'_>,
+        history: Option<&GradeHistory>,
+        journal: &mut Journal,
+        console: &mut Console<'_>,
+    ) -> Result<()> {
+        let options = &self.configuration.options;
+        let autolab_export = self
+            .data
+            .class
+            .roster
+            .and_then(AutolabGradeExport::from_roster);
+        let mut rounds = TestRounds::new(self.arguments, grader, stored, self.lab());
+        let mut resemblances: HashMap<Solution, Option<String>> = HashMap::new();
+        let mut is_first_round = true;
+        results.remove(MOODLE_FEEDBACK_FILE)?;
+        loop {
+            let ledger = self.build_ledger(Some(stored), journal)?;
+            self.write_ledger(results, &ledger)?;
+            let solutions = read_solutions(&ledger, self.lab());
+            let find_resemblance = |solution: &Option<Solution>| {
+                let entry = resemblances.entry(solution.clone()?);
+                entry.or_insert_with_key(describe_resemblance).clone()
+            };
+            let mut output = OutputWriter {
+                results,
+                ledger: &ledger,
+                grade_book: self.grade_book,
+                autolab: AutolabImport::new(self.data, autolab_export, options)?,
+                scheme: self.scheme,
+                policy: self.data.policy,
+                assignment: format!("Lab {}", options.part),
+                solutions: &solutions,
+                test_results: ledger
+                    .records
+                    .iter()
+                    .map(|r| rounds.find_results(r))
+                    .collect(),
+                resemblances: solutions.iter().map(find_resemblance).collect(),
+            };
+            for (student, record) in ledger.records.iter().enumerate() {
+                output.write_feedback(student)?;
+                results.save_sources(&record.name, solutions[student].as_ref())?;
+            }
+            let reused_count = output.test_results.iter().flatten().count();
+            if is_first_round && reused_count > 0 {
+                console.print_line(format!("Students with stored test results: {reused_count}"))?;
+            }
+            is_first_round = false;
+            if rounds.run_next(&mut output, console)? {
+                continue;
+            }
+
+            if let Some(autolab) = &output.autolab {
+                let rows = autolab.rows(&ledger, &output.grades());
+                let names = autolab.find_students_without_submission(&rows);
+                journal.imported_without_submission.extend(names);
+                results.save_journal(journal)?;
+            }
+            return print_final_report(self.arguments, &output, stored, history, console);
+        }
+    }
 }
 
 /// Reads `corrections.csv`, and appends a line for each file that `--is FILE=STUDENT` assigns. The
@@ -186,55 +351,32 @@ fn update_corrections(
     Ok(table)
 }
 
-/// Builds the ledger from the uploads and the instructor's corrections.
-///
-/// Earlier releases interpreted some corrections differently. If that difference changes which of a
-/// student's uploads is graded, the ledger asks the instructor to choose.
-fn build_ledger(
-    table: &CorrectionsTable,
-    data: &ClassData<'_>,
-    grade_book: Option<&GradeBook<'_>>,
-    lab: Lab,
-    journal: &mut Journal,
-) -> Result<Ledger> {
-    let has_legacy_lines = journal.lines.values().any(|line| line.is_legacy);
-    let mut build = |semantics| -> Result<Ledger> {
-        let corrections = Corrections::resolve(table, data, journal, semantics)?;
-        Ok(Ledger::build(data, &corrections, grade_book, lab, journal))
-    };
-    let mut ledger = build(CorrectionSemantics::Current)?;
-    if has_legacy_lines {
-        ledger.ask_if_legacy_choice_differs(&build(CorrectionSemantics::Legacy)?);
-    }
-    let asks_what_counts = |(_, question): &(&str, &Question)| question.column == Some("counts");
-    if table.column("counts").is_none() && ledger.questions().iter().any(asks_what_counts) {
-        let notice = format!("{CORRECTIONS_FILE}: add the column \"counts\" to its header.");
-        ledger.notices.push(notice);
-    }
-    Ok(ledger)
+/// Returns the solution of each student's attempt to test.
+fn read_solutions(ledger: &Ledger, lab: Lab) -> Vec<Option<Solution>> {
+    let attempts = ledger.records.iter().map(|record| record.attempt_to_test());
+    attempts.map(|one| one?.solution(lab).cloned()).collect()
 }
 
-/// Reads each student's solution. Fails if most submissions are for the other lab, because they
-/// would all get zero points.
-fn read_solutions(ledger: &Ledger, lab: Lab) -> Result<Vec<Option<Solution>>> {
-    let mut solutions = Vec::new();
+/// Fails if most submissions are for the other lab, because they would all get zero points.
+fn check_most_are_for_lab(ledger: &Ledger, lab: Lab) -> Result<()> {
+    let mut count = 0;
     let mut other_lab_count = 0;
-    for record in &ledger.records {
-        let read = |lab| record.graded_attempt()?.submission.read_solution(lab);
-        let solution = read(lab);
-        if solution.is_none() && read(lab.other()).is_some() {
+    for attempt in ledger.records.iter().filter_map(|r| r.attempt_to_test()) {
+        let upload = &attempt.submission;
+        if attempt.has_solution(lab) {
+            count += 1;
+        } else if upload.read_solution(lab.other()).is_some() {
             other_lab_count += 1;
         }
-        solutions.push(solution);
     }
     ensure!(
-        other_lab_count <= solutions.iter().flatten().count(),
+        other_lab_count <= count,
         "Most submissions are for Lab {}, but Lab {} is being graded. Choose the part with \
          `-- --part ...`.",
         lab.other().number(),
         lab.number()
     );
-    Ok(solutions)
+    Ok(())
 }
 
 fn find_students_to_regrade(
@@ -284,136 +426,24 @@ fn describe_untrusted_results(
     ]
 }
 
-fn add_seed_and_cache_args(
-    mut args: Vec<OsString>,
-    options: &Options,
+/// Returns the instructor's arguments for the grader, followed by those that the class shares.
+fn complete_grader_args(
+    configuration: &Configuration,
+    results: &ResultsFolder,
+    stored: &StoredTestResults,
     first_seed: u64,
 ) -> Result<Vec<OsString>> {
+    let options = &configuration.options;
     let cache = match &options.cache {
         Some(cache) => cache.clone(),
         None => options.workspace.canonicalize()?.join("target/grade-cache"),
     };
+    let mut args = configuration.grader_args.clone();
     args.extend(["--first-seed".into(), first_seed.to_string().into()]);
     args.extend(["--cache".into(), cache.into()]);
+    args.extend(["--rubric".into(), results.path.join(RUBRIC_FILE).into()]);
+    args.extend(["--release".into(), stored.version.release.clone().into()]);
     Ok(args)
-}
-
-/// Runs the tests on each student's chosen submission, unless its result is already stored. The
-/// tables and the feedback are updated after each result.
-fn run_tests(
-    arguments: &Arguments,
-    grader: &Grader<'_>,
-    runs: &StoredTestResults,
-    output: &mut OutputWriter<'_>,
-    console: &mut Console<'_>,
-) -> Result<()> {
-    output.results.remove(MOODLE_FEEDBACK_FILE)?;
-    for (student, record) in output.ledger.records.iter().enumerate() {
-        output.write_feedback(student)?;
-        let solution = output.solutions[student].as_ref();
-        output.results.save_sources(&record.name, solution)?;
-    }
-    output.write_tables()?;
-    let reused_count = output.logs.iter().flatten().count();
-    if reused_count > 0 {
-        console.print_line(format!("Students with stored test results: {reused_count}"))?;
-    }
-
-    let mut jobs = plan_jobs(output)?;
-    jobs.retain(|job| arguments.share.is_none_or(|s| s.contains(job.students[0])));
-    if jobs.is_empty() {
-        return Ok(());
-    }
-    console
-        .print_line("Building the lab's own crates, which takes a few minutes the first time...")?;
-    grader.prepare()?;
-    let started = Instant::now();
-    let mut finished_count = 0;
-    grader.run_all(&jobs, arguments.jobs, |job, log| {
-        // Rejecting a submission without a solution takes no time, so that result is not stored.
-        if let Some(solution) = &output.solutions[job.students[0]] {
-            runs.save_log(solution, &log)?;
-        }
-        let mut lines = Vec::new();
-        for &student in &job.students {
-            output.logs[student] = Some(log.clone());
-            output.write_feedback(student)?;
-            lines.push(describe_result(&output.grade(student)));
-        }
-        output.write_tables()?;
-        finished_count += 1;
-        if finished_count < jobs.len() {
-            let estimate = estimate_time_left(started.elapsed(), finished_count, jobs.len());
-            lines.push(format!(
-                "  {finished_count} of {} graded{estimate}",
-                jobs.len()
-            ));
-        }
-        console.print_lines(&lines)
-    })
-}
-
-/// Returns the grader runs that are still needed. Students with identical solutions share one job.
-/// A submission without a valid solution gets a job of its own, in which the grader says what is
-/// wrong with it.
-fn plan_jobs(output: &OutputWriter<'_>) -> Result<Vec<GradingJob>> {
-    let mut jobs: Vec<GradingJob> = Vec::new();
-    for (student, record) in output.ledger.records.iter().enumerate() {
-        let Some(attempt) = record
-            .graded_attempt()
-            .filter(|_| output.logs[student].is_none())
-        else {
-            continue;
-        };
-        let solution = output.solutions[student].as_ref();
-        let has_same_solution = |job: &&mut GradingJob| {
-            solution.is_some() && output.solutions[job.students[0]].as_ref() == solution
-        };
-        if let Some(job) = jobs.iter_mut().find(has_same_solution) {
-            job.students.push(student);
-            continue;
-        }
-        // The grader takes one path, so loose files and commits need a folder of their own.
-        let paths = &attempt.submission.paths;
-        let commit = attempt.submission.commit_to_extract();
-        let mut input = output.results.sources_dir(&record.name);
-        match (commit, &paths[..]) {
-            (None, [path]) => input = path.clone(),
-            _ if solution.is_some() => {}
-            (Some(commit), _) => {
-                input.push("commit.tar");
-                write_atomically(&input, commit.to_archive()?)?;
-            }
-            (None, _) => {
-                fs::create_dir_all(&input)?;
-                for path in paths.iter().filter(|path| path.is_file()) {
-                    fs::copy(path, input.join(file_name(path)))?;
-                }
-            }
-        }
-        jobs.push(GradingJob {
-            students: vec![student],
-            input,
-        });
-    }
-    Ok(jobs)
-}
-
-fn describe_result(grade: &Grade) -> String {
-    match grade.points {
-        Some(points) => format!("{}: {points} points", grade.student),
-        None => format!("{}: no score, {}", grade.student, grade.reason),
-    }
-}
-
-/// Returns a phrase with the remaining time, or an empty string if it is too early to know.
-fn estimate_time_left(elapsed: Duration, finished_count: usize, total: usize) -> String {
-    let remaining = elapsed.mul_f64((total - finished_count) as f64 / finished_count as f64);
-    match remaining.as_secs().div_ceil(60) {
-        _ if elapsed < Duration::from_secs(60) => String::new(),
-        minutes @ 0..100 => format!("; about {minutes} min left"),
-        minutes => format!("; about {} h left", minutes.div_ceil(60)),
-    }
 }
 
 /// Prints the class report and the grades that changed since the last run. Fails if the grader
@@ -421,6 +451,7 @@ fn estimate_time_left(elapsed: Duration, finished_count: usize, total: usize) ->
 fn print_final_report(
     arguments: &Arguments,
     output: &OutputWriter<'_>,
+    stored: &StoredTestResults,
     history: Option<&GradeHistory>,
     console: &mut Console<'_>,
 ) -> Result<()> {
@@ -438,7 +469,9 @@ fn print_final_report(
     lines.extend(output.describe_grade_book());
     lines.extend(output.describe_autolab_import());
     if arguments.share.is_none() {
+        lines.extend(output.write_next_import()?);
         lines.extend(output.write_moodle_feedback()?);
+        lines.extend(output.describe_outdated_results(&stored.version));
         if let Some(history) = history {
             lines.extend(format_changes("grades", history.changes(&grades)));
         }

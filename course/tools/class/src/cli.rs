@@ -1,5 +1,6 @@
 //! The command line of `grade folder`.
 
+use crate::ledger::attempt_rule::AttemptRule;
 use crate::model::lateness::parse_deadline;
 use clap::{Parser, ValueEnum};
 use jiff::tz::TimeZone;
@@ -15,8 +16,7 @@ pub struct Arguments {
     /// Submitty.
     pub folder: PathBuf,
     /// The folder for the ledger, your corrections, the grades and the feedback. It remembers
-    /// --roster, --column, --out-of, --full-marks, --due, --time-zone, --late-rule and the options
-    /// after `--`.
+    /// the roster, the column, the scale, the late policy, --attempt and the options after `--`.
     #[arg(long, value_name = "FOLDER", required_unless_present = "list")]
     pub out: Option<PathBuf>,
     /// Print the ledger, which shows who submitted each file and when, and grade nothing.
@@ -30,6 +30,10 @@ pub struct Arguments {
     /// Regrade this student's submission. Can be repeated.
     #[arg(long, value_name = "NAME", allow_hyphen_values = true)]
     pub again: Vec<String>,
+    /// Test again every solution whose stored results are from another release of the lab, or from
+    /// other tests or limits, and adopt this release's tests and points.
+    #[arg(long, conflicts_with = "list")]
+    pub retest: bool,
     /// Grade only one shard of the class, such as 3/10 for the third of ten. A later run without
     /// this option grades any that are missing and writes the complete tables.
     #[arg(long, value_name = "K/N", value_parser = parse_shard)]
@@ -61,9 +65,22 @@ pub struct Arguments {
     /// The course's time zone, such as America/New_York. Default: this machine's time zone.
     #[arg(long, value_name = "ZONE", value_parser = check_time_zone)]
     pub time_zone: Option<String>,
-    /// Deduct 10% for each day late, and do not accept submissions after the third day.
+    /// Deduct points for each day late, and do not accept submissions after the last day.
     #[arg(long)]
     pub late_rule: bool,
+    /// The percentage to deduct for each day late. Implies --late-rule. Default: 10.
+    #[arg(long, value_name = "PERCENT", value_parser = grade::parse_percentage)]
+    pub late_percent: Option<f64>,
+    /// How many days late a submission may be. Implies --late-rule. Default: 3.
+    #[arg(long, value_name = "DAYS")]
+    pub late_days: Option<u32>,
+    /// Ignore this many minutes of every submission's lateness. Default: 0.
+    #[arg(long, value_name = "MINUTES")]
+    pub grace_minutes: Option<u16>,
+    /// Which of a student's attempts counts. Default: the latest, but the run asks if an earlier
+    /// one earns more.
+    #[arg(long, value_name = "RULE", value_enum)]
+    pub attempt: Option<AttemptRule>,
     /// Reset a remembered setting to its default. Can be repeated.
     #[arg(long, value_name = "SETTING", value_enum)]
     pub forget: Vec<SettingName>,
@@ -82,6 +99,10 @@ pub enum SettingName {
     Due,
     TimeZone,
     LateRule,
+    LatePercent,
+    LateDays,
+    GraceMinutes,
+    Attempt,
     Part,
 }
 

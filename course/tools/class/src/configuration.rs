@@ -1,14 +1,16 @@
 //! The options for one run, from the command line and from the results folder.
 
 use crate::cli::{Arguments, SettingName};
+use crate::ledger::attempt_rule::AttemptRule;
 use crate::ledger::journal::Journal;
 use crate::results::console::{Console, format_changes};
 use crate::results::folder::ResultsFolder;
 use crate::results::legacy_folder;
+use crate::results::test_setup::TestSetup;
 use crate::settings::Settings;
 use anyhow::{Result, ensure};
 use clap::Parser;
-use grade::Options;
+use grade::{Options, Rubric};
 use std::ffi::OsString;
 use std::iter;
 
@@ -17,8 +19,9 @@ pub struct Configuration {
     pub settings: Settings,
     /// The command-line arguments after `--`, which are passed to the grader of each submission.
     pub grader_args: Vec<OsString>,
-    /// The parsed form of `grader_args`.
+    /// The parsed form of `grader_args`, with the rubric of `setup`.
     pub options: Options,
+    pub setup: TestSetup,
 }
 
 impl Configuration {
@@ -31,17 +34,25 @@ impl Configuration {
     ) -> Result<Configuration> {
         let mut previous = None;
         let mut grader_args = arguments.options.clone();
+        let mut setup = TestSetup::new();
         if let Some(results) = results {
+            setup = TestSetup::read(results)?;
             previous = results.read_settings()?;
             if grader_args.is_empty() {
                 grader_args = results.read_grader_args()?.unwrap_or_default();
             }
         }
-        let settings = previous
-            .clone()
-            .unwrap_or_default()
-            .with_arguments(arguments)?;
+        let mut remembered = previous.clone().unwrap_or_default();
+        // Those releases always graded the latest attempt, and their grades must stay.
+        if results.is_some_and(ResultsFolder::has_grades_without_rubric) {
+            remembered.attempt.get_or_insert(AttemptRule::Latest);
+        }
+        let settings = remembered.with_arguments(arguments)?;
+        if arguments.retest {
+            setup.rubric = Rubric::current();
+        }
         let options = Options::parse_from(iter::once(&OsString::new()).chain(&grader_args));
+        let options = options.with_rubric(setup.rubric.clone());
         options.validate()?;
         options.validate_platform()?;
 
@@ -69,7 +80,18 @@ impl Configuration {
             settings,
             grader_args,
             options,
+            setup,
         })
+    }
+
+    /// Returns the first seed, unless it has yet to be derived from the class's solutions.
+    pub fn first_seed(&self) -> Option<u64> {
+        let is_seed_arg = |arg: &OsString| arg.to_string_lossy().starts_with("--first-seed");
+        if self.grader_args.iter().any(is_seed_arg) {
+            Some(self.options.first_seed)
+        } else {
+            self.setup.first_seed
+        }
     }
 }
 

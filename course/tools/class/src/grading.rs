@@ -5,5 +5,7 @@ pub mod grader_process;
 pub mod grades;
 pub mod legacy_results;
 pub mod shutdown;
+pub mod similarity;
+pub mod test_results;
 pub mod test_runs;
 pub mod workers;

@@ -38,7 +38,15 @@ impl<'a> IntakeOptions<'a> {
     /// records the uploads in the journal.
     pub fn collect(&self, journal: &mut Journal) -> Result<CollectedUploads<'a>> {
         let folder = self.folder;
-        let mut found = find_submissions(folder, &self.excluded, self.roster, self.zone, self.lab)?;
+        let known_systems = journal.system_names();
+        let mut found = find_submissions(
+            folder,
+            &self.excluded,
+            self.roster,
+            self.zone,
+            &known_systems,
+            self.lab,
+        )?;
         let uploads = &mut found.submissions;
         ensure!(
             !uploads.is_empty(),
@@ -58,6 +66,9 @@ impl<'a> IntakeOptions<'a> {
         let roster_current_until_runs =
             roster_uploads::reconcile_with_roster(&class, uploads, journal, folder);
         journal.record_uploads(uploads, folder);
+        if let Some(roster) = self.roster {
+            journal.record_students(roster);
+        }
         Ok(CollectedUploads {
             class,
             found,

@@ -2,14 +2,17 @@
 //! instructor's corrections, and asks a question instead of guessing.
 
 pub mod attempt;
+pub mod attempt_rule;
 pub mod choice;
 pub mod correction_values;
 pub mod corrections;
 pub mod corrections_table;
 pub mod journal;
 pub mod late_findings;
+pub mod outdated_facts;
 pub mod ownership;
 pub mod question;
 pub mod records;
+pub mod repeats;
 pub mod roster_uploads;
 pub mod view;

@@ -9,7 +9,7 @@
 //! 5. [`cli`] and [`settings`] hold the instructor's options.
 //! 6. [`grading`] runs the tests, stores their results, and computes the grades.
 //! 7. [`results`] writes the tables, the feedback and the report.
-//! 8. [`intake`], [`configuration`] and [`batch`] connect the layers into a run.
+//! 8. [`intake`], [`configuration`], [`rounds`] and [`batch`] connect the layers into a run.
 //!
 //! The modules share these terms:
 //!
@@ -32,6 +32,7 @@ mod intake;
 mod ledger;
 mod model;
 mod results;
+mod rounds;
 mod settings;
 mod tables;
 #[cfg(test)]

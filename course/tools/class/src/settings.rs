@@ -1,8 +1,11 @@
 //! The settings that turn test results into grades. The results folder remembers them.
 
 use crate::cli::{Arguments, SettingName};
+use crate::ledger::attempt_rule::AttemptRule;
 use crate::model::lateness::{LatePolicy, parse_deadline};
 use anyhow::{Context, Result, ensure};
+use grade::{LATE_PENALTY_PERCENT_PER_DAY, MAX_LATE_DAYS};
+use jiff::SignedDuration;
 use jiff::tz::TimeZone;
 use serde::{Deserialize, Serialize};
 use std::path::{self, PathBuf};
@@ -19,6 +22,10 @@ pub struct Settings {
     pub due: Option<String>,
     pub time_zone: Option<String>,
     pub late_rule: bool,
+    pub late_percent: Option<f64>,
+    pub late_days: Option<u32>,
+    pub grace_minutes: Option<u16>,
+    pub attempt: Option<AttemptRule>,
 }
 
 impl Settings {
@@ -38,7 +45,13 @@ impl Settings {
         self.column = arguments.column.clone().or(self.column);
         self.due = arguments.due.clone().or(self.due);
         self.time_zone = arguments.time_zone.clone().or(self.time_zone);
-        self.late_rule |= arguments.late_rule;
+        self.late_rule |= arguments.late_rule
+            || arguments.late_percent.is_some()
+            || arguments.late_days.is_some();
+        self.late_percent = arguments.late_percent.or(self.late_percent);
+        self.late_days = arguments.late_days.or(self.late_days);
+        self.grace_minutes = arguments.grace_minutes.or(self.grace_minutes);
+        self.attempt = arguments.attempt.or(self.attempt);
         // Pin the zone, so that the deadline does not move with the machine.
         if self.due.is_some() && self.time_zone.is_none() {
             self.time_zone = TimeZone::system().iana_name().map(str::to_string);
@@ -65,6 +78,10 @@ impl Settings {
             SettingName::Due => self.due = None,
             SettingName::TimeZone => self.time_zone = None,
             SettingName::LateRule => self.late_rule = false,
+            SettingName::LatePercent => self.late_percent = None,
+            SettingName::LateDays => self.late_days = None,
+            SettingName::GraceMinutes => self.grace_minutes = None,
+            SettingName::Attempt => self.attempt = None,
             // The part is among the options after `--`.
             SettingName::Part => {}
         }
@@ -86,6 +103,9 @@ impl Settings {
         Ok(LatePolicy {
             deadline: self.due.as_ref().map(parse).transpose()?,
             has_late_penalty: self.late_rule,
+            percent_per_day: self.late_percent.unwrap_or(LATE_PENALTY_PERCENT_PER_DAY),
+            max_days: self.late_days.unwrap_or(MAX_LATE_DAYS),
+            grace: SignedDuration::from_mins(self.grace_minutes.unwrap_or(0).into()),
             zone,
         })
     }
@@ -117,7 +137,7 @@ impl Settings {
             .collect()
     }
 
-    fn option_values(&self) -> [(&'static str, Option<String>); 7] {
+    fn option_values(&self) -> [(&'static str, Option<String>); 11] {
         let roster = self.roster.as_ref().map(|path| path.display().to_string());
         [
             ("--roster", roster),
@@ -127,6 +147,10 @@ impl Settings {
             ("--due", self.due.clone()),
             ("--time-zone", self.time_zone.clone()),
             ("--late-rule", self.late_rule.then(|| "on".to_string())),
+            ("--late-percent", self.late_percent.map(|n| n.to_string())),
+            ("--late-days", self.late_days.map(|n| n.to_string())),
+            ("--grace-minutes", self.grace_minutes.map(|n| n.to_string())),
+            ("--attempt", self.attempt.map(|rule| rule.to_string())),
         ]
     }
 }
@@ -146,6 +170,7 @@ mod tests {
             due: Some("2026-10-01 23:59".to_string()),
             time_zone: Some("UTC".to_string()),
             late_rule: true,
+            ..Settings::default()
         };
         let fields = |settings: &Settings| serde_json::to_value(settings).unwrap();
         let cases: [(&[&str], &[&str]); 7] = [

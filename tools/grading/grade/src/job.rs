@@ -9,8 +9,9 @@ mod execute;
 use crate::build::{Builder, SubmissionBinaries};
 use crate::console::{ensure_output_was_written, print_error, print_line, print_text};
 use crate::cpu_contention::ContentionMonitor;
+use crate::hidden_tests::is_hidden_test;
 use crate::hunt_stage;
-use crate::options::{ExtraTestPolicy, Options};
+use crate::options::Options;
 use crate::plan::{self, PlannedRun, RunPurpose};
 use crate::reaper;
 use crate::report::{gradescope, reproduce, table};
@@ -24,6 +25,7 @@ use crate::starter;
 use crate::submission::read_submission;
 use crate::work_dir::WorkDir;
 use anyhow::{Context, Result, anyhow};
+use execute::TestRunners;
 use handin::{Solution, handout};
 use lab::GradedTest;
 use parking_lot::Mutex;
@@ -75,7 +77,8 @@ impl GradingJob {
         gradescope_file: Option<PathBuf>,
         started: Instant,
     ) -> Result<GradingJob> {
-        let tests = options.selected_tests()?;
+        let mut tests = options.selected_tests()?;
+        tests.retain(|(test, _)| !options.is_skipped(test.function));
         let plan = plan::plan_runs(&options, &tests);
         let scoreboard = initial_scoreboard(&options, &tests, &plan);
         // This comes first, so that an early signal does not leave the work directory behind.
@@ -153,6 +156,8 @@ impl GradingJob {
     /// # Errors
     /// An error means that the grader failed. Problems with the submission are results, not errors.
     fn run_all_stages(&self, path: &Path) -> Result<()> {
+        let release = self.options.release();
+        print_line(&format!("grading with release {release} of the lab"));
         let Some(solution) = self.read_and_check_submission(path)? else {
             return Ok(());
         };
@@ -176,7 +181,11 @@ impl GradingJob {
             user: self.test_user,
         };
         let build_contention = build_monitor.describe_contention();
-        self.run_tests(&runner_for(&binaries.tests), build_contention)?;
+        let runners = TestRunners {
+            lab_tests: runner_for(&binaries.tests),
+            hidden_tests: binaries.hidden_tests.as_deref().map(runner_for),
+        };
+        self.run_tests(&runners, build_contention)?;
 
         if let Some(duration) = self.options.hunt_duration()
             && let Some(binary) = &binaries.hunt
@@ -268,9 +277,17 @@ impl GradingJob {
 
         self.print_stage_heading("building the submission");
         ensure_output_was_written()?;
-        let result = builder.build_submission(solution, self.time_left());
+        let mut result = builder.build_submission(solution, self.time_left())?;
+        let is_hidden = |progress: &TestProgress| is_hidden_test(progress.test);
+        let runs_hidden_tests = self.scoreboard.lock().tests.iter().any(is_hidden);
+        if let Ok(binaries) = &mut result
+            && let Some(hidden) = self.options.hidden_tests().filter(|_| runs_hidden_tests)
+        {
+            self.print_stage_heading("building the hidden tests");
+            builder.build_hidden_tests(hidden, binaries, self.time_left())?;
+        }
         self.restart_default_deadline();
-        result
+        Ok(result)
     }
 
     /// Restarts the countdown to the deadline, so that a slow build takes no time away from the
@@ -415,15 +432,13 @@ fn initial_scoreboard(
     plan: &[PlannedRun],
 ) -> Scoreboard {
     let required_passes = options.required_passes();
-    let extra_tests = options.part.extra_tests();
     let mut progress = Vec::new();
     for (index, &(test, max_points)) in tests.iter().enumerate() {
-        let is_extra = extra_tests.iter().any(|extra| std::ptr::eq(extra, test));
         let confirming_run = plan
             .iter()
             .find(|run| run.test_index == index && run.purpose == RunPurpose::Confirming);
         progress.push(TestProgress {
-            is_gate_test: is_extra && options.extra == Some(ExtraTestPolicy::Gate),
+            is_gate_test: options.is_gate(test),
             required_passes,
             allowed_failures: usize::from(options.runs) - required_passes,
             confirming_seeds_planned: confirming_run.map_or(0, |run| run.seeds),

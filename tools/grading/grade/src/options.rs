@@ -1,5 +1,9 @@
 //! The grading options that `grade handin` and `grade prepare` share, and their validation.
 
+use crate::hidden_tests::{HiddenFeedback, HiddenTests};
+use crate::release::find_release;
+use crate::rubric::Rubric;
+use crate::scoring_policy::{ScoringPolicy, TestPolicy};
 use crate::time_budget;
 use anyhow::{Context, Result, bail, ensure};
 use clap::parser::ValueSource;
@@ -7,6 +11,7 @@ use clap::{ArgMatches, Args, Parser, ValueEnum, value_parser};
 use lab::{GradedTest, Part};
 use std::path::PathBuf;
 use std::str::FromStr;
+use std::sync::OnceLock;
 use std::time::Duration;
 
 /// The default number of seeds with which each test is simulated, if it is not run in real time.
@@ -17,7 +22,10 @@ const DEFAULT_SEEDS_PER_SLOW_TEST: u32 = 1;
 
 /// The names of the options that depend on the grading machine. They are not forwarded to a grader
 /// on another machine.
-const MACHINE_SPECIFIC_OPTIONS: [&str; 4] = ["workspace", "work", "cache", "deadline"];
+const MACHINE_SPECIFIC_OPTIONS: [&str; 5] = ["workspace", "work", "cache", "deadline", "hidden"];
+
+/// The name by which `--skip` refers to the hunt.
+pub const HUNT_STAGE: &str = "hunt";
 
 /// Whether the tests run in real time or in simulated time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
@@ -153,6 +161,34 @@ pub struct Options {
     /// total on Gradescope.
     #[arg(long, value_name = "POINTS", value_parser = parse_positive_number)]
     pub gradescope_points: Option<f64>,
+    /// Also run your own tests in this folder, which students never receive.
+    #[arg(long, value_name = "FOLDER")]
+    #[arg(value_parser = |folder: &str| with_causes(HiddenTests::read(folder)))]
+    hidden: Option<HiddenTests>,
+    /// The points for each hidden test. They count toward full marks.
+    #[arg(long, value_name = "N", default_value_t = 5.0, requires = "hidden")]
+    hidden_points: f64,
+    /// What students learn about each hidden test.
+    #[arg(long, value_enum, value_name = "DETAIL", requires = "hidden")]
+    #[arg(default_value_t = HiddenFeedback::Result)]
+    hidden_feedback: HiddenFeedback,
+    /// The name of the lab's release. An autograder passes it, because its workspace has no history.
+    #[arg(long, hide = true)]
+    release: Option<String>,
+    /// The stored rubric with which `grade folder` grades a class.
+    #[arg(long, hide = true, value_parser = |path: &str| with_causes(Rubric::read(path)))]
+    rubric: Option<Rubric>,
+    /// The stages for which `grade folder` needs no result: test functions, or [`HUNT_STAGE`].
+    #[arg(long, hide = true, value_delimiter = ',')]
+    skip: Vec<String>,
+    /// The part's regular and extra tests according to `rubric`, once they have been looked up.
+    #[arg(skip)]
+    rubric_tests: OnceLock<[&'static [GradedTest]; 2]>,
+}
+
+/// Puts an error's causes into its text, because clap prints only the outermost error.
+fn with_causes<T>(result: Result<T>) -> Result<T, String> {
+    result.map_err(|error| format!("{error:#}"))
 }
 
 /// Returns the default for `--workspace`, which is the lab's workspace if it can be found, and
@@ -262,7 +298,120 @@ impl Options {
 
     /// Returns how long to hunt for bugs, or `None` if no hunt was requested.
     pub fn hunt_duration(&self) -> Option<Duration> {
-        self.hunt.map(Duration::from_secs)
+        let seconds = self.hunt.filter(|_| !self.is_skipped(HUNT_STAGE));
+        seconds.map(Duration::from_secs)
+    }
+
+    /// Returns a copy of these options that takes the tests' names and points from `rubric`.
+    pub fn with_rubric(&self, rubric: Rubric) -> Options {
+        Options {
+            rubric: Some(rubric),
+            rubric_tests: OnceLock::new(),
+            ..self.clone()
+        }
+    }
+
+    /// Returns the name of the release of the lab that grades.
+    pub fn release(&self) -> String {
+        let given = self.release.clone();
+        given.unwrap_or_else(|| find_release(&self.workspace))
+    }
+
+    /// Returns the instructor's own tests, if there are any.
+    pub fn hidden_tests(&self) -> Option<&HiddenTests> {
+        self.hidden.as_ref()
+    }
+
+    /// Returns what students learn about each hidden test.
+    pub fn hidden_feedback(&self) -> HiddenFeedback {
+        self.hidden_feedback
+    }
+
+    pub(crate) fn is_skipped(&self, stage: &str) -> bool {
+        self.skip.iter().any(|skipped| skipped == stage)
+    }
+
+    /// Returns the options that decide how a test is run, apart from the first seed.
+    ///
+    /// Results are stored under this text. It has only values that the instructor gave, so that it
+    /// stays the same if a release changes a default.
+    pub fn describe_test_conditions(&self) -> String {
+        let mut text = format!("--part {}", self.part);
+        if self.time == Clock::Simulated {
+            text += " --time simulated";
+        }
+        for (option, value) in [
+            ("--runs", Some(self.runs.into()).filter(|runs| *runs > 1)),
+            ("--must-pass", self.required_passes.map(u32::from)),
+            ("--seeds", self.seeds),
+            ("--long-seeds", self.long_seeds),
+        ] {
+            if let Some(value) = value {
+                text += &format!(" {option} {value}");
+            }
+        }
+        text
+    }
+
+    /// Returns the limits of a run, and whether it measures efficiency, as text to compare.
+    pub fn describe_limits(&self) -> String {
+        format!(
+            "deadline {:?}, build {}, memory {}, processes {}, cost {}",
+            self.deadline, self.build_limit, self.memory, self.processes, self.cost
+        )
+    }
+
+    /// Returns what each outcome is worth under these options.
+    pub fn scoring_policy(&self) -> Result<ScoringPolicy> {
+        let to_policy = |(test, points): (&GradedTest, f64)| TestPolicy {
+            name: test.problem.to_string(),
+            points,
+            is_gate: self.is_gate(test),
+            build_failure_credit: self.build_failure_credit(test),
+        };
+        Ok(ScoringPolicy {
+            tests: self.selected_tests()?.into_iter().map(to_policy).collect(),
+            hunt_penalty: self.hunt.map(|_| self.hunt_points),
+        })
+    }
+
+    /// Returns whether `test` earns no points, and makes the total zero if it fails.
+    pub fn is_gate(&self, test: &GradedTest) -> bool {
+        test.is_extra() && self.extra == Some(ExtraTestPolicy::Gate)
+    }
+
+    /// Returns the part's regular tests and its extra tests.
+    fn part_tests(&self) -> [&'static [GradedTest]; 2] {
+        let tests = [self.part.tests(), self.part.extra_tests()];
+        match &self.rubric {
+            Some(rubric) => *self
+                .rubric_tests
+                .get_or_init(|| tests.map(|tests| rubric.apply_to(tests))),
+            None => tests,
+        }
+    }
+
+    /// Returns every test of the assignment with its points, including those that `--tests` leaves
+    /// out. The hidden tests follow the regular ones, and the extra tests come last.
+    ///
+    /// # Errors
+    /// Fails if `--points` does not fit the chosen part.
+    pub fn assignment_tests(&self) -> Result<Vec<(&'static GradedTest, f64)>> {
+        let [regular_tests, extra_tests] = self.part_tests();
+        let points = self.regular_test_points()?;
+        let mut tests: Vec<_> = regular_tests.iter().zip(points).collect();
+        if let Some(hidden) = &self.hidden {
+            let hidden_tests = hidden.tests(self.part).into_iter();
+            tests.extend(hidden_tests.map(|test| (test, self.hidden_points)));
+        }
+        if let Some(policy) = self.extra {
+            let points = match policy {
+                ExtraTestPolicy::Points(points) => points,
+                ExtraTestPolicy::Gate => 0.0,
+            };
+            tests.extend(extra_tests.iter().map(|test| (test, points)));
+        }
+        Ok(tests)
     }
 
     /// Returns the tests to run, each with the points that it is worth. Extra tests come last.
@@ -270,16 +419,7 @@ impl Options {
     /// # Errors
     /// Fails if `--points` or `--tests` does not fit the chosen part.
     pub fn selected_tests(&self) -> Result<Vec<(&'static GradedTest, f64)>> {
-        let points = self.regular_test_points()?;
-        let mut tests: Vec<_> = self.part.tests().iter().zip(points).collect();
-        if let Some(policy) = self.extra {
-            let points = match policy {
-                ExtraTestPolicy::Points(points) => points,
-                ExtraTestPolicy::Gate => 0.0,
-            };
-            tests.extend(self.part.extra_tests().iter().map(|test| (test, points)));
-        }
-
+        let mut tests = self.assignment_tests()?;
         let filters: Vec<&String> = self.tests.iter().filter(|word| !word.is_empty()).collect();
         let matches = |test: &GradedTest, word: &str| {
             test.function.contains(word) || test.problem.contains(word)
@@ -298,7 +438,7 @@ impl Options {
 
     /// Returns the points for each test of the part, not including the extra tests.
     fn regular_test_points(&self) -> Result<Vec<f64>> {
-        let tests = self.part.tests();
+        let [tests, _] = self.part_tests();
         let points: Vec<f64> = match &self.points {
             Some(points) => points.clone(),
             None => tests.iter().map(|test| test.points).collect(),
@@ -328,7 +468,8 @@ impl Options {
             .sum())
     }
 
-    fn counts_toward_full_marks(&self, test: &GradedTest) -> bool {
+    /// Returns whether `test` is needed for full marks. If not, its points are extra credit.
+    pub fn counts_toward_full_marks(&self, test: &GradedTest) -> bool {
         // A test is extra credit only when its part is graded alone. With `--part 3`, it is not.
         let is_extra_credit = test.is_extra_credit && self.part == test.part;
         !test.is_extra() && !is_extra_credit
@@ -375,6 +516,13 @@ impl Options {
             ensure!(
                 percent.is_none_or(|percent| (0.0..=100.0).contains(&percent)),
                 "{option}: expected a percentage from 0 to 100"
+            );
+        }
+        if let Some(hidden) = &self.hidden {
+            hidden.validate(self.part, &self.workspace)?;
+            ensure!(
+                self.hidden_points.is_finite() && self.hidden_points >= 0.0,
+                "--hidden-points: expected a number that is 0 or more"
             );
         }
         self.validate_seed_counts()?;

@@ -1,7 +1,8 @@
-//! Accumulates the results of test runs and computes the scores from them.
+//! Accumulates the results of test runs.
 
 use crate::plan::{PlannedRun, RunPurpose};
-use crate::results::{GradingResult, PassedRun, Reason, TestScore, round_points};
+use crate::results::{GradingResult, PassedRun, Reason, TestScore};
+use crate::scoring_policy::{ScoringPolicy, TestPolicy};
 use lab::GradedTest;
 
 /// Collects the test results of one submission while it is being graded.
@@ -27,59 +28,14 @@ impl Scoreboard {
 
     /// Computes the final scores. If the hunt found a bug, `hunt_penalty` points are deducted.
     pub fn into_result(self, hunt_penalty: f64) -> GradingResult {
-        let earned: Vec<f64> = self
-            .tests
-            .iter()
-            .map(|test| test.max_points * self.earned_fraction(test))
-            .collect();
-        let mut scores = if self.tests.iter().any(TestProgress::is_failed_gate) {
-            vec![0.0; earned.len()]
-        } else {
-            earned.clone()
+        let policy = ScoringPolicy {
+            tests: self.tests.iter().map(TestProgress::policy).collect(),
+            hunt_penalty: Some(hunt_penalty),
         };
-
-        let mut result = self.result;
-        let mut deduction = 0.0;
-        if let Some(hunt) = &mut result.hunt {
-            if hunt.bug.is_some() {
-                hunt.taken = hunt_penalty.min(scores.iter().sum());
-            }
-            deduction = hunt.taken;
-        }
-        deduct_from_last_tests(&mut scores, deduction);
-
-        let tests = self.tests.iter().enumerate().map(|(i, test)| TestScore {
-            name: test.test.problem.to_string(),
-            worth: test.max_points,
-            earned: earned[i],
-            score: (!test.is_gate_test).then_some(scores[i]),
-            has_passed: test.has_passed(),
-            runs: [test.runs.len(), test.passed_runs()],
-            figures: test.last_pass().and_then(|pass| pass.stats),
-            reason: test.reason(),
-        });
-        result.tests = tests.collect();
-        result
-    }
-
-    /// Returns the fraction of its maximum points that `test` earned, before deductions.
-    fn earned_fraction(&self, test: &TestProgress) -> f64 {
-        if self.result.build.is_some() {
-            test.build_failure_credit
-        } else if test.has_passed() {
-            1.0
-        } else {
-            0.0
-        }
-    }
-}
-
-/// Subtracts `deduction` from `scores`, starting at the last test. No score drops below zero.
-fn deduct_from_last_tests(scores: &mut [f64], mut deduction: f64) {
-    for score in scores.iter_mut().rev() {
-        let deducted_here = score.min(deduction);
-        deduction -= deducted_here;
-        *score = round_points(*score - deducted_here);
+        policy.score(GradingResult {
+            tests: self.tests.iter().map(TestProgress::outcome).collect(),
+            ..self.result
+        })
     }
 }
 
@@ -161,8 +117,25 @@ impl TestProgress {
         self.passed_runs() >= self.required_passes
     }
 
-    fn is_failed_gate(&self) -> bool {
-        self.is_gate_test && self.is_decided() && !self.has_passed()
+    fn policy(&self) -> TestPolicy {
+        TestPolicy {
+            name: self.test.problem.to_string(),
+            points: self.max_points,
+            is_gate: self.is_gate_test,
+            build_failure_credit: self.build_failure_credit,
+        }
+    }
+
+    /// Returns what the runs showed, without points.
+    fn outcome(&self) -> TestScore {
+        TestScore {
+            name: self.test.problem.to_string(),
+            has_passed: self.has_passed(),
+            runs: [self.runs.len(), self.passed_runs()],
+            figures: self.last_pass().and_then(|pass| pass.stats),
+            reason: self.reason(),
+            ..TestScore::default()
+        }
     }
 
     fn passed_runs(&self) -> usize {
@@ -311,19 +284,5 @@ mod tests {
         let request = Reason::needing_review("no RPCs");
         progress.record_run(&CONFIRMING_RUN, pass_with_note(request.clone()));
         assert_eq!(progress.reason(), Some(request));
-    }
-
-    #[test]
-    fn deductions_start_at_the_last_test_and_stop_at_zero() {
-        let deduct = |deduction| {
-            let mut scores = [5.0, 5.0, 0.0, 2.5, 2.5];
-            deduct_from_last_tests(&mut scores, deduction);
-            scores
-        };
-        assert_eq!(deduct(0.0), [5.0, 5.0, 0.0, 2.5, 2.5]);
-        assert_eq!(deduct(4.0), [5.0, 5.0, 0.0, 1.0, 0.0]);
-        assert_eq!(deduct(4.9), [5.0, 5.0, 0.0, 0.1, 0.0]);
-        assert_eq!(deduct(7.0), [5.0, 3.0, 0.0, 0.0, 0.0]);
-        assert_eq!(deduct(99.0), [0.0; 5]);
     }
 }

@@ -1,6 +1,7 @@
 //! Reads the starter code, and detects submissions that contain only code that the course handed
 //! out.
 
+use crate::results::Reason;
 use anyhow::{Context, Result};
 use handin::{Solution, provided_raft};
 use lab::Lab;
@@ -9,6 +10,17 @@ use std::path::Path;
 
 /// The directory with the starter code, relative to the workspace.
 pub const STARTER_DIR: &str = "course/starter";
+
+/// The start of the message for unchanged starter code. Stored results contain it, so it must not
+/// change.
+const UNCHANGED_STARTER_MESSAGE: &str = "This is the unchanged starter code.";
+
+/// Returns whether a submission was rejected by [`detect_handed_out_code`].
+pub fn is_handed_out_code(reason: &Reason) -> bool {
+    [UNCHANGED_STARTER_MESSAGE, provided_raft::NO_POINTS_MESSAGE]
+        .iter()
+        .any(|message| reason.text.starts_with(message))
+}
 
 /// Reads the starter code for `lab`. Returns `None` if `workspace` has no [`STARTER_DIR`].
 pub fn read_starter(lab: Lab, workspace: &Path) -> Result<Option<Solution>> {
@@ -55,7 +67,7 @@ fn detect_unchanged_starter(solution: &Solution, workspace: &Path) -> Option<Str
         unchanged_files.push(file.name);
     }
     Some(format!(
-        "This is the unchanged starter code. Write your solution in {}.",
+        "{UNCHANGED_STARTER_MESSAGE} Write your solution in {}.",
         unchanged_files.join(", ")
     ))
 }

@@ -34,7 +34,7 @@ pub fn write_assessment_tar(options: &Options) -> Result<()> {
     let handout_name = handout.as_ref().map(|file| file.name.as_str());
 
     let yaml = settings::render_yaml(options, &now, handout_name)?;
-    let ruby_module = settings::render_ruby_module(&name, options.grading.max_regular_points()?);
+    let ruby_module = settings::render_ruby_module(&name);
     let makefile = job::render_makefile(
         options,
         options.job_timeout_secs() - SCORE_REPORTING_MARGIN_SECS,
@@ -44,10 +44,7 @@ pub fn write_assessment_tar(options: &Options) -> Result<()> {
         AssessmentFile::new(&format!("{name}.rb"), ruby_module),
         AssessmentFile::new(&options.writeup_file_name(), writeup::render_page(options)?),
         AssessmentFile::new("autograde-Makefile", makefile),
-        AssessmentFile::new(
-            "autograde.tar",
-            job::build_autograde_tar(&options.grading.workspace)?,
-        ),
+        AssessmentFile::new("autograde.tar", job::build_autograde_tar(&options.grading)?),
     ];
     files.extend(handout);
 

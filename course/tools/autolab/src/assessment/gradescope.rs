@@ -32,17 +32,13 @@ pub fn write_autograder_zip(options: &Options) -> Result<()> {
         let contents = read_bytes(&workspace.join(GRADESCOPE_SCRIPTS_DIR).join(script))?;
         add_file(script, &contents, EXECUTABLE_FILE_MODE)?;
     }
-    add_file(
-        "options",
-        options.forwarded_args.as_bytes(),
-        REGULAR_FILE_MODE,
-    )?;
+    add_file("options", options.job_args().as_bytes(), REGULAR_FILE_MODE)?;
     // `run_autograder` reads the timeout from the Makefile and subtracts its own margin.
     let makefile = job::render_makefile(options, options.job_timeout_secs())?;
     add_file("autograde-Makefile", makefile.as_bytes(), REGULAR_FILE_MODE)?;
     add_file(
         "autograde.tar",
-        &job::build_autograde_tar(workspace)?,
+        &job::build_autograde_tar(&options.grading)?,
         REGULAR_FILE_MODE,
     )?;
 

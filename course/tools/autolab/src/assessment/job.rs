@@ -1,13 +1,13 @@
 //! Builds the two files that a grading job gets in addition to the submission. One is its Makefile.
-//! The other is `autograde.tar`, which contains the workspace and the source code of all
-//! dependencies.
+//! The other is `autograde.tar`, which contains the workspace, the source code of all dependencies,
+//! and any hidden tests.
 
-use crate::options::Options;
+use crate::options::{HIDDEN_TESTS_DIR, Options};
 use anyhow::{Context, Result, ensure};
 use cargo_metadata::MetadataCommand;
 use flate2::Compression;
 use flate2::write::GzEncoder;
-use grade::workspace;
+use grade::{HiddenTests, workspace};
 use handin::tar_writer::{FIXED_MTIME, TarWriter};
 use serde_json::{Map, Value};
 use signal_hook::consts::{SIGINT, SIGTERM};
@@ -31,7 +31,7 @@ pub fn render_makefile(options: &Options, deadline_secs: u64) -> Result<String> 
     let template = fs::read_to_string(&path)
         .with_context(|| format!("cannot read {} (check --workspace)", path.display()))?;
     let submission = options.grading.part.submission_file_name();
-    let grader_args = &options.forwarded_args;
+    let grader_args = options.job_args();
     let rust_version = options.rust_version()?;
     Ok(format!(
         "HANDIN = {submission}\nSECONDS = {deadline_secs}\nOPTIONS = {grader_args}\n\
@@ -44,31 +44,37 @@ pub fn render_makefile(options: &Options, deadline_secs: u64) -> Result<String> 
 ///
 /// The same workspace always produces the same bytes, so a Docker image that was built from one
 /// archive remains valid for archives that are generated later.
-pub fn build_autograde_tar(workspace: &Path) -> Result<Vec<u8>> {
+pub fn build_autograde_tar(grading: &grade::Options) -> Result<Vec<u8>> {
     let temp_dir = tempfile::Builder::new()
         .prefix("assessment-")
         .tempdir()
         .context("cannot create a temporary directory; set TMPDIR to a writable directory")?;
     let staging = temp_dir.path();
     install_interrupt_cleanup(staging.to_path_buf())?;
-    workspace::copy(workspace, staging)?;
+    workspace::copy(&grading.workspace, staging)?;
     vendor_dependencies(staging)?;
     stub_out_non_linux_dependencies(staging)
         .context("cannot remove the dependencies for other platforms")?;
-    pack_as_nested_tar(staging).with_context(|| format!("cannot pack {}", staging.display()))
+    pack_as_nested_tar(staging, grading.hidden_tests())
+        .with_context(|| format!("cannot pack {}", staging.display()))
 }
 
-/// Returns a tar archive whose only entry, `lab.tar.gz`, holds the contents of `directory`.
+/// Returns a tar archive whose entry `lab.tar.gz` holds the contents of `directory`. The `hidden`
+/// tests are separate entries, so changing them does not outdate a Docker image.
 ///
 /// The archives are nested because Autolab requires an uncompressed tar, and the inner archive is
 /// compressed because Autolab copies the tar for every submission.
-fn pack_as_nested_tar(directory: &Path) -> io::Result<Vec<u8>> {
+fn pack_as_nested_tar(directory: &Path, hidden: Option<&HiddenTests>) -> io::Result<Vec<u8>> {
     let mut inner = TarWriter::new();
     inner.add_tree(directory)?;
     let mut gzip = GzEncoder::new(Vec::new(), Compression::best());
     gzip.write_all(&inner.finish()?)?;
     let mut outer = TarWriter::new();
     outer.add_file(Path::new("lab.tar.gz"), &gzip.finish()?, FIXED_MTIME)?;
+    for (name, source) in hidden.iter().flat_map(|hidden| hidden.files()) {
+        let path = Path::new(HIDDEN_TESTS_DIR).join(name);
+        outer.add_file(&path, source.as_bytes(), FIXED_MTIME)?;
+    }
     outer.finish()
 }
 
@@ -165,13 +171,17 @@ mod tests {
              --hunt 60 --cost --cache x --rust-version 1.90.1",
         );
         let makefile = render_makefile(&options, 500).unwrap();
-        let expected_start = "\
+        let release = options.grading.release();
+        let expected_start = format!(
+            "\
 HANDIN = lab2a-handin.tar
 SECONDS = 500
-OPTIONS = --part=2A --points=7,2.5 --time=simulated --hunt=60 --hunt-points=1 --cost
+OPTIONS = --part=2A --points=7,2.5 --time=simulated --hunt=60 --hunt-points=1 --cost \
+--release={release}
 RUST_VERSION = 1.90.1
-";
-        assert!(makefile.starts_with(expected_start), "{makefile}");
+"
+        );
+        assert!(makefile.starts_with(&expected_start), "{makefile}");
     }
 
     #[test]

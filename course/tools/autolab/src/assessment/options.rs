@@ -3,10 +3,12 @@
 use crate::rust_version::RustVersion;
 use anyhow::{Context, Result, ensure};
 use clap::{CommandFactory, FromArgMatches, Parser};
-use grade::lab::GradedTest;
-use grade::{Clock, ExtraTestPolicy};
+use grade::{Clock, LATE_PENALTY_PERCENT_PER_DAY, MAX_LATE_DAYS};
 use jiff::tz::TimeZone;
 use std::path::PathBuf;
+
+/// The folder of `autograde.tar` that has the hidden tests. A job unpacks it next to its Makefile.
+pub const HIDDEN_TESTS_DIR: &str = "hidden-tests";
 
 /// The time that a grading job may need for its setup, before the grader starts.
 const JOB_STARTUP_SECS: u64 = 30;
@@ -61,6 +63,14 @@ pub struct Options {
     /// version]
     #[arg(long, value_name = "VERSION")]
     rust_version: Option<RustVersion>,
+    /// The percentage of its points that a submission loses on Autolab for each day late
+    #[arg(long, value_name = "PERCENT", default_value_t = LATE_PENALTY_PERCENT_PER_DAY)]
+    #[arg(value_parser = grade::parse_percentage, conflicts_with = "gradescope")]
+    pub late_percent: f64,
+    /// For how many days after the due date Autolab accepts submissions
+    #[arg(long, value_name = "DAYS", default_value_t = MAX_LATE_DAYS)]
+    #[arg(value_parser = clap::value_parser!(u32).range(..=365), conflicts_with = "gradescope")]
+    pub late_days: u32,
     /// Write the zip for Gradescope instead of the tar for Autolab
     #[arg(long)]
     pub gradescope: bool,
@@ -122,9 +132,17 @@ impl Options {
         self.rust_version.map_or_else(RustVersion::detect, Ok)
     }
 
-    /// Returns whether `test` is a gate: it earns no points, but failing it makes the score zero.
-    pub fn is_gate(&self, test: &GradedTest) -> bool {
-        test.is_extra() && self.grading.extra == Some(ExtraTestPolicy::Gate)
+    /// Returns the command-line arguments for the grader in each job.
+    pub fn job_args(&self) -> String {
+        let mut args = format!(
+            "{} --release={}",
+            self.forwarded_args,
+            self.grading.release()
+        );
+        if self.grading.hidden_tests().is_some() {
+            args += &format!(" --hidden={HIDDEN_TESTS_DIR}");
+        }
+        args.trim_start().to_string()
     }
 
     /// Checks that the options are valid, and that a job has enough time for the grading that they
@@ -133,7 +151,7 @@ impl Options {
         validate_assessment_name(&self.assessment_name())?;
         self.time_zone()?;
         self.rust_version()?;
-        validate_forwarded_args(&self.forwarded_args)?;
+        validate_forwarded_args(&self.job_args())?;
         self.validate_job_timeout()
     }
 

@@ -8,7 +8,6 @@ use crate::options::Options;
 use crate::writeup;
 use anyhow::{Context, Result};
 use grade::lab::Part;
-use grade::{LATE_PENALTY_PERCENT_PER_DAY, MAX_LATE_DAYS};
 use jiff::civil::time;
 use jiff::{ToSpan, ZonedDateTime};
 
@@ -19,8 +18,7 @@ const DAYS_UNTIL_DUE: i32 = 21;
 /// Returns the YAML settings for an Autolab assessment that starts on the day of `now`. `handout`
 /// is the name of the file that students download, if there is one.
 ///
-/// The late policy matches that of `grade folder`. Submissions are due at 23:59:59 in the time zone
-/// of `now`, and there are no grace days.
+/// Submissions are due at 23:59:59 in the time zone of `now`, and there are no grace days.
 pub fn render_yaml(
     options: &Options,
     now: &ZonedDateTime,
@@ -34,6 +32,7 @@ pub fn render_yaml(
     let writeup = options.writeup_file_name();
     let problems = render_problem_list(options)?;
     let timeout = options.job_timeout_secs();
+    let late_percent = options.late_percent;
 
     let start = now
         .start_of_day()
@@ -43,7 +42,7 @@ pub fn render_yaml(
         .and_then(|day| day.with().time(time(23, 59, 59, 0)).build())
         .context("cannot compute the due date")?;
     let end = due
-        .checked_add(i64::from(MAX_LATE_DAYS).days())
+        .checked_add(i64::from(options.late_days).days())
         .context("cannot compute the end date")?;
     let start = format_date(&start);
     let due = format_date(&due);
@@ -74,7 +73,7 @@ problems:
   release_score: true
 late_penalty:
   kind: percent
-  value: {LATE_PENALTY_PERCENT_PER_DAY:?}
+  value: {late_percent:?}
 dates:
   start_at: '{start}'
   due_at: '{due}'
@@ -96,15 +95,26 @@ fn assessment_title(part: Part) -> &'static str {
 }
 
 /// Returns the YAML list of Autolab "problems", with one for each test that can earn points.
+///
+/// Autolab's maximum score is the sum of the problems' maximums, including those of any problems
+/// that the instructor adds. A problem for extra credit therefore has a maximum of 0.
 fn render_problem_list(options: &Options) -> Result<String> {
+    let grading = &options.grading;
     let mut problems = String::new();
-    for (test, points) in options.grading.selected_tests()? {
-        if !options.is_gate(test) {
-            problems += &format!(
-                "- name: {:?}\n  description: ''\n  max_score: {points:?}\n  optional: false\n",
-                test.problem
-            );
+    for (test, points) in grading.selected_tests()? {
+        if grading.is_gate(test) {
+            continue;
         }
+        let (description, max_score) = if grading.counts_toward_full_marks(test) {
+            (String::new(), points)
+        } else {
+            (format!("Extra credit of {points} points"), 0.0)
+        };
+        problems += &format!(
+            "- name: {:?}\n  description: '{description}'\n  max_score: {max_score:?}\n  \
+             optional: false\n",
+            test.problem
+        );
     }
     Ok(problems)
 }
@@ -115,9 +125,8 @@ fn format_date(time: &ZonedDateTime) -> String {
     time.strftime("%Y-%m-%d %H:%M:%S %z").to_string()
 }
 
-/// Returns the assessment's Ruby module, which sets the maximum score to `full_marks`. Without this
-/// module, Autolab would show the sum of all points as the maximum, including extra credit.
-pub fn render_ruby_module(name: &str, full_marks: f64) -> String {
+/// Returns the assessment's Ruby module, which overrides nothing.
+pub fn render_ruby_module(name: &str) -> String {
     // Rails derives the module's name from the assessment's name, so `lab_3a` becomes `Lab3a`.
     let mut module = String::new();
     for word in name.split('_') {
@@ -134,10 +143,6 @@ module {module}
   def assessmentInitialize(course)
     super(\"{name}\", course)
     @problems = []
-  end
-
-  def max_score
-    {full_marks:?}
   end
 end
 "
@@ -180,11 +185,26 @@ mod tests {
     }
 
     #[test]
-    fn the_ruby_module_is_named_after_the_assessment_and_sets_the_maximum_score() {
+    fn the_ruby_module_is_named_after_the_assessment() {
         for (name, declaration) in [("lab_3a", "module Lab3a\n"), ("lab2", "module Lab2\n")] {
-            let ruby = render_ruby_module(name, 34.5);
+            let ruby = render_ruby_module(name);
             assert!(ruby.contains(declaration), "{ruby}");
-            assert!(ruby.contains("  def max_score\n    34.5\n"), "{ruby}");
+        }
+    }
+
+    #[test]
+    fn the_maximum_score_is_the_sum_of_the_problems() {
+        let yaml = render_sample_yaml(&parse_test_command_line("--extra 2"));
+        let parse = |line: &str| line.strip_prefix("  max_score: ")?.parse::<f64>().ok();
+        assert_eq!(yaml.lines().filter_map(parse).sum::<f64>(), 45.0);
+        assert!(!render_ruby_module("lab3").contains("max_score"));
+    }
+
+    #[test]
+    fn the_instructor_can_change_the_late_policy() {
+        let yaml = render_sample_yaml(&parse_test_command_line("--late-percent 25 --late-days 1"));
+        for expected in ["  value: 25.0\n", "  end_at: '2026-04-01 23:59:59 +0200'\n"] {
+            assert!(yaml.contains(expected), "{expected}\n{yaml}");
         }
     }
 
@@ -194,7 +214,7 @@ mod tests {
             (
                 "--part 2 --extra 1.5",
                 "Lab 2: Raft",
-                "x12 vote in a known term\"\n  description: ''\n  max_score: 1.5",
+                "x12 vote in a known term\"\n  description: 'Extra credit of 1.5 points'",
             ),
             (
                 "--part 2A --points 7,2.5",

@@ -71,7 +71,7 @@ fn replace_points_section(markdown: &str, options: &Options) -> Result<String> {
     let summary = describe_full_marks(&options.grading)?;
     let mut table = "| Test | Points |\n| --- | --- |\n".to_string();
     for (test, points) in options.grading.selected_tests()? {
-        let points = if options.is_gate(test) {
+        let points = if options.grading.is_gate(test) {
             "none, but you score 0 if this test fails".to_string()
         } else {
             points.to_string()

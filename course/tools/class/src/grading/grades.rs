@@ -1,13 +1,15 @@
 //! Computes grades. A grade is a pure function of the test results, the student's record in the
 //! ledger, and the settings.
 
+use crate::grading::test_results::TestResults;
 use crate::import::grade_book::GradeBook;
 use crate::ledger::attempt::{Attempt, Decision};
+use crate::ledger::attempt_rule::AttemptRule;
 use crate::ledger::records::StudentRecord;
-use crate::model::lateness::Lateness;
+use crate::model::lateness::{LatePolicy, Lateness};
 use crate::settings::Settings;
 use anyhow::{Result, ensure};
-use grade::{GradingResult, LATE_PENALTY_PERCENT_PER_DAY, MAX_LATE_DAYS, Options, Reason};
+use grade::{GradingResult, Options, Reason};
 
 /// The name that stands in for a test's name in a list of failures, if the submission failed to
 /// build.
@@ -25,7 +27,7 @@ pub struct GradingScheme {
     max_accepted_grade: Option<f64>,
     /// The maximum grade to enter if a new column is added to the grade book.
     pub new_column_maximum: f64,
-    has_late_penalty: bool,
+    late_policy: LatePolicy,
 }
 
 impl GradingScheme {
@@ -56,7 +58,7 @@ impl GradingScheme {
             scale,
             max_accepted_grade,
             new_column_maximum: chosen_maximum.unwrap_or(points_with_extra_credit),
-            has_late_penalty: settings.late_rule,
+            late_policy: settings.late_policy()?,
         })
     }
 
@@ -139,13 +141,19 @@ pub struct Grade {
 }
 
 impl Grade {
-    /// Computes a student's grade. `log` is the grader's output for the student's chosen
-    /// submission, or `None` if the tests have not run.
-    pub fn compute(record: &StudentRecord, log: Option<&str>, scheme: &GradingScheme) -> Grade {
+    /// Computes a student's grade. `results` are those of the record's attempt to test, or `None`
+    /// if the tests have not run.
+    pub fn compute(
+        record: &StudentRecord,
+        results: Option<&TestResults>,
+        scheme: &GradingScheme,
+    ) -> Grade {
+        let failure = results.filter(|results| results.scores.is_none());
+        let results = results.filter(|_| !record.is_comparing_attempts());
         let mut grade = Grade {
             student: record.name.clone(),
             emails: record.emails.clone(),
-            test_results: log.and_then(GradingResult::parse),
+            test_results: results.and_then(|results| results.scores.clone()),
             ..Grade::default()
         };
         let mut notes = Vec::new();
@@ -163,8 +171,8 @@ impl Grade {
             }
         } else if grade.test_results.is_some() {
             Status::Graded
-        } else if let Some(log) = log {
-            let last_line = log.lines().next_back();
+        } else if let Some(failure) = failure {
+            let last_line = failure.text.lines().next_back();
             notes.push(
                 last_line
                     .unwrap_or("the grader printed nothing")
@@ -194,24 +202,19 @@ impl Grade {
         let results = self.test_results.as_ref();
         let mut points = round(results.map_or(0.0, GradingResult::total_points));
         if let Some(attempt) = record.graded_attempt() {
-            notes.extend(describe_graded_submission(record));
-            if let Some(choice) = describe_graded_submission(record) {
+            let policy = &scheme.late_policy;
+            if let Some(choice) = describe_graded_submission(record, policy) {
                 self.calculation_steps.push(format!("Graded: {choice}"));
+                notes.push(choice);
             }
             self.calculation_steps.push(format!(
                 "Tests: {points} of {} points",
                 scheme.points_with_extra_credit
             ));
             let lateness = attempt.late_finding.lateness;
-            if let Lateness::Days(days @ 1..) = lateness
-                && scheme.has_late_penalty
-            {
-                let percent = if days > MAX_LATE_DAYS {
-                    100.0
-                } else {
-                    LATE_PENALTY_PERCENT_PER_DAY * f64::from(days)
-                };
-                points = round(points * (1.0 - percent / 100.0));
+            if policy.has_late_penalty && matches!(lateness, Lateness::Days(1..)) {
+                let percent = round(policy.penalty_percent(lateness));
+                points = round(points * policy.kept_fraction(lateness));
                 let note = format!("{lateness}, which costs {percent}%");
                 self.calculation_steps
                     .push(format!("{note}: {points} points"));
@@ -314,12 +317,15 @@ impl GraderMessage<'_> {
 }
 
 /// Explains which submission was graded, if the student has several.
-fn describe_graded_submission(record: &StudentRecord) -> Option<String> {
+fn describe_graded_submission(record: &StudentRecord, policy: &LatePolicy) -> Option<String> {
     // Count only the uploads that were downloaded. A placeholder for missing versions can stand for
     // any number of them.
     let is_listed = |attempt: &&Attempt| attempt.submission.identity.fingerprint.is_some();
     let count = record.attempts.iter().filter(is_listed).count();
     let has = |decision| record.attempts.iter().any(|a| a.decision == decision);
+    let is_late = |attempt: &Attempt| attempt.late_finding.lateness.is_late();
+    let is_best = record.rule == Some(AttemptRule::Best)
+        || record.rule == Some(AttemptRule::OnTime) && record.graded_attempt().is_some_and(is_late);
     if count < 2 {
         None
     } else if has(Decision::OtherAccountAssigned)
@@ -332,12 +338,21 @@ fn describe_graded_submission(record: &StudentRecord) -> Option<String> {
         .and_then(|a| a.submission.commit.as_ref())
     {
         Some(format!("commit {}", commit.hash))
+    } else if has(Decision::Counts) && is_best {
+        Some(format!("the best of {count} submissions"))
+    } else if has(Decision::Counts) && record.rule == Some(AttemptRule::OnTime) {
+        Some("the last submission before the deadline".to_string())
+    } else if has(Decision::SameSolution) {
+        Some("the first submission of this solution".to_string())
+    } else if has(Decision::NoSolution) && !has(Decision::TooLate) {
+        Some("the newest submission that has a solution".to_string())
     } else if has(Decision::Inactive) && !has(Decision::TooLate) {
         Some("the active version".to_string())
     } else if has(Decision::TooLate) && has(Decision::Counts) {
-        Some(format!(
-            "the newest submission that is at most {MAX_LATE_DAYS} days late"
-        ))
+        Some(match Lateness::Days(policy.max_days) {
+            Lateness::ON_TIME => "the newest submission that is on time".to_string(),
+            limit => format!("the newest submission that is at most {limit}"),
+        })
     } else {
         Some(format!("the newest of {count} submissions"))
     }

@@ -2,8 +2,10 @@
 
 use crate::grading::grader_process::{self, FinishedProcess};
 use crate::grading::shutdown::Shutdown;
+use crate::grading::test_results::Stage;
 use anyhow::{Context, Result, anyhow, bail};
 use grade::{CLASS_RUN_ENV_VAR, GradingResult};
+use handin::{Solution, write_atomically};
 use parking_lot::Mutex;
 use std::ffi::OsString;
 use std::io::{self, Write};
@@ -15,8 +17,19 @@ use std::thread;
 pub struct GradingJob {
     /// The students' positions in the ledger.
     pub students: Vec<usize>,
-    /// The archive or the folder to grade.
-    pub input: PathBuf,
+    pub input: JobInput,
+    /// The stages to run.
+    pub stages: Vec<Stage>,
+    /// The grader's arguments that make it run only those stages.
+    pub args: Vec<String>,
+}
+
+/// What the grader reads.
+pub enum JobInput {
+    /// An archive or a folder.
+    Path(PathBuf),
+    /// A solution that is not in a single file or folder, such as that of an earlier commit.
+    Solution(Solution),
 }
 
 /// The program that grades one submission, and its options.
@@ -87,15 +100,30 @@ impl Grader<'_> {
     }
 
     fn run(&self, job: &GradingJob, work_dir: Option<&Path>) -> String {
+        match self.try_run(job, work_dir) {
+            Ok(finished) => log_of_finished_grader(finished),
+            Err(error) => format!("cannot run the grader: {error:#}"),
+        }
+    }
+
+    fn try_run(&self, job: &GradingJob, work_dir: Option<&Path>) -> Result<FinishedProcess> {
+        let sources_dir;
+        let input = match &job.input {
+            JobInput::Path(path) => path,
+            JobInput::Solution(solution) => {
+                sources_dir = tempfile::tempdir()?;
+                for (file, text) in &solution.files {
+                    write_atomically(&sources_dir.path().join(file.name), text)?;
+                }
+                sources_dir.path()
+            }
+        };
         let mut command = self.command("handin");
-        command.arg(&job.input).args(&self.args);
+        command.arg(input).args(&self.args).args(&job.args);
         if let Some(dir) = work_dir {
             command.arg("--work").arg(dir);
         }
-        match grader_process::run(command, self.shutdown) {
-            Ok(finished) => log_of_finished_grader(finished),
-            Err(error) => format!("cannot run the grader: {error}"),
-        }
+        Ok(grader_process::run(command, self.shutdown)?)
     }
 
     fn command(&self, subcommand: &str) -> Command {

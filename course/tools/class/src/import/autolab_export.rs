@@ -8,8 +8,9 @@ use crate::import::roster::Roster;
 use crate::model::identifier::{Kind, normalize_id, normalize_name};
 use crate::model::lms;
 use crate::model::submission::Submission;
-use crate::tables::reader::cell;
-use jiff::Timestamp;
+use crate::tables::reader::{cell, parse_number};
+use jiff::{Timestamp, ZonedDateTime};
+use std::collections::BTreeSet;
 
 /// A view of a roster that was downloaded from Autolab with "Bulk export grades".
 #[derive(Clone, Copy)]
@@ -57,6 +58,14 @@ impl<'a> AutolabGradeExport<'a> {
         normalize_name(self.cell(student, self.total_column)) == "zeroed"
     }
 
+    /// Returns the sum of the student's scores, and the total after Autolab's penalties and tweaks.
+    pub fn points_before_and_after_penalty(&self, student: usize) -> Option<(f64, f64)> {
+        let columns = (self.total_column + 1..).take(self.problems()?.len());
+        let scores = columns.filter_map(|column| parse_number(self.cell(student, column)));
+        let total = parse_number(self.cell(student, self.total_column))?;
+        Some((scores.sum(), total))
+    }
+
     /// Returns the time of the student's latest submission. The error says why it is unknown.
     pub fn submission_time(&self, student: usize) -> Result<Timestamp, String> {
         let text = self.cell(student, self.time_column);
@@ -72,6 +81,35 @@ impl<'a> AutolabGradeExport<'a> {
     fn cell(&self, student: usize, column: usize) -> &'a str {
         let row = self.roster.students[student].row;
         cell(&self.roster.table.rows[row], column)
+    }
+}
+
+/// Removes from a grade export the empty submissions that our own import created. `imported` are
+/// the names of the students who had no submission when a run wrote a row for them.
+///
+/// Autolab dates such a submission to its due time, from which its form drops the seconds.
+pub fn remove_submissions_created_by_import(
+    roster: &mut Roster,
+    imported: &BTreeSet<String>,
+    deadline: &ZonedDateTime,
+) {
+    let Some(export) = AutolabGradeExport::from_roster(roster) else {
+        return;
+    };
+    let due_second = deadline.timestamp().as_second();
+    let due_times = [due_second, due_second - i64::from(deadline.second())];
+    let mut rows = Vec::new();
+    for (index, student) in roster.students.iter().enumerate() {
+        let time = export.submission_time(index);
+        if imported.contains(&student.name)
+            && time.is_ok_and(|time| due_times.contains(&time.as_second()))
+        {
+            rows.push(student.row);
+        }
+    }
+    let time_column = export.time_column;
+    for row in rows {
+        roster.table.rows[row][time_column].clear();
     }
 }
 

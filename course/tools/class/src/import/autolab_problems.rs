@@ -2,8 +2,8 @@
 
 use crate::import::autolab_export::AutolabGradeExport;
 use anyhow::Result;
+use grade::Options;
 use grade::lab::GradedTest;
-use grade::{ExtraTestPolicy, Options};
 
 /// The scored items of an Autolab assessment, which Autolab calls problems. Each graded test is one
 /// problem.
@@ -22,11 +22,12 @@ impl AutolabProblems {
         options: &Options,
         export: Option<AutolabGradeExport<'_>>,
     ) -> Result<AutolabProblems> {
-        let has_extra_points = matches!(options.extra, Some(ExtraTestPolicy::Points(_)));
-        let is_problem = |test: &&GradedTest| has_extra_points || !test.is_extra();
+        let is_problem = |test: &&GradedTest| !options.is_gate(test);
         let selected = options.selected_tests()?.into_iter().map(|(test, _)| test);
-        let part = options.part;
-        let of_part = part.tests().iter().chain(part.extra_tests());
+        let of_part = options
+            .assignment_tests()?
+            .into_iter()
+            .map(|(test, _)| test);
         let implied = of_part.filter(is_problem).map(|test| test.problem.into());
         let exported = export.and_then(|export| export.problems());
         Ok(AutolabProblems {

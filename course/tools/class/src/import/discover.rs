@@ -36,12 +36,14 @@ pub struct DiscoveredFiles {
 }
 
 /// Searches `folder`, including any subfolders for the course's sections, but not the `excluded`
-/// paths. Times without an offset are in `zone`.
+/// paths. Times without an offset are in `zone`. `known_systems` are the names of the course systems
+/// whose exports earlier runs found there.
 pub fn find_submissions(
     folder: &Path,
     excluded: &[PathBuf],
     roster: Option<&Roster>,
     zone: &TimeZone,
+    known_systems: &[String],
     lab: Lab,
 ) -> Result<DiscoveredFiles> {
     let real_folder = folder
@@ -52,6 +54,7 @@ pub fn find_submissions(
     let mut scanner = FolderScanner {
         roster,
         zone,
+        known_systems,
         visited: excluded.chain(ancestors).collect(),
         has_late_folder: false,
         found: DiscoveredFiles::default(),
@@ -93,6 +96,7 @@ fn add_section_to_ambiguous_accounts(submissions: &mut [Submission]) {
 struct FolderScanner<'a> {
     roster: Option<&'a Roster>,
     zone: &'a TimeZone,
+    known_systems: &'a [String],
     /// The canonical paths to skip, because they were already scanned or are excluded. This keeps
     /// symbolic links from causing cycles or duplicates.
     visited: HashSet<PathBuf>,
@@ -199,11 +203,32 @@ impl FolderScanner<'_> {
                 .count();
             let match_count = names.iter().filter(|n| format.pattern.is_match(n)).count();
             // If the system marks late files, a wrong guess would declare all files on time. Such a
-            // format therefore has to fit without exceptions.
-            stray_count == 0 || !format.system.marks_late_submissions && stray_count < match_count
+            // format therefore has to fit without exceptions, unless it is not a guess.
+            stray_count == 0
+                || !format.system.marks_late_submissions && stray_count < match_count
+                || self.is_confirmed(format, &names)
         };
         let fixed_format = EXPORT_FORMATS.iter().find(|format| fits(format)).cloned();
         fixed_format.or_else(|| github_classroom_format(folder, entries).filter(fits))
+    }
+
+    /// Returns whether `format` is more than a guess from these file `names`. Either an earlier run
+    /// recognized it, or one of the names has both the name and the ID of a student on the roster.
+    fn is_confirmed(&self, format: &ExportFormat, names: &[String]) -> bool {
+        let identifies_student = |name: &String| {
+            let groups = format.pattern.captures(name)?;
+            let by_id = self.roster?.find_by(Kind::Id, groups.name("id")?.as_str());
+            let by_name = self
+                .roster?
+                .find_by(Kind::Name, groups.name("name")?.as_str());
+            Some(!by_id.is_empty() && by_id == by_name)
+        };
+        self.known_systems
+            .iter()
+            .any(|name| name == format.system.name)
+            || names
+                .iter()
+                .any(|name| identifies_student(name) == Some(true))
     }
 
     /// Counts the submissions in a folder, without following symbolic links.

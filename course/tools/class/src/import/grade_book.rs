@@ -1,8 +1,13 @@
-//! Fills the grades into a copy of the roster, which the instructor imports into the course system.
+//! Writes the grades in the roster's format, for the instructor to import into the course system.
+//!
+//! The roster's other grades may be out of date, and importing them would undo later changes. The
+//! file therefore has only our column, and those that the system needs to identify a student.
 
 use crate::import::autolab_export::AutolabGradeExport;
+use crate::import::moodle;
 use crate::import::roster::{Roster, is_points_possible_row};
-use crate::model::identifier::normalize_name;
+use crate::model::identifier::{Kind, normalize_name};
+use crate::model::lms::RosterColumn;
 use crate::tables::reader::{Table, cell, parse_number};
 use crate::tables::writer::to_csv;
 use anyhow::{Result, bail};
@@ -15,6 +20,10 @@ const EXCUSED_MARKS: [&str; 4] = ["ex", "excused", "exempt", "exempted"];
 /// The placeholders that grade books show instead of a missing grade, in the form that
 /// [`normalize_name`] returns. That function turns a dash into the empty string.
 const NO_GRADE_MARKS: [&str; 4] = ["", "needsgrading", "needsmarking", "inprogress"];
+
+/// The normalized headers of the columns that Canvas expects between a student's name and the
+/// grades, apart from those with identifiers.
+const CANVAS_STUDENT_HEADERS: [&str; 3] = ["integrationid", "rootaccount", "section"];
 
 /// The existing contents of a student's cell in the grade book.
 #[derive(Clone, Debug, PartialEq)]
@@ -105,10 +114,38 @@ impl<'a> GradeBook<'a> {
         }
     }
 
-    /// Returns the roster as CSV, with the `grades` filled in. If a student's grade is `None`, the
-    /// existing cell is kept. If a new column is needed, `title` is its name and `max_grade` is its
-    /// maximum grade.
+    /// Returns the file with a row for every student. If a student's grade is `None`, the existing
+    /// cell is kept. If a new column is needed, `title` is its name and `max_grade` is its maximum.
     pub fn to_csv(&self, title: &str, max_grade: f64, grades: &[Option<f64>]) -> Result<Vec<u8>> {
+        to_csv(&self.fill(title, max_grade, grades))
+    }
+
+    /// Like [`GradeBook::to_csv`], but leaves out every student whose grade is `None`.
+    pub fn to_partial_csv(
+        &self,
+        title: &str,
+        max_grade: f64,
+        grades: &[Option<f64>],
+    ) -> Result<Vec<u8>> {
+        let mut table = self.fill(title, max_grade, grades);
+        let mut kept_rows = Vec::from_iter(self.roster.layout.header_row);
+        // Canvas would set an existing assignment's maximum to this row's old value.
+        if self.column.is_none() {
+            kept_rows.extend(
+                table
+                    .rows
+                    .iter()
+                    .position(|row| is_points_possible_row(row)),
+            );
+        }
+        for (student, grade) in self.roster.students.iter().zip(grades) {
+            kept_rows.extend(grade.map(|_| student.row));
+        }
+        table.rows = kept_rows.iter().map(|&i| table.rows[i].clone()).collect();
+        to_csv(&table)
+    }
+
+    fn fill(&self, title: &str, max_grade: f64, grades: &[Option<f64>]) -> Table {
         let mut table = self.roster.table.clone();
         let column = match self.column {
             Some(column) => column,
@@ -121,7 +158,51 @@ impl<'a> GradeBook<'a> {
                 row[column] = grade.to_string();
             }
         }
-        to_csv(&table)
+
+        let mut columns = self.find_required_columns();
+        if self.column.is_none() {
+            for shifted in columns.iter_mut().filter(|other| **other >= column) {
+                *shifted += 1;
+            }
+        }
+        columns.push(column);
+        columns.sort();
+        columns.dedup();
+        for row in &mut table.rows {
+            let copy_cell = |&column: &usize| row.get(column).cloned().unwrap_or_default();
+            *row = columns.iter().map(copy_cell).collect();
+        }
+        table
+    }
+
+    /// Returns the roster's columns that an import needs besides the grades.
+    fn find_required_columns(&self) -> Vec<usize> {
+        let layout = &self.roster.layout;
+        let header = header(self.roster);
+        let end_column = self.brightspace_end_column();
+        let is_required = |&column: &usize| match layout.columns[column] {
+            Some(RosterColumn::Identifier(Kind::Id | Kind::Login)) => true,
+            // Brightspace's manual says not to import names or email addresses.
+            _ if end_column.is_some() => end_column == Some(column),
+            Some(RosterColumn::Group | RosterColumn::Status) => false,
+            Some(_) => true,
+            None => CANVAS_STUDENT_HEADERS.contains(&normalize_name(cell(header, column)).as_str()),
+        };
+        let mut columns: Vec<usize> = (0..layout.columns.len()).filter(is_required).collect();
+        if layout.moodle_max_grade_column.is_some() {
+            let time_columns = moodle::find_grade_time_columns(header, &self.roster.table.rows);
+            columns.extend(time_columns);
+        }
+        columns
+    }
+
+    /// Returns the header of the column that receives the grades. `title` is the name that a new
+    /// column would get.
+    pub fn column_name(&self, title: &str) -> String {
+        match self.column {
+            Some(column) => cell(header(self.roster), column).to_string(),
+            None => self.new_header(title),
+        }
     }
 
     /// Returns a phrase that tells the instructor which column receives the grades. `title` is the

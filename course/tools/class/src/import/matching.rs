@@ -163,14 +163,35 @@ impl<'a> RosterMatcher<'a> {
             };
             total += 1;
             if let [student] = students[..] {
-                let has_name = !self.roster.students[student].name_spellings.is_empty();
-                let namesakes = self.look_up(author, Kind::Name);
-                if !has_name || namesakes.is_none_or(|found| found.contains(&student)) {
-                    confirmed += 1;
-                }
+                confirmed += usize::from(self.may_have_name_of(author, student));
             }
         }
         2 * confirmed > self.roster.students.len().min(total)
+    }
+
+    /// Returns whether the `author`'s name, if any, fits the `student` at least as well as anyone
+    /// else. Systems often differ in a person's first names, so one shared word is enough.
+    fn may_have_name_of(&self, author: &Author, student: usize) -> bool {
+        let candidate = &self.roster.students[student];
+        let namesakes = self.look_up(author, Kind::Name);
+        let Some(namesakes) = namesakes.filter(|_| !candidate.name_spellings.is_empty()) else {
+            return true;
+        };
+        if !namesakes.is_empty() {
+            return namesakes.contains(&student);
+        }
+        let split_words = |name: &str| -> Vec<String> {
+            let words = name.split([' ', ',', '-', '_']).map(normalize_name);
+            // An initial says too little.
+            words.filter(|word| word.chars().count() > 1).collect()
+        };
+        let author_words = split_words(author.get(Kind::Name).unwrap_or_default());
+        let is_shared = |word: &String| match &author_words[..] {
+            // Canvas joins the words of a name.
+            [joined] => joined.starts_with(word) || joined.ends_with(word),
+            words => words.contains(word),
+        };
+        split_words(&candidate.name).iter().any(is_shared)
     }
 
     /// Returns the students on the roster who have the same identifier of this `kind` as `author`.

@@ -5,10 +5,11 @@
 //! any, the grade, the maximum grade, and then several others, including the submission's time.
 
 use crate::model::identifier::{Kind, is_number, normalize_name};
-use crate::model::lateness::{Lateness, LatenessFinding};
+use crate::model::lateness::{LatePolicy, Lateness, LatenessFinding, SECONDS_PER_DAY};
 use crate::model::lms::RosterColumn;
 use crate::tables::reader::{Row, cell, parse_number};
 use anyhow::{Result, ensure};
+use serde::{Deserialize, Serialize};
 
 /// The minimum length of the word "participant" in any of Moodle's languages. This limit
 /// distinguishes a cell such as "Participant 123" from an ID such as `s123`.
@@ -23,12 +24,15 @@ const MAX_GRADE_HEADERS: &str =
 const DAY_WORDS: &str = "day dag dia día die egun giorn gün jour tag zi ημέρ ден дн يوم أيام دن \
                          日 天 일";
 
-/// Prefixes of the words for "hour", "minute" and "second" in various languages.
-const HOUR_MINUTE_SECOND_WORDS: &str = "\
-    hour heur hor ora ordu ore oră saat stund timm uren uur valand ώρ \
-    годин ч. час ساع گھنٹ 時間 小时 시 \
-    min dk λεπτ мин хв دقي دقا منٹ 分 분 \
-    sec seg sek sn δευτ сек ثان ثوان سیکنڈ 秒 초";
+/// Prefixes of the word for "hour" in various languages.
+const HOUR_WORDS: &str = "hour heur hor ora ordu ore oră saat stund timm uren uur valand ώρ годин \
+                          ч. час ساع گھنٹ 時間 小时 시";
+
+/// Prefixes of the word for "minute" in various languages.
+const MINUTE_WORDS: &str = "min dk λεπτ мин хв دقي دقا منٹ 分 분";
+
+/// Prefixes of the word for "second" in various languages.
+const SECOND_WORDS: &str = "sec seg sek sn δευτ сек ثان ثوان سیکنڈ 秒 초";
 
 /// The word for "draft" in various languages. If Moodle uses a language that is not listed here,
 /// drafts are treated as submitted.
@@ -37,13 +41,25 @@ const DRAFT_WORDS: &str = "draft entwurf brouillon borrador esborrany bozza rasc
                            下書き 草稿 초안";
 
 /// What the worksheet says about a student's last upload.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Status {
-    pub late_finding: LatenessFinding,
+    /// The text of the status, or `None` if the worksheet shows no submission.
+    text: Option<String>,
     /// The time of the upload, as unparsed text. It is `None` if the worksheet shows no time.
     pub time: Option<String>,
     /// Whether the student uploaded files without submitting them.
     pub is_draft: bool,
+}
+
+impl Status {
+    pub fn lateness(&self, policy: &LatePolicy) -> LatenessFinding {
+        match &self.text {
+            Some(text) => parse_lateness(text, policy),
+            None => {
+                LatenessFinding::new(Lateness::Unknown, "Moodle's worksheet shows no submission")
+            }
+        }
+    }
 }
 
 /// Extracts the number from "Participant 123", or from "Teilnehmer/in123" in another language.
@@ -101,6 +117,21 @@ pub fn check_column_order(header: &[String], max_grade_column: Option<usize>) ->
 pub fn find_time_column(header: &[String]) -> Option<usize> {
     let is_time = |name: &String| normalize_name(name) == "lastmodifiedsubmission";
     header.iter().position(is_time)
+}
+
+/// Returns the columns that may hold the time of each student's last grade, without which Moodle
+/// refuses a worksheet. In a language other than English, they are all the columns with times.
+pub fn find_grade_time_columns(header: &[String], rows: &[Row]) -> Vec<usize> {
+    let is_named = |name: &String| normalize_name(name) == "lastmodifiedgrade";
+    if let Some(column) = header.iter().position(is_named) {
+        return vec![column];
+    }
+    let rows = participant_rows(rows);
+    let has_times = |&column: &usize| {
+        let mut cells = rows.iter().map(|row| cell(row, column));
+        cells.all(|cell| cell == "-" || is_date(cell))
+    };
+    (0..header.len()).filter(has_times).collect()
 }
 
 fn participant_rows(rows: &[Row]) -> Vec<&Row> {
@@ -175,51 +206,77 @@ pub fn parse_status(row: &[String], status_column: usize, time_column: Option<us
     };
     if status.is_empty() || time == Some("-") {
         return Status {
-            late_finding: LatenessFinding::new(
-                Lateness::Unknown,
-                "Moodle's worksheet shows no submission",
-            ),
+            text: None,
             time: None,
             is_draft: false,
         };
     }
     let lowercase = status.to_lowercase();
     Status {
-        late_finding: parse_lateness(status),
+        text: Some(status.to_string()),
         time: time.map(str::to_string),
         is_draft: DRAFT_WORDS.split(' ').any(|word| lowercase.contains(word)),
     }
 }
 
 /// Reads the lateness from a status such as "Submitted for grading - 2 days 3 hours late".
-fn parse_lateness(status: &str) -> LatenessFinding {
+fn parse_lateness(status: &str, policy: &LatePolicy) -> LatenessFinding {
     let Some(duration) = find_late_duration(status) else {
         return LatenessFinding::new(Lateness::ON_TIME, "Moodle's status");
     };
     let source = format!("Moodle's status \"{duration}\"");
-    let from_count = duration.trim_start_matches(|c: char| !c.is_ascii_digit());
-    let after_count = from_count.trim_start_matches(|c: char| c.is_ascii_digit());
-    let Ok(count) = from_count[..from_count.len() - after_count.len()].parse::<u32>() else {
-        return LatenessFinding::new(Lateness::LateByUnknownDays, source);
-    };
-    let unit = after_count.trim_start().to_lowercase();
-    let is_one_of = |words: &str| words.split(' ').any(|word| unit.starts_with(word));
-    let lateness = if is_one_of(DAY_WORDS) {
-        let has_hours = unit.contains(char::is_numeric);
-        if !has_hours && count <= grade::MAX_LATE_DAYS {
-            // Moodle shows two units, so "2 days" can hide up to 59 minutes of a third day.
-            let source = format!("{source}, which omits any minutes");
-            return LatenessFinding::new(Lateness::LateByUnknownDays, source);
-        }
-        Lateness::Days(count.saturating_add(has_hours.into()))
-    } else if is_one_of(HOUR_MINUTE_SECOND_WORDS) || unit.split(' ').next() == Some("s") {
-        Lateness::Days(1)
-    } else if unit.starts_with("year") {
-        Lateness::Days(count.saturating_mul(365))
-    } else {
+    let unknown = if policy.grace.is_zero() {
         Lateness::LateByUnknownDays
+    } else {
+        Lateness::Unknown
     };
-    LatenessFinding::new(lateness, source)
+    let Some(range) = parse_duration(&duration) else {
+        return LatenessFinding::new(unknown, source);
+    };
+    let [fewest_days, most_days] = range.map(|seconds| {
+        let after_grace = (seconds - policy.grace.as_secs()).max(0);
+        let days = (after_grace + SECONDS_PER_DAY - 1) / SECONDS_PER_DAY;
+        u32::try_from(days).unwrap_or(u32::MAX)
+    });
+    if fewest_days == most_days {
+        LatenessFinding::new(Lateness::Days(fewest_days), source)
+    } else {
+        LatenessFinding::new(unknown, format!("{source}, which omits smaller units"))
+    }
+}
+
+/// Returns the least and the most seconds that a duration such as "2 days 3 hours" can stand for.
+///
+/// Moodle shows the largest unit, and the next one unless that is zero. So "2 days" can hide up to
+/// 59 minutes of a third day.
+fn parse_duration(duration: &str) -> Option<[i64; 2]> {
+    let (count, rest) = split_first_number(duration)?;
+    let unit = rest.trim_start().to_lowercase();
+    let is_one_of = |words: &str| words.split(' ').any(|word| unit.starts_with(word));
+    let (unit_seconds, next_unit_seconds) = if is_one_of(DAY_WORDS) {
+        (SECONDS_PER_DAY, 60 * 60)
+    } else if is_one_of(HOUR_WORDS) {
+        (60 * 60, 60)
+    } else if is_one_of(MINUTE_WORDS) {
+        (60, 1)
+    } else if is_one_of(SECOND_WORDS) || unit.split(' ').next() == Some("s") {
+        (1, 1)
+    } else if unit.starts_with("year") {
+        return Some([count * 365 * SECONDS_PER_DAY; 2]);
+    } else {
+        return None;
+    };
+    let next_count = split_first_number(rest).map_or(0, |(count, _)| count);
+    let least = count * unit_seconds + next_count * next_unit_seconds;
+    Some([least, least + next_unit_seconds - 1])
+}
+
+/// Returns the first number in `text`, and the text after it.
+fn split_first_number(text: &str) -> Option<(i64, &str)> {
+    let from_number = text.trim_start_matches(|c: char| !c.is_ascii_digit());
+    let rest = from_number.trim_start_matches(|c: char| c.is_ascii_digit());
+    let number: u32 = from_number[..from_number.len() - rest.len()].parse().ok()?;
+    Some((number.into(), rest))
 }
 
 /// Returns the part of a submission's status that says how late it is, such as "2 days 3 hours

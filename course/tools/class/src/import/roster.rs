@@ -19,7 +19,7 @@ pub struct Student {
     /// A name that is unique in the class, and valid as a file name.
     pub name: String,
     /// The normalized IDs, logins and email addresses.
-    identifiers: Vec<Identifier>,
+    pub identifiers: Vec<Identifier>,
     /// The normalized spellings of the name. It is empty if the roster has no names.
     pub name_spellings: Vec<String>,
     /// The normalized name of the student's group.

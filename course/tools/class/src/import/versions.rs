@@ -21,9 +21,12 @@ const SHORT_HASH_DIGITS: usize = 8;
 
 /// Returns one upload for each version of the solution in `unsplit`, each with a hash of its
 /// contents.
-pub fn split_into_uploads(unsplit: Submission, lab: Lab) -> Vec<Submission> {
+pub fn split_into_uploads(mut unsplit: Submission, lab: Lab) -> Vec<Submission> {
     if unsplit.is_missing() {
         return vec![unsplit];
+    }
+    if *unsplit.system == lms::MOODLE {
+        unsplit.attachments = hash_attachments(&unsplit.paths);
     }
     let mut uploads = if *unsplit.system == lms::ILIAS && unsplit.export_entry.is_some() {
         vec![unsplit]
@@ -34,6 +37,16 @@ pub fn split_into_uploads(unsplit: Submission, lab: Lab) -> Vec<Submission> {
         upload.identity.fingerprint = Some(compute_fingerprint(upload));
     }
     uploads
+}
+
+/// Hashes each file among `paths` or directly in them that cannot be part of a solution.
+fn hash_attachments(paths: &[PathBuf]) -> Vec<u64> {
+    let list = |path: &PathBuf| list_folder(path).unwrap_or_else(|_| vec![path.clone()]);
+    let files = paths.iter().flat_map(list);
+    files
+        .filter(|path| path.is_file() && !may_hold_solution(path))
+        .map(|path| hash_contents(fs::read(path)))
+        .collect()
 }
 
 fn compute_fingerprint(upload: &Submission) -> u64 {
@@ -189,16 +202,19 @@ fn canvas_file_number(unsplit: &Submission, path: &Path) -> Option<i64> {
 fn list_solution_files(paths: &[PathBuf]) -> Vec<PathBuf> {
     let mut files = Vec::new();
     for path in paths {
-        let name = file_name(path).to_lowercase();
         if path.is_dir() {
             let mut entries = list_folder(path).unwrap_or_default();
             entries.retain(|entry| !entry.is_symlink() && !entry.ends_with("target"));
             files.extend(list_solution_files(&entries));
-        } else if path.is_file()
-            && (is_archive(&name) || name.trim_end_matches(".txt").ends_with(".rs"))
-        {
+        } else if path.is_file() && may_hold_solution(path) {
             files.push(path.clone());
         }
     }
     files
+}
+
+/// Returns whether `path` has the name of an archive or of a source file.
+fn may_hold_solution(path: &Path) -> bool {
+    let name = file_name(path).to_lowercase();
+    is_archive(&name) || name.trim_end_matches(".txt").ends_with(".rs")
 }

@@ -4,8 +4,9 @@ use crate::import::matching::AuthorClaim;
 use crate::ledger::corrections::{Corrected, UploadVerdict};
 use crate::model::lateness::LatenessFinding;
 use crate::model::lms;
-use crate::model::submission::Submission;
+use crate::model::submission::{Contents, LazyContents, Submission};
 use grade::lab::Lab;
+use handin::Solution;
 
 /// An upload that a given student made, or may have made. Each attempt is one row of the ledger.
 pub struct Attempt {
@@ -13,6 +14,7 @@ pub struct Attempt {
     /// attempts have the same index.
     pub upload_id: usize,
     pub submission: Submission,
+    pub lazy_contents: LazyContents,
     /// The upload's name in the ledger.
     pub file: String,
     /// The evidence that this student made the upload.
@@ -48,11 +50,12 @@ pub struct Attempt {
 pub enum Decision {
     /// The student's grade is based on this attempt.
     Counts,
-    /// Another upload is graded instead. It is either newer, or arrived at the same time and
-    /// contains the solution.
+    /// Another attempt is graded instead, according to `--attempt`.
     Superseded,
-    /// It is a late commit with the same solution as an earlier commit, which is graded instead.
-    LateCommitWithSameSolution,
+    /// It repeats the solution of an earlier upload, which is graded instead.
+    SameSolution,
+    /// It has no solution, but another upload does or may.
+    NoSolution,
     /// The instructor assigned an upload from another account to the student, which rules out the
     /// uploads from this account.
     OtherAccountAssigned,
@@ -79,13 +82,21 @@ impl Attempt {
         self.decision == Decision::Undecided
     }
 
+    pub fn contents(&self, lab: Lab) -> &Contents {
+        self.lazy_contents
+            .get_or_init(|| self.submission.read_contents(lab))
+    }
+
+    pub fn solution(&self, lab: Lab) -> Option<&Solution> {
+        self.contents(lab).solution()
+    }
+
     pub fn has_solution(&self, lab: Lab) -> bool {
-        self.submission.read_solution(lab).is_some()
+        self.solution(lab).is_some()
     }
 
     pub fn has_same_code(&self, other: &Attempt, lab: Lab) -> bool {
-        let solution = self.submission.read_solution(lab);
-        solution.is_some() && solution == other.submission.read_solution(lab)
+        self.has_solution(lab) && self.solution(lab) == other.solution(lab)
     }
 
     /// Returns whether this upload is known to have come after `other`. If this is false in both

@@ -1,21 +1,43 @@
 //! Chooses which of a student's uploads is graded. No other code makes that choice.
 
 use crate::ledger::attempt::{Attempt, Decision, find_newest, indexes_where};
+use crate::ledger::attempt_rule::{AttemptRule, Comparison, TestPoints, is_more};
 use crate::ledger::corrections::describe_correction_line;
 use crate::ledger::question::Question;
-use crate::model::lateness::{Lateness, LatenessFinding};
-use crate::model::lms;
+use crate::ledger::repeats::{find_original, is_new_since};
+use crate::model::lateness::{LatePolicy, Lateness, LatenessFinding};
+use crate::model::submission::Contents;
 use grade::lab::Lab;
 
 /// Chooses which of one student's uploads is graded.
 pub struct UploadChooser<'a> {
     pub student: &'a str,
     pub lab: Lab,
-    /// Whether late uploads lose points (`--late-rule`).
-    pub has_late_penalty: bool,
+    pub policy: &'a LatePolicy,
+    /// Which attempt counts, or `None` if the instructor has not said.
+    pub rule: Option<AttemptRule>,
+    pub points: TestPoints<'a>,
     /// The index of the attempt that the instructor chose to grade, if any.
     pub instructors_choice: Option<usize>,
     pub account_override: Option<AccountOverride>,
+}
+
+/// The indexes of the attempts that matter to a student's grade.
+#[derive(Clone, Copy, Default)]
+pub struct Choice {
+    /// The attempt that the grade is based on.
+    pub graded: Option<usize>,
+    /// An attempt that has to be tested before the choice is final.
+    pub untested: Option<usize>,
+}
+
+impl Choice {
+    fn settled(index: usize) -> Choice {
+        Choice {
+            graded: Some(index),
+            untested: None,
+        }
+    }
 }
 
 /// A line of `corrections.csv` that assigns an account's uploads to the student. The student's
@@ -29,40 +51,53 @@ pub struct AccountOverride {
 }
 
 impl UploadChooser<'_> {
-    /// Records a decision for each attempt, and returns the index of the attempt to test. That
-    /// attempt is the instructor's choice, or else the newest one that is not too late.
+    /// Chooses the attempt to grade, and records a decision for each attempt.
     ///
     /// # Errors
     ///
     /// Returns a question for the instructor if it is unclear which attempt to grade, and the
     /// answer could change the grade.
-    pub fn choose(&self, attempts: &mut [Attempt]) -> Result<Option<usize>, Question> {
-        let (counted, others) = match self.instructors_choice {
+    pub fn choose(&self, attempts: &mut [Attempt]) -> Result<Choice, Question> {
+        let choice = match self.instructors_choice {
             Some(index) => {
                 self.check_instructors_choice(attempts, index)?;
-                (Some(index), Decision::NotChosen)
+                Choice::settled(index)
             }
-            None => (self.find_newest_accepted(attempts)?, Decision::Superseded),
+            None => self.apply_rule(attempts)?,
         };
-        for (index, attempt) in attempts.iter_mut().enumerate() {
-            if attempt.is_undecided() {
-                attempt.decision = if self.is_too_late(attempt) {
-                    Decision::TooLate
-                } else if Some(index) == counted {
-                    Decision::Counts
-                } else {
-                    others
-                };
-            }
+        for index in indexes_where(attempts, Attempt::is_undecided) {
+            let attempt = &attempts[index];
+            let is_repeat_of = |graded: usize| {
+                let graded = &attempts[graded];
+                attempt.is_newer_than(graded) && attempt.has_same_code(graded, self.lab)
+            };
+            attempts[index].decision = if self.is_too_late(attempt) {
+                Decision::TooLate
+            } else if Some(index) == choice.graded {
+                Decision::Counts
+            } else if self.instructors_choice.is_some() {
+                Decision::NotChosen
+            } else if choice.graded.is_some_and(is_repeat_of) {
+                Decision::SameSolution
+            } else {
+                Decision::Superseded
+            };
         }
-        Ok(counted)
+        Ok(choice)
     }
 
     /// Returns a question for the instructor if late penalties apply and it is not known how many
     /// days late `attempt` is.
-    pub fn check_lateness_is_known(&self, attempt: &Attempt) -> Result<(), Question> {
+    pub fn check_penalty_is_known(&self, attempt: &Attempt) -> Result<(), Question> {
+        if !self.policy.has_late_penalty {
+            return Ok(());
+        }
+        self.check_lateness_is_known(attempt)
+    }
+
+    fn check_lateness_is_known(&self, attempt: &Attempt) -> Result<(), Question> {
         let LatenessFinding { lateness, source } = &attempt.late_finding;
-        if !self.has_late_penalty || matches!(lateness, Lateness::Days(_)) {
+        if matches!(lateness, Lateness::Days(_)) {
             return Ok(());
         }
         let problem = format!("the submission is {lateness} ({source})");
@@ -73,9 +108,12 @@ impl UploadChooser<'_> {
         })
     }
 
-    /// Returns whether the late policy is in use and does not accept `attempt`.
     fn is_too_late(&self, attempt: &Attempt) -> bool {
-        self.has_late_penalty && attempt.late_finding.lateness.is_too_late()
+        self.policy.is_too_late(attempt.late_finding.lateness)
+    }
+
+    fn find_original(&self, attempts: &[Attempt], index: usize) -> usize {
+        find_original(attempts, index, self.policy, self.lab)
     }
 
     /// Checks the instructor's choice of the attempt at `index`, and returns a question if the
@@ -98,14 +136,14 @@ impl UploadChooser<'_> {
             let is_assigned_later = other.assigned_on_line > Some(verdict.line)
                 && other.submission.account != chosen.submission.account;
             is_assigned_later
-                || other.submission.identity.first_run > verdict.file.written_after_run
+                || is_new_since(attempts, other, verdict.file.written_after_run, self.lab)
         };
         let mut rivals = attempts.iter().filter(is_rival);
         if let Some(new) = rivals.clone().find(is_new) {
             let problem = format!("{line} chose {}, but {} is new", chosen.file, new.file);
             return Err(Question::about_whether_to_grade(problem, &new.file));
         }
-        check_not_missing(chosen)?;
+        self.check_is_available(attempts, index)?;
         check_author_is_known(chosen)?;
         if self.is_too_late(chosen) && rivals.next().is_some() {
             let lateness = chosen.late_finding.lateness;
@@ -116,24 +154,163 @@ impl UploadChooser<'_> {
         Ok(())
     }
 
-    fn find_newest_accepted(&self, attempts: &mut [Attempt]) -> Result<Option<usize>, Question> {
+    /// Chooses among the uploads that the late policy accepts.
+    fn apply_rule(&self, attempts: &[Attempt]) -> Result<Choice, Question> {
         let open = indexes_where(attempts, Attempt::is_undecided);
         self.check_ownership(attempts, &open)?;
-        let accepted = indexes_where(attempts, |one| one.is_undecided() && !self.is_too_late(one));
+        let mut accepted = open.clone();
+        accepted.retain(|&index| {
+            !self.is_too_late(&attempts[index])
+                && !self.is_too_late(&attempts[self.find_original(attempts, index)])
+        });
         self.check_uploads_of_other_accounts(attempts, accepted.is_empty())?;
         if accepted.is_empty() {
-            // The student earns nothing, but still gets feedback on the newest submission.
-            let present = open.iter().find(|&&i| !attempts[i].submission.is_missing());
-            return match (present, open.first()) {
-                (None, Some(&index)) => check_not_missing(&attempts[index]).map(|()| None),
-                _ => Ok(present.copied()),
-            };
+            return self.choose_for_feedback(attempts, &open);
         }
 
-        let newest = self.break_tie(attempts, &find_newest(attempts, &accepted))?;
-        let index = self.skip_unchanged_commits(attempts, newest, accepted.clone());
+        let mut on_time = accepted.clone();
+        on_time.retain(|&index| {
+            let original = self.find_original(attempts, index);
+            let is_late = |i: usize| attempts[i].late_finding.lateness.is_late();
+            !is_late(index) && !is_late(original)
+        });
+        let choice = match self.rule {
+            None => self.choose_latest_unless_worse(attempts, &accepted)?,
+            Some(AttemptRule::Latest) => Choice::settled(self.find_latest(attempts, &accepted)?),
+            Some(AttemptRule::OnTime) if !on_time.is_empty() => {
+                let index = self.find_latest(attempts, &on_time)?;
+                if accepted.len() > 1 {
+                    self.check_lateness_is_known(&attempts[index])?;
+                }
+                Choice::settled(index)
+            }
+            Some(AttemptRule::OnTime | AttemptRule::Best) => {
+                self.choose_best(attempts, &accepted)?
+            }
+        };
+        if let (Some(index), None) = (choice.graded, choice.untested) {
+            self.check_was_meant_to_be_graded(&attempts[index], accepted.len() > 1)?;
+        }
+        Ok(choice)
+    }
+
+    /// Chooses among `open` uploads that are all too late. The student earns nothing, but still
+    /// gets feedback on the newest one.
+    fn choose_for_feedback(
+        &self,
+        attempts: &[Attempt],
+        open: &[usize],
+    ) -> Result<Choice, Question> {
+        let is_available = |&&index: &&usize| self.check_is_available(attempts, index).is_ok();
+        let Some(&index) = open.iter().find(is_available).or(open.first()) else {
+            return Ok(Choice::default());
+        };
+        self.check_is_available(attempts, index)?;
+        if self.is_too_late(&attempts[index]) {
+            Ok(Choice::settled(index))
+        } else {
+            Ok(Choice::settled(self.find_original(attempts, index)))
+        }
+    }
+
+    /// Returns the first upload of the newest solution among the `candidates`.
+    fn find_latest(&self, attempts: &[Attempt], candidates: &[usize]) -> Result<usize, Question> {
+        let newest = self.break_tie(attempts, &find_newest(attempts, candidates))?;
+        Ok(self.find_original(attempts, newest))
+    }
+
+    /// Chooses the latest attempt, but asks for a rule if an earlier one earns more. Uploads that
+    /// no run has ever seen cannot be compared, so they raise no question.
+    fn choose_latest_unless_worse(
+        &self,
+        attempts: &[Attempt],
+        accepted: &[usize],
+    ) -> Result<Choice, Question> {
+        let latest = self.find_latest(attempts, accepted)?;
+        let attempt = &attempts[latest];
+        let mut choice = Choice::settled(latest);
+        if accepted.len() == 1 || self.check_penalty_is_known(attempt).is_err() {
+            return Ok(choice);
+        }
+        let comparison = self.compare(attempts);
+        let Some(points) = comparison.points(latest) else {
+            choice.untested = comparison.find_untested(&[latest]);
+            return Ok(choice);
+        };
+        let mut rivals = accepted.to_vec();
+        rivals.retain(|&index| {
+            comparison.could_beat(index, points)
+                && !attempt.has_same_code(&attempts[index], self.lab)
+                && self.find_original(attempts, index) == index
+        });
+        if let Some((best, best_points)) = comparison.find_best(&rivals)
+            && is_more(best_points, points)
+        {
+            let problem = format!("{} earns less than {}", attempt.file, attempts[best].file);
+            return Err(Question::about_attempt_rule(problem));
+        }
+        choice.untested = comparison.find_untested(&rivals);
+        Ok(choice)
+    }
+
+    /// Chooses the attempt with the most points. Only attempts that could win have to be tested.
+    fn choose_best(&self, attempts: &[Attempt], accepted: &[usize]) -> Result<Choice, Question> {
+        if let [only] = accepted[..] {
+            self.check_is_available(attempts, only)?;
+            return Ok(Choice::settled(only));
+        }
+        let comparison = self.compare(attempts);
+        let mut rivals = accepted.to_vec();
+        rivals.retain(|&index| self.find_original(attempts, index) == index);
+        let best = comparison.find_best(&rivals);
+        rivals.retain(|&i| best.is_none_or(|(_, points)| comparison.could_beat(i, points)));
+        let best = best.map(|(index, _)| index);
+        if let Some(untested) = comparison.find_untested(&rivals) {
+            return Ok(Choice {
+                graded: best.or(Some(untested)),
+                untested: Some(untested),
+            });
+        }
+        // If such an upload is not missing, the grader will report why it cannot be read.
+        let is_unknown = |&i: &usize| *attempts[i].contents(self.lab) == Contents::Unknown;
+        let index = match rivals.into_iter().find(is_unknown).or(best) {
+            Some(index) => index,
+            None => self.find_latest(attempts, accepted)?,
+        };
+        self.check_is_available(attempts, index)?;
+        Ok(Choice::settled(index))
+    }
+
+    fn compare<'s>(&'s self, attempts: &'s [Attempt]) -> Comparison<'s> {
+        Comparison {
+            attempts,
+            points: self.points,
+            policy: self.policy,
+            lab: self.lab,
+        }
+    }
+
+    /// Returns a question if the attempt at `index` is missing, unless another upload has replaced
+    /// it and the results folder has kept its contents.
+    fn check_is_available(&self, attempts: &[Attempt], index: usize) -> Result<(), Question> {
         let attempt = &attempts[index];
-        let mut earlier = accepted.iter().map(|&other| &attempts[other]);
+        let Some(cause) = &attempt.submission.missing_because else {
+            return Ok(());
+        };
+        let is_replacement =
+            |other: &Attempt| !other.submission.is_missing() && other.is_newer_than(attempt);
+        if attempt.has_solution(self.lab) && attempts.iter().any(is_replacement) {
+            return Ok(());
+        }
+        Err(Question::about_missing_upload(&attempt.file, cause))
+    }
+
+    /// Returns a question if the student or the instructor may not want `attempt` to be graded.
+    fn check_was_meant_to_be_graded(
+        &self,
+        attempt: &Attempt,
+        has_alternative: bool,
+    ) -> Result<(), Question> {
         let uncertainty = if let Some(line) = attempt.outdated_verdict_line {
             format!(
                 "has changed since {} was written",
@@ -143,18 +320,16 @@ impl UploadChooser<'_> {
             "is a draft that was not submitted in Moodle".to_string()
         } else if let Some(commit) = &attempt.submission.commit
             && attempt.may_be_staff_commit
-            && self.has_late_penalty
+            && self.policy.has_late_penalty
             && attempt.late_finding.lateness.is_late()
-            && accepted.len() > 1
+            && has_alternative
         {
             format!(
                 "is late, but {} also commits to other clones",
                 commit.author
             )
-        } else if earlier.any(|other| self.may_be_extra_file_of(attempt, other)) {
-            "has no solution, but may have come with another file that does".to_string()
         } else {
-            return Ok(Some(index));
+            return Ok(());
         };
         let problem = format!("{} {uncertainty}", attempt.file);
         Err(Question::about_whether_to_grade(problem, &attempt.file))
@@ -203,7 +378,8 @@ impl UploadChooser<'_> {
             if attempt.decision != Decision::OtherAccountAssigned || self.is_too_late(attempt) {
                 continue;
             }
-            let problem = if attempt.submission.identity.first_run > correction.written_after_run {
+            let is_new = is_new_since(attempts, attempt, correction.written_after_run, self.lab);
+            let problem = if is_new {
                 format!(
                     "{source} assigned another file, but {} is new",
                     attempt.file
@@ -225,7 +401,7 @@ impl UploadChooser<'_> {
     /// the instructor if they could get different grades.
     fn break_tie(&self, attempts: &[Attempt], tied: &[usize]) -> Result<usize, Question> {
         for &index in tied {
-            check_not_missing(&attempts[index])?;
+            self.check_is_available(attempts, index)?;
         }
         let mut rivals = tied.to_vec();
         if rivals.len() > 1 {
@@ -236,11 +412,7 @@ impl UploadChooser<'_> {
             return Ok(tied[0]);
         };
         let attempt = &attempts[first];
-        let differs = |other: &&Attempt| {
-            let has_other_penalty = self.has_late_penalty
-                && other.late_finding.lateness != attempt.late_finding.lateness;
-            has_other_penalty || !attempt.has_same_code(other, self.lab)
-        };
+        let differs = |other: &&Attempt| !attempt.has_same_code(other, self.lab);
         match others.iter().map(|&index| &attempts[index]).find(differs) {
             Some(other) => {
                 let problem = format!("either {} or {} may be newer", attempt.file, other.file);
@@ -248,59 +420,6 @@ impl UploadChooser<'_> {
             }
             None => Ok(first),
         }
-    }
-
-    /// Keeps a solution from counting as late just because the student later committed to an
-    /// ungraded file.
-    ///
-    /// Starting at `index`, this steps back from each late commit to the preceding one among
-    /// `earlier`, as long as their solutions are the same. It returns the index at which it stops.
-    fn skip_unchanged_commits(
-        &self,
-        attempts: &mut [Attempt],
-        mut index: usize,
-        mut earlier: Vec<usize>,
-    ) -> usize {
-        loop {
-            let attempt = &attempts[index];
-            let is_late_commit = attempt.submission.commit.is_some()
-                && attempt.late_finding.lateness.is_late()
-                && attempt.corrected_days_late.is_none();
-            if !is_late_commit {
-                return index;
-            }
-            earlier.retain(|&other| attempt.is_newer_than(&attempts[other]));
-            let is_same = |&other: &usize| {
-                attempt
-                    .submission
-                    .has_same_repository(&attempts[other].submission)
-                    && attempt.has_same_code(&attempts[other], self.lab)
-            };
-            let Some(previous) = find_newest(attempts, &earlier).into_iter().find(is_same) else {
-                return index;
-            };
-            attempts[index].decision = Decision::LateCommitWithSameSolution;
-            index = previous;
-        }
-    }
-
-    /// Returns whether `attempt` may be just an extra file that was uploaded together with `other`.
-    /// Canvas's export does not show which files were uploaded together.
-    fn may_be_extra_file_of(&self, attempt: &Attempt, other: &Attempt) -> bool {
-        let is_from_canvas = |one: &Attempt| *one.submission.system == lms::CANVAS;
-        attempt.upload_id != other.upload_id
-            && is_from_canvas(attempt)
-            && is_from_canvas(other)
-            && attempt.submission.is_marked_late() == other.submission.is_marked_late()
-            && !attempt.has_solution(self.lab)
-            && other.has_solution(self.lab)
-    }
-}
-
-fn check_not_missing(attempt: &Attempt) -> Result<(), Question> {
-    match &attempt.submission.missing_because {
-        Some(cause) => Err(Question::about_missing_upload(&attempt.file, cause)),
-        None => Ok(()),
     }
 }
 

@@ -2,6 +2,7 @@
 
 use crate::import::matching::Class;
 use crate::ledger::corrections_table::{GROUP_SEPARATOR, NO_STUDENT};
+use crate::ledger::journal::Journal;
 use crate::model::lateness::{LatePolicy, days_late, format_time, parse_deadline};
 use crate::tables::reader::parse_number;
 use crate::tables::spreadsheet_date;
@@ -20,8 +21,9 @@ pub enum Extension {
 }
 
 /// Returns the indexes of the students that a cell names, which is either one student or the
-/// members of a group. The list is empty if the cell says [`NO_STUDENT`].
-pub fn find_students(text: &str, class: &Class<'_>) -> Result<Vec<usize>> {
+/// members of a group. The list is empty if the cell says [`NO_STUDENT`], or if all of them have
+/// left the roster.
+pub fn find_students(text: &str, class: &Class<'_>, journal: &Journal) -> Result<Vec<usize>> {
     if let [student] = class.find(text)[..] {
         return Ok(vec![student]);
     }
@@ -30,7 +32,21 @@ pub fn find_students(text: &str, class: &Class<'_>) -> Result<Vec<usize>> {
     }
     let mut students = Vec::new();
     for name in text.split(GROUP_SEPARATOR) {
-        match class.find(name.trim())[..] {
+        let mut found = class.find(name.trim());
+        // An earlier roster may show that the student has changed names, or has dropped the course.
+        if found.is_empty()
+            && let Some(roster) = class.roster
+            && let Some(identifiers) = journal.find_former_student(name.trim())
+        {
+            let mut matches = identifiers
+                .iter()
+                .map(|one| roster.find_by(one.kind, &one.text));
+            match matches.find(|students| !students.is_empty()) {
+                Some(students) => found = students,
+                None => continue,
+            }
+        }
+        match found[..] {
             [student] if students.contains(&student) => {}
             [student] => students.push(student),
             [] => bail!("there is no student {name:?}. Use a name from the ledger."),

@@ -7,10 +7,10 @@ use crate::import::matching::{AuthorClaim, Class};
 use crate::ledger::correction_values::{
     Extension, find_students, parse_days, parse_extension, parse_yes_or_no,
 };
-use crate::ledger::corrections_table::{CORRECTIONS_FILE, CorrectionsTable, Line};
+use crate::ledger::corrections_table::{CORRECTIONS_FILE, CorrectionsTable, Line, NO_STUDENT};
 use crate::ledger::journal::{CorrectionLineRecord, Journal};
 use crate::model::lateness::{LatePolicy, format_time};
-use crate::model::submission::{Submission, relative_path};
+use crate::model::submission::{LazyContents, Submission, relative_path};
 use crate::tables::reader::parse_number;
 use anyhow::{Context, Result, ensure};
 use std::collections::{BTreeMap, HashMap};
@@ -42,6 +42,8 @@ pub struct StudentCorrections {
     pub excused: Option<Corrected<bool>>,
     /// The points to add after the late penalty and before scaling.
     pub adjustment: Option<Corrected<f64>>,
+    /// When the line with the adjustment was written.
+    pub adjustment_record: CorrectionLineRecord,
     pub comment: Option<Corrected<String>>,
 }
 
@@ -122,6 +124,8 @@ pub struct Corrections {
 pub struct ClassData<'a> {
     pub class: &'a Class<'a>,
     pub submissions: &'a [Submission],
+    /// The contents of each submission.
+    pub contents: &'a [LazyContents],
     /// For each submission, the students who may have made it. This is based only on the downloaded
     /// files and the roster.
     pub claims: &'a [Vec<AuthorClaim>],
@@ -159,10 +163,27 @@ impl Corrections {
         for line in table.lines() {
             let seen = line.key.as_ref().and_then(|key| journal.lines.get(key));
             let seen = seen.cloned().unwrap_or_default();
-            let cells = ParsedLine::parse(&line, data, &seen);
-            cells
-                .and_then(|cells| corrections.add(&line, cells, data, &seen, semantics))
-                .with_context(|| describe_correction_line(line.number))?;
+            if let Some(file) = line.get("file")
+                && line.get("student").or(line.get("owner")).is_none()
+                && journal.obsolete_placeholders.contains(file)
+            {
+                let text = "it is ignored, because its upload is no longer listed as missing";
+                corrections.add_notice(line.number, text.to_string());
+                continue;
+            }
+            let context = || describe_correction_line(line.number);
+            let cells = ParsedLine::parse(&line, data, journal, &seen).with_context(context)?;
+            if let Some(name) = line.get("student")
+                && cells.students.as_ref().is_some_and(Vec::is_empty)
+                && !name.eq_ignore_ascii_case(NO_STUDENT)
+            {
+                let text = format!("it is ignored, because {name} is no longer on the roster");
+                corrections.add_notice(line.number, text);
+                continue;
+            }
+            corrections
+                .add(&line, cells, data, &seen, semantics)
+                .with_context(context)?;
         }
         Ok(corrections)
     }
@@ -248,6 +269,10 @@ impl Corrections {
             let old = self.students.remove(&student).unwrap_or_default();
             let new = new.clone();
             let merged = StudentCorrections {
+                adjustment_record: match new.adjustment {
+                    Some(_) => new.adjustment_record,
+                    None => old.adjustment_record,
+                },
                 extension: self.merge_cell("extension", old.extension, new.extension),
                 excused: self.merge_cell("excused", old.excused, new.excused),
                 adjustment: self.merge_cell("adjustment", old.adjustment, new.adjustment),
@@ -361,10 +386,13 @@ impl ParsedLine {
     fn parse(
         line: &Line<'_>,
         data: &ClassData<'_>,
+        journal: &Journal,
         seen: &CorrectionLineRecord,
     ) -> Result<ParsedLine> {
         line.check_cells_have_headers()?;
-        let find_students = |text: &str| find_students(text, data.class);
+        let find_students = |text: &str| find_students(text, data.class, journal);
+        let adjustment_key = line.adjustment_key.as_ref();
+        let adjustment_record = adjustment_key.and_then(|key| journal.lines.get(key));
         let parse_points =
             |text: &str| parse_number(text).context("expected a number of points, such as -2.5");
         Ok(ParsedLine {
@@ -379,6 +407,7 @@ impl ParsedLine {
                 })?,
                 excused: parse_corrected(line, "excused", parse_yes_or_no)?,
                 adjustment: parse_corrected(line, "adjustment", parse_points)?,
+                adjustment_record: adjustment_record.cloned().unwrap_or_default(),
                 comment: parse_corrected(line, "comment", |text| Ok(text.to_string()))?,
             },
         })

@@ -34,10 +34,15 @@ const COLUMN_NAMES: [&str; 10] = [
 /// the journal, which records when each line was written.
 const UPLOAD_COLUMNS: [&str; 5] = ["student", "file", "days late", "counts", "owner"];
 
+/// The columns that identify an adjustment in the journal.
+const ADJUSTMENT_COLUMNS: [&str; 3] = ["student", "owner", "adjustment"];
+
 /// The corrections file as the instructor saved it.
 pub struct CorrectionsTable {
     table: Table,
     header_row: usize,
+    /// The name of each column, or `None` for a column without a header.
+    columns: Vec<Option<&'static str>>,
 }
 
 impl CorrectionsTable {
@@ -69,7 +74,12 @@ impl CorrectionsTable {
             ensure!(!is_repeated, "it has two {column:?} columns");
             seen.push(column);
         }
-        Ok(CorrectionsTable { table, header_row })
+        let columns = table.rows[header_row].iter();
+        Ok(CorrectionsTable {
+            columns: columns.map(|name| recognize_column(name)).collect(),
+            table,
+            header_row,
+        })
     }
 
     pub fn to_csv(&self) -> Result<Vec<u8>> {
@@ -114,14 +124,14 @@ impl CorrectionsTable {
     }
 
     pub fn column(&self, name: &str) -> Option<usize> {
-        let mut header = self.table.rows[self.header_row].iter();
-        header.position(|other| recognize_column(other) == Some(name))
+        self.columns.iter().position(|other| *other == Some(name))
     }
 
-    fn ensure_column(&mut self, name: &str) -> usize {
+    fn ensure_column(&mut self, name: &'static str) -> usize {
         self.column(name).unwrap_or_else(|| {
             let header = &mut self.table.rows[self.header_row];
             header.push(name.to_string());
+            self.columns.push(Some(name));
             header.len() - 1
         })
     }
@@ -161,22 +171,29 @@ impl CorrectionsTable {
         let mut lines = Vec::new();
         let mut counts: HashMap<String, usize> = HashMap::new();
         let numbered = self.table.rows.iter().zip(&self.table.line_numbers);
+        let mut to_unique_key = |cells: String| {
+            let count = counts.entry(cells.clone()).or_default();
+            *count += 1;
+            format!("{cells}|{count}")
+        };
         for (row, &number) in numbered.skip(self.header_row + 1) {
             let mut line = self.line(row, number);
             if line.get("file").or(line.get("days late")).is_some() {
-                let cells = line.join_upload_cells();
-                let count = counts.entry(cells.clone()).or_default();
-                *count += 1;
-                line.key = Some(format!("{cells}|{count}"));
+                line.key = Some(to_unique_key(line.join_upload_cells()));
+            }
+            if line.get("adjustment").is_some() {
+                line.adjustment_key = Some(to_unique_key(line.join_cells(&ADJUSTMENT_COLUMNS)));
             }
             lines.push(line);
         }
         lines
     }
 
-    /// Returns the [`Line::key`] of each line that is about an upload.
+    /// Returns every [`Line::key`] and [`Line::adjustment_key`].
     pub fn keys(&self) -> Vec<String> {
-        self.lines().into_iter().filter_map(|one| one.key).collect()
+        let lines = self.lines().into_iter();
+        let keys = lines.flat_map(|line| [line.key, line.adjustment_key]);
+        keys.flatten().collect()
     }
 
     fn line<'a>(&'a self, row: &'a Row, number: usize) -> Line<'a> {
@@ -185,6 +202,7 @@ impl CorrectionsTable {
             row,
             number,
             key: None,
+            adjustment_key: None,
         }
     }
 }
@@ -195,7 +213,7 @@ fn recognize_column(header: &str) -> Option<&'static str> {
         return Some("notes");
     }
     let mut names = COLUMN_NAMES.into_iter();
-    names.find(|name| normalize_name(name) == header)
+    names.find(|name| name.replace(' ', "") == header)
 }
 
 /// One line of the corrections file.
@@ -206,6 +224,8 @@ pub struct Line<'a> {
     /// A text that identifies this line across runs, even if the line moves or its comment changes.
     /// It is `None` unless the line is about an upload.
     pub key: Option<String>,
+    /// Like `key`, but for the line's adjustment. It is `None` if there is no adjustment.
+    pub adjustment_key: Option<String>,
 }
 
 impl Line<'_> {
@@ -228,16 +248,20 @@ impl Line<'_> {
         Ok(())
     }
 
-    /// Joins this line's cells in [`UPLOAD_COLUMNS`] into one string. The cells are normalized, so
-    /// the result stays the same if a spreadsheet program reformats them.
     fn join_upload_cells(&self) -> String {
-        let normalize = |column| {
+        self.join_cells(&UPLOAD_COLUMNS)
+    }
+
+    /// Joins this line's cells in `columns` into one string. The cells are normalized, so the
+    /// result stays the same if a spreadsheet program reformats them.
+    fn join_cells(&self, columns: &[&str]) -> String {
+        let normalize = |column: &&str| {
             let text = self.get(column).unwrap_or_default();
             match parse_number(text) {
                 Some(number) => number.to_string(),
                 None => text.to_lowercase().nfc().collect(),
             }
         };
-        UPLOAD_COLUMNS.map(normalize).join("|")
+        Vec::from_iter(columns.iter().map(normalize)).join("|")
     }
 }

@@ -4,7 +4,9 @@
 //! The journal lets a correction apply only to the uploads that existed when it was written. It
 //! also keeps an upload in the ledger after a later download has replaced it.
 
-use crate::model::identifier::{Author, normalize_name};
+use crate::import::moodle;
+use crate::import::roster::Roster;
+use crate::model::identifier::{Author, Identifier, normalize_id, normalize_name};
 use crate::model::lateness::LatenessFinding;
 use crate::model::lms::{self, COURSE_SYSTEMS};
 use crate::model::submission::{
@@ -12,7 +14,7 @@ use crate::model::submission::{
 };
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::mem;
 use std::path::Path;
 
@@ -30,15 +32,31 @@ pub struct Journal {
     /// The highest serial number that any upload has been given.
     last_serial: u32,
     uploads: Vec<UploadRecord>,
-    /// When each line of `corrections.csv` that is about an upload first appeared. The keys are
-    /// derived from the lines' contents.
+    /// The names of the placeholders for missing uploads that a later download made obsolete.
+    pub obsolete_placeholders: BTreeSet<String>,
+    /// When each line of `corrections.csv` that is about an upload or has an adjustment first
+    /// appeared. The keys are derived from the lines' contents.
     pub lines: BTreeMap<String, CorrectionLineRecord>,
     /// The time of each student's last upload according to the roster, by the student's name.
     pub roster_times: BTreeMap<String, RosterTimeRecord>,
+    /// What Moodle's worksheet said while an upload was its student's last, by serial number.
+    pub moodle_statuses: BTreeMap<u32, moodle::Status>,
+    /// Everyone who has ever been on the roster, by name.
+    students: BTreeMap<String, RosterEntry>,
+    /// The names of the students who had no submission in Autolab when a run wrote a row for them.
+    /// Importing that row creates an empty submission.
+    pub imported_without_submission: BTreeSet<String>,
+}
+
+/// The journal's record of a student on the roster.
+#[derive(Serialize, Deserialize)]
+struct RosterEntry {
+    name_spellings: Vec<String>,
+    identifiers: Vec<Identifier>,
 }
 
 /// The journal's record of one line of `corrections.csv`.
-#[derive(Clone, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct CorrectionLineRecord {
     /// The number of the first grading run that read the line.
@@ -76,6 +94,9 @@ pub struct RosterTimeRecord {
     pub run: u32,
     /// Whether the student had any upload when this record was made.
     pub had_upload: bool,
+    /// The [`Submission::attachments`] that the student had when this record was made. It is `None`
+    /// in a record of 2466f7ce or earlier.
+    pub attachments: Option<Vec<u64>>,
 }
 
 impl RosterTimeRecord {
@@ -84,6 +105,20 @@ impl RosterTimeRecord {
             time: normalize_name(time),
             run,
             had_upload,
+            attachments: None,
+        }
+    }
+
+    /// Returns whether the time may be that of an attachment instead of a solution.
+    pub fn has_attachments(&self) -> bool {
+        self.attachments.as_ref().is_some_and(|all| !all.is_empty())
+    }
+
+    /// Returns whether this record has an attachment that the `earlier` one is known to lack.
+    pub fn has_new_attachment(&self, earlier: &RosterTimeRecord) -> bool {
+        match (&self.attachments, &earlier.attachments) {
+            (Some(new), Some(old)) => new.iter().any(|hash| !old.contains(hash)),
+            _ => false,
         }
     }
 }
@@ -171,12 +206,21 @@ impl Journal {
             .into_iter()
             .partition(|upload| !upload.is_missing());
         for is_same in [has_same_path, was_moved] {
-            for upload in present.iter_mut().filter(|one| one.identity.serial == 0) {
+            let mut unidentified: Vec<&mut Submission> = present.iter_mut().collect();
+            unidentified.retain(|upload| upload.identity.serial == 0);
+            // Of two equal files, the earlier upload is `a.tar`, and its copy is `a (1).tar`.
+            unidentified.sort_by_key(|upload| upload.main_path().as_os_str().len());
+            for upload in unidentified {
                 let is_match = |old: &Submission| {
                     old.identity.fingerprint == upload.identity.fingerprint && is_same(old, upload)
                 };
                 if let Some(index) = gone.iter().position(is_match) {
-                    upload.identity = gone.remove(index).identity;
+                    let old = gone.remove(index);
+                    upload.identity = old.identity;
+                    // Autolab's grade export loses a version's time when the next version arrives.
+                    if *upload.system == lms::AUTOLAB {
+                        upload.time = old.time;
+                    }
                 }
             }
         }
@@ -241,10 +285,47 @@ impl Journal {
         upload.identity.first_run = self.run;
     }
 
+    /// Returns the names of the course systems from which earlier runs saw uploads.
+    pub fn system_names(&self) -> Vec<String> {
+        let seen = self.uploads.iter().filter(|one| one.fingerprint.is_some());
+        let names: BTreeSet<&String> = seen.map(|upload| &upload.system).collect();
+        names.into_iter().cloned().collect()
+    }
+
+    pub fn record_students(&mut self, roster: &Roster) {
+        for student in &roster.students {
+            let entry = RosterEntry {
+                name_spellings: student.name_spellings.clone(),
+                identifiers: student.identifiers.clone(),
+            };
+            self.students.insert(student.name.clone(), entry);
+        }
+    }
+
+    /// Returns the identifiers of the one student of any earlier roster whom `text` names.
+    pub fn find_former_student(&self, text: &str) -> Option<&[Identifier]> {
+        let spelling = normalize_name(text);
+        let id = normalize_id(text);
+        let mut matches = self.students.iter().filter(|(name, entry)| {
+            *name == text
+                || entry.name_spellings.contains(&spelling)
+                || entry.identifiers.iter().any(|one| one.text == id)
+        });
+        let (_, entry) = matches.next()?;
+        let is_unique = matches.all(|(_, other)| other.identifiers == entry.identifiers);
+        is_unique.then_some(&entry.identifiers)
+    }
+
     /// Records the `uploads` of this run for the next one.
     pub fn record_uploads(&mut self, uploads: &[Submission], folder: &Path) {
         let to_stored = |upload| UploadRecord::new(upload, folder);
-        self.uploads = uploads.iter().map(to_stored).collect();
+        let previous = mem::replace(&mut self.uploads, uploads.iter().map(to_stored).collect());
+        let placeholders = previous.into_iter().filter(|one| one.fingerprint.is_none());
+        self.obsolete_placeholders
+            .extend(placeholders.map(|one| one.path));
+        for upload in &self.uploads {
+            self.obsolete_placeholders.remove(&upload.path);
+        }
     }
 
     /// Updates the journal to match the current lines of `corrections.csv`, which have these

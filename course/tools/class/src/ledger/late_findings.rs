@@ -6,7 +6,7 @@ use crate::ledger::corrections::{
     ClassData, Corrected, Corrections, DaysLateCorrection, DaysLateTarget, MatchingUploads,
     describe_correction_line,
 };
-use crate::ledger::journal::{CorrectionLineRecord, Journal};
+use crate::ledger::journal::{CorrectionLineRecord, Journal, RosterTimeRecord};
 use crate::ledger::roster_uploads::OUTDATED_ROSTER_MESSAGE;
 use crate::model::lateness::{Lateness, LatenessFinding, days_late, format_time};
 use crate::model::lms;
@@ -79,12 +79,13 @@ impl LatenessFinder<'_> {
                 attempts[index].late_finding = LatenessFinding::new(Lateness::Unknown, source);
                 continue;
             } else {
-                self.lateness_from_export(attempts, index, newest.contains(&index))
+                self.lateness_from_export(attempts, index, newest.contains(&index), journal)
             };
             if let Some(extension) = extension {
                 self.apply_extension(&mut attempts[index], extension);
             }
         }
+        infer_lateness_from_order(attempts);
     }
 
     /// Returns the indexes of the attempts to which a `days late` correction for `file` applies.
@@ -169,12 +170,13 @@ impl LatenessFinder<'_> {
         attempts: &[Attempt],
         index: usize,
         is_newest: bool,
+        journal: &mut Journal,
     ) -> LatenessFinding {
         let submission = &attempts[index].submission;
         if let Some(time) = submission.time
             && let Some(deadline) = &self.data.policy.deadline
         {
-            let days = days_late(time.timestamp, deadline);
+            let days = self.data.policy.days_late(time.timestamp, deadline);
             if days > 0
                 && submission
                     .commit
@@ -186,7 +188,7 @@ impl LatenessFinder<'_> {
             }
             return LatenessFinding::new(Lateness::Days(days), time.source);
         }
-        let status = self.read_moodle_status(attempts, index, is_newest);
+        let status = self.read_moodle_status(attempts, index, is_newest, journal);
         let mark = submission.late_mark.clone();
         let best = if status.as_ref().is_some_and(|one| one.lateness.is_late()) {
             status
@@ -211,16 +213,26 @@ impl LatenessFinder<'_> {
     }
 
     /// Returns the lateness that Moodle's worksheet implies for an attempt. The worksheet describes
-    /// only the student's last upload.
+    /// only the student's last upload, so the `journal` keeps what it said about earlier ones.
     fn read_moodle_status(
         &self,
         attempts: &[Attempt],
         index: usize,
         is_newest: bool,
+        journal: &mut Journal,
     ) -> Option<LatenessFinding> {
         let student = &self.data.class.roster?.students[self.student];
-        let status = student.moodle_status.as_ref()?.late_finding.clone();
+        let row = student.moodle_status.as_ref()?;
         let attempt = &attempts[index];
+        let serial = attempt.submission.identity.serial;
+        if let Some(earlier_row) = journal.moodle_statuses.get(&serial)
+            && (earlier_row.time != row.time || attempt.submission.is_missing())
+        {
+            let mut status = earlier_row.lateness(self.data.policy);
+            status.source += " in an earlier download";
+            return Some(status);
+        }
+        let status = row.lateness(self.data.policy);
         let is_late = status.lateness.is_late();
         let is_from_moodle =
             |one: &Attempt| *one.submission.system == lms::MOODLE && !one.submission.is_missing();
@@ -235,15 +247,21 @@ impl LatenessFinder<'_> {
                 OUTDATED_ROSTER_MESSAGE,
             ));
         }
-        let is_other_version = |other: &Attempt| {
+        let is_other_file = |other: &Attempt| {
             other.upload_id != attempt.upload_id
                 && is_from_moodle(other)
                 && other.has_solution(self.lab)
                 && !attempt.has_same_code(other, self.lab)
         };
-        if is_late && is_from_moodle(attempt) && attempts.iter().any(is_other_version) {
+        let time_record = journal.roster_times.get(&student.name);
+        let has_other_file = time_record.is_some_and(RosterTimeRecord::has_attachments)
+            || attempts.iter().any(is_other_file);
+        if is_late && is_from_moodle(attempt) && has_other_file {
             let source = format!("{} may be about another file", status.source);
             return Some(LatenessFinding::new(Lateness::Unknown, source));
+        }
+        if is_from_moodle(attempt) && row.time.is_some() {
+            journal.moodle_statuses.insert(serial, row.clone());
         }
         Some(status)
     }
@@ -268,10 +286,12 @@ impl LatenessFinder<'_> {
         let is_upper_bound =
             !is_corrected && commit.is_some_and(|commit| commit.is_shallow_boundary);
         attempt.late_finding.lateness = match (&extension.value, time, before, extra_days) {
-            (Extension::Until(until), Some(time), ..) => match days_late(time, until) {
-                1.. if is_upper_bound => Lateness::Unknown,
-                days => Lateness::Days(days),
-            },
+            (Extension::Until(until), Some(time), ..) => {
+                match self.data.policy.days_late(time, until) {
+                    1.. if is_upper_bound => Lateness::Unknown,
+                    days => Lateness::Days(days),
+                }
+            }
             (_, _, Lateness::Days(days), Some(extra)) => Lateness::Days(days.saturating_sub(extra)),
             (_, _, Lateness::Days(_), None) => {
                 attempt.needs_extension_in_days = true;
@@ -291,5 +311,24 @@ impl LatenessFinder<'_> {
     fn extension_in_whole_days(&self, until: &ZonedDateTime) -> Option<u32> {
         let deadline = self.data.policy.deadline.as_ref()?;
         (until.time() == deadline.time()).then(|| days_late(until.timestamp(), deadline))
+    }
+}
+
+/// Marks an upload of unknown lateness as on time if the same account made a later one on time.
+fn infer_lateness_from_order(attempts: &mut [Attempt]) {
+    for index in indexes_where(attempts, |one| {
+        one.late_finding.lateness == Lateness::Unknown
+    }) {
+        let attempt = &attempts[index];
+        let is_later_and_on_time = |other: &Attempt| {
+            other.late_finding.lateness == Lateness::ON_TIME
+                && other.corrected_days_late.is_none()
+                && other.submission.has_same_account(&attempt.submission)
+                && other.is_newer_than(attempt)
+        };
+        if !attempt.submission.is_missing() && attempts.iter().any(is_later_and_on_time) {
+            let source = "a later upload was on time";
+            attempts[index].late_finding = LatenessFinding::new(Lateness::ON_TIME, source);
+        }
     }
 }

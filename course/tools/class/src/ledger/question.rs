@@ -12,8 +12,10 @@ pub struct Question {
     /// What the instructor should do to answer.
     pub how_to_answer: String,
     /// The column of `corrections.csv` in which the answer goes. It is `None` if the answer is
-    /// given with `--is`.
+    /// given with an option.
     pub column: Option<&'static str>,
+    /// Whether one answer settles the question for every student.
+    pub is_for_class: bool,
 }
 
 impl Question {
@@ -27,6 +29,19 @@ impl Question {
             problem,
             how_to_answer,
             column: None,
+            is_for_class: false,
+        }
+    }
+
+    /// Asks which of a student's attempts counts.
+    pub fn about_attempt_rule(problem: String) -> Question {
+        let how_to_answer = "Choose which attempt counts, with --attempt latest, \
+                             --attempt on-time or --attempt best.";
+        Question {
+            problem,
+            how_to_answer: how_to_answer.to_string(),
+            column: None,
+            is_for_class: true,
         }
     }
 
@@ -87,6 +102,7 @@ impl Question {
                 "Add a line to {CORRECTIONS_FILE} with {subject} and {value} under \"{column}\"."
             ),
             column: Some(column),
+            is_for_class: false,
         }
     }
 }

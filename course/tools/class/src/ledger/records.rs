@@ -6,15 +6,18 @@
 use crate::import::grade_book::{ExistingGrade, GradeBook};
 use crate::import::matching::AuthorClaim;
 use crate::ledger::attempt::{Attempt, Decision};
-use crate::ledger::choice::{AccountOverride, UploadChooser};
+use crate::ledger::attempt_rule::{AttemptRule, TestPoints};
+use crate::ledger::choice::{AccountOverride, Choice, UploadChooser};
 use crate::ledger::corrections::{
     ClassData, Corrections, DaysLateTarget, OwnerAssignment, StudentCorrections, UploadVerdict,
     describe_correction_line,
 };
 use crate::ledger::journal::Journal;
 use crate::ledger::late_findings::LatenessFinder;
+use crate::ledger::outdated_facts::{check_adjustment_is_current, check_autolab_has_no_extension};
 use crate::ledger::ownership::Ownership;
 use crate::ledger::question::Question;
+use crate::ledger::repeats::rule_out_uploads_without_solution;
 use crate::model::lateness::{Lateness, LatenessFinding};
 use crate::model::lms;
 use crate::model::submission::{Submission, relative_path};
@@ -33,6 +36,17 @@ pub struct Ledger {
     /// Warnings about lines of `corrections.csv` that have no effect, or may have an unintended
     /// one.
     pub notices: Vec<String>,
+    /// The one question that stands for those of all students whose grades depend on `--attempt`.
+    class_question: Option<Question>,
+}
+
+/// How to choose among a student's attempts.
+#[derive(Clone, Copy)]
+pub struct ChoiceOptions<'a> {
+    /// The lab whose source files are compared.
+    pub lab: Lab,
+    pub rule: Option<AttemptRule>,
+    pub points: TestPoints<'a>,
 }
 
 /// The ledger's entries for one student.
@@ -41,8 +55,12 @@ pub struct StudentRecord {
     pub emails: Vec<String>,
     /// The student's uploads, newest first as far as their order is known.
     pub attempts: Vec<Attempt>,
-    /// The index of the attempt whose tests are run.
+    /// The index of the attempt that the grade is based on.
     graded_index: Option<usize>,
+    /// The index of an attempt that has to be tested before `graded_index` is final.
+    untested_index: Option<usize>,
+    /// The rule by which the attempt was chosen, if the instructor gave one.
+    pub rule: Option<AttemptRule>,
     /// The line of `corrections.csv` in which the instructor chose the attempt to grade, if any.
     pub instructors_choice_line: Option<usize>,
     /// If the student is excused, where that is recorded, such as "the grade book".
@@ -53,7 +71,18 @@ pub struct StudentRecord {
 }
 
 impl StudentRecord {
-    /// Returns the attempt whose tests are run.
+    /// Returns whether it depends on further tests which attempt counts.
+    pub fn is_comparing_attempts(&self) -> bool {
+        self.untested_index.is_some()
+    }
+
+    /// Returns the attempt whose test results are needed next.
+    pub fn attempt_to_test(&self) -> Option<&Attempt> {
+        let index = self.untested_index.or(self.graded_index)?;
+        Some(&self.attempts[index])
+    }
+
+    /// Returns the attempt that the grade is based on.
     pub fn graded_attempt(&self) -> Option<&Attempt> {
         self.graded_index.map(|index| &self.attempts[index])
     }
@@ -82,13 +111,11 @@ pub struct UnownedSubmission {
 }
 
 impl Ledger {
-    /// Builds the ledger. `lab` is needed to read the source files, which are compared if a student
-    /// has several uploads.
     pub fn build(
         data: &ClassData<'_>,
         corrections: &Corrections,
         grade_book: Option<&GradeBook<'_>>,
-        lab: Lab,
+        options: ChoiceOptions<'_>,
         journal: &mut Journal,
     ) -> Ledger {
         let ownership = Ownership::new(data, corrections);
@@ -96,7 +123,7 @@ impl Ledger {
         let builder = LedgerBuilder {
             data,
             corrections,
-            lab,
+            options,
             claims: ids.map(|id| ownership.claims(id)).collect(),
             ownership,
             staff_authors: find_authors_of_several_clones(data.submissions),
@@ -107,8 +134,9 @@ impl Ledger {
             builder.build_record(student, existing_grade, journal)
         };
         let students = 0..data.class.members.len();
-        let records: Vec<StudentRecord> = students.map(build_record).collect();
+        let mut records: Vec<StudentRecord> = students.map(build_record).collect();
         Ledger {
+            class_question: ask_class_for_attempt_rule(&mut records),
             notices: builder.list_notices(&records),
             unowned: builder.list_unowned(),
             records,
@@ -125,7 +153,9 @@ impl Ledger {
             let verdict = record.graded_attempt().and_then(|one| one.verdict.as_ref());
             let is_confirmed = verdict.is_some_and(|verdict| !verdict.is_legacy);
             let was_undecided = old.question.is_some() && old.graded_index.is_none();
-            let is_settled = record.excused_by.is_some() || is_confirmed || was_undecided;
+            let is_pending = record.is_comparing_attempts() || old.is_comparing_attempts();
+            let is_settled =
+                record.excused_by.is_some() || is_confirmed || was_undecided || is_pending;
             if is_settled || graded_upload_id(record) == graded_upload_id(old) {
                 continue;
             }
@@ -149,17 +179,19 @@ impl Ledger {
     pub fn questions(&self) -> Vec<(&str, &Question)> {
         let records = self.records.iter().map(|one| (&one.name, &one.question));
         let unowned = self.unowned.iter().map(|one| (&one.file, &one.question));
-        records
+        let individual = records
             .chain(unowned)
             .filter_map(|(subject, question)| Some((subject.as_str(), question.as_ref()?)))
-            .collect()
+            .filter(|(_, question)| !question.is_for_class);
+        let for_class = self.class_question.iter().map(|one| ("The class", one));
+        for_class.chain(individual).collect()
     }
 }
 
 struct LedgerBuilder<'a> {
     data: &'a ClassData<'a>,
     corrections: &'a Corrections,
-    lab: Lab,
+    options: ChoiceOptions<'a>,
     ownership: Ownership<'a>,
     /// For each submission, the students who made it or may have made it, with the instructor's
     /// corrections applied.
@@ -185,33 +217,49 @@ impl LedgerBuilder<'_> {
             _ => None,
         };
         let mut attempts = self.collect_attempts(student);
+        let ChoiceOptions { lab, rule, points } = self.options;
+        rule_out_uploads_without_solution(&mut attempts, lab);
         let account_override = self.apply_account_override(student, &mut attempts);
         let instructors_choice = find_instructors_choice(&mut attempts, account_override);
         let lateness_finder = LatenessFinder {
             data: self.data,
             corrections: self.corrections,
             student,
-            lab: self.lab,
+            lab,
             instructors_choice,
         };
         lateness_finder.set_lateness(&mut attempts, journal);
 
         let chooser = UploadChooser {
             student: &member.name,
-            lab: self.lab,
-            has_late_penalty: self.data.policy.has_late_penalty,
+            lab,
+            policy: self.data.policy,
+            // An excused student gets feedback, but has no grade that is worth comparing.
+            rule: if excused_by.is_some() {
+                Some(AttemptRule::Latest)
+            } else {
+                rule
+            },
+            points,
             instructors_choice,
             account_override,
         };
-        let (graded_index, mut question) = match chooser.choose(&mut attempts) {
-            Ok(graded_index) => (graded_index, None),
-            Err(question) => (None, Some(question)),
+        let extension_question =
+            check_autolab_has_no_extension(self.data, student, &corrections, &attempts);
+        let choice = extension_question.map_or_else(|| chooser.choose(&mut attempts), Err);
+        let (choice, mut question) = match choice {
+            Ok(choice) => (choice, None),
+            Err(question) => (Choice::default(), Some(question)),
         };
-        if let Some(index) = graded_index
-            && let Err(about_lateness) = chooser.check_lateness_is_known(&attempts[index])
-        {
-            attempts[index].decision = Decision::Undecided;
-            question = Some(about_lateness);
+        if let (Some(index), None) = (choice.graded, choice.untested) {
+            let graded = &attempts[index];
+            if let Err(about_lateness) = chooser.check_penalty_is_known(graded) {
+                attempts[index].decision = Decision::Undecided;
+                question = Some(about_lateness);
+            } else {
+                question =
+                    check_adjustment_is_current(&member.name, &corrections, &attempts, graded, lab);
+            }
         }
         let verdict = instructors_choice.and_then(|index| attempts[index].verdict.as_ref());
         let mut record = StudentRecord {
@@ -219,7 +267,9 @@ impl LedgerBuilder<'_> {
             emails: member.emails.clone(),
             instructors_choice_line: verdict.map(|verdict| verdict.line),
             attempts,
-            graded_index,
+            graded_index: choice.graded,
+            untested_index: choice.untested,
+            rule,
             question: question.filter(|_| excused_by.is_none()),
             excused_by,
             corrections,
@@ -285,6 +335,7 @@ impl LedgerBuilder<'_> {
         Attempt {
             upload_id: id,
             submission: submission.clone(),
+            lazy_contents: self.data.contents[id].clone(),
             file: submission.display_path(self.data.folder),
             claim: claim.clone(),
             possible_author_names: names.join(" or "),
@@ -458,6 +509,34 @@ impl LedgerBuilder<'_> {
         }
         format_notices(&notices)
     }
+}
+
+/// Returns the question for the whole class, if any student's grade depends on `--attempt`.
+///
+/// It also covers the students whose earlier attempts are still untested, because some answers make
+/// those tests unnecessary.
+fn ask_class_for_attempt_rule(records: &mut [StudentRecord]) -> Option<Question> {
+    let class_problem = |record: &StudentRecord| {
+        let question = record.question.as_ref().filter(|one| one.is_for_class)?;
+        Some(question.problem.clone())
+    };
+    let example = records.iter().find_map(class_problem)?;
+    for record in records.iter_mut() {
+        if let (Some(graded), Some(untested)) = (record.graded_index, record.untested_index)
+            && graded != untested
+            && record.rule.is_none()
+        {
+            let problem = "an earlier attempt may earn more".to_string();
+            record.question = Some(Question::about_attempt_rule(problem));
+            record.attempts[graded].decision = Decision::Undecided;
+            record.untested_index = None;
+        }
+    }
+    let count = records.iter().filter_map(class_problem).count();
+    Some(Question::about_attempt_rule(format!(
+        "a later attempt can lower a grade, which affects {count} of the students. For example, \
+         {example}"
+    )))
 }
 
 fn format_notices(notices: &BTreeMap<usize, Vec<String>>) -> Vec<String> {

@@ -59,7 +59,11 @@ pub fn reconcile_with_roster(
         }
         if let Some(time) = &time {
             let newest_run = own.iter().map(|&id| uploads[id].identity.first_run).max();
-            let new = RosterTimeRecord::new(time, journal.run, has_upload);
+            let attachments = own.iter().flat_map(|&id| &uploads[id].attachments);
+            let new = RosterTimeRecord {
+                attachments: Some(attachments.copied().collect()),
+                ..RosterTimeRecord::new(time, journal.run, has_upload)
+            };
             let as_of_run = record_roster_time(journal, &student.name, new, newest_run);
             roster_current_until_runs[index] = as_of_run.unwrap_or(0);
             lacks_upload |= has_upload && as_of_run.is_none();
@@ -109,8 +113,8 @@ fn read_upload_time(roster: &Roster, student: usize) -> Option<String> {
 /// the number of the last run for which that time was up to date. `newest_run` is the run in which
 /// the student's newest upload first appeared.
 ///
-/// Returns `None` if the roster's time has changed although no new upload has appeared. In that
-/// case, the student's last upload has not been downloaded.
+/// Returns `None` if the roster's time has changed although no new upload or attachment has
+/// appeared. In that case, the student's last upload has not been downloaded.
 fn record_roster_time(
     journal: &mut Journal,
     student: &str,
@@ -122,7 +126,7 @@ fn record_roster_time(
         if seen.time == new.time {
             return Some(seen.run);
         }
-        if newest_run.is_some_and(|run| run <= seen.run) {
+        if newest_run.is_some_and(|run| run <= seen.run) && !new.has_new_attachment(seen) {
             return None;
         }
     }

@@ -2,6 +2,7 @@
 
 use crate::import::discover::DiscoveredFiles;
 use crate::ledger::attempt::{Attempt, Decision};
+use crate::ledger::attempt_rule::AttemptRule;
 use crate::ledger::corrections::describe_correction_line;
 use crate::ledger::records::{Ledger, StudentRecord};
 use crate::model::lateness::{LatePolicy, Lateness, format_time};
@@ -97,9 +98,19 @@ fn describe_decision(record: &StudentRecord, attempt: &Attempt) -> (&'static str
         Decision::Counts | Decision::Undecided if is_excused => ("no", "excused"),
         Decision::Counts if record.instructors_choice_line.is_some() => ("yes", "chosen"),
         Decision::Counts if record.attempts.len() == 1 => ("yes", "only submission"),
-        Decision::Counts => ("yes", "newest accepted"),
+        Decision::Counts if record.is_comparing_attempts() => {
+            ("yes", "unless another attempt earns more")
+        }
+        Decision::Counts => match record.rule {
+            None | Some(AttemptRule::Latest) => ("yes", "newest accepted"),
+            Some(AttemptRule::OnTime) if !attempt.late_finding.lateness.is_late() => {
+                ("yes", "last on time")
+            }
+            Some(AttemptRule::OnTime | AttemptRule::Best) => ("yes", "most points"),
+        },
+        Decision::NoSolution => ("no", "no solution"),
         Decision::Superseded => ("no", "superseded"),
-        Decision::LateCommitWithSameSolution => ("no", "same solution as before"),
+        Decision::SameSolution => ("no", "same solution as before"),
         Decision::OtherAccountAssigned => ("no", "another file was assigned"),
         Decision::NotChosen => ("no", "another file was chosen"),
         Decision::Discarded => ("no", "discarded"),

@@ -103,6 +103,11 @@ pub fn is_same_number(a: &str, b: &str) -> bool {
 /// Normalizes a name for comparison, by keeping only its letters and digits. It drops accents,
 /// because course systems encode them in different ways or omit them.
 pub fn normalize_name(text: &str) -> String {
+    if text.is_ascii() {
+        return text
+            .replace(|c: char| !c.is_ascii_alphanumeric(), "")
+            .to_ascii_lowercase();
+    }
     text.nfkd()
         .filter(|c| c.is_alphanumeric())
         .flat_map(char::to_lowercase)

@@ -16,7 +16,7 @@ const LOCAL_TIME_FORMATS: [&str; 5] = [
     "%d.%m.%Y %H:%M",
 ];
 
-const SECONDS_PER_DAY: i64 = 24 * 60 * 60;
+pub const SECONDS_PER_DAY: i64 = 24 * 60 * 60;
 
 /// How late a submission is.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
@@ -35,11 +35,6 @@ impl Lateness {
     /// Returns whether the submission is known to be late.
     pub fn is_late(self) -> bool {
         matches!(self, Lateness::Days(1..) | Lateness::LateByUnknownDays)
-    }
-
-    /// Returns whether the late policy refuses the submission.
-    pub fn is_too_late(self) -> bool {
-        matches!(self, Lateness::Days(days) if days > grade::MAX_LATE_DAYS)
     }
 }
 
@@ -78,13 +73,50 @@ pub struct LatePolicy {
     /// The last second that is on time.
     pub deadline: Option<ZonedDateTime>,
     pub has_late_penalty: bool,
+    /// The percentage of its points that a submission loses for each day that it is late.
+    pub percent_per_day: f64,
+    /// A submission that is more than this many days late is not accepted.
+    pub max_days: u32,
+    /// How long after the deadline, and after the end of each later day, the next day starts.
+    pub grace: SignedDuration,
 }
 
 impl LatePolicy {
+    /// Returns how many days `time` is after `deadline`, allowing for the grace period.
+    pub fn days_late(&self, time: Timestamp, deadline: &ZonedDateTime) -> u32 {
+        days_late(time.checked_sub(self.grace).unwrap_or(time), deadline)
+    }
+
+    /// Returns whether this policy refuses a submission.
+    pub fn is_too_late(&self, lateness: Lateness) -> bool {
+        self.has_late_penalty && matches!(lateness, Lateness::Days(days) if days > self.max_days)
+    }
+
+    /// Returns the percentage of its points that a submission loses. If the days are unknown, this
+    /// is the least that it can lose.
+    pub fn penalty_percent(&self, lateness: Lateness) -> f64 {
+        match lateness {
+            _ if self.is_too_late(lateness) => 100.0,
+            Lateness::Days(days) if self.has_late_penalty => {
+                (self.percent_per_day * f64::from(days)).min(100.0)
+            }
+            _ => 0.0,
+        }
+    }
+
+    /// Returns the fraction of its points that a submission keeps, or the most that it can keep.
+    pub fn kept_fraction(&self, lateness: Lateness) -> f64 {
+        1.0 - self.penalty_percent(lateness) / 100.0
+    }
+
     /// Returns the deadline with the name of its zone.
     pub fn describe_deadline(&self) -> Option<String> {
         let zone = self.zone.iana_name().unwrap_or("this machine's zone");
-        Some(format!("{} ({zone})", format_time(self.deadline.as_ref()?)))
+        let mut text = format!("{} ({zone})", format_time(self.deadline.as_ref()?));
+        if !self.grace.is_zero() {
+            text += &format!(", with a grace period of {} min", self.grace.as_mins());
+        }
+        Some(text)
     }
 }
 

@@ -4,7 +4,8 @@
 //! so this module fixes both the algorithm and the encoding. Changing either would give a class a
 //! different seed, or make the grader discard its stored results.
 
-use grade::lab::{GradedTest, Lab};
+use grade::HiddenTests;
+use grade::lab::Lab;
 use handin::Solution;
 use handin::tar_writer::TarWriter;
 use siphasher::sip::SipHasher13;
@@ -91,23 +92,15 @@ pub fn hash_contents(contents: impl IntoIterator<Item = impl AsRef<[u8]>>) -> u6
     hasher.finish()
 }
 
-/// Hashes the source of the tests in `workspace`, and the selected `tests` with their points.
-/// Stored results are reused only while this hash stays the same.
-pub fn hash_graded_tests(workspace: &Path, tests: &[(&GradedTest, f64)]) -> u64 {
+/// Hashes the source of the tests in `workspace`, and that of the `hidden` tests.
+pub fn hash_test_sources(workspace: &Path, hidden: Option<&HiddenTests>) -> u64 {
     let mut hasher = StableHasher::new();
-    hasher.add_number(TEST_DIRS.len() as u64);
     for dir in TEST_DIRS {
-        let dir_hash = hash_dir(&workspace.join(dir)).ok();
-        hasher.add_number(dir_hash.is_some().into());
-        if let Some(dir_hash) = dir_hash {
-            hasher.add_number(dir_hash);
-        }
+        hasher.add_number(hash_dir(&workspace.join(dir)).unwrap_or_default());
     }
-    let entries: Vec<String> = tests
-        .iter()
-        .map(|(test, points)| format!("({}, {points:?})", encode_test(test)))
-        .collect();
-    hasher.add_text(&format!("[{}]", entries.join(", ")));
+    for (_, source) in hidden.iter().flat_map(|hidden| hidden.files()) {
+        hasher.add_text(source);
+    }
     hasher.finish()
 }
 
@@ -120,30 +113,10 @@ fn hash_dir(dir: &Path) -> io::Result<u64> {
     Ok(hasher.finish())
 }
 
-/// Encodes a test's settings for hashing. This does not use the test's `Debug` output, which
-/// changes whenever the type or one of its fields is renamed.
-fn encode_test(test: &GradedTest) -> String {
-    format!(
-        "Test {{ part: Lab{}, function: {:?}, problem: {:?}, points: {:?}, seconds: {:?}, \
-         limit: {:?}, is_extra_credit: {}, is_simulated: {}, is_long: {} }}",
-        test.part,
-        test.function,
-        test.problem,
-        test.points,
-        test.seconds,
-        test.limit,
-        test.is_extra_credit,
-        test.is_simulated,
-        test.is_long
-    )
-}
-
 /// Existing results folders depend on the expected values, so they must never change.
 #[cfg(test)]
 mod tests {
     use super::*;
-    use grade::lab::Part;
-    use std::time::Duration;
 
     fn solution_with_text(lab: Lab, text: &str) -> Option<Solution> {
         let files = lab.files().iter().map(|file| (file, text.to_string()));
@@ -161,24 +134,5 @@ mod tests {
             solution_with_text(Lab::Three, "fn f() {}\n"),
         ];
         assert_eq!(derive_first_seed(&solutions), 448_219);
-    }
-
-    #[test]
-    fn the_hash_of_the_graded_tests_is_pinned() {
-        let workspace = tempfile::tempdir().unwrap();
-        handin::write_atomically(&workspace.path().join("raft/tests/a.rs"), "// a\n").unwrap();
-        let test = GradedTest {
-            part: Part::Lab2A,
-            function: "test_initial_election_2a",
-            problem: "01 initial election",
-            points: 5.0,
-            seconds: 3.5,
-            limit: Duration::from_secs(120),
-            is_extra_credit: false,
-            is_simulated: true,
-            is_long: false,
-        };
-        let hash = hash_graded_tests(workspace.path(), &[(&test, 4.0), (&test, 2.5)]);
-        assert_eq!(hash, 1_181_099_402_925_197_712);
     }
 }

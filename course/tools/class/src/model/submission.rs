@@ -9,6 +9,7 @@ use grade::lab::Lab;
 use handin::Solution;
 use jiff::Timestamp;
 use std::path::{Path, PathBuf};
+use std::sync::{Arc, OnceLock};
 use std::{fs, io};
 
 /// The file in which Gradescope lists the authors of each submission.
@@ -46,10 +47,36 @@ pub struct Submission {
     pub is_inactive: bool,
     /// If the upload is known to exist but its files are not in the folder, a phrase that says why.
     pub missing_because: Option<String>,
+    /// If the upload is missing, what it contained when an earlier run saw it.
+    pub kept_contents: Contents,
+    /// In Moodle, a hash of each other file of the submission, such as a write-up.
+    pub attachments: Vec<u64>,
     /// If this is a placeholder for an upload that only the roster mentions, the index of the
     /// student who made it.
     pub placeholder_for_student: Option<usize>,
     pub identity: UploadIdentity,
+}
+
+/// What an upload contains.
+#[derive(Clone, Debug, PartialEq)]
+pub enum Contents {
+    Solution(Solution),
+    /// The grader would reject the upload, for example because it is a write-up or is damaged.
+    NoSolution,
+    /// The upload's files are missing or cannot be read.
+    Unknown,
+}
+
+/// The contents of an upload, which are read on first use. Reading a commit takes a git process.
+pub type LazyContents = Arc<OnceLock<Contents>>;
+
+impl Contents {
+    pub fn solution(&self) -> Option<&Solution> {
+        match self {
+            Contents::Solution(solution) => Some(solution),
+            Contents::NoSolution | Contents::Unknown => None,
+        }
+    }
 }
 
 /// Identifies an upload across runs of `grade folder`. Each results folder numbers its runs from 1.
@@ -96,6 +123,8 @@ impl Submission {
             section: String::new(),
             is_inactive: false,
             missing_because: None,
+            kept_contents: Contents::Unknown,
+            attachments: Vec::new(),
             placeholder_for_student: None,
             identity: UploadIdentity::default(),
         }
@@ -161,14 +190,24 @@ impl Submission {
         self.commit.as_ref().filter(|one| !one.is_checked_out)
     }
 
-    /// Reads the source code. Returns `None` if it is missing or the grader would reject it.
+    /// Reads the source code. Returns `None` if it is unknown or the grader would reject it.
     pub fn read_solution(&self, lab: Lab) -> Option<Solution> {
+        self.read_contents(lab).solution().cloned()
+    }
+
+    pub fn read_contents(&self, lab: Lab) -> Contents {
         if self.is_missing() {
-            return None;
+            return self.kept_contents.clone();
         }
-        match self.commit_to_extract() {
-            Some(commit) => commit.read_solution(lab).ok()?,
-            None => read_solution(&self.paths, lab),
+        let solution = match self.commit_to_extract() {
+            Some(commit) => commit.read_solution(lab),
+            None => grade::read_submission(&self.paths, lab)
+                .map(|submission| submission.ok().map(|submission| submission.solution)),
+        };
+        match solution {
+            Ok(Some(solution)) => Contents::Solution(solution),
+            Ok(None) => Contents::NoSolution,
+            Err(_) => Contents::Unknown,
         }
     }
 }

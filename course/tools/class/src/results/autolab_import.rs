@@ -14,11 +14,11 @@ use crate::ledger::attempt::Attempt;
 use crate::ledger::corrections::ClassData;
 use crate::ledger::records::{Ledger, StudentRecord};
 use crate::ledger::view::abbreviate_names;
-use crate::model::lateness::{Lateness, days_late};
+use crate::model::lateness::Lateness;
 use crate::tables::reader::{Row, Table};
 use crate::tables::writer::{escape_formula, to_csv};
 use anyhow::Result;
-use grade::{LATE_PENALTY_PERCENT_PER_DAY, Options};
+use grade::Options;
 use jiff::SignedDuration;
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -90,7 +90,8 @@ pub struct AutolabImport<'a> {
 /// applies.
 #[derive(Default)]
 struct ImportTable {
-    rows: Vec<Row>,
+    /// Each student's row, or `None` if there is nothing to import for the student.
+    rows: Vec<Option<Row>>,
     caveats: BTreeMap<ImportCaveat, Vec<String>>,
 }
 
@@ -132,17 +133,24 @@ impl<'a> AutolabImport<'a> {
         }))
     }
 
-    /// Returns the file, or `None` if there is nothing that Autolab could import.
-    pub fn to_csv(&self, ledger: &Ledger, grades: &[Grade]) -> Result<Option<Vec<u8>>> {
-        let table = Table {
-            rows: self.build_table(ledger, grades).rows,
-            separator: b',',
-            ..Table::default()
-        };
-        if table.rows.is_empty() || !self.problems.missing_from_assessment().is_empty() {
-            return Ok(None);
+    /// Returns each student's row of the file, or `None` if there is nothing that Autolab could
+    /// import for the student.
+    pub fn rows(&self, ledger: &Ledger, grades: &[Grade]) -> Vec<Option<Row>> {
+        if !self.problems.missing_from_assessment().is_empty() {
+            return vec![None; grades.len()];
         }
-        to_csv(&table).map(Some)
+        self.build_table(ledger, grades).rows
+    }
+
+    /// Returns the names of the students for whom importing the `rows` creates a submission.
+    pub fn find_students_without_submission(&self, rows: &[Option<Row>]) -> Vec<String> {
+        let mut names = Vec::new();
+        for (student, member) in self.data.class.members.iter().enumerate() {
+            if rows[student].is_some() && self.export.is_some_and(|e| !e.has_submission(student)) {
+                names.push(member.name.clone());
+            }
+        }
+        names
     }
 
     /// Returns the lines that tell the instructor where the import file is (`path`), and which
@@ -159,14 +167,14 @@ impl<'a> AutolabImport<'a> {
         let sheet = self.build_table(ledger, grades);
         let mut heading = "There is no file for Autolab, because it would be empty.".to_string();
         let mut notes = Vec::new();
-        if !sheet.rows.is_empty() {
+        if sheet.rows.iter().any(Option::is_some) {
             heading = format!("For Autolab's \"Bulk import grades\": {}", path.display());
             notes = self.problems.describe();
             notes.push("It has unscaled points, to which Autolab applies its late penalty.".into());
             if self.data.policy.has_late_penalty {
                 notes.push(format!(
-                    "It assumes the same deadline there, {LATE_PENALTY_PERCENT_PER_DAY}% a day, \
-                     and no grace days."
+                    "It assumes the same deadline there, {}% a day, and no grace days.",
+                    self.data.policy.percent_per_day
                 ));
             }
         }
@@ -185,7 +193,7 @@ impl<'a> AutolabImport<'a> {
         for (student, (record, grade)) in ledger.records.iter().zip(grades).enumerate() {
             let mut caveats = Vec::new();
             let row = self.build_row(student, record, grade, &mut caveats);
-            sheet.rows.extend(row);
+            sheet.rows.push(row);
             for caveat in caveats {
                 let names = sheet.caveats.entry(caveat).or_default();
                 names.push(record.name.clone());
@@ -291,7 +299,8 @@ impl<'a> AutolabImport<'a> {
                 matches!(lateness, Lateness::Days(_)) || record.corrections.extension.is_some();
             return is_corrected.then_some(ImportCaveat::LatenessCorrected);
         };
-        let days = days_late(time.timestamp, deadline);
+        let policy = self.data.policy;
+        let days = policy.days_late(time.timestamp, deadline);
         if lateness != Lateness::Days(days) {
             return Some(ImportCaveat::LatenessCorrected);
         }
@@ -300,7 +309,8 @@ impl<'a> AutolabImport<'a> {
         let shifted = time
             .timestamp
             .checked_add(SignedDuration::from_secs(seconds + 1));
-        (days_late(shifted.ok()?, deadline) != days).then_some(ImportCaveat::SubmittedInLastMinute)
+        (policy.days_late(shifted.ok()?, deadline) != days)
+            .then_some(ImportCaveat::SubmittedInLastMinute)
     }
 
     /// Returns the score to import for each graded problem.
@@ -321,7 +331,7 @@ impl<'a> AutolabImport<'a> {
         };
         let has_late_penalty = self.data.policy.has_late_penalty;
         let total = if has_late_penalty {
-            total_before_penalty(points, target.lateness())
+            total_before_penalty(points, target.lateness(), self.data.policy.percent_per_day)
         } else {
             Some(points)
         };
@@ -360,6 +370,15 @@ impl<'a> AutolabImport<'a> {
     }
 }
 
+/// Returns the file with these `rows`.
+pub fn rows_to_csv(rows: impl Iterator<Item = Row>) -> Result<Vec<u8>> {
+    to_csv(&Table {
+        rows: rows.collect(),
+        separator: b',',
+        ..Table::default()
+    })
+}
+
 /// Returns the email address that identifies a student in Autolab.
 fn find_email(record: &StudentRecord) -> Option<String> {
     // A file that the instructor assigned may come from another student's account.
@@ -377,14 +396,14 @@ fn find_email(record: &StudentRecord) -> Option<String> {
 
 /// Returns the sum that the imported scores must have, so that `points` remain after Autolab
 /// applies its late penalty. Returns `None` if the penalty is unknown or takes all points.
-fn total_before_penalty(points: f64, lateness: Lateness) -> Option<f64> {
+fn total_before_penalty(points: f64, lateness: Lateness, percent_per_day: f64) -> Option<f64> {
     if points == 0.0 {
         return Some(0.0);
     }
     let Lateness::Days(days) = lateness else {
         return None;
     };
-    let kept_percent = 100.0 - LATE_PENALTY_PERCENT_PER_DAY * f64::from(days);
+    let kept_percent = 100.0 - percent_per_day * f64::from(days);
     (kept_percent > 0.0).then(|| points * 100.0 / kept_percent)
 }
 

@@ -43,7 +43,7 @@ pub fn build_moodle_feedback_archive(
     ledger: &Ledger,
     roster: Option<&Roster>,
     grades: &[Grade],
-    logs: &[Option<String>],
+    logs: &[Option<&str>],
 ) -> Result<Option<MoodleFeedbackArchive>> {
     let mut attempts = ledger.records.iter().flat_map(|record| &record.attempts);
     if !attempts.any(|attempt| *attempt.submission.system == lms::MOODLE) {
@@ -53,7 +53,7 @@ pub fn build_moodle_feedback_archive(
     let mut missing_students = Vec::new();
     for (index, record) in ledger.records.iter().enumerate() {
         let grade = &grades[index];
-        let log = logs[index].as_deref();
+        let log = logs[index];
         let is_final = matches!(grade.status, Status::Graded | Status::Excused);
         let participant = roster.and_then(|roster| roster.moodle_participant(index));
         let Some(number) = participant.or_else(|| moodle_uploader_number(record)) else {

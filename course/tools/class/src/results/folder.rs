@@ -1,16 +1,11 @@
 //! The results folder, which holds the settings, the corrections and the stored test results.
 
-use crate::grading::test_runs::StoredTestResults;
 use crate::ledger::corrections_table::{CORRECTIONS_FILE, CorrectionsTable};
 use crate::ledger::journal::{JOURNAL_FILE, Journal};
-use crate::model::stable_hash;
-use crate::model::submission::{file_name, read_solution};
 use crate::results::edits;
 use crate::results::grade_history::{GradeHistory, HISTORY_FILE};
 use crate::settings::Settings;
 use anyhow::{Context, Result, bail, ensure};
-use grade::lab::Lab;
-use grade::{GradingResult, Options};
 use handin::{Solution, write_atomically};
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
@@ -25,20 +20,30 @@ pub const REPORT_FILE: &str = "report.html";
 pub const MOODLE_FEEDBACK_FILE: &str = "moodle-feedback.zip";
 const SETTINGS_FILE: &str = "grading-settings.json";
 
-/// The file that records how the stored test results were produced. Its three lines hold the
-/// grader's arguments, a hash of the tests, and the first seed. Early releases did not write the
-/// hash.
-const OPTIONS_FILE: &str = "options";
+/// The file with the grader's arguments in its first line, and the first seed in its last.
+pub const OPTIONS_FILE: &str = "options";
+
+/// The file with the names and the points that the tests had when the class was first graded.
+pub const RUBRIC_FILE: &str = "rubric.json";
+
+/// The file that describes the test results of a release up to 2466f7ce, if the folder has any.
+pub const LEGACY_RESULTS_FILE: &str = "earlier-results.json";
+
+/// The folder with the solution of every upload that a run has seen.
+pub const KEPT_UPLOADS_DIR: &str = "kept-uploads";
+
+/// The folder with the files to import into the course system.
+pub const IMPORTS_DIR: &str = "imports";
 
 /// The file in which earlier releases stored each `--is FILE=STUDENT` option. These now go into
 /// `corrections.csv`.
 const LEGACY_ASSIGNMENTS_FILE: &str = "is";
 
 /// The folder with each student's source files, for plagiarism checks.
-const SOURCES_DIR: &str = "sources";
+pub const SOURCES_DIR: &str = "sources";
 
 /// The folder with the grader's output for every solution that was tested.
-const TEST_RUNS_DIR: &str = "test-runs";
+pub const TEST_RUNS_DIR: &str = "test-runs";
 
 pub struct ResultsFolder {
     pub path: PathBuf,
@@ -55,6 +60,11 @@ impl ResultsFolder {
         let is_used =
             self.file_starts_with(OPTIONS_FILE, "[") || self.path.join(SETTINGS_FILE).exists();
         is_used && !self.path.join(JOURNAL_FILE).exists()
+    }
+
+    /// Returns whether the folder was last graded by a release up to 2466f7ce.
+    pub fn has_grades_without_rubric(&self) -> bool {
+        self.file_starts_with(OPTIONS_FILE, "[") && !self.path.join(RUBRIC_FILE).exists()
     }
 
     pub fn read_journal(&self) -> Result<Journal> {
@@ -170,6 +180,9 @@ impl ResultsFolder {
                 HISTORY_FILE,
                 JOURNAL_FILE,
                 TEST_RUNS_DIR,
+                KEPT_UPLOADS_DIR,
+                IMPORTS_DIR,
+                RUBRIC_FILE,
             ];
             replaced.extend(names.map(String::from));
         }
@@ -194,75 +207,6 @@ impl ResultsFolder {
              or name a new folder.",
             self.path.display()
         )
-    }
-
-    /// Opens the stored test results that match the grader's `args`. It also saves those arguments
-    /// in the results folder for later runs.
-    ///
-    /// The whole class is tested with the same first seed. Unless the instructor sets that seed, it
-    /// is derived from all `solutions`, so machines that each grade a part of the class agree on
-    /// it.
-    pub fn open_stored_results(
-        &self,
-        args: &[OsString],
-        options: &Options,
-        solutions: &[Option<Solution>],
-    ) -> Result<StoredTestResults> {
-        let tests = options.selected_tests()?;
-        let tests_hash = stable_hash::hash_graded_tests(&options.workspace, &tests);
-        let tests_line = format!("lab {tests_hash}\n");
-        let args_line = format!("{args:?}\n");
-        let old = fs::read_to_string(self.path.join(OPTIONS_FILE)).unwrap_or_default();
-        let after_args = old.strip_prefix(&args_line);
-        let stored_seed = after_args.and_then(|rest| rest.lines().last()?.parse().ok());
-        let invalidation_reason = match after_args {
-            None => old.lines().next().map(|old_args| {
-                format!("the options after `--` changed from {old_args} to {args:?}")
-            }),
-            Some(rest) if rest.starts_with("lab ") && !rest.starts_with(&tests_line) => {
-                Some("the lab's tests or points changed".to_string())
-            }
-            Some(_) => None,
-        };
-        let is_seed_arg = |arg: &OsString| arg.to_string_lossy().starts_with("--first-seed");
-        let first_seed = match stored_seed {
-            Some(seed) => seed,
-            None if args.iter().any(is_seed_arg) => options.first_seed,
-            None => stable_hash::derive_first_seed(solutions),
-        };
-        let runs = StoredTestResults {
-            dir: self.path.join(TEST_RUNS_DIR),
-            configuration: format!("{args_line}{tests_line}{first_seed}\n"),
-            first_seed,
-            invalidation_reason,
-            uses_work_dir: options.work.is_some(),
-        };
-        if stored_seed.is_some() && runs.invalidation_reason.is_none() {
-            self.import_legacy_runs(&runs, options.part.lab())?;
-        }
-        // Otherwise a later run could mistake outdated results for those of the new options.
-        if runs.invalidation_reason.is_some() {
-            self.remove(SOURCES_DIR)?;
-        }
-        self.write_state(OPTIONS_FILE, &runs.configuration)?;
-        fs::create_dir_all(&runs.dir)?;
-        Ok(runs)
-    }
-
-    /// Copies the test results of an earlier release into `runs`. Those releases stored the
-    /// grader's output only in each student's feedback file.
-    fn import_legacy_runs(&self, runs: &StoredTestResults, lab: Lab) -> Result<()> {
-        let entries = fs::read_dir(self.path.join(SOURCES_DIR));
-        for sources in entries.into_iter().flatten().flatten() {
-            let feedback_name = feedback_file_name(&file_name(&sources.path()));
-            if let Ok(log) = fs::read_to_string(self.path.join(feedback_name))
-                && GradingResult::parse(&log).is_some()
-                && let Some(solution) = read_solution(&[sources.path()], lab)
-            {
-                runs.save_legacy_log(&solution, &log)?;
-            }
-        }
-        Ok(())
     }
 
     pub fn sources_dir(&self, student: &str) -> PathBuf {
@@ -292,7 +236,7 @@ impl ResultsFolder {
 
     /// Writes a file without backing up the previous version. This is for files that later runs
     /// read, such as the settings.
-    fn write_state(&self, name: &str, content: impl AsRef<[u8]>) -> Result<()> {
+    pub fn write_state(&self, name: &str, content: impl AsRef<[u8]>) -> Result<()> {
         write_atomically(&self.path.join(name), content)
     }
 
@@ -310,7 +254,8 @@ impl ResultsFolder {
         remove_if_present(&self.path.join(name))
     }
 
-    fn read(&self, name: &str) -> Result<Option<Vec<u8>>> {
+    /// Reads a file, or returns `None` if there is none.
+    pub fn read(&self, name: &str) -> Result<Option<Vec<u8>>> {
         let path = self.path.join(name);
         match fs::read(&path) {
             Ok(bytes) => Ok(Some(bytes)),

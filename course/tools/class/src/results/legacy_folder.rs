@@ -82,9 +82,11 @@ pub struct LegacyLedger<'a> {
 
 impl<'a> LegacyLedger<'a> {
     pub fn read(results: &'a ResultsFolder) -> Option<LegacyLedger<'a>> {
+        if !results.is_legacy_without_journal() {
+            return None;
+        }
         let rows = read_rows(results, LEDGER_FILE);
-        (results.is_legacy_without_journal() && !rows.is_empty())
-            .then_some(LegacyLedger { results, rows })
+        (!rows.is_empty()).then_some(LegacyLedger { results, rows })
     }
 
     /// Marks each of the `uploads` that this ledger lists as first seen in the previous run. `run`

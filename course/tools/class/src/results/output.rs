@@ -1,21 +1,24 @@
 //! Keeps the tables, the report and the feedback in the results folder up to date.
 
 use crate::grading::grades::{Grade, GradingScheme};
+use crate::grading::test_results::{TestResults, TestVersion};
 use crate::import::grade_book::{ExistingGrade, GradeBook};
 use crate::ledger::records::Ledger;
 use crate::ledger::view::abbreviate_names;
 use crate::model::lateness::LatePolicy;
-use crate::results::autolab_import::AutolabImport;
+use crate::results::autolab_import::{self, AutolabImport};
 use crate::results::feedback::{build_moodle_feedback_archive, feedback_text};
 use crate::results::folder::{
     AUTOLAB_FILE, GRADE_BOOK_FILE, MOODLE_FEEDBACK_FILE, REPORT_FILE, ResultsFolder, SCORES_FILE,
     WORKBOOK_FILE, feedback_file_name,
 };
+use crate::results::import_files::Import;
 use crate::results::report::{Report, ReportInput};
 use crate::results::score_export;
 use anyhow::Result;
 use handin::Solution;
 use jiff::ZonedDateTime;
+use std::collections::BTreeSet;
 
 /// Writes the output files, and holds the data from which they are derived.
 pub struct OutputWriter<'a> {
@@ -28,25 +31,36 @@ pub struct OutputWriter<'a> {
     pub policy: &'a LatePolicy,
     /// The assignment's name, such as "Lab 3A".
     pub assignment: String,
-    /// Each student's solution.
+    /// The solution of each student's attempt to test.
     pub solutions: &'a [Option<Solution>],
-    /// The grader's output for each student, if the tests have run.
-    pub logs: Vec<Option<String>>,
+    /// The results for each of the `solutions`, if the tests have run.
+    pub test_results: Vec<Option<TestResults>>,
+    /// For each student, a note if the solution resembles the provided Raft.
+    pub resemblances: Vec<Option<String>>,
 }
 
 impl OutputWriter<'_> {
     pub fn grade(&self, student: usize) -> Grade {
-        let log = self.logs[student].as_deref();
-        Grade::compute(&self.ledger.records[student], log, self.scheme)
+        let results = self.test_results[student].as_ref();
+        Grade::compute(&self.ledger.records[student], results, self.scheme)
+    }
+
+    /// Returns the part of a student's feedback that is about the tests.
+    fn test_feedback(&self, student: usize) -> Option<&str> {
+        let results = self.test_results[student].as_ref()?;
+        let is_comparing = self.ledger.records[student].is_comparing_attempts();
+        (!is_comparing || results.scores.is_none()).then_some(&results.text)
     }
 
     pub fn grades(&self) -> Vec<Grade> {
-        (0..self.logs.len()).map(|i| self.grade(i)).collect()
+        (0..self.test_results.len())
+            .map(|i| self.grade(i))
+            .collect()
     }
 
     pub fn write_feedback(&self, student: usize) -> Result<()> {
         let record = &self.ledger.records[student];
-        let text = feedback_text(record, &self.grade(student), self.logs[student].as_deref());
+        let text = feedback_text(record, &self.grade(student), self.test_feedback(student));
         let name = feedback_file_name(&record.name);
         self.results.write_or_remove(&name, text)
     }
@@ -60,7 +74,10 @@ impl OutputWriter<'_> {
         results.write_output(SCORES_FILE, score_export::to_csv(&grades))?;
         results.write_output(WORKBOOK_FILE, score_export::to_workbook(&grades, &title)?)?;
         let autolab_csv = match &self.autolab {
-            Some(autolab) => autolab.to_csv(self.ledger, &grades)?,
+            Some(autolab) => {
+                let rows = autolab.rows(self.ledger, &grades).into_iter().flatten();
+                Some(autolab_import::rows_to_csv(rows)?).filter(|csv| !csv.is_empty())
+            }
             None => score_export::to_autolab_csv(&grades).map(String::into_bytes),
         };
         results.write_or_remove(AUTOLAB_FILE, autolab_csv)?;
@@ -74,6 +91,8 @@ impl OutputWriter<'_> {
             grades: &grades,
             ledger: self.ledger,
             solutions: self.solutions,
+            resemblances: &self.resemblances,
+            releases: self.describe_releases(),
             scheme: self.scheme,
             policy: self.policy,
             import_instructions: self.describe_import_file(),
@@ -84,6 +103,87 @@ impl OutputWriter<'_> {
         });
         results.write_output(REPORT_FILE, report.to_html())?;
         Ok(report)
+    }
+
+    /// Returns the names of the releases that made the test results.
+    fn describe_releases(&self) -> String {
+        let versions = self
+            .test_results
+            .iter()
+            .flatten()
+            .flat_map(|one| &one.versions);
+        let name = |version: &Option<TestVersion>| match version {
+            Some(version) => version.release.clone(),
+            None => "2466f7ce or earlier".to_string(),
+        };
+        let names: BTreeSet<String> = versions.map(name).collect();
+        Vec::from_iter(names).join(", ")
+    }
+
+    /// Returns lines for the instructor if some results were not made with the `current` tests.
+    pub fn describe_outdated_results(&self, current: &TestVersion) -> Vec<String> {
+        let is_outdated = |results: &&TestResults| {
+            let mut versions = results.versions.iter();
+            versions.any(|version| version.as_ref() != Some(current))
+        };
+        let count = self
+            .test_results
+            .iter()
+            .flatten()
+            .filter(is_outdated)
+            .count();
+        if count == 0 {
+            return Vec::new();
+        }
+        vec![
+            format!(
+                "Students whose results are from another release, or other tests or limits: {count}"
+            ),
+            format!(
+                "  These results still count. To test again with release {}, pass --retest.",
+                current.release
+            ),
+        ]
+    }
+
+    /// Writes the rows that changed to the next file to import. Returns a line for the instructor.
+    pub fn write_next_import(&self) -> Result<Option<String>> {
+        let grades = self.grades();
+        let names = self.ledger.records.iter().map(|one| one.name.as_str());
+        if let Some(autolab) = &self.autolab {
+            let rows = autolab.rows(self.ledger, &grades);
+            let values = rows.iter().map(|row| Some(row.as_ref()?.join(",")));
+            let import = Import {
+                file_name: AUTOLAB_FILE,
+                destination: "Autolab".to_string(),
+                values: names
+                    .zip(values)
+                    .map(|(name, v)| Some((name, v?)))
+                    .collect(),
+            };
+            return import.write_changes(self.results, |is_changed| {
+                let changed = rows.into_iter().zip(is_changed).filter(|(_, flag)| **flag);
+                autolab_import::rows_to_csv(changed.filter_map(|(row, _)| row))
+            });
+        }
+        let Some(book) = self.grade_book else {
+            return Ok(None);
+        };
+        let values = grades.iter().map(|one| Some(one.scaled_grade?.to_string()));
+        let import = Import {
+            file_name: GRADE_BOOK_FILE,
+            destination: book.column_name(&self.assignment),
+            values: names
+                .zip(values)
+                .map(|(name, v)| Some((name, v?)))
+                .collect(),
+        };
+        import.write_changes(self.results, |is_changed| {
+            let flagged = grades.iter().zip(is_changed);
+            let changed = flagged.map(|(grade, flag)| grade.scaled_grade.filter(|_| *flag));
+            let maximum = self.scheme.new_column_maximum;
+            book.to_partial_csv(&self.assignment, maximum, &Vec::from_iter(changed))
+        })
     }
 
     /// Returns a sentence that tells the instructor which file and column to import into the course
@@ -105,8 +205,10 @@ impl OutputWriter<'_> {
     /// Writes Moodle's feedback archive if the class uses Moodle. Returns notes for the instructor.
     pub fn write_moodle_feedback(&self) -> Result<Vec<String>> {
         let roster = self.grade_book.map(|book| book.roster);
+        let students = 0..self.test_results.len();
+        let logs: Vec<Option<&str>> = students.map(|i| self.test_feedback(i)).collect();
         let Some(archive) =
-            build_moodle_feedback_archive(self.ledger, roster, &self.grades(), &self.logs)?
+            build_moodle_feedback_archive(self.ledger, roster, &self.grades(), &logs)?
         else {
             return Ok(Vec::new());
         };

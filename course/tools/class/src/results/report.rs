@@ -7,11 +7,11 @@ use crate::ledger::attempt::Decision;
 use crate::ledger::corrections_table::CORRECTIONS_FILE;
 use crate::ledger::records::Ledger;
 use crate::ledger::view::abbreviate_names;
-use crate::model::lateness::LatePolicy;
+use crate::model::lateness::{LatePolicy, Lateness};
 use crate::results::folder::feedback_file_name;
 use crate::tables::reader::Row;
 use crate::tables::writer::to_aligned_text;
-use grade::{LATE_PENALTY_PERCENT_PER_DAY, MAX_LATE_DAYS, escape_html};
+use grade::escape_html;
 use handin::Solution;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
@@ -34,6 +34,10 @@ pub struct ReportInput<'a> {
     pub grades: &'a [Grade],
     pub ledger: &'a Ledger,
     pub solutions: &'a [Option<Solution>],
+    /// For each student, a note if the solution resembles the provided Raft.
+    pub resemblances: &'a [Option<String>],
+    /// The names of the releases that made the test results.
+    pub releases: String,
     pub scheme: &'a GradingScheme,
     pub policy: &'a LatePolicy,
     /// A sentence that says which file and column to import into the course system.
@@ -92,7 +96,7 @@ impl Report {
         let mut sections = vec![
             open_questions(ledger),
             ignored_edits_section(input),
-            needs_review_section(grades),
+            needs_review_section(grades, input.resemblances),
             overview_section(input, &summary),
             score_distribution(&points, scheme),
             common_failures(grades),
@@ -223,10 +227,13 @@ fn overview_section(input: &ReportInput<'_>, summary: &str) -> Section {
         "None was given with --due, so only the course system's marks show lateness.".to_string()
     });
     let penalty = if policy.has_late_penalty {
-        format!(
-            "{LATE_PENALTY_PERCENT_PER_DAY}% a day. A submission that is more than \
-             {MAX_LATE_DAYS} days late is not accepted."
-        )
+        match Lateness::Days(policy.max_days) {
+            Lateness::ON_TIME => "A late submission is not accepted.".to_string(),
+            limit => format!(
+                "{}% a day. A submission that is more than {limit} is not accepted.",
+                policy.percent_per_day
+            ),
+        }
     } else {
         "None, because the run had no --late-rule.".to_string()
     };
@@ -241,6 +248,7 @@ fn overview_section(input: &ReportInput<'_>, summary: &str) -> Section {
     }
     let rows = [
         ("Results", summary.to_string()),
+        ("Release", input.releases.clone()),
         ("Deadline", deadline),
         ("Late penalty", penalty),
         ("Points", points),
@@ -370,11 +378,22 @@ fn grade_table(grades: &[Grade], scheme: &GradingScheme) -> Section {
     }
 }
 
-fn needs_review_section(grades: &[Grade]) -> Section {
+fn needs_review_section(grades: &[Grade], resemblances: &[Option<String>]) -> Section {
     let mut rows = Vec::new();
-    for grade in grades {
+    for (grade, resemblance) in grades.iter().zip(resemblances) {
         let grader_error = (grade.status == Status::GraderFailed).then(|| grade.reason.clone());
-        if let Some(reason) = grade.review_request().or(grader_error) {
+        // The grader has already rejected an unchanged copy, which does change the grade.
+        let was_built = grade
+            .test_results
+            .as_ref()
+            .is_some_and(|one| one.build.is_none());
+        let resemblance = resemblance.clone().filter(|_| was_built);
+        for reason in grade
+            .review_request()
+            .or(grader_error)
+            .into_iter()
+            .chain(resemblance)
+        {
             rows.push(vec![
                 Cell::StudentLink(grade.student.clone()),
                 Cell::Text(reason),

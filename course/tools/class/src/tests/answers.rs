@@ -11,7 +11,7 @@ fn class_with_two_versions() -> TestClass {
     let class = TestClass::new("Name,Email\nAnna Bell,a@x.edu\nBen Cole,b@x.edu\n");
     class.submit(FIRST_UPLOAD, 5);
     class.submit(SECOND_UPLOAD, 2);
-    class.after_listing(&[])
+    class.after_listing(&["--attempt", "latest"])
 }
 
 #[test]
@@ -102,7 +102,9 @@ fn days_late_stay_with_their_upload() {
         class.run(&[]).unwrap();
         assert_eq!(class.points(), ["", "9"]);
         class.append_correction(&[subject, ("days late", "4")]);
-        assert_contains(&class.run_expecting_question(&[]), "deleted or replaced");
+        // The new upload is now too late, so the kept copy of the one that it replaced counts.
+        class.run(&[]).unwrap();
+        assert_eq!(class.points(), ["", "5"]);
     }
 }
 

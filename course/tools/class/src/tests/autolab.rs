@@ -308,3 +308,36 @@ fn autolab_counts_the_same_days_late_except_in_one_second_of_each_day() {
         );
     }
 }
+
+#[test]
+fn a_score_that_shows_an_extension_is_not_overwritten() {
+    let row = |login, days: i64, total| {
+        let time = export_time(days * DAY - HOUR);
+        format!("{time},{login}@x.edu,{total},5.0,5.0,{login},Doe,A,1\n")
+    };
+    let rows = row("a", 5, "10.0") + &row("b", 2, "8.0");
+    let class = TestClass::new(&(export_header(&PROBLEMS) + &rows));
+    submit(&class, "a", 1, [5.0, 5.0]);
+    submit(&class, "b", 1, [5.0, 5.0]);
+    let output = class.run_expecting_question(&LATE_RULE_ARGS);
+    assert_contains(&output, "suggests an extension");
+    assert_eq!(class.read_result("autolab.csv"), "b@x.edu,5,5\n");
+    write_corrections(&class, "a,,,5\n");
+    class.run(&[]).unwrap();
+    assert_eq!(class.points(), ["10", "8"]);
+    assert_eq!(class.read_result("imports/2-autolab.csv"), "a@x.edu,5,5\n");
+}
+
+#[test]
+fn the_empty_submission_that_an_import_created_raises_no_question() {
+    for (seconds, is_ours) in [(0, true), (-59, true), (-30, false), (HOUR, false)] {
+        let (_, class) = create_assessment_and_class(&PROBLEMS, &[("a", Some(0)), ("b", None)]);
+        submit(&class, "a", 1, [5.0, 5.0]);
+        write_corrections(&class, "b,0\n");
+        class.run(&LATE_RULE_ARGS).unwrap();
+        let students = [("a", Some(0)), ("b", Some(seconds))];
+        let (_, later) = create_assessment_and_class(&PROBLEMS, &students);
+        std::fs::copy(later.path("roster.csv"), class.path("roster.csv")).unwrap();
+        assert_eq!(class.run(&[]).is_ok(), is_ours, "{seconds}");
+    }
+}

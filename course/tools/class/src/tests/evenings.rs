@@ -5,6 +5,10 @@
 //! student the true grade or ask about that student. Once the instructor has answered the
 //! questions, every grade must be the true one.
 //!
+//! The settled grades must then survive a rerun after an update of the lab, another student's
+//! upload, a repeated upload and a write-up. Importing the numbered files in order must give the
+//! same grades.
+//!
 //! `EVENINGS=10000` plays more of them, and `FIRST_EVENING=SEED` sets the first seed.
 
 mod downloads;
@@ -12,26 +16,37 @@ mod instructor;
 mod world;
 
 use super::TestClass;
+use crate::grading::test_results::Stage;
+use crate::ledger::attempt_rule::AttemptRule;
 use crate::model::lms::COURSE_SYSTEMS;
 use crate::results::folder::ResultsFolder;
-use clap::Parser;
+use crate::results::test_setup::TestSetup;
+use clap::{Parser, ValueEnum};
 use downloads::Downloader;
 use grade::Options;
 use grade::lab::Lab;
 use handin::Solution;
 use instructor::Instructor;
 use rand::rngs::SmallRng;
+use rand::seq::IndexedRandom;
 use rand::{RngExt, SeedableRng};
+use serde_json::{Map, json};
+use std::collections::BTreeMap;
 use std::ffi::OsString;
 use std::{env, fs, thread};
-use world::{DEADLINE, HOUR, Team};
+use world::{DEADLINE, HOUR, Person, Policy, Team, Upload, UploadKind};
 
-/// The number of grading sessions to simulate by default, which is five for each course system.
-const DEFAULT_SESSION_COUNT: u64 = 50;
+/// The points for the tests of Lab 2B, from which every total from 0 to 10 can be made.
+const TEST_POINTS: &str = "4,3,2,1,0,0,0";
+
+const FIRST_SEED: u64 = 7;
+
+/// The number of grading sessions to simulate by default, which is six for each course system.
+const DEFAULT_SESSION_COUNT: u64 = 60;
 
 /// How many times the simulated instructor may have to answer questions before every grade is
 /// settled.
-const MAX_ANSWER_ROUNDS: usize = 4;
+const MAX_ANSWER_ROUNDS: usize = 6;
 
 /// Counts the runs of `grade folder`, the grades that they gave, and the questions that they asked
 /// instead of giving a grade.
@@ -40,6 +55,8 @@ struct OutcomeCounts {
     runs: usize,
     grades: usize,
     questions: usize,
+    /// The grades that were checked to stay the same after the evening was settled.
+    unchanged_grades: usize,
 }
 
 /// One simulated grading session, in which an instructor downloads, corrects and grades a class.
@@ -48,6 +65,8 @@ struct GradingSession<'a> {
     class: TestClass,
     teams: Vec<Team>,
     counts: &'a mut OutcomeCounts,
+    /// The options after `--`.
+    grader_args: Vec<String>,
     /// The output of all runs, for a failure message.
     transcript: String,
 }
@@ -68,23 +87,47 @@ impl GradingSession<'_> {
     fn simulate(seed: u64, counts: &mut OutcomeCounts) {
         let mut rng = SmallRng::seed_from_u64(seed);
         let system = &COURSE_SYSTEMS[seed as usize % COURSE_SYSTEMS.len()];
+        let class = TestClass::new("");
+        let workspace = class.path("").display().to_string();
+        let grader_args = [
+            "--part",
+            "2B",
+            "--points",
+            TEST_POINTS,
+            "--workspace",
+            &workspace,
+        ];
         let mut session = GradingSession {
             seed,
-            class: TestClass::new(""),
+            grader_args: grader_args.map(str::to_string).into(),
+            class,
             teams: Team::invent_class(system, &mut rng),
             counts,
             transcript: String::new(),
         };
+        let policy = Policy {
+            percent_per_day: *[10, 10, 5, 40].choose(&mut rng).unwrap(),
+            max_days: *[3, 3, 0, 5].choose(&mut rng).unwrap(),
+            rule: AttemptRule::value_variants()
+                .get(rng.random_range(0..6))
+                .copied(),
+        };
+        for team in &mut session.teams {
+            team.policy = policy;
+        }
         let downloads = Downloader::new(system, &mut rng);
         let mut instructor = Instructor::new(rng.random(), downloads.hides_upload_order());
 
         let first_time = rng.random_range(0..120) * HOUR;
         downloads.fetch_files(&session.class, &mut session.teams, first_time);
         downloads.fetch_roster(&session.class, &mut session.teams, first_time);
-        let mut args = vec!["--roster", "@roster.csv", "--late-rule", "--list"];
+        let percent = policy.percent_per_day.to_string();
+        let days = policy.max_days.to_string();
+        let mut args = vec!["--roster", "@roster.csv", "--list"];
+        args.extend(["--late-percent", &percent, "--late-days", &days]);
         args.extend(["--due", DEADLINE, "--time-zone", "UTC"]);
         let (output, _) = session.run(&args);
-        session.store_test_results();
+        session.store_test_results(session.teams.iter().flat_map(|team| &team.uploads));
         if rng.random_bool(0.5) {
             instructor.answer(&session.class, &mut session.teams, &output);
             session.run(&["--list"]);
@@ -112,54 +155,162 @@ impl GradingSession<'_> {
             }
             instructor.write_corrections(&session.class, &mut session.teams);
         }
-        for _ in 0..=MAX_ANSWER_ROUNDS {
+        let is_settled = (0..=MAX_ANSWER_ROUNDS).any(|_| {
             let output = session.grade();
-            if !instructor.answer(&session.class, &mut session.teams, &output) {
-                return;
+            !instructor.answer(&session.class, &mut session.teams, &output)
+        });
+        assert!(is_settled, "the answers did not settle the questions");
+
+        session.check_update_changes_nothing();
+        let complete_until = if omission < 2 {
+            first_time
+        } else {
+            second_time
+        };
+        let times = [complete_until, second_time];
+        session.check_uploads_change_only_their_grade(&downloads, times, &mut rng);
+        session.check_imports();
+    }
+
+    /// Runs again with other tests, another release and an option that affects no student.
+    fn check_update_changes_nothing(&mut self) {
+        let before = self.class.points();
+        self.class.write("raft/tests/test_test.rs", "// changed");
+        self.class.write(".release", "newer");
+        self.grader_args.extend(["--broken".into(), "50".into()]);
+        let (output, has_succeeded) = self.run(&[]);
+        assert!(has_succeeded && !output.contains("To import: "));
+        assert_eq!(self.class.points(), before);
+        self.counts.unchanged_grades += before.len();
+    }
+
+    /// Lets some teams upload again after `now`, and checks the grades of all that sent nothing
+    /// new. The files and the roster were both downloaded at `complete_until`.
+    fn check_uploads_change_only_their_grade(
+        &mut self,
+        downloads: &Downloader,
+        [complete_until, now]: [i64; 2],
+        rng: &mut SmallRng,
+    ) {
+        let mut before = self.class.points().into_iter();
+        let mut expected = Vec::new();
+        for (number, team) in (950_000..).zip(&mut self.teams) {
+            team.uploads.retain(|upload| upload.time <= now);
+            let last = team.uploads.last();
+            let mut kinds = vec![None, Some(UploadKind::NewSolution)];
+            let can_count = |last: &&Upload| last.downloaded_as.is_some() && !last.is_discarded;
+            if let Some(last) = last.filter(can_count) {
+                kinds.push(Some(UploadKind::WriteUp));
+                kinds.extend(
+                    (!downloads.hides_repeats()).then_some(Some(UploadKind::Repeat(last.number))),
+                );
+            }
+            let kind = *kinds.choose(rng).unwrap();
+            let has_news = kind == Some(UploadKind::NewSolution)
+                || last.is_some_and(|last| last.time > complete_until);
+            for _ in &team.members {
+                expected.push(before.next().filter(|_| !has_news));
+            }
+            team.uploads.extend(kind.map(|kind| Upload {
+                number,
+                time: now + HOUR + 60,
+                points: rng.random_range(1..=10),
+                kind,
+                ..Upload::default()
+            }));
+        }
+        let uploads = self.teams.iter().flat_map(|team| &team.uploads);
+        self.store_test_results(uploads.filter(|upload| upload.time > now));
+        downloads.fetch_files(&self.class, &mut self.teams, now + 2 * HOUR);
+        downloads.fetch_roster(&self.class, &mut self.teams, now + 2 * HOUR);
+        self.run(&[]);
+        for (points, expected) in self.class.points().into_iter().zip(expected) {
+            if let Some(expected) = expected {
+                assert_eq!(points, expected);
+                self.counts.unchanged_grades += 1;
             }
         }
-        panic!("the answers did not settle the questions");
     }
 
-    fn grader_args(&self) -> Vec<String> {
-        let workspace = self.class.path("handins").with_file_name("");
-        let workspace = workspace.to_str().unwrap();
-        let args = [
-            "--part",
-            "2A",
-            "--first-seed",
-            "1",
-            "--workspace",
-            workspace,
-        ];
-        args.map(str::to_string).into()
+    /// Checks that importing the numbered files in order gives each student the current grade, and
+    /// that no file repeats a grade.
+    fn check_imports(&self) {
+        // The problems of the invented Autolab assessment are not those of the lab.
+        if fs::read_to_string(self.class.path("roster.csv"))
+            .unwrap()
+            .starts_with("Submission")
+        {
+            return;
+        }
+        let people: Vec<&Person> = self.teams.iter().flat_map(|team| &team.members).collect();
+        let mut grade_book = BTreeMap::new();
+        let names = (1..).map(|number| format!("imports/{number}-grades.csv"));
+        for name in names.take_while(|name| self.class.path("results").join(name).exists()) {
+            for row in self.class.rows(&name) {
+                let person = people
+                    .iter()
+                    .find(|one| row.contains(&one.email()))
+                    .unwrap();
+                let grade = row[grade_column(&row)].clone();
+                assert!(!grade.is_empty());
+                assert_ne!(grade_book.insert(person.id, grade.clone()), Some(grade));
+            }
+        }
+        for (person, points) in people.iter().zip(self.class.points()) {
+            assert!(points.is_empty() || grade_book[&person.id] == points);
+        }
     }
 
-    /// Stores a result for every upload, so that no run starts the grader.
-    fn store_test_results(&self) {
-        let args: Vec<OsString> = self.grader_args().iter().map(OsString::from).collect();
+    /// Stores a result for each of the `uploads`, so that no run starts the grader.
+    fn store_test_results<'u>(&self, uploads: impl Iterator<Item = &'u Upload>) {
+        let args: Vec<OsString> = self.grader_args.iter().map(OsString::from).collect();
         let options = Options::parse_from([OsString::new()].iter().chain(&args));
         let results = ResultsFolder {
             path: self.class.path("results"),
         };
-        let runs = results.open_stored_results(&args, &options, &[]).unwrap();
-        for upload in self.teams.iter().flat_map(|team| &team.uploads) {
+        let setup = TestSetup::new();
+        if !results.path.join("options").exists() {
+            setup.save(&results, &args, FIRST_SEED).unwrap();
+        }
+        let stored = setup.open_stored_results(&results, &options, FIRST_SEED, false);
+        let stored = stored.unwrap();
+        let stages = Stage::list(&options).unwrap();
+        for upload in uploads.filter(|upload| upload.kind == UploadKind::NewSolution) {
             let solution = Solution {
                 lab: Lab::Two,
                 files: vec![(&Lab::Two.files()[0], upload.source())],
             };
-            let log = format!("{{}}\n{{\"scores\":{{\"one\":{}}}}}\n", upload.points);
-            runs.save_log(&solution, &log).unwrap();
+            let mut remaining = f64::from(upload.points);
+            let mut outcomes = Map::new();
+            let mut scores = Map::new();
+            for (test, points) in options.selected_tests().unwrap() {
+                let has_passed = points <= remaining;
+                let score = if has_passed { points } else { 0.0 };
+                remaining -= score;
+                outcomes.insert(test.problem.into(), json!({"passed": has_passed}));
+                scores.insert(test.problem.into(), json!(score));
+            }
+            let log = format!(
+                "{}\n{}\n",
+                json!({"Tests": outcomes}),
+                json!({"scores": scores})
+            );
+            stored.add_run(&solution, &stages, log).unwrap();
         }
     }
 
     /// Returns the output of a run, and whether it succeeded.
     fn run(&mut self, args: &[&str]) -> (String, bool) {
-        let grader_args = self.grader_args();
-        let mut all = [&["--out", "@results"], args, &["--"]].concat();
-        all.extend(grader_args.iter().map(String::as_str));
+        let rule = self.teams[0]
+            .policy
+            .rule
+            .map(|rule| format!("--attempt={rule}"));
+        let mut all = [&["--out", "@results"], args].concat();
+        all.extend(rule.as_deref());
+        all.push("--");
+        all.extend(self.grader_args.iter().map(String::as_str));
         let (output, result) = self.class.run_capturing_output(&all);
-        self.transcript += &format!("$ {args:?}\n{output}{result:?}\n\n");
+        self.transcript += &format!("$ {args:?} {rule:?}\n{output}{result:?}\n\n");
         assert!(!output.contains("Building"), "a stored result was not used");
         if let Err(error) = &result {
             assert!(error.contains("Corrections needed"), "{error}");
@@ -172,26 +323,24 @@ impl GradingSession<'_> {
     fn grade(&mut self) -> String {
         let (output, has_succeeded) = self.run(&[]);
         let mut rows = self.class.rows("grades.csv").into_iter();
-        let mut scores = self.class.points().into_iter();
+        let mut scores = self.class.rows("scores.csv").into_iter();
         let mut has_questions = false;
         for team in &self.teams {
             for member in &team.members {
-                let points = scores.next().unwrap();
-                let row = rows
-                    .find(|row| row.concat().contains(&member.login))
-                    .unwrap();
-                assert_eq!(
-                    row[self.grade_column(&row)],
-                    points,
-                    "{member:?} in grades.csv"
-                );
-                if instructor::find_question(&output, member).is_some() {
+                let score_row = scores.next().unwrap();
+                let points = &score_row[1];
+                let row = rows.find(|row| row.contains(&member.email())).unwrap();
+                assert_eq!(row[grade_column(&row)], *points, "{member:?} in grades.csv");
+                if score_row.last().unwrap().starts_with("needs a correction") {
                     assert_eq!(points, "", "{member:?} has a question and a grade");
                     self.counts.questions += 1;
                     has_questions = true;
                 } else {
                     let truth = team.true_grade().map(|grade| grade.to_string());
-                    assert_eq!(points, truth.unwrap_or_default(), "{member:?}");
+                    assert_eq!(*points, truth.unwrap_or_default(), "{member:?}");
+                    let is_wrong =
+                        team.is_lowered_without_decision() || team.has_outdated_adjustment();
+                    assert!(team.is_excused || !is_wrong, "{member:?} needs a question");
                     self.counts.grades += 1;
                 }
             }
@@ -199,16 +348,11 @@ impl GradingSession<'_> {
         assert_eq!(has_succeeded, !has_questions);
         output
     }
+}
 
-    /// Returns the index of the grade in a `row` of the grade book. Moodle has a fixed column for
-    /// it, and other grade books get a new last column.
-    fn grade_column(&self, row: &[String]) -> usize {
-        if row[0].starts_with("Participant") {
-            downloads::MOODLE_GRADE_COLUMN
-        } else {
-            row.len() - 1
-        }
-    }
+/// Returns the index of the grade in a `row` of the grade book. In Moodle's, a time follows it.
+fn grade_column(row: &[String]) -> usize {
+    row.len() - 1 - usize::from(row[0].starts_with("Participant"))
 }
 
 #[test]

@@ -91,11 +91,11 @@ fn every_student_gets_a_distinct_file_name() {
 #[test]
 fn grades_go_into_the_column_that_the_system_expects() {
     let grades = [Some(7.5), None, Some(0.0)];
-    let expected = CANVAS_ROSTER
-        .replace("abell,A,,", "abell,A,7.5,")
-        .replace("abell2,B,,", "abell2,B,0,");
+    let expected = "Student,ID,SIS Login ID,Section,Lab 3 (77)\n    Points Possible,,,,60\n\
+                    \"Bell, Anna\",11,abell,A,7.5\n\"Ek, Zoë\",12,zek,A,7\n\
+                    \"Bell, Anna\",13,abell2,B,0\n\"Student, Test\",99,x,A,\n";
     assert_eq!(fill(CANVAS_ROSTER, Some("Lab 3"), &grades), expected);
-    let new_column = "Current Score,Lab 3A\n    Points Possible,,,,60,,60\n";
+    let new_column = "Section,Lab 3A\n    Points Possible,,,,60\n";
     assert_contains(&fill(CANVAS_ROSTER, None, &grades), new_column);
     assert_eq!(max_grade(CANVAS_ROSTER, Some("LAB 3")), Some(60.0));
     let roster = Roster::parse(CANVAS_ROSTER.as_bytes()).unwrap();
@@ -104,20 +104,24 @@ fn grades_go_into_the_column_that_the_system_expects() {
     }
 
     let by_hand = fill("\u{feff}Name;Grade\nAnna;12\n", None, &grades);
-    assert_eq!(by_hand, "\u{feff}Name;Grade;Lab 3A\nAnna;12;7.5\n");
+    assert_eq!(by_hand, "\u{feff}Name;Lab 3A\nAnna;7.5\n");
 
-    let brightspace = "OrgDefinedId,Lab 2 <Numeric MaxPoints:45>,End-of-Line Indicator\n#7,,#\n";
-    let expected = "Lab 3A Points Grade,End-of-Line Indicator\n#7,,7.5,#\n";
+    let brightspace = "OrgDefinedId,Last Name,Lab 2 <Numeric MaxPoints:45>,End-of-Line Indicator\n\
+                       #7,Bell,3,#\n";
+    let expected = "OrgDefinedId,Lab 3A Points Grade,End-of-Line Indicator\n#7,7.5,#\n";
     assert_contains(&fill(brightspace, None, &grades), expected);
     assert_eq!(max_grade(brightspace, Some("Lab 2")), Some(45.0));
     assert_eq!(max_grade(brightspace, None), None);
 
     let blackboard = "Last Name\tUsername\tLab 3 [Total Pts: 100 Score] |77\nBell\tabell\t\n";
-    assert_contains(&fill(blackboard, None, &grades), "Bell,abell,,7.5\n");
+    assert_contains(&fill(blackboard, None, &grades), "Bell,abell,7.5\n");
     assert_eq!(max_grade(blackboard, Some("Lab 3")), Some(100.0));
 
-    let moodle = "A,B,C,D,E\nTeilnehmer/in1,Anna Bell,Bewertet,\"60,00\",\"60,00\"\n";
-    assert_contains(&fill(moodle, None, &grades), "Bewertet,7.5,\"60,00\"");
+    let moodle = "A,B,C,D,E,F,G\nTeilnehmer/in1,Anna Bell,Bewertet,\"60,00\",\"60,00\",-,Gut\n";
+    assert_contains(
+        &fill(moodle, None, &grades),
+        "A,B,D,F\nTeilnehmer/in1,Anna Bell,7.5,-\n",
+    );
     assert_eq!(max_grade(moodle, None), Some(60.0));
     let urdu = "A,B,C,D,E,F\nشریک1,Anna Bell,Submitted,,60\u{6d4}00,-\n";
     assert_eq!(max_grade(urdu, None), Some(60.0));
@@ -140,7 +144,8 @@ fn full_marks_scale_to_the_maximum_and_extra_credit_comes_on_top() {
         }
         let args = ["--out", "@results", "--roster", "@roster.csv", option, "90"];
         class.run_exactly(&args).unwrap();
-        assert_eq!(class.column("grades.csv", 3), expected);
+        let column = if roster == moodle { 2 } else { 1 };
+        assert_eq!(class.column("grades.csv", column), expected);
     }
 }
 
@@ -207,4 +212,22 @@ fn a_groups_feedback_does_not_reveal_one_members_grade() {
     class.run(&[]).unwrap();
     let feedback = moodle_feedback(&class, 7);
     assert!(!feedback.contains("Grade:") && !feedback.contains("private"));
+}
+
+#[test]
+fn each_file_to_import_has_only_the_grades_that_changed() {
+    let class = TestClass::new(
+        "Student,ID,Section,Midterm (55),Lab 2A (77)\nPoints Possible,,,100,10\n\
+         anna,1,A,61,\nben,2,A,70,\ncara,3,A,80,\n",
+    );
+    class.submit("anna/raft.rs", 10);
+    class.submit("ben/raft.rs", 2);
+    class.run(&["--column", "Lab 2A"]).unwrap();
+    class.append_correction(&[("student", "ben"), ("adjustment", "3")]);
+    assert_contains(&class.run(&[]).unwrap(), "2-grades.csv (students: 1)");
+    assert_contains(&class.run(&[]).unwrap(), "Nothing new to import");
+    for (name, rows) in [("1", "anna,1,A,10\nben,2,A,2\n"), ("2", "ben,2,A,5\n")] {
+        let file = class.read_result(&format!("imports/{name}-grades.csv"));
+        assert_eq!(file, format!("Student,ID,Section,Lab 2A (77)\n{rows}"));
+    }
 }

@@ -137,3 +137,38 @@ fn a_deadline_lasts_to_the_end_of_its_minute_or_day() {
     }
     assert!(parse_deadline("tomorrow", &zone).is_none());
 }
+
+#[test]
+fn the_instructor_sets_the_percentage_the_last_day_and_a_grace_period() {
+    let policy = [
+        "--late-percent",
+        "25",
+        "--late-days",
+        "2",
+        "--grace-minutes",
+        "15",
+    ];
+    for (time, points) in [
+        ("02-00-14-59", "10"),
+        ("02-00-15-00", "7.5"),
+        ("04-00-14-59", "5"),
+        ("04-00-15-00", "0"),
+    ] {
+        let class = TestClass::new(TWO_STUDENT_ROSTER);
+        class.submit_to_blackboard("abell", &format!("2026-12-{time}"), 10);
+        class
+            .run(&[&LATE_RULE_ARGS[..2], &policy].concat())
+            .unwrap();
+        assert_eq!(class.points(), [points, ""], "{time}");
+    }
+    for (duration, days) in [
+        ("14 mins 3 secs", "0"),
+        ("16 mins", "1"),
+        ("1 day", "unknown"),
+    ] {
+        let status = format!("Submitted - {duration} late");
+        let roster = super::uploads::moodle_worksheet(&status, "2026-12-02 00:14");
+        let class = TestClass::with_files(&roster, &["Ben Cole_2_assignsubmission_file/a.tar"]);
+        assert_eq!(class.after_listing(&policy).days_late(), [days], "{status}");
+    }
+}

@@ -1,6 +1,9 @@
 //! Test results from releases that could blame a submission for a failure of the machine.
 
 use super::TestClass;
+use crate::grading::test_runs::stored_path;
+use crate::model::submission::read_solution;
+use grade::lab::Lab;
 use serde_json::{Value, json};
 use std::fs;
 
@@ -34,10 +37,12 @@ fn is_graded_again(log: &str, options: &[&str]) -> bool {
     let class = TestClass::new("");
     class.submit("anna/raft.rs", 7);
     let args = [&["--out", "@results", "--", "--part", "2A"], options].concat();
-    class.run_exactly(&args).unwrap();
-    let path = class.stored_logs().remove(0);
-    fs::remove_file(&path).unwrap();
-    fs::write(path.with_extension("txt"), log).unwrap();
+    let key = format!("{:?}\nlab 1\n4242\n", &args[3..]);
+    let solution = read_solution(&[class.path("handins/anna")], Lab::Two).unwrap();
+    let path = stored_path(&class.path("results/test-runs"), &key, &solution, "txt");
+    handin::write_atomically(&path, log).unwrap();
+    class.write("results/options", key);
+    class.write("results/grading-settings.json", "{}");
 
     let output = class.run_exactly(&args).unwrap();
     let is_graded_again = class.points() == ["7"];

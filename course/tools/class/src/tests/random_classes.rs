@@ -47,7 +47,7 @@ impl Person {
         } = self;
         let serial = attempt * 100_000 + number;
         let write_in = |entry: String, file: &str| {
-            class.submit(&format!("{entry}{file}"), 1);
+            class.submit_solution(&format!("{entry}{file}"), attempt);
             entry
         };
         let write = |path: String| write_in(path, "");

@@ -124,9 +124,11 @@ fn an_earlier_releases_results_and_assignments_survive() {
 }
 
 #[test]
-fn changed_tests_are_run_again_with_the_stored_seed() {
+fn changed_tests_are_run_again_on_request_with_the_stored_seed() {
     let class = class_from_earlier_release("lab 1\n");
     class.run(&[]).unwrap();
+    assert_eq!(class.points(), ["7", "7"]);
+    class.run(&["--retest"]).unwrap();
     assert_eq!(class.points(), ["2", "2"]);
     assert_contains(
         &class.grader_process_line("Anna Bell"),

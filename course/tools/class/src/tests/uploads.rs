@@ -165,7 +165,8 @@ fn an_archive_without_a_solution_does_not_replace_one() {
     let class = TestClass::new(TWO_STUDENT_ROSTER);
     class.submit_solution("coleben_2_100_a.tar", 7);
     class.submit("coleben_2_101_logs.zip", 1);
-    assert_contains(&class.run_expecting_question(&[]), "has no solution");
+    class.run(&[]).unwrap();
+    assert_eq!(class.points(), ["", "7"]);
 }
 
 #[test]

@@ -50,7 +50,11 @@ impl Assessment {
         let image = values("autograde_image: ").next();
         let image = image.context("the assessment names no image")?;
         context.run(cmd!(shell, "docker build -t {image} {folder}"))?;
-        let scores = values("max_score: ").map(str::parse::<f64>);
+        // A problem that earns extra credit has a maximum of 0, and names its points instead.
+        let extra_credit = values("description: 'Extra credit of ");
+        let extra_credit = extra_credit.map(|text| text.trim_end_matches(" points'"));
+        let scores = values("max_score: ").chain(extra_credit);
+        let scores = scores.map(str::parse::<f64>);
         let max_points = scores.sum::<Result<f64, _>>()?;
         ensure!(max_points > 0.0, "the assessment has no points");
         Ok(Assessment { folder, max_points })

@@ -8,6 +8,7 @@ use super::failure::BuildFailure;
 use super::supervise::{BuildStatus, run_build};
 use super::{Builder, GRADED_TEST_TARGET, rule_checks};
 use crate::console::{print_line, print_text};
+use crate::hidden_tests::{HiddenFeedback, HiddenTests};
 use crate::options::Clock;
 use crate::reaper;
 use crate::results::Reason;
@@ -38,6 +39,8 @@ const SIMULATED_SUBMISSION_RUSTC_FLAGS: &str = "-Copt-level=2 -Ccodegen-units=1 
 pub struct SubmissionBinaries {
     /// The binary with the graded tests.
     pub tests: PathBuf,
+    /// The binary with the hidden tests, once [`Builder::build_hidden_tests`] has built it.
+    pub hidden_tests: Option<PathBuf>,
     /// The binary that runs hunt trials, if `--hunt` was given.
     pub hunt: Option<PathBuf>,
     /// The binary that measures efficiency, if `--cost` was given.
@@ -80,6 +83,51 @@ impl Builder<'_> {
             }
             BuildOutcome::Failed(failure) => {
                 Err(report_machine_build_failure("the build failed", failure))
+            }
+        }
+    }
+
+    /// Builds the `hidden` tests against the submission from which `binaries` were just built.
+    ///
+    /// Their source enters the workspace copy only now, when the submission is known to read no
+    /// files at compile time. It is removed before any of the submission's code runs.
+    ///
+    /// # Errors
+    /// Any failure counts as the grader's, because students cannot compile these tests themselves.
+    pub fn build_hidden_tests(
+        &self,
+        hidden: &HiddenTests,
+        binaries: &mut SubmissionBinaries,
+        time_left: Duration,
+    ) -> Result<()> {
+        // The new binary will get the same path as the one with the lab's tests.
+        let hidden_binary = binaries.tests.clone();
+        binaries.tests.set_extension("lab");
+        fs::rename(&hidden_binary, &binaries.tests).context("cannot rename the test binary")?;
+
+        let sources_dir =
+            hidden.install(self.options.part.lab(), &self.work_dir.workspace_dir())?;
+        let deadline = Instant::now() + time_left;
+        let result = self.run_within_build_limit(self.submission_build_command()?, deadline);
+        fs::remove_dir_all(sources_dir).context("cannot remove the hidden tests")?;
+        let may_quote_source = self.options.hidden_feedback() == HiddenFeedback::Full;
+        match result? {
+            Ok(_) => {
+                binaries.hidden_tests = Some(hidden_binary);
+                Ok(())
+            }
+            Err(BuildFailure::Source(reason) | BuildFailure::ExceededTimeLimit(reason)) => {
+                if may_quote_source {
+                    print_text(&quote_output(&reason.output));
+                    bail!("the hidden tests do not compile with it (see above). Fix them.");
+                }
+                bail!(
+                    "the hidden tests do not compile with it. To see why, grade it with \
+                     --hidden-feedback full."
+                )
+            }
+            Err(BuildFailure::Machine { cause, .. }) => {
+                bail!("the hidden tests failed to build, because {cause}. Fix that, and regrade.")
             }
         }
     }
@@ -127,28 +175,7 @@ impl Builder<'_> {
     /// Writes `solution` into the workspace copy, builds it, and checks it for forbidden code.
     fn attempt_build(&self, solution: &Solution, deadline: Instant) -> Result<BuildOutcome> {
         solution.write_to(&self.work_dir.workspace_dir())?;
-        let package = solution.lab.package();
-        // Each of these packages has one binary, which has the same name.
-        let wants_hunt = self.options.hunt_duration().is_some();
-        let hunt_package = wants_hunt.then(|| format!("hunt-{package}"));
-        let cost_package = self.options.cost.then(|| format!("cost-{package}"));
-
-        let mut command = self.cargo.command(None)?;
-        command.args(["build", "--offline", "-p", package]).args([
-            "--test",
-            GRADED_TEST_TARGET,
-            "--message-format",
-            "json",
-        ]);
-        for name in hunt_package.iter().chain(&cost_package) {
-            command.args(["-p", name, "--bin", name]);
-        }
-        if let Some(name) = &hunt_package {
-            // The hunt's binary requires this feature.
-            command.args(["--features", &format!("{name}/races")]);
-        }
-        self.use_submission_wrapper(&mut command)?;
-
+        let command = self.submission_build_command()?;
         let messages = match self.run_within_build_limit(command, deadline)? {
             Ok(messages) => messages,
             Err(failure) => return Ok(BuildOutcome::Failed(failure)),
@@ -173,9 +200,51 @@ impl Builder<'_> {
         };
         Ok(BuildOutcome::Built(SubmissionBinaries {
             tests: find_binary(GRADED_TEST_TARGET)?,
-            hunt: hunt_package.as_deref().map(find_binary).transpose()?,
-            cost: cost_package.as_deref().map(find_binary).transpose()?,
+            hidden_tests: None,
+            hunt: self
+                .hunt_package()
+                .as_deref()
+                .map(find_binary)
+                .transpose()?,
+            cost: self
+                .cost_package()
+                .as_deref()
+                .map(find_binary)
+                .transpose()?,
         }))
+    }
+
+    /// Returns the cargo command that builds every binary which the options call for.
+    fn submission_build_command(&self) -> Result<Command> {
+        let package = self.options.part.lab().package();
+        let mut command = self.cargo.command(None)?;
+        command.args(["build", "--offline", "-p", package]).args([
+            "--test",
+            GRADED_TEST_TARGET,
+            "--message-format",
+            "json",
+        ]);
+        // Each of these packages has one binary, which has the same name.
+        for name in self.hunt_package().iter().chain(&self.cost_package()) {
+            command.args(["-p", name, "--bin", name]);
+        }
+        if let Some(name) = self.hunt_package() {
+            // The hunt's binary requires this feature.
+            command.args(["--features", &format!("{name}/races")]);
+        }
+        self.use_submission_wrapper(&mut command)?;
+        Ok(command)
+    }
+
+    fn hunt_package(&self) -> Option<String> {
+        let package = self.options.part.lab().package();
+        let wants_hunt = self.options.hunt_duration().is_some();
+        wants_hunt.then(|| format!("hunt-{package}"))
+    }
+
+    fn cost_package(&self) -> Option<String> {
+        let package = self.options.part.lab().package();
+        self.options.cost.then(|| format!("cost-{package}"))
     }
 
     /// Runs the cargo `command` within `--build-limit`, and returns cargo's JSON messages.

@@ -3,7 +3,8 @@
 use super::{GradingJob, MIN_TIME_TO_START_SIMULATION};
 use crate::console::{ensure_output_was_written, print_line, print_text};
 use crate::cpu_contention::ContentionMonitor;
-use crate::options::Clock;
+use crate::hidden_tests::{HiddenFeedback, is_hidden_test};
+use crate::options::{Clock, Options};
 use crate::pause_monitor::PauseMonitor;
 use crate::plan::{Inconclusive, NextAction, PlannedRun, RunPurpose, RunResult, next_action};
 use crate::report::reproduce;
@@ -17,6 +18,15 @@ use lab::GradedTest;
 use std::collections::VecDeque;
 use std::time::{Duration, Instant};
 
+/// What students see instead of the failure message of a hidden test.
+const WITHHELD_DETAILS_MESSAGE: &str = "this test is hidden, so its messages are not shown";
+
+/// The runners for the two binaries that have graded tests.
+pub(super) struct TestRunners<'a> {
+    pub lab_tests: TestRunner<'a>,
+    pub hidden_tests: Option<TestRunner<'a>>,
+}
+
 impl GradingJob {
     /// Performs all planned test runs, and records the results in the scoreboard.
     ///
@@ -24,13 +34,13 @@ impl GradingJob {
     /// are then simulated, because a busy machine could make them fail in real time.
     pub(super) fn run_tests(
         &self,
-        runner: &TestRunner<'_>,
+        runners: &TestRunners<'_>,
         build_contention: Option<String>,
     ) -> Result<()> {
         let mut queue = VecDeque::from(self.plan.clone());
         if self.options.time == Clock::Real && CAN_SIMULATE {
             let obstacle = build_contention
-                .or_else(|| runner.describe_low_thread_limit())
+                .or_else(|| runners.lab_tests.describe_low_thread_limit())
                 .or_else(|| self.describe_time_shortage(&queue));
             if let Some(obstacle) = obstacle {
                 print_line(&format!(
@@ -54,6 +64,10 @@ impl GradingJob {
             }
             let test = self.test_for_run(&run);
             let budget = self.time_budget_for(&run, &queue);
+            let runner = match &runners.hidden_tests {
+                Some(runner) if is_hidden_test(test) => runner,
+                _ => &runners.lab_tests,
+            };
             let result = self.execute_run(runner, &run, test, budget)?;
             let action = next_action(&run, test, result)
                 .with_context(|| format!("{:?} has no result", test.problem))?;
@@ -241,6 +255,7 @@ impl GradingJob {
                 runner.run_test(test.function, timeout, Some(seed))?;
             match result {
                 Ok(pass) => {
+                    let pass = withhold_hidden_notes(&self.options, test, pass);
                     print_notes_of_passed_run(&pass);
                     combined.stats = pass.stats;
                     combined.notes.extend(pass.notes);
@@ -273,7 +288,7 @@ impl GradingJob {
         output: &str,
     ) -> RunResult {
         print_line(&format!("FAILED with seed {seed}"));
-        let mut reason = failure_reason_with_test_output(failure, output);
+        let mut reason = explain_failure(&self.options, test, failure, output);
         print_text(&quote_failure(&reason.output));
         if let Some(cause) = runner.describe_machine_cause(failure, output, Clock::Simulated) {
             return RunResult::Inconclusive(Inconclusive::PossibleMachineFailure {
@@ -281,12 +296,15 @@ impl GradingJob {
                 cause,
             });
         }
-        let lab = self.options.part.lab();
-        print_text(&reproduce::failed_seed_instructions(
-            lab,
-            test.function,
-            seed,
-        ));
+        // Students cannot replay a test that they do not have.
+        if !is_hidden_test(test) {
+            let lab = self.options.part.lab();
+            print_text(&reproduce::failed_seed_instructions(
+                lab,
+                test.function,
+                seed,
+            ));
+        }
         // The class report skips this prefix when it groups similar failures.
         reason.text = format!("simulated with seed {seed}: {}", reason.text);
         RunResult::Failed(reason)
@@ -312,6 +330,7 @@ fn run_in_real_time(
     let pause = pause_monitor.finish();
     let failure = match result {
         Ok(pass) => {
+            let pass = withhold_hidden_notes(runner.options, test, pass);
             let seconds = pass.stats.map_or(0.0, |stats| stats.seconds);
             print_line(&format!("passed in {seconds:.1} s"));
             print_notes_of_passed_run(&pass);
@@ -323,7 +342,7 @@ fn run_in_real_time(
         .describe_machine_cause(&failure, &output, Clock::Real)
         .or(pause)
         .or_else(|| monitor.describe_contention());
-    let reason = failure_reason_with_test_output(&failure, &output);
+    let reason = explain_failure(runner.options, test, &failure, &output);
     print_line("FAILED");
     print_text(&quote_failure(&reason.output));
     Ok(match machine_problem {
@@ -333,6 +352,32 @@ fn run_in_real_time(
         }),
         None => RunResult::Failed(reason),
     })
+}
+
+/// Returns whether students may see what `test` printed.
+fn may_show_messages(options: &Options, test: &GradedTest) -> bool {
+    !is_hidden_test(test) || options.hidden_feedback() == HiddenFeedback::Full
+}
+
+/// Returns as much about a failure of `test` as students may see.
+fn explain_failure(
+    options: &Options,
+    test: &GradedTest,
+    failure: &TestFailure,
+    test_output: &str,
+) -> Reason {
+    if may_show_messages(options, test) {
+        failure_reason_with_test_output(failure, test_output)
+    } else {
+        Reason::from(WITHHELD_DETAILS_MESSAGE)
+    }
+}
+
+fn withhold_hidden_notes(options: &Options, test: &GradedTest, mut pass: PassedRun) -> PassedRun {
+    if !may_show_messages(options, test) {
+        pass.notes.clear();
+    }
+    pass
 }
 
 /// Converts `failure` to a [`Reason`], whose `output` is the test's output followed by the failure

@@ -1,6 +1,6 @@
 //! Parses a [`GradingResult`] from a grader's saved output, which any release may have written.
 
-use super::{GradingResult, REVIEW_MARKER, Reason, TestScore};
+use super::{GradingResult, HuntResult, REVIEW_MARKER, Reason, TestScore};
 use serde::Deserialize;
 use serde_json::Value;
 
@@ -8,7 +8,8 @@ impl GradingResult {
     /// Parses the two lines of JSON that end a grader's output. Returns `None` if there is no
     /// score.
     ///
-    /// This restores only the build failure and each test's name, score, status and reason.
+    /// This restores only the build failure, the hunt's bug, and each test's name, score, status
+    /// and reason.
     pub fn parse(output: &str) -> Option<GradingResult> {
         let mut lines_from_end = output
             .lines()
@@ -37,6 +38,10 @@ impl GradingResult {
         Some(GradingResult {
             build: stage_entries("Build").find_map(|(_, entry)| parse_reason(entry)),
             tests,
+            hunt: parse_reason(&feedback["Hunt"]["hunt"]).map(|bug| HuntResult {
+                bug: Some(bug),
+                ..HuntResult::default()
+            }),
             ..GradingResult::default()
         })
     }

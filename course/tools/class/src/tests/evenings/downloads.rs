@@ -1,6 +1,6 @@
 //! Renders a class as each course system exports it at a given time.
 
-use super::world::{DAY, DEADLINE_UNIX_SECONDS, HOUR, Person, Team, Upload};
+use super::world::{DAY, DEADLINE_UNIX_SECONDS, HOUR, Person, Team, Upload, UploadKind};
 use crate::model::lms::{self, CourseSystem};
 use crate::tests::{TestClass, create_git_history, pack_raft_source};
 use jiff::Timestamp;
@@ -8,8 +8,6 @@ use rand::RngExt;
 use rand::rngs::SmallRng;
 use serde_json::json;
 use std::fs;
-
-pub const MOODLE_GRADE_COLUMN: usize = 4;
 
 /// Simulates how an instructor downloads the submissions and the roster from one course system.
 pub struct Downloader {
@@ -35,6 +33,12 @@ impl Downloader {
     /// Returns whether the export can have several uploads of a student in an unknown order.
     pub fn hides_upload_order(&self) -> bool {
         *self.system == lms::MOODLE && self.has_all_attempts
+    }
+
+    /// Returns whether the export shows a repeated file only as a new time in the roster. That
+    /// looks the same as a download that lacks the student's last upload.
+    pub fn hides_repeats(&self) -> bool {
+        *self.system == lms::MOODLE && !self.has_all_attempts
     }
 
     pub fn fetch_files(&self, class: &TestClass, teams: &mut [Team], now: i64) {
@@ -64,6 +68,7 @@ impl Downloader {
                     for upload in &mut team.uploads {
                         upload.file.take_if(|other| *other == file);
                     }
+                    team.uploads[index].downloaded_as = Some(file.clone());
                     team.uploads[index].file = Some(file);
                     team.uploads[index].is_known_to_grader = true;
                 } else if [&lms::AUTOLAB, &lms::GRADESCOPE, &lms::SUBMITTY].contains(&self.system) {
@@ -113,12 +118,14 @@ impl Downloader {
         let number = upload.number;
         let version = index + 1;
         let is_late = upload.time > 0;
-        let (stem, extension, content) =
-            if self.has_loose_files && *self.system != lms::COLLECTED_BY_HAND {
-                ("raft", "rs", upload.source().into_bytes())
-            } else {
-                ("lab2-handin", "tar", pack_raft_source(&upload.source()))
-            };
+        let is_by_hand = *self.system == lms::COLLECTED_BY_HAND;
+        let (stem, extension, content) = if upload.kind == UploadKind::WriteUp {
+            ("write-up", "pdf", b"%PDF".to_vec())
+        } else if self.has_loose_files && !is_by_hand {
+            ("raft", "rs", upload.source().into_bytes())
+        } else {
+            ("lab2-handin", "tar", pack_raft_source(&upload.source()))
+        };
         let name = format!("{stem}.{extension}");
         let copy_name = |number: usize| format!("{stem} ({number}).{extension}");
         let write = |path: String| {
@@ -277,12 +284,17 @@ fn write_clone(class: &TestClass, team: &mut Team, count: usize, now: i64) {
     let mut commits = Vec::new();
     for (upload, source) in team.uploads.iter().zip(&sources) {
         let time = DEADLINE_UNIX_SECONDS + upload.time;
-        commits.push((&**login, time, "raft/src/raft.rs", &**source));
+        let path = match upload.kind {
+            UploadKind::WriteUp => "write-up.zip",
+            _ => "raft/src/raft.rs",
+        };
+        commits.push((&**login, time, path, &**source));
     }
     commits.push(("The TA", DEADLINE_UNIX_SECONDS + now, "FEEDBACK.md", "Good"));
     let hashes = create_git_history(&class.path("handins").join(&clone), &commits);
     for (upload, hash) in team.uploads[..count].iter_mut().zip(hashes) {
         upload.file = Some(format!("{clone}@{}", &hash[..8]));
+        upload.downloaded_as = upload.file.clone();
         upload.is_known_to_grader = true;
     }
 }

@@ -1,7 +1,9 @@
 //! An instructor who makes random decisions, writes them down, and answers questions truthfully.
 
-use super::world::{Person, Team};
+use super::world::{Person, Team, Upload};
+use crate::ledger::attempt_rule::AttemptRule;
 use crate::tests::{FILE_COLUMN, STUDENT_COLUMN, TestClass};
+use clap::ValueEnum;
 use rand::rngs::SmallRng;
 use rand::seq::IndexedRandom;
 use rand::{RngExt, SeedableRng};
@@ -63,7 +65,11 @@ impl Instructor {
         match (self.rng.random_range(0..12), index) {
             (0..=2, Some(index)) => {
                 // Making an upload later than it was could turn a choice into a contradiction.
-                let limit = if team.chosen == Some(index) { 4 } else { 6 };
+                let limit = if team.chosen == Some(index) {
+                    team.policy.max_days + 1
+                } else {
+                    6
+                };
                 let days = self.rng.random_range(0..limit);
                 team.uploads[index].days_late = Some(days);
                 let days = days.to_string();
@@ -108,7 +114,7 @@ impl Instructor {
             }
             (9..=10, _) => {
                 let points = self.rng.random_range(-3..4);
-                team.adjustment = Some(points);
+                team.adjust(points);
                 class.append_correction(&[student, ("adjustment", &points.to_string())]);
             }
             (11, _) => {
@@ -136,7 +142,13 @@ impl Instructor {
 
     /// Answers the questions in `output`. Returns whether there were any.
     pub fn answer(&mut self, class: &TestClass, teams: &mut [Team], output: &str) -> bool {
-        let mut has_answered = false;
+        let mut has_answered = output.contains("  The class: ");
+        if has_answered {
+            let rule = AttemptRule::value_variants().choose(&mut self.rng).copied();
+            for team in teams.iter_mut() {
+                team.policy.rule = rule;
+            }
+        }
         for team in teams {
             let mut members = team.members.iter();
             let Some(fix) = members.find_map(|person| find_question(output, person)) else {
@@ -150,13 +162,26 @@ impl Instructor {
                     // The ledger names a folder if it has only one upload.
                     let mut uploads = team.uploads.iter();
                     let is_named = |own: &String| own.starts_with(file);
-                    let upload = uploads.find(|one| one.file.as_ref().is_some_and(is_named));
+                    let is_present = |one: &&Upload| one.file.as_ref().is_some_and(is_named);
+                    let old_name = file.split("@replaced").next().unwrap();
+                    let is_gone = |one: &&Upload| {
+                        let name = one.downloaded_as.as_ref().filter(|_| one.file.is_none());
+                        name.is_some_and(|name| name.starts_with(old_name))
+                    };
+                    let upload = uploads.clone().find(is_present).or(uploads.find(is_gone));
                     let days = upload.unwrap().days_late().to_string();
                     class.append_correction(&[("file", file), ("days late", &days)]);
                 }
                 [name, "student", "extension"] => {
                     let days = team.extension_days.to_string();
                     class.append_correction(&[("student", name), ("extension", &days)]);
+                }
+                [_, "student", "adjustment"] => {
+                    let points = self.rng.random_range(0..2) * team.adjustment.unwrap();
+                    team.adjust(points);
+                    let names: Vec<String> = team.members.iter().map(Person::name).collect();
+                    let student = ("student", &*names.join(" + "));
+                    class.append_correction(&[student, ("adjustment", &points.to_string())]);
                 }
                 [_, "file", "counts"] => answer_which_upload_counts(class, team),
                 _ => panic!("unexpected question: {fix}"),

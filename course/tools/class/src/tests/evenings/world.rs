@@ -1,5 +1,6 @@
 //! An invented class, and its true grades. Nothing here uses the code under test.
 
+use crate::ledger::attempt_rule::AttemptRule;
 use crate::model::lms::{self, CourseSystem};
 use rand::RngExt;
 use rand::rngs::SmallRng;
@@ -38,14 +39,34 @@ impl Person {
     }
 }
 
+#[derive(Clone, Copy, Debug, Default, PartialEq)]
+pub enum UploadKind {
+    #[default]
+    NewSolution,
+    /// It has the same solution as the upload with this number.
+    Repeat(usize),
+    WriteUp,
+}
+
+/// The instructor's rules for the whole class.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Policy {
+    pub percent_per_day: u32,
+    pub max_days: u32,
+    pub rule: Option<AttemptRule>,
+}
+
 #[derive(Debug, Default)]
 pub struct Upload {
     /// A unique number for the upload. A team's later uploads have higher numbers.
     pub number: usize,
     pub time: i64,
     pub points: u32,
+    pub kind: UploadKind,
     /// The upload's name in the ledger, or `None` if its files are not in the submissions folder.
     pub file: Option<String>,
+    /// The name that the upload had when it was last in the folder, if it ever was.
+    pub downloaded_as: Option<String>,
     /// Whether any download has contained or mentioned the upload. Until then, the grader cannot
     /// know about it, so it does not affect the true grade.
     pub is_known_to_grader: bool,
@@ -56,7 +77,10 @@ pub struct Upload {
 
 impl Upload {
     pub fn source(&self) -> String {
-        format!("// upload {}\n", self.number)
+        match self.kind {
+            UploadKind::Repeat(number) => format!("// upload {number}\n"),
+            _ => format!("// upload {}\n", self.number),
+        }
     }
 
     /// Returns the days late before any extension.
@@ -75,7 +99,10 @@ pub struct Team {
     pub chosen: Option<usize>,
     pub extension_days: u32,
     pub adjustment: Option<i32>,
+    /// The uploads that the instructor knew of when making the adjustment.
+    pub known_when_adjusted: Vec<usize>,
     pub is_excused: bool,
+    pub policy: Policy,
 }
 
 impl Team {
@@ -130,22 +157,67 @@ impl Team {
     }
 
     pub fn is_accepted(&self, index: usize) -> bool {
-        self.days_late(index) <= 3
+        self.days_late(index) <= self.policy.max_days
+    }
+
+    pub fn adjust(&mut self, points: i32) {
+        self.adjustment = Some(points);
+        let indexes = 0..self.uploads.len();
+        let known = indexes.filter(|&i| self.uploads[i].is_known_to_grader);
+        self.known_when_adjusted = known.collect();
+    }
+
+    /// Returns an upload's points after the late penalty, in hundredths.
+    fn hundredths(&self, index: usize) -> u32 {
+        let penalty = self.policy.percent_per_day * self.days_late(index);
+        let kept_percent = 100_u32.saturating_sub(penalty) * u32::from(self.is_accepted(index));
+        self.uploads[index].points * kept_percent
     }
 
     /// Returns the upload that earns the points.
     pub fn counted(&self) -> Option<usize> {
-        let mut newest_first = self.candidates().into_iter().rev();
-        self.chosen.or(newest_first.find(|&i| self.is_accepted(i)))
+        let mut accepted = self.candidates();
+        accepted.retain(|&index| self.is_accepted(index));
+        let newest_first = accepted.into_iter().rev();
+        let best = newest_first.clone().max_by_key(|&i| self.hundredths(i));
+        self.chosen.or(match self.policy.rule {
+            None | Some(AttemptRule::Latest) => newest_first.clone().next(),
+            Some(AttemptRule::OnTime) => {
+                let mut on_time = newest_first.filter(|&i| self.days_late(i) == 0);
+                on_time.next().or(best)
+            }
+            Some(AttemptRule::Best) => best,
+        })
+    }
+
+    /// Returns whether a later upload lowers the grade although nobody decided that it should.
+    pub fn is_lowered_without_decision(&self) -> bool {
+        let Some(counted) = self.counted() else {
+            return false;
+        };
+        let is_better = |&index: &usize| {
+            self.uploads[index].downloaded_as.is_some()
+                && self.hundredths(index) > self.hundredths(counted)
+        };
+        self.policy.rule.is_none()
+            && self.chosen.is_none()
+            && self.candidates().iter().any(is_better)
+    }
+
+    /// Returns whether the adjustment was made for other uploads than the one that now counts.
+    pub fn has_outdated_adjustment(&self) -> bool {
+        let known = &self.known_when_adjusted;
+        self.adjustment.is_some_and(|points| points != 0)
+            && !known.is_empty()
+            && self.counted().is_some_and(|index| !known.contains(&index))
     }
 
     pub fn true_grade(&self) -> Option<f64> {
         if self.is_excused || self.candidates().is_empty() && self.adjustment.is_none() {
             return None;
         }
-        let counted = self.counted().filter(|&index| self.is_accepted(index));
-        let tenths = counted.map_or(0, |i| self.uploads[i].points * (10 - self.days_late(i)));
-        let tenths = tenths as i32 + 10 * self.adjustment.unwrap_or_default();
-        Some(f64::from(tenths.max(0)) / 10.0)
+        let hundredths = self.counted().map_or(0, |index| self.hundredths(index));
+        let hundredths = hundredths as i32 + 100 * self.adjustment.unwrap_or_default();
+        Some(f64::from(hundredths.max(0)) / 100.0)
     }
 }

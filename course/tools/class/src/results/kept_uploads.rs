@@ -1,0 +1,60 @@
+//! Keeps the solution of every upload that a run has seen.
+//!
+//! Many course systems export only a student's last upload. Without a copy, a later upload would
+//! make the earlier one impossible to grade or to compare with.
+
+use crate::model::submission::{Contents, LazyContents, Submission};
+use crate::results::folder::{KEPT_UPLOADS_DIR, ResultsFolder};
+use anyhow::Result;
+use grade::lab::Lab;
+use handin::{Solution, write_atomically};
+use std::fs;
+use std::path::PathBuf;
+
+/// Gives each missing upload the contents that an earlier run saved, if any.
+pub fn restore(results: &ResultsFolder, uploads: &mut [Submission], lab: Lab) {
+    for upload in uploads.iter_mut().filter(|upload| upload.is_missing()) {
+        upload.kept_contents = read(results, upload, lab).unwrap_or(Contents::Unknown);
+    }
+}
+
+/// Saves the `contents` of each new upload. Commits are left out, because their repository keeps
+/// them.
+pub fn save(
+    results: &ResultsFolder,
+    uploads: &[Submission],
+    contents: &[LazyContents],
+    lab: Lab,
+) -> Result<()> {
+    for (upload, contents) in uploads.iter().zip(contents) {
+        let path = kept_path(results, upload, lab);
+        let Some(path) = path.filter(|path| upload.commit.is_none() && !path.exists()) else {
+            continue;
+        };
+        let texts = match contents.get_or_init(|| upload.read_contents(lab)) {
+            Contents::Solution(solution) => solution.files.iter().map(|(_, text)| text).collect(),
+            Contents::NoSolution => Vec::new(),
+            Contents::Unknown => continue,
+        };
+        write_atomically(&path, serde_json::to_string(&texts)?)?;
+    }
+    Ok(())
+}
+
+fn read(results: &ResultsFolder, upload: &Submission, lab: Lab) -> Option<Contents> {
+    let bytes = fs::read(kept_path(results, upload, lab)?).ok()?;
+    let texts: Vec<String> = serde_json::from_slice(&bytes).ok()?;
+    if texts.is_empty() {
+        return Some(Contents::NoSolution);
+    }
+    let files = lab.files().iter().zip(texts).collect();
+    Some(Contents::Solution(Solution { lab, files }))
+}
+
+/// Returns the file that lists the texts of the upload's source files, in the lab's order.
+fn kept_path(results: &ResultsFolder, upload: &Submission, lab: Lab) -> Option<PathBuf> {
+    let fingerprint = upload.identity.fingerprint?;
+    let serial = upload.identity.serial;
+    let name = format!("lab{}-{serial}-{fingerprint:016x}.json", lab.number());
+    Some(results.path.join(KEPT_UPLOADS_DIR).join(name))
+}

@@ -1,0 +1,129 @@
+//! A later upload never lowers a grade unless someone decided that it should.
+
+use super::uploads::moodle_worksheet;
+use super::{LATE_RULE_ARGS, TWO_STUDENT_ROSTER, TestClass, assert_contains};
+use std::fs;
+
+const ON_TIME: &str = "2026-12-01-20-00-00";
+const ONE_DAY_LATE: &str = "2026-12-02-20-00-00";
+const TWO_DAYS_LATE: &str = "2026-12-03-20-00-00";
+
+fn test_count(class: &TestClass) -> usize {
+    class.stored_logs().len()
+}
+
+#[test]
+fn the_class_is_asked_once_which_attempt_counts() {
+    let class = TestClass::new(TWO_STUDENT_ROSTER);
+    for (time, annas, bens) in [
+        (ON_TIME, 6, 7),
+        (ONE_DAY_LATE, 10, 1),
+        (TWO_DAYS_LATE, 5, 2),
+    ] {
+        class.submit_to_blackboard("abell", time, annas);
+        class.submit_to_blackboard("bcole", time, bens);
+    }
+    let output = class.run_expecting_question(&LATE_RULE_ARGS);
+    assert_eq!(output.matches("--attempt best").count(), 1, "{output}");
+    assert_contains(&output, "which affects 2 of the students");
+    assert_eq!(class.points(), ["", ""]);
+    assert_eq!(test_count(&class), 4, "testing went on after the question");
+    for (rule, points) in [
+        ("latest", ["4", "1.6"]),
+        ("on-time", ["6", "7"]),
+        ("best", ["9", "7"]),
+    ] {
+        class.run(&["--attempt", rule]).unwrap();
+        assert_eq!(class.points(), points, "{rule}");
+    }
+}
+
+#[test]
+fn an_earlier_attempt_is_tested_only_if_it_could_earn_more() {
+    for (latest, expected_tests) in [(10, 1), (8, 2)] {
+        let class = TestClass::new(TWO_STUDENT_ROSTER);
+        class.submit_to_blackboard("abell", "2026-12-01-08-00-00", 3);
+        class.submit_to_blackboard("abell", ON_TIME, latest);
+        let output = class.run(&LATE_RULE_ARGS).unwrap();
+        assert_contains(&output, &format!("Anna Bell: {latest} points\n"));
+        assert_eq!(test_count(&class), expected_tests);
+    }
+}
+
+#[test]
+fn an_upload_that_canvas_replaced_with_a_write_up_or_a_copy_still_counts() {
+    for replacement in ["write-up.pdf", "raft-1.rs"] {
+        let class = TestClass::new(TWO_STUDENT_ROSTER);
+        class.submit("bellanna_1_100_raft.rs", 7);
+        let class = class.after_listing(&LATE_RULE_ARGS);
+        fs::remove_file(class.path("handins/bellanna_1_100_raft.rs")).unwrap();
+        class.submit(&format!("bellanna_LATE_1_101_{replacement}"), 7);
+        class.run(&[]).unwrap();
+        assert_eq!(class.points(), ["7", ""], "{replacement}");
+    }
+}
+
+#[test]
+fn a_late_write_up_in_moodle_does_not_make_the_code_late() {
+    let folder = "Ben Cole_2_assignsubmission_file";
+    for was_listed_before in [true, false] {
+        let class = TestClass::new(&moodle_worksheet("Submitted", "2026-12-01 20:00"));
+        class.submit(&format!("{folder}/raft.rs"), 10);
+        if was_listed_before {
+            class.run(&["--late-rule", "--list"]).unwrap();
+        }
+        class.submit(&format!("{folder}/write-up.pdf"), 1);
+        let worksheet = moodle_worksheet("Submitted - 5 mins late", "2026-12-02 00:05");
+        class.write("roster.csv", worksheet);
+        if was_listed_before {
+            class.run(&[]).unwrap();
+            assert_eq!(class.points(), ["10"]);
+        } else {
+            let output = class.run_expecting_question(&["--late-rule"]);
+            assert_contains(&output, "may be about another file");
+        }
+    }
+}
+
+#[test]
+fn an_adjustment_stays_with_the_solution_that_it_was_written_for() {
+    let class = TestClass::new(TWO_STUDENT_ROSTER);
+    class.submit_to_blackboard("abell", "2026-12-01-08-00-00", 0);
+    class.run(&LATE_RULE_ARGS).unwrap();
+    class.append_correction(&[("student", "abell"), ("adjustment", "5")]);
+    class.submit_to_blackboard("abell", ON_TIME, 0);
+    class.run(&[]).unwrap();
+    assert_eq!(class.points(), ["5", ""]);
+    class.submit_to_blackboard("abell", ONE_DAY_LATE, 10);
+    assert_contains(&class.run_expecting_question(&[]), "by +5, but ");
+    class.append_correction(&[("student", "abell"), ("adjustment", "0")]);
+    class.run(&[]).unwrap();
+    assert_eq!(class.points(), ["9", ""]);
+}
+
+#[test]
+fn a_changed_roster_and_a_file_by_email_leave_the_others_alone() {
+    let class = TestClass::new("Name,Login\nAnna Bell,abell\nBen Cole,bcole\nCara Dunn,cdunn\n");
+    class.submit("bellanna_1_100_raft.rs", 7);
+    let class = class.after_listing(&LATE_RULE_ARGS);
+    class.append_correction(&[("student", "Ben Cole"), ("extension", "2")]);
+    class.append_correction(&[("student", "Cara Dunn"), ("adjustment", "3")]);
+    class.write(
+        "roster.csv",
+        "Name,Login\nAnna Bell,abell\nCara Ortiz,cdunn\n",
+    );
+    class.submit_solution("x.tar", 1);
+    let output = class.run_expecting_question(&[]);
+    assert_contains(&output, "Ben Cole is no longer on the roster");
+    assert_contains(&output, "  x.tar: it matches no student");
+    assert_eq!(class.points(), ["7", "3"]);
+}
+
+#[test]
+fn a_login_identifies_a_student_who_goes_by_another_first_name() {
+    let class = TestClass::new("Name,Login\nAnnabel Bell,abell\nBenjamin T. Cole,bcole\n");
+    class.submit_to_blackboard("abell", ON_TIME, 7);
+    class.submit_to_blackboard("bcole", ON_TIME, 8);
+    class.run(&[]).unwrap();
+    assert_eq!(class.points(), ["7", "8"]);
+}

@@ -1,0 +1,202 @@
+//! A test's outcome is a stored fact, and points are arithmetic on top of it.
+
+use super::{TestClass, assert_contains};
+use grade::lab::Part;
+use serde_json::{Map, Value, json};
+use std::fs;
+
+const HIDDEN_PROBLEM: &str = "hidden secret";
+
+/// Makes the stub grader report these outcomes for `student`, with 5 points for a pass. In a run of
+/// the hidden test, it prints a secret and fails that test.
+fn submit_outcomes(class: &TestClass, student: &str, outcomes: &[(&str, bool)]) {
+    let to_log = |outcomes: &[(&str, bool)]| {
+        let mut tests = Map::new();
+        let mut scores = Map::new();
+        for &(name, has_passed) in outcomes {
+            tests.insert(name.into(), json!({"passed": has_passed}));
+            scores.insert(name.into(), json!(5 * u8::from(has_passed)));
+        }
+        format!(
+            "{}\n{}\n",
+            json!({"Tests": tests}),
+            json!({"scores": scores})
+        )
+    };
+    class.write(&format!("{student}.log"), to_log(outcomes));
+    let hidden_log = "the secret\n".to_string() + &to_log(&[(HIDDEN_PROBLEM, false)]);
+    class.write("hidden.log", hidden_log);
+    let script = format!(
+        "case \"$*\" in *--hidden-feedback=full*) log=hidden ;; *) log={student} ;; esac; \
+         echo \"$*\" >>\"$class/runs\"; cat \"$class/$log.log\"; exit"
+    );
+    class.submit_script(&format!("{student}/raft.rs"), &script);
+}
+
+fn outcomes_of_2a(passes: [bool; 2]) -> Vec<(&'static str, bool)> {
+    let names = Part::Lab2A.tests().iter().map(|test| test.problem);
+    names.zip(passes).collect()
+}
+
+/// Grades with the class's temporary folder as the lab's workspace, and returns the output.
+fn grade(class: &TestClass, args: &str, grader_args: &str) -> String {
+    let line = format!("--out @results {args} -- --workspace @. {grader_args}");
+    let args: Vec<&str> = line.split_whitespace().collect();
+    class.run_exactly(&args).unwrap()
+}
+
+/// Returns the arguments of each run of the stub grader so far.
+fn grader_runs(class: &TestClass) -> Vec<String> {
+    let runs = fs::read_to_string(class.path("runs")).unwrap();
+    runs.lines().map(String::from).collect()
+}
+
+#[test]
+fn new_points_are_applied_without_testing_again() {
+    let class = TestClass::new("");
+    submit_outcomes(&class, "anna", &outcomes_of_2a([true, false]));
+    let broken = json!({"Build": {"raft.rs": {"passed": false, "hint": "It does not compile"}}});
+    let starter = broken
+        .to_string()
+        .replace("It does not compile", "This is the unchanged starter code.");
+    for (student, feedback) in [("ben", broken.to_string()), ("cara", starter)] {
+        submit_outcomes(&class, student, &[]);
+        class.write(&format!("{student}.log"), feedback + "\n{\"scores\":{}}\n");
+    }
+    grade(&class, "", "--part 2A");
+    assert_eq!(class.points(), ["5", "0", "0"]);
+    grade(
+        &class,
+        "",
+        "--part 2A --points 7,1 --broken 50 --memory 1000",
+    );
+    assert_eq!(class.points(), ["7", "4", "0"]);
+    assert_contains(&class.read_result("anna.txt"), "These points count");
+    assert_eq!(grader_runs(&class).len(), 3);
+    grade(&class, "--retest", "--part 2A --memory 1000");
+    assert_eq!(grader_runs(&class).len(), 6, "the limit is new");
+}
+
+#[test]
+fn other_conditions_test_again_with_the_same_first_seed() {
+    let class = TestClass::new("");
+    submit_outcomes(&class, "anna", &outcomes_of_2a([true, true]));
+    grade(&class, "", "--part 2A");
+    let first_seed = class
+        .read_result("options")
+        .lines()
+        .last()
+        .unwrap()
+        .to_string();
+    submit_outcomes(&class, "ben", &outcomes_of_2a([true, true]));
+    assert_contains(&grade(&class, "", "--part 2A --runs 2"), "do not apply");
+    let runs = grader_runs(&class);
+    assert_eq!(runs.len(), 3);
+    assert_contains(&runs[2], &format!("--first-seed {first_seed} "));
+}
+
+#[test]
+fn an_update_is_tested_only_on_request() {
+    let class = TestClass::new("");
+    class.write(".release", "old\n");
+    submit_outcomes(&class, "anna", &outcomes_of_2a([true, true]));
+    grade(&class, "", "--part 2A");
+
+    class.write(".release", "new\n");
+    submit_outcomes(&class, "anna", &outcomes_of_2a([true, false]));
+    assert_contains(
+        &grade(&class, "", "--part 2A"),
+        "release new, pass --retest",
+    );
+    assert_eq!(class.points(), ["10"]);
+    assert_contains(&class.read_result("report.html"), "Release<td>old");
+    assert_contains(&grade(&class, "--retest", "--part 2A"), "anna: 10 -> 5");
+    // Repeating the command resumes, like any other.
+    assert!(!grade(&class, "--retest", "--part 2A").contains("pass --retest"));
+    assert_eq!(grader_runs(&class).len(), 2);
+}
+
+#[test]
+fn a_test_that_an_update_adds_counts_only_on_request() {
+    let tests = Part::Lab2C.tests().iter().chain(Part::Lab2C.extra_tests());
+    let outcomes: Vec<(&str, bool)> = tests.map(|test| (test.problem, true)).collect();
+    let class = TestClass::new("");
+    submit_outcomes(&class, "anna", &outcomes);
+    grade(&class, "", "--part 2C --extra 5");
+    // Pretend that the release which graded the class lacked one test.
+    let mut rubric: Vec<Value> = serde_json::from_str(&class.read_result("rubric.json")).unwrap();
+    rubric.retain(|row| row["function"] != "test_late_votes_extra");
+    class.write("results/rubric.json", json!(rubric).to_string());
+
+    let total = |missing_count: usize| (5 * (outcomes.len() - missing_count)).to_string();
+    grade(&class, "", "--part 2C --extra 5 --broken 10");
+    assert_eq!(class.points(), [total(1)]);
+    grade(&class, "--retest", "--part 2C --extra 5");
+    assert_eq!(class.points(), [total(0)]);
+}
+
+#[test]
+fn adding_a_hidden_test_runs_only_that_test_and_its_output_can_stay_secret() {
+    let class = TestClass::new("");
+    submit_outcomes(&class, "anna", &outcomes_of_2a([true, true]));
+    grade(&class, "", "--part 2A");
+    class.write("hidden/mine.rs", "pub fn test_secret_2a() {}");
+    for (feedback, is_shown) in [("result", false), ("full", true), ("result", false)] {
+        let args = format!("--part 2A --hidden @hidden --hidden-feedback {feedback}");
+        grade(&class, "", &args);
+        let text = class.read_result("anna.txt");
+        assert_contains(&text, "Tests: 10 of 15 points");
+        assert_eq!(text.contains("the secret"), is_shown, "{text}");
+    }
+    let runs = grader_runs(&class);
+    assert_eq!(runs.len(), 2);
+    assert_contains(
+        &runs[1],
+        "--skip=test_initial_election_2a,test_re_election_2a ",
+    );
+}
+
+#[test]
+fn a_build_that_fails_only_for_an_added_test_gives_no_grade() {
+    let class = TestClass::new("");
+    submit_outcomes(&class, "anna", &outcomes_of_2a([true, true]));
+    grade(&class, "", "--part 2A");
+    class.write("hidden/mine.rs", "pub fn test_secret_2a() {}");
+    let broken = json!({"Build": {"raft.rs": {"passed": false, "hint": "It took too long"}}});
+    class.write("hidden.log", format!("{broken}\n{{\"scores\":{{}}}}\n"));
+    let args = [
+        "--out", "@results", "--", "--part", "2A", "--hidden", "@hidden",
+    ];
+    assert_contains(&class.run_exactly(&args).unwrap_err(), "The grader failed");
+    assert_eq!(class.points(), [""]);
+}
+
+#[test]
+fn a_stored_bug_of_the_hunt_and_a_stored_failure_of_a_gate_cost_what_the_policy_says() {
+    let class = TestClass::new("");
+    submit_outcomes(&class, "anna", &[]);
+    let [regular, extra] = ["test_persist1_2c", "test_late_votes_extra"].map(|function| {
+        let mut tests = Part::Lab2C.tests().iter().chain(Part::Lab2C.extra_tests());
+        tests
+            .find(|test| test.function == function)
+            .unwrap()
+            .problem
+    });
+    let feedback = json!({
+        "Tests": {regular: {"passed": true}, extra: {"passed": false, "hint": "it failed"}},
+        "Hunt": {"hunt": {"passed": false, "hint": "an entry was lost"}},
+    });
+    let scores = json!({"scores": {regular: 5, extra: 0}});
+    class.write("anna.log", format!("{feedback}\n{scores}\n"));
+    for (policy, points) in [
+        ("--extra 1 --hunt 1", "5"),
+        ("--extra 1 --hunt 1 --hunt-points 2", "3"),
+        ("--extra 1", "5"),
+        ("--extra gate", "0"),
+    ] {
+        let args = format!("--part 2C --tests persist1,late_votes {policy}");
+        grade(&class, "", &args);
+        assert_eq!(class.points(), [points], "{policy}");
+    }
+    assert_eq!(grader_runs(&class).len(), 1);
+}
