@@ -3,7 +3,6 @@
 //! They are the functions called `test_NAME_PART` in the `.rs` files of one folder. Each file
 //! becomes a module of the lab's test binary, so it can use the same helpers as the lab's tests.
 
-use crate::build::GRADED_TEST_TARGET;
 use anyhow::{Context, Result, bail, ensure};
 use clap::ValueEnum;
 use handin::write_atomically;
@@ -138,9 +137,9 @@ impl HiddenTests {
         Ok(())
     }
 
-    /// Changes the test binary of `lab` in the `workspace` copy, so that it has the hidden tests
+    /// Changes the test `target` of `lab` in the `workspace` copy, so that it has the hidden tests
     /// instead of the lab's own. Returns the folder with their source files.
-    pub(crate) fn install(&self, lab: Lab, workspace: &Path) -> Result<PathBuf> {
+    pub(crate) fn install(&self, lab: Lab, target: &str, workspace: &Path) -> Result<PathBuf> {
         let tests_dir = workspace.join(lab.package()).join("tests");
         let hidden_dir = tests_dir.join("hidden");
         let mut declarations = String::new();
@@ -157,11 +156,11 @@ impl HiddenTests {
             }
         }
 
-        let main_path = tests_dir.join(format!("{GRADED_TEST_TARGET}.rs"));
+        let main_path = tests_dir.join(format!("{target}.rs"));
         let main = fs::read_to_string(&main_path)?;
         ensure!(
             main.contains(HARNESS_CALL),
-            "cannot add the hidden tests, because {GRADED_TEST_TARGET}.rs lacks `{HARNESS_CALL}`"
+            "cannot add the hidden tests, because {target}.rs lacks `{HARNESS_CALL}`"
         );
         let main = main.replace(HARNESS_CALL, "hidden::run_instead_of(");
         let module = format!(
