@@ -26,7 +26,7 @@ pub(crate) struct TestPolicy {
 
 impl ScoringPolicy {
     /// Returns `outcomes` with exactly this policy's tests, and with their points. A test without
-    /// an outcome counts as failed.
+    /// an outcome earns nothing, but a gate without one costs nothing.
     pub fn score(&self, outcomes: GradingResult) -> GradingResult {
         let mut result = outcomes;
         let mut tests = Vec::new();
@@ -40,7 +40,8 @@ impl ScoringPolicy {
                 None if outcome.has_passed => 1.0,
                 None => 0.0,
             };
-            has_failed_gate |= policy.is_gate && result.build.is_none() && !outcome.has_passed;
+            let has_failed = !outcome.has_passed && outcome.reason.is_some();
+            has_failed_gate |= policy.is_gate && has_failed;
             tests.push(TestScore {
                 name: policy.name.clone(),
                 worth: policy.points,
