@@ -4,22 +4,29 @@ The tests wait for conditions, with timeouts that only a hang can exceed, so tha
 busy machine.
 """
 import contextlib
+import fcntl
 import os
 import random
 import re
+import signal
 import socket
 import subprocess
 import tempfile
 import threading
 import time
 import unittest
+from collections.abc import Callable
+from pathlib import Path
+from typing import TypeVar
 
 HOST = "127.0.0.1"
 STORE_BINARY = "target/debug/store"
 TIMEOUT_SECONDS = 60
 
+T = TypeVar("T")
 
-def wait_until(condition, description):
+
+def wait_until(condition: Callable[[], T | None], description: str) -> T:
     """Returns the first true result of `condition()`."""
     deadline = time.monotonic() + TIMEOUT_SECONDS
     while not (result := condition()):
@@ -29,7 +36,7 @@ def wait_until(condition, description):
     return result
 
 
-def find_free_ports(count):
+def find_free_ports(count: int) -> int:
     """Returns the first of `count` consecutive free ports, below the ephemeral range."""
     while True:
         first = random.randrange(10_000, 30_000)
@@ -47,8 +54,8 @@ def encode(*words):
 class Client:
     """One connection. A reply is a bulk string's text, None, or a line such as "+OK"."""
 
-    def __init__(self, port):
-        self.socket = socket.create_connection((HOST, port), TIMEOUT_SECONDS)
+    def __init__(self, port: int, timeout_seconds: float = TIMEOUT_SECONDS) -> None:
+        self.socket = socket.create_connection((HOST, port), timeout_seconds)
         self.reader = self.socket.makefile("rb")
 
     def call(self, *words):
@@ -84,6 +91,7 @@ class Cluster:
 
     def __init__(self, folder, *options, port=None, environment=None):
         self.port = port or find_free_ports(5)
+        self.folder = folder
         self.output = ""
         self.process = subprocess.Popen(
             [STORE_BINARY, "--data", folder, "--port", str(self.port), *options],
@@ -107,7 +115,7 @@ class Cluster:
         except AssertionError as error:
             raise AssertionError(f"{error} in:\n{self.output}") from None
 
-    def wait_until_ready(self):
+    def wait_until_ready(self) -> None:
         self.expect("The store answers|No answer after")
         self.type("get unused", '^""$')
 
@@ -134,6 +142,20 @@ class Cluster:
         code = self.process.wait(TIMEOUT_SECONDS)
         self.collector.join()
         return code
+
+    def kill(self) -> None:
+        """Kills the program and its servers, and waits until they have released the folder."""
+        if self.process.poll() is None:
+            self.process.send_signal(signal.SIGSTOP)
+            for children in Path(f"/proc/{self.process.pid}/task").glob("*/children"):
+                with contextlib.suppress(FileNotFoundError, ProcessLookupError):
+                    for child in children.read_text().split():
+                        os.kill(int(child), signal.SIGKILL)
+            self.process.kill()
+        self.process.wait()
+        self.stop()
+        with contextlib.suppress(FileNotFoundError), open(f"{self.folder}/lock") as lock:
+            fcntl.flock(lock, fcntl.LOCK_EX)
 
     def stop(self):
         if self.process.poll() is None:

@@ -1,55 +1,45 @@
 """Tests damaged, foreign and old data folders. Run it with `course/check store/data`."""
 import shutil
-import struct
 import tarfile
 import unittest
+from collections.abc import Mapping
 from pathlib import Path
 
-from cluster import HOST, Cluster, StoreTest, find_free_ports, wait_until
+from cluster import wait_until
+from machines import MachineTest, is_synced, knows_all_members, read_files
 
 STORED = Path(__file__).parent.parent / "promises" / "stored"
 
+GREETING = {"greeting": "hello,world"}
 
-def is_synced(log: Path, text: bytes) -> bool:
-    """Whether the log contains the text, and its marker says that it is on the disk."""
-    _, _, synced_bytes = struct.unpack_from("<QQQ", log.with_suffix(".started").read_bytes())
-    return text in log.read_bytes()[:synced_bytes]
-
-
-def knows_all_members(folder: str, server: int) -> bool:
-    members = Path(folder, f"server-{server}.members")
-    return members.exists() and "null" not in members.read_text()
+# All keys and values in the stored folder of each release.
+STORED_VALUES = {
+    "5a1d6b8": GREETING,
+    "1b70bc3c": GREETING,
+    "2466f7ce": GREETING | {f"key-{number}": f"value-{number}" for number in range(50)},
+}
 
 
-class DataTests(StoreTest):
-    def setUp(self) -> None:
-        super().setUp()
-        self.port = find_free_ports(3)
-
-    def new_machines(self) -> list[str]:
-        """Returns three data folders that hold nothing but the same secret."""
-        folders = [self.new_folder() for _ in range(3)]
-        for folder in folders:
-            Path(folder, "secret").write_bytes(b"s" * 32)
-        return folders
-
-    def launch_machine(self, me: int, folder: str) -> Cluster:
-        peers = ",".join(f"{HOST}:{self.port + server}" for server in range(3))
-        return self.launch("--peers", peers, "--me", str(me), folder=folder, port=self.port)
-
-    def start_machines(self, folders: list[str]) -> list[Cluster]:
-        """Starts a server for each folder, and waits until all know each other."""
-        machines = [self.launch_machine(me, folder) for me, folder in enumerate(folders)]
-        for me, machine in enumerate(machines):
-            machine.wait_until_ready()
-            wait_until(lambda: knows_all_members(folders[me], me), "the members to meet")
-        return machines
-
+class DataTests(MachineTest):
     def unpack(self, release: str) -> str:
         folder = self.new_folder()
         with tarfile.open(STORED / f"store-data-{release}.tar.gz") as archive:
             archive.extractall(folder)
         return f"{folder}/store-data"
+
+    def unpack_onto_machines(self, release: str) -> list[str]:
+        source = self.unpack(release)
+        folders = self.new_machines()
+        for me, folder in enumerate(folders):
+            for file in Path(source).glob(f"server-{me}*"):
+                shutil.copy(file, folder)
+        return folders
+
+    def assert_all_servers_have(self, values: Mapping[str, str | None], port: int) -> None:
+        for server in range(3):
+            client = self.connect(port + server)
+            found = {key: client.call_until_available("GET", key) for key in values}
+            self.assertEqual(found, values)
 
     def test_a_damaged_server_stays_down_and_its_file_is_kept(self) -> None:
         cluster = self.start()
@@ -81,12 +71,14 @@ class DataTests(StoreTest):
         cluster.stop()
         shutil.copy(f"{other_folder}/server-1", self.folder)
         cluster = self.start()
-        cluster.expect("server 1 cannot join, because server . knew it with other data")
+        cluster.expect("server 1 cannot start: .*server-1 is not the file that")
         cluster.type("get x", '^"ours"$')
 
     def test_the_folder_of_a_whole_cluster_cannot_join_other_machines(self) -> None:
-        self.start().stop()
-        for folder in [self.folder, self.unpack("5a1d6b8"), self.unpack("1b70bc3c")]:
+        cluster = self.start()
+        wait_until(lambda: all(knows_all_members(self.folder, i) for i in range(3)), "the members")
+        cluster.stop()
+        for folder in [self.folder, *map(self.unpack, STORED_VALUES)]:
             machine = self.launch_machine(1, folder)
             self.assertEqual(machine.wait_for_exit(), 1)
             self.assertRegex(machine.output, "data of another cluster.*\n.*new folder with DATA")
@@ -117,25 +109,53 @@ class DataTests(StoreTest):
         machines[0].stop()
         self.assertEqual(self.connect(self.port + 2).call_until_available("GET", "x"), "new")
 
-    def test_a_machine_can_join_late(self) -> None:
+    def test_a_majority_of_empty_machines_is_no_cluster(self) -> None:
         folders = self.new_machines()
-        first = self.launch_machine(0, folders[0])
-        self.launch_machine(1, folders[1]).type("put x early", "^OK$")
-        self.launch_machine(2, folders[2]).wait_until_ready()
-        first.stop()
-        self.assertEqual(self.connect(self.port + 2).call_until_available("GET", "x"), "early")
+        machines = [self.launch_machine(me, folders[me]) for me in range(2)]
+        machines[0].expect(f"belongs to no cluster yet, and waits for .*:{self.port + 2}\\.")
+        self.assertRegex(self.connect(self.port).call("SET", "x", "early"), "^-CLUSTERDOWN")
+        # It has promised nothing yet, so it may still get another disk.
+        machines[1].stop()
+        self.start_machines([self.new_machines()[1], folders[2]], first=1)
+        self.assertEqual(self.connect(self.port).call_until_available("SET", "x", "late"), "+OK")
+
+    def test_swapped_folders_are_refused_unchanged(self) -> None:
+        folders = self.new_machines()
+        for machine in self.start_machines(folders):
+            machine.stop()
+        for me, owner in [(1, 2), (2, 1)]:
+            before = read_files(folders[owner])
+            machine = self.launch_machine(me, folders[owner])
+            self.assertEqual(machine.wait_for_exit(), 1)
+            self.assertRegex(machine.output, f"server {owner}, but ME is {me}.\n.*set ME={owner}")
+            self.assertTrue(read_files(folders[owner]) == before)
+
+    def test_an_interrupted_first_start_is_completed(self) -> None:
+        machine = self.launch_machine(0, self.folder)
+        wait_until(Path(self.folder, "server-0").exists, "the first file")
+        machine.kill()
+        self.assert_all_servers_have({"x": None}, self.start().port)
+
+    def test_the_folder_of_each_release_opens_whole(self) -> None:
+        for release, values in STORED_VALUES.items():
+            self.folder = self.unpack(release)
+            # The first run converts the files, and the second one reads the result.
+            for _ in range(2):
+                cluster = self.start("--lab", "3B")
+                self.assert_all_servers_have(values, cluster.port)
+                cluster.stop()
 
     def test_the_machines_of_an_earlier_release_keep_their_cluster(self) -> None:
-        for release in ["5a1d6b8", "1b70bc3c"]:
-            source = self.unpack(release)
-            folders = self.new_machines()
-            for me, folder in enumerate(folders):
-                for file in Path(source).glob(f"server-{me}*"):
-                    shutil.copy(file, folder)
-            machines = self.start_machines(folders)
-            machines[1].type("get greeting", '^"hello,world"$')
+        for release, values in STORED_VALUES.items():
+            machines = self.start_machines(self.unpack_onto_machines(release))
+            self.assert_all_servers_have(values, self.port)
             for machine in machines:
                 machine.stop()
+
+    def test_an_empty_machine_does_not_join_an_earlier_release(self) -> None:
+        old = self.launch_machine(2, self.unpack_onto_machines("1b70bc3c")[2])
+        self.launch_machine(1, self.new_machines()[1]).expect("server 1 cannot join")
+        self.assertNotIn("cannot join", old.output)
 
 
 if __name__ == "__main__":

@@ -2,9 +2,11 @@
 //!
 //! The [`supervisor`] starts one `store-server` process for each server, and injects faults. Under
 //! `make serve`, the user chooses the faults at a prompt ([`serve`]). Under `make storm`, they are
-//! random, and the clients' history is checked ([`storm`]).
+//! random, and the clients' history is checked ([`storm`]). [`backup`] has `make backup` and
+//! `make restore`.
 #![forbid(unsafe_code)]
 
+mod backup;
 #[path = "../../../../kvraft/tests/clerk.rs"]
 mod clerk;
 mod network;
@@ -67,6 +69,12 @@ struct Options {
     /// Inject random faults for this many seconds, and check the clients' history
     #[arg(long, value_parser = value_parser!(u64).range(1..3600))]
     storm: Option<u64>,
+    /// Write a backup of the running store to this new file
+    #[arg(long, conflicts_with_all = ["storm", "restore"])]
+    backup: Option<PathBuf>,
+    /// Create the data of a new cluster from this backup
+    #[arg(long, conflicts_with = "storm")]
+    restore: Option<PathBuf>,
 }
 
 impl Options {
@@ -137,8 +145,17 @@ fn main() {
 
 fn run(options: &Options) -> Result<()> {
     let config = options.cluster_config()?;
+    if let Some(file) = &options.backup {
+        return backup::take(&config, file);
+    }
+    if let Some(file) = &options.restore {
+        return backup::restore(&config, file);
+    }
+    let server_count = config.addresses.len();
     if options.storm.is_some() {
-        storm::check_no_user_data_is_deleted(&config.folder, config.addresses.len())?;
+        storm::check_no_user_data_is_deleted(&config.folder, server_count)?;
+    } else {
+        data_dir::check_owner(&config.folder, config.local_servers.clone(), server_count)?;
     }
     let _lock = data_dir::lock(&config.folder)?;
     // Report a port in use once, before any server has started.

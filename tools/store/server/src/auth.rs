@@ -6,8 +6,8 @@
 //! caller -> callee   the caller's proof
 //! ```
 //!
-//! "Members" is the encoded list that identifies a server's cluster (see [`crate::membership`]).
-//! This module treats it as plain bytes.
+//! "Members" is a server's encoded introduction, which identifies its cluster (see
+//! [`crate::membership`]). This module treats it as plain bytes.
 //!
 //! A proof is an HMAC-SHA-256 of the prover's role and all the other values. It is therefore
 //! useless in the other direction, to another server, or on another connection. The traffic after
@@ -157,7 +157,7 @@ fn parse_challenge(bytes: &[u8]) -> io::Result<Challenge> {
     bytes.try_into().map_err(|_| unknown_handshake_error())
 }
 
-fn unknown_handshake_error() -> io::Error {
+pub(crate) fn unknown_handshake_error() -> io::Error {
     protocol_error("it is another program, or another version of the store")
 }
 

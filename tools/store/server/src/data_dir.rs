@@ -5,17 +5,20 @@
 //! | `server-N` | The write-ahead log of server N |
 //! | `server-N.started` | How much of `server-N` was synced. It shows that the log must exist. |
 //! | `server-N.members` | The identity of the cluster, as far as server N knows it |
+//! | `server-N.seen` | How far the other servers' logs were synced, as far as server N knows it |
 //! | `server-N.torn-G` | A copy of generation G of `server-N`, whose last record was dropped |
 //! | `secret` | The 32 bytes with which servers authenticate each other |
 //! | `code` | A checksum of the server binary that created the data |
 //! | `lock` | Nothing. It is locked while servers use the folder. |
 
 use crate::durable_file;
-use crate::wal::{self, LOST_DATA_ADVICE, Wal};
+use crate::membership::Members;
+use crate::wal::{self, Contents, LOST_DATA_ADVICE, Wal};
 use anyhow::{Context, Result, bail, ensure};
 use raft::Persister;
 use rustix::fs::{FlockOperation, flock};
 use rustix::io::{FdFlags, fcntl_setfd};
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
 use std::ops::Range;
 use std::path::{Path, PathBuf};
@@ -35,6 +38,10 @@ pub fn marker_path(folder: &Path, server: usize) -> PathBuf {
 /// [`crate::membership`]).
 pub fn members_path(folder: &Path, server: usize) -> PathBuf {
     wal_path(folder, server).with_extension("members")
+}
+
+fn seen_path(folder: &Path, server: usize) -> PathBuf {
+    wal_path(folder, server).with_extension("seen")
 }
 
 /// Creates the folder, and locks it until this process and all its children have exited.
@@ -76,10 +83,16 @@ pub fn warn_if_code_changed(folder: &Path, server_binary: &Path) -> Result<()> {
 /// Reads the cluster's secret, after creating a random one if there is none.
 pub fn load_or_create_secret(folder: &Path) -> Result<[u8; 32]> {
     let path = folder.join("secret");
-    let name = path.display();
     if !path.exists() {
         durable_file::write(&path, &rand::random::<[u8; 32]>())?;
     }
+    load_secret(folder)
+}
+
+/// Reads the cluster's secret.
+pub fn load_secret(folder: &Path) -> Result<[u8; 32]> {
+    let path = folder.join("secret");
+    let name = path.display();
     let secret = fs::read(&path).with_context(|| format!("cannot read {name}"))?;
     secret.try_into().ok().with_context(|| {
         format!(
@@ -89,40 +102,151 @@ pub fn load_or_create_secret(folder: &Path) -> Result<[u8; 32]> {
     })
 }
 
-/// Checks that `folder` does not hold the data of a different cluster. If none of the
-/// `local_servers` has run in it yet, creates their empty write-ahead logs.
-pub fn prepare(folder: &Path, local_servers: Range<usize>, server_count: usize) -> Result<()> {
+/// How far a server with files in the folder has come. See [`crate::membership`].
+#[derive(Clone, Copy, PartialEq)]
+enum Stage {
+    /// It has no data, and has never belonged to a cluster.
+    Empty,
+    /// It has the data of a backup, and has never belonged to a cluster.
+    Restored,
+    /// It has belonged to a cluster, or its files are too damaged to tell.
+    Member,
+}
+
+/// Returns the numbers of the servers that have files in the folder.
+fn stored_servers(folder: &Path) -> BTreeSet<usize> {
+    let server_of = |entry: fs::DirEntry| {
+        let name = entry.file_name().into_string().ok()?;
+        let number = name.strip_prefix("server-")?.split('.').next()?;
+        number.parse().ok()
+    };
+    let entries = fs::read_dir(folder).into_iter().flatten().flatten();
+    let servers = entries.filter_map(server_of);
+    servers
+        .filter(|server| has_files(folder, *server))
+        .collect()
+}
+
+fn read_stages(folder: &Path) -> BTreeMap<usize, Stage> {
+    let has_empty_log =
+        |server| wal::read(&wal_path(folder, server)).is_ok_and(|log| log.is_empty());
+    let read_stage = |server| match Members::read(&members_path(folder, server)) {
+        Ok(Some(members)) if members.is_restored() => Stage::Restored,
+        Ok(Some(members)) if members.is_complete() => Stage::Member,
+        Ok(_) if has_empty_log(server) => Stage::Empty,
+        _ => Stage::Member,
+    };
+    let servers = stored_servers(folder).into_iter();
+    servers.map(|server| (server, read_stage(server))).collect()
+}
+
+/// Fails if `folder` holds data that is not that of the `local_servers`. Changes nothing.
+pub fn check_owner(folder: &Path, local_servers: Range<usize>, server_count: usize) -> Result<()> {
+    let name = folder.display();
+    let mut stages = read_stages(folder);
+    let file_count = stages.len();
+    stages.retain(|_, stage| *stage != Stage::Empty);
+    let Some(owner) = stages.keys().next() else {
+        return Ok(());
+    };
     check_cluster_size(folder, server_count)?;
-    check_same_machine_layout(folder, local_servers.len(), server_count)?;
-    if local_servers.clone().any(|server| has_run(folder, server)) {
+    for (server, stage) in &stages {
+        ensure!(
+            *stage != Stage::Restored || wal_path(folder, *server).exists(),
+            "{name} holds an incomplete restore.\nRun make restore again."
+        );
+    }
+    // On several machines, an empty log of another server is left over from a wrong setting.
+    let is_all_local = local_servers.len() == server_count;
+    let stored_count = if is_all_local {
+        file_count
+    } else {
+        stages.len()
+    };
+    check_same_machine_layout(folder, local_servers.len(), stored_count, server_count)?;
+    ensure!(
+        local_servers
+            .clone()
+            .any(|server| stages.contains_key(&server)),
+        "{name} holds the data of server {owner}, but ME is {}.\n\
+         If this machine is at position {owner} in PEERS, set ME={owner}.\n\
+         Otherwise set DATA to this machine's own folder.",
+        local_servers.start
+    );
+    Ok(())
+}
+
+/// Checks the folder with [`check_owner`]. If it holds no data yet, creates the empty write-ahead
+/// logs of the `local_servers`. They become a cluster only when they have all met, so a crash in
+/// between leaves a folder that still counts as empty.
+pub fn prepare(folder: &Path, local_servers: Range<usize>, server_count: usize) -> Result<()> {
+    check_owner(folder, local_servers.clone(), server_count)?;
+    let stages = read_stages(folder);
+    if stages.values().any(|stage| *stage != Stage::Empty) {
         return Ok(());
     }
     // The file exists only if the folder held other data before.
     let _ = fs::remove_file(folder.join("code"));
-    for server in local_servers.clone() {
-        if let Err(error) = open_wal(folder, server, server_count) {
-            // Otherwise the remaining servers would seem to have lost their data.
-            local_servers.for_each(|server| remove_server(folder, server));
-            return Err(error);
+    for server in local_servers {
+        // An existing log keeps its ID, which a cluster on other machines may already have listed.
+        let path = wal_path(folder, server);
+        if wal::read_cluster_size(&path) != Some(server_count) {
+            let owner = wal::owner_name(server, server_count);
+            wal::create(&path, &owner, rand::random(), &Persister::new())?;
         }
+    }
+    Ok(())
+}
+
+/// Creates the `local_servers` of a new cluster, each with the contents of a backup. Fails if the
+/// folder holds a member's data.
+pub(crate) fn restore(folder: &Path, local_servers: Range<usize>, backup: &Contents) -> Result<()> {
+    let stages = read_stages(folder);
+    ensure!(
+        stages.values().all(|stage| *stage != Stage::Member),
+        "{} already holds a store's data, which a restore does not overwrite.\n\
+         Choose a new folder with DATA.",
+        folder.display()
+    );
+    for server in stages.keys() {
+        remove_server(folder, *server);
+    }
+    let _ = fs::remove_file(folder.join("code"));
+    let server_count = backup.server_count;
+    let data_ids: Vec<u64> = local_servers.clone().map(|_| rand::random()).collect();
+    // The lists come first. They mark the folder as an incomplete restore until all logs exist.
+    for (server, data_id) in local_servers.clone().zip(&data_ids) {
+        Members::new(server, server_count, *data_id, Some(backup.checksum()))
+            .write(&members_path(folder, server))?;
+    }
+    for (server, data_id) in local_servers.zip(data_ids) {
+        let owner = wal::owner_name(server, server_count);
+        wal::create(
+            &wal_path(folder, server),
+            &owner,
+            data_id,
+            &backup.persister,
+        )?;
     }
     Ok(())
 }
 
 /// Deletes a server's data, if it has any.
 pub fn remove_server(folder: &Path, server: usize) {
-    for path in [wal_path, marker_path, members_path] {
+    for path in [seen_path, marker_path, wal_path, members_path] {
         let _ = fs::remove_file(path(folder, server));
     }
 }
 
-fn has_run(folder: &Path, server: usize) -> bool {
-    wal_path(folder, server).exists() || marker_path(folder, server).exists()
+fn has_files(folder: &Path, server: usize) -> bool {
+    let mut paths = [wal_path, marker_path, members_path].into_iter();
+    paths.any(|path| path(folder, server).exists())
 }
 
 /// Fails if the folder holds the data of a cluster with a different number of servers.
 pub fn check_cluster_size(folder: &Path, server_count: usize) -> Result<()> {
-    let stored_counts: Vec<usize> = (0..server_count)
+    let stored_counts: Vec<usize> = stored_servers(folder)
+        .into_iter()
         .filter_map(|server| wal::read_cluster_size(&wal_path(folder, server)))
         .collect();
     // If only some files disagree, they are damaged or misplaced, and their servers report that.
@@ -144,10 +268,13 @@ pub fn check_cluster_size(folder: &Path, server_count: usize) -> Result<()> {
 ///
 /// Servers normally detect this mistake when they connect to each other. They cannot detect it if
 /// their logs are in format 1, which does not identify the cluster.
-fn check_same_machine_layout(folder: &Path, local_count: usize, server_count: usize) -> Result<()> {
+fn check_same_machine_layout(
+    folder: &Path,
+    local_count: usize,
+    stored_count: usize,
+    server_count: usize,
+) -> Result<()> {
     let name = folder.display();
-    let stored = (0..server_count).filter(|server| has_run(folder, *server));
-    let stored_count = stored.count();
     if local_count < server_count {
         ensure!(
             stored_count < server_count,
@@ -158,7 +285,7 @@ fn check_same_machine_layout(folder: &Path, local_count: usize, server_count: us
         );
     } else {
         ensure!(
-            stored_count == 0 || stored_count > server_count / 2,
+            stored_count > server_count / 2,
             "{name} holds the data of only {stored_count} of {server_count} servers.\n\
              If the others run on other machines, set PEERS and ME as before.\n\
              Otherwise move their files back, or choose a new folder with DATA."
@@ -196,7 +323,7 @@ pub fn check_wal_exists(folder: &Path, server: usize) -> Result<()> {
 
 /// Fails if a server has run before but its write-ahead log is gone.
 pub fn check_not_wiped(folder: &Path, server: usize) -> Result<()> {
-    if has_run(folder, server) {
+    if has_files(folder, server) {
         check_wal_exists(folder, server)?;
     }
     Ok(())
@@ -205,14 +332,46 @@ pub fn check_not_wiped(folder: &Path, server: usize) -> Result<()> {
 /// Opens a server's write-ahead log, and returns it with a persister that holds its contents.
 pub fn open_wal(folder: &Path, server: usize, server_count: usize) -> Result<(Persister, Wal)> {
     check_not_wiped(folder, server)?;
+    check_log_is_listed(folder, server)?;
     let owner = wal::owner_name(server, server_count);
     wal::open(&wal_path(folder, server), &owner)
+}
+
+/// Fails if a server's write-ahead log is not the one that its list of members names.
+fn check_log_is_listed(folder: &Path, server: usize) -> Result<()> {
+    let log_path = wal_path(folder, server);
+    let list_path = members_path(folder, server);
+    let listed_id = Members::read(&list_path)?.and_then(|members| members.data_id(server));
+    if let (Some(listed_id), Some(data_id)) = (listed_id, wal::read_data_id(&log_path)) {
+        ensure!(
+            listed_id == data_id,
+            "{} is not the file that {} lists for it.\n\
+             One of them comes from another server or another cluster. Move the right file back.\n\
+             {LOST_DATA_ADVICE}",
+            log_path.display(),
+            list_path.display()
+        );
+    }
+    Ok(())
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::wal::RecordKind;
     use std::os::unix::fs::PermissionsExt;
+    use tempfile::TempDir;
+
+    /// Returns a folder in which these servers of a cluster of three have persisted something.
+    fn used_folder(servers: Range<usize>) -> TempDir {
+        let folder = tempfile::tempdir().unwrap();
+        prepare(folder.path(), servers.clone(), 3).unwrap();
+        for server in servers {
+            let (_, mut wal) = open_wal(folder.path(), server, 3).unwrap();
+            wal.append(RecordKind::State, b"vote", b"").unwrap();
+        }
+        folder
+    }
 
     #[test]
     fn a_server_whose_file_was_deleted_does_not_start() {
@@ -226,8 +385,7 @@ mod tests {
 
     #[test]
     fn a_server_whose_files_were_all_deleted_is_not_created_again() {
-        let folder = tempfile::tempdir().unwrap();
-        prepare(folder.path(), 0..3, 3).unwrap();
+        let folder = used_folder(0..3);
         remove_server(folder.path(), 1);
         prepare(folder.path(), 0..3, 3).unwrap();
         assert!(check_wal_exists(folder.path(), 0).is_ok());
@@ -235,22 +393,51 @@ mod tests {
     }
 
     #[test]
-    fn a_folder_serves_either_one_machine_or_several() {
-        for (first, second, error) in [
-            (0..3, 1..2, Some("another cluster")),
-            (1..2, 0..3, Some("only 1 of 3")),
-            (1..2, 1..2, None),
-            // The user corrected ME.
-            (1..2, 2..3, None),
+    fn a_used_folder_serves_only_its_own_servers() {
+        for (first, second, server_count, error) in [
+            (0..3, 1..2, 3, "another cluster"),
+            (1..2, 0..3, 3, "only 1 of 3"),
+            (1..2, 2..3, 3, "of server 1, but ME is 2"),
+            (2..3, 0..1, 1, "the data of 3 servers"),
         ] {
-            let folder = tempfile::tempdir().unwrap();
+            let folder = used_folder(first.clone());
+            let refusal = prepare(folder.path(), second, server_count).unwrap_err();
+            assert!(refusal.to_string().contains(error), "{refusal}");
+            assert!(stored_servers(folder.path()).into_iter().eq(first.clone()));
             prepare(folder.path(), first, 3).unwrap();
-            let result = prepare(folder.path(), second, 3);
-            match error {
-                Some(error) => assert!(result.unwrap_err().to_string().contains(error)),
-                None => result.unwrap(),
+        }
+    }
+
+    #[test]
+    fn a_folder_whose_servers_never_met_counts_as_empty() {
+        for (second, server_count) in [(0..3, 3), (2..3, 3), (0..5, 5)] {
+            let folder = tempfile::tempdir().unwrap();
+            prepare(folder.path(), 1..2, 3).unwrap();
+            open_wal(folder.path(), 1, 3).unwrap();
+            prepare(folder.path(), second.clone(), server_count).unwrap();
+            for server in second {
+                check_wal_exists(folder.path(), server).unwrap();
+                open_wal(folder.path(), server, server_count).unwrap();
             }
         }
+    }
+
+    #[test]
+    fn an_incomplete_restore_is_not_served_and_can_be_repeated() {
+        let source = used_folder(0..3);
+        let backup = wal::read(&wal_path(source.path(), 0)).unwrap();
+        assert!(restore(source.path(), 0..3, &backup).is_err());
+        let folder = tempfile::tempdir().unwrap();
+        restore(folder.path(), 0..3, &backup).unwrap();
+        for server in (0..3).rev() {
+            fs::remove_file(wal_path(folder.path(), server)).unwrap();
+            let refusal = prepare(folder.path(), 0..3, 3).unwrap_err();
+            assert!(refusal.to_string().contains("incomplete restore"));
+        }
+        restore(folder.path(), 0..3, &backup).unwrap();
+        prepare(folder.path(), 0..3, 3).unwrap();
+        let (persister, _) = open_wal(folder.path(), 2, 3).unwrap();
+        assert_eq!(persister.read_raft_state(), b"vote");
     }
 
     #[test]

@@ -10,11 +10,13 @@
 //!
 //! Outgoing RPCs travel over a [`link`], and the persister writes to a [`wal`] in the [`data_dir`].
 //! Saves reach the disk in batches ([`group_commit`]), and messages wait for them
-//! ([`durable_link`]). A server talks only to servers of its own cluster ([`membership`]).
-//! The supervisor and a server exchange the messages in [`control`].
+//! ([`durable_link`]). A server talks only to servers of its own cluster ([`membership`]), and
+//! a leader provides a [`backup`]. The supervisor and a server exchange the messages in
+//! [`control`].
 #![forbid(unsafe_code)]
 
 mod auth;
+pub mod backup;
 pub mod clerk_pool;
 pub mod clerk_process;
 mod command;
@@ -30,12 +32,14 @@ pub mod link;
 pub mod listener;
 pub mod membership;
 pub mod peers;
+mod rate_limit;
 mod reply_queue;
 mod resp;
 pub mod retry_gate;
 pub mod save_monitor;
 mod session;
 pub mod wal;
+mod witness;
 
 pub use compat::*;
 

@@ -143,10 +143,11 @@ impl ConnectionHandler {
         let mut stream = BufReader::new(socket);
         match resp::read_request(&mut stream, self.shared.max_command_bytes) {
             Ok(Request::Words(words)) if words[0] == PEER_GREETING => {
-                self.peers.authenticate(&words, &mut stream)?;
+                let caller = self.peers.authenticate(&words, &mut stream)?;
                 drop(client_slot);
                 drop(reserved_slot);
-                self.peers.serve_requests(stream, self.saves.as_deref())
+                self.peers
+                    .serve_requests(stream, caller, self.saves.as_deref())
             }
             _ if client_slot.is_none() => reject_client(stream.get_ref()),
             Err(error) if error.kind() != ErrorKind::InvalidData => Err(error),

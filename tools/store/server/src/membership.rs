@@ -1,22 +1,33 @@
 //! Keeps a server from joining a cluster that its data does not belong to.
 //!
 //! Each server's data gets a random *data ID* when it is created, and a cluster is identified by
-//! the list of its servers' data IDs. Machines therefore need not agree on anything before they
-//! start. Servers exchange their lists in the handshake, and store the IDs that they learn before
-//! they exchange any RPC.
+//! the list of its servers' data IDs. Servers compare their lists in the handshake. Two lists that
+//! disagree about a server belong to different clusters. A server that has lost its data has a new
+//! ID, so it disagrees with every other member.
 //!
-//! Two lists that disagree about a server belong to different clusters. A server that has lost its
-//! data has a new ID, so it disagrees with every server that knew it.
+//! A server is *new* until it belongs to a cluster, and it does not run Raft until then. It becomes
+//! a member in one of two ways, each of which is one atomic write of the list:
+//!
+//! - It finds that all other servers are new too, and creates the cluster.
+//! - It meets a member whose list has its ID.
+//!
+//! A majority is not enough to create a cluster, because it could consist of servers that have lost
+//! their data.
+//!
+//! A member from an earlier release can have gaps in its list. It fills them only with the IDs of
+//! other members.
 
 use crate::durable_file;
-use crate::wal::{LOST_DATA_ADVICE, Wal};
-use anyhow::{Context, Result, anyhow};
+use crate::wal::{History, LOST_DATA_ADVICE, Progress, Wal};
+use crate::witness::Witness;
+use anyhow::{Context, Error, Result, anyhow};
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use std::collections::HashMap;
 use std::fs;
 use std::io::ErrorKind;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 const OTHER_CLUSTER_ADVICE: &str = "\
     All servers need data from the same cluster, so check DATA on each machine.\n\
@@ -30,9 +41,63 @@ pub(crate) struct Members {
     server: usize,
     /// The ID of each server's data, or `None` if this server has not learned it yet.
     data_ids: Vec<Option<u64>>,
+    /// The checksum of the backup that a new server was restored from. A member has none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    backup_checksum: Option<u32>,
 }
 
 impl Members {
+    /// Creates the list of a server that knows no other one.
+    pub(crate) fn new(
+        server: usize,
+        server_count: usize,
+        data_id: u64,
+        backup_checksum: Option<u32>,
+    ) -> Members {
+        let mut data_ids = vec![None; server_count];
+        data_ids[server] = Some(data_id);
+        Members {
+            server,
+            data_ids,
+            backup_checksum,
+        }
+    }
+
+    /// Reads a stored list. Returns `None` if there is no such file.
+    pub(crate) fn read(path: &Path) -> Result<Option<Members>> {
+        let name = path.display();
+        match fs::read(path) {
+            Ok(bytes) => serde_json::from_slice(&bytes).ok().with_context(|| {
+                format!("{name} is damaged.\nDelete it, and the server asks the others again.")
+            }),
+            Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
+            Err(error) => Err(error).context(format!("cannot read {name}")),
+        }
+    }
+
+    pub(crate) fn write(&self, path: &Path) -> Result<()> {
+        let json = serde_json::to_vec(self).expect("numbers can be encoded");
+        durable_file::write(path, &json)
+    }
+
+    pub(crate) fn data_id(&self, server: usize) -> Option<u64> {
+        *self.data_ids.get(server)?
+    }
+
+    /// Whether the server was restored from a backup, and has not become a member since.
+    pub(crate) fn is_restored(&self) -> bool {
+        self.backup_checksum.is_some()
+    }
+
+    pub(crate) fn is_complete(&self) -> bool {
+        self.data_ids.iter().all(Option::is_some)
+    }
+
+    /// Whether this list has the ID of the server that `other` belongs to.
+    fn includes(&self, other: &Members) -> bool {
+        self.agrees_with(other) && self.data_id(other.server).is_some()
+    }
+
     /// Whether the server has never completed a handshake with another one.
     fn knows_only_itself(&self) -> bool {
         self.data_ids.iter().flatten().count() == 1
@@ -45,6 +110,21 @@ impl Members {
     }
 }
 
+/// What a server says about itself in the handshake.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct Introduction {
+    members: Members,
+    is_new: bool,
+    /// The latest progress that each server has reported to this one.
+    seen: Vec<Option<Progress>>,
+}
+
+impl Introduction {
+    pub(crate) fn server(&self) -> usize {
+        self.members.server
+    }
+}
+
 /// What to do after comparing this server's list of cluster members with another server's list.
 #[derive(Debug)]
 pub(crate) enum MembershipCheck {
@@ -54,7 +134,7 @@ pub(crate) enum MembershipCheck {
     RefusePeer(Option<String>),
     /// Exit, because this server's own data does not belong to the cluster, or because the updated
     /// list could not be saved.
-    ExitThisServer(anyhow::Error),
+    ExitThisServer(Error),
 }
 
 /// Why this server refuses connections with another server.
@@ -62,17 +142,24 @@ pub(crate) enum MembershipCheck {
 enum RefusalReason {
     LostData,
     OtherCluster,
+    /// Both servers are new, but they were not restored from the same backup.
+    OtherBackup,
 }
 
 /// Tracks which cluster this server belongs to. It keeps the list of the members' data IDs in a
 /// file.
 pub struct Membership {
     path: PathBuf,
+    history: Arc<History>,
+    witness: Mutex<Witness>,
     state: Mutex<State>,
 }
 
 struct State {
     members: Members,
+    is_new: bool,
+    /// The data ID of each new server that this one has met while it was new itself.
+    founders: HashMap<usize, u64>,
     refused: HashMap<usize, RefusalReason>,
 }
 
@@ -80,78 +167,169 @@ impl Membership {
     /// Loads the server's list of cluster members from `path`. If that file is missing, or was
     /// written for other data than that in `wal`, the server starts with a list that has only
     /// itself.
+    ///
+    /// Fails if the server was told earlier that its data has gone back in time.
     pub fn load(path: PathBuf, wal: &Wal, server: usize, server_count: usize) -> Result<Self> {
-        let name = path.display();
-        let mut members = Members {
-            server,
-            data_ids: vec![None; server_count],
-        };
-        members.data_ids[server] = Some(wal.data_id());
-        match fs::read(&path) {
-            Ok(bytes) => {
-                let stored: Members = serde_json::from_slice(&bytes).ok().with_context(|| {
-                    format!("{name} is damaged.\nDelete it, and the server asks the others again.")
-                })?;
-                if stored.agrees_with(&members) && stored.server == server {
-                    members = stored;
-                }
-            }
-            Err(error) if error.kind() == ErrorKind::NotFound => {}
-            Err(error) => return Err(error).context(format!("cannot read {name}")),
+        let alone = Members::new(server, server_count, wal.data_id(), None);
+        let members = Members::read(&path)?
+            .filter(|stored| stored.server == server && stored.includes(&alone))
+            .unwrap_or(alone);
+        let history = wal.history();
+        let witness = Witness::open(path.with_extension("seen"), server_count)?;
+        if witness.seen()[server].is_some_and(|reported| history.has_lost(reported)) {
+            return Err(gone_back_error(server, "Another server"));
         }
-        let refused = HashMap::new();
+        let state = State {
+            is_new: members.is_restored() || (wal.was_empty() && !members.is_complete()),
+            members,
+            founders: HashMap::new(),
+            refused: HashMap::new(),
+        };
         Ok(Membership {
             path,
-            state: Mutex::new(State { members, refused }),
+            history,
+            witness: Mutex::new(witness),
+            state: Mutex::new(state),
         })
     }
 
-    pub(crate) fn members(&self) -> Members {
-        self.state.lock().members.clone()
+    /// Whether this server belongs to no cluster yet.
+    pub(crate) fn is_new(&self) -> bool {
+        self.state.lock().is_new
     }
 
-    /// Checks whether another server, whose list of members is `theirs`, belongs to this cluster.
-    /// If it does, any IDs that this server did not know yet are added to its own list and saved.
-    pub(crate) fn check_and_merge(&self, theirs: &Members) -> MembershipCheck {
-        let state = &mut *self.state.lock();
-        if !state.members.agrees_with(theirs) {
-            return state.handle_mismatch(theirs);
+    pub(crate) fn introduction(&self) -> Introduction {
+        let state = self.state.lock();
+        Introduction {
+            members: state.members.clone(),
+            is_new: state.is_new,
+            seen: self.witness.lock().seen().to_vec(),
         }
-        state.refused.remove(&theirs.server);
+    }
+
+    /// Returns how far this server's log is on the disk.
+    pub(crate) fn progress(&self) -> Progress {
+        self.history.progress()
+    }
+
+    /// Notes how far another server's log is on its disk.
+    pub(crate) fn observe(&self, server: usize, progress: Progress) {
+        self.witness.lock().observe(server, progress);
+    }
+
+    /// Checks whether another server belongs to this cluster, and whether it has seen this server
+    /// with newer data. Any IDs that this server did not know yet are added to its list and saved.
+    pub(crate) fn check_and_merge(&self, theirs: &Introduction) -> MembershipCheck {
+        let state = &mut *self.state.lock();
+        let me = state.members.server;
+        let other = theirs.server();
+        if let Some(Some(reported)) = theirs.seen.get(me)
+            && self.history.has_lost(*reported)
+        {
+            // The server exits in any case, and this error matters more than a full disk.
+            let _ = self.witness.lock().keep_evidence(me, *reported);
+            let error = gone_back_error(me, &format!("Server {other}"));
+            return MembershipCheck::ExitThisServer(error);
+        }
+        match (state.is_new, theirs.is_new) {
+            (true, true) => return state.meet_founder(&theirs.members),
+            (true, false) if !theirs.members.includes(&state.members) => {
+                return MembershipCheck::ExitThisServer(state.not_a_member_error(other));
+            }
+            (false, true) if !state.members.includes(&theirs.members) => {
+                return state.refuse(other, RefusalReason::LostData);
+            }
+            (false, false) if !state.members.agrees_with(&theirs.members) => {
+                return state.handle_mismatch(&theirs.members);
+            }
+            _ => {}
+        }
+        state.refused.remove(&other);
+        match self.add_members(state, |server| theirs.members.data_id(server)) {
+            Ok(()) => MembershipCheck::SameCluster,
+            Err(error) => MembershipCheck::ExitThisServer(error),
+        }
+    }
+
+    /// Creates the cluster, if this server is still new and all others were new when it last met
+    /// them. Call this only right after it has met them all.
+    pub(crate) fn create_cluster(&self) -> Result<()> {
+        let state = &mut *self.state.lock();
+        let founders = state.founders.clone();
+        let mut servers = 0..state.members.data_ids.len();
+        let me = state.members.server;
+        if state.is_new && servers.all(|server| server == me || founders.contains_key(&server)) {
+            self.add_members(state, |server| founders.get(&server).copied())?;
+        }
+        Ok(())
+    }
+
+    /// Fills the gaps in the list and saves it. This makes a new server a member.
+    fn add_members(&self, state: &mut State, data_id: impl Fn(usize) -> Option<u64>) -> Result<()> {
         let mut merged = state.members.clone();
-        for (ours, theirs) in merged.data_ids.iter_mut().zip(&theirs.data_ids) {
-            *ours = ours.or(*theirs);
+        merged.backup_checksum = None;
+        for (server, ours) in merged.data_ids.iter_mut().enumerate() {
+            *ours = ours.or(data_id(server));
         }
         if merged != state.members {
-            let json = serde_json::to_vec(&merged).expect("numbers can be encoded");
-            if let Err(error) = durable_file::write(&self.path, &json) {
-                return MembershipCheck::ExitThisServer(error);
-            }
+            merged.write(&self.path)?;
             state.members = merged;
         }
-        MembershipCheck::SameCluster
+        state.is_new = false;
+        Ok(())
     }
 }
 
+fn gone_back_error(me: usize, witness: &str) -> Error {
+    anyhow!(
+        "server {me} cannot join, because its data has gone back in time.\n\
+         {witness} has seen it with newer data, so these files are an older copy.\n\
+         If it has already run with them, acknowledged writes may be lost.\n\
+         If you still have its newest files, move them back.\n\
+         {LOST_DATA_ADVICE}"
+    )
+}
+
 impl State {
+    fn meet_founder(&mut self, theirs: &Members) -> MembershipCheck {
+        let other = theirs.server;
+        self.founders.remove(&other);
+        if theirs.backup_checksum != self.members.backup_checksum {
+            return self.refuse(other, RefusalReason::OtherBackup);
+        }
+        self.founders
+            .extend(theirs.data_id(other).map(|data_id| (other, data_id)));
+        MembershipCheck::SameCluster
+    }
+
+    fn not_a_member_error(&self, other: usize) -> Error {
+        let me = self.members.server;
+        if self.members.is_restored() {
+            return anyhow!(
+                "server {me} cannot join, because server {other} belongs to another cluster.\n\
+                 A restore creates a new cluster, so it cannot replace a single server.\n\
+                 Stop all servers, and run make restore with the same file on every machine."
+            );
+        }
+        anyhow!(
+            "server {me} cannot join, because server {other} knew it with other data.\n\
+             Its data was deleted or replaced, or server {other} has an older cluster's data.\n\
+             If DATA names the wrong folder, correct it.\n\
+             {LOST_DATA_ADVICE}"
+        )
+    }
+
+    /// Handles a member whose list disagrees with that of this member.
     fn handle_mismatch(&mut self, theirs: &Members) -> MembershipCheck {
         let me = self.members.server;
         let other = theirs.server;
-        // If this server stayed, it could form an empty cluster with others that lost their data.
         if self.members.knows_only_itself() {
-            return MembershipCheck::ExitThisServer(anyhow!(
-                "server {me} cannot join, because server {other} knew it with other data.\n\
-                 Its data was deleted or replaced, or server {other} has an older cluster's data.\n\
-                 If DATA names the wrong folder, correct it.\n\
-                 {LOST_DATA_ADVICE}"
-            ));
+            return MembershipCheck::ExitThisServer(self.not_a_member_error(other));
         }
-        let refusal = if theirs.knows_only_itself() {
-            RefusalReason::LostData
-        } else {
-            RefusalReason::OtherCluster
-        };
-        let is_reported = self.refused.insert(other, refusal) == Some(refusal);
+        if theirs.knows_only_itself() {
+            return self.refuse(other, RefusalReason::LostData);
+        }
+        let check = self.refuse(other, RefusalReason::OtherCluster);
         let server_count = self.members.data_ids.len();
         let refusals = self.refused.values();
         let other_cluster_members =
@@ -162,7 +340,13 @@ impl State {
                  {OTHER_CLUSTER_ADVICE}"
             ));
         }
-        let message = match refusal {
+        check
+    }
+
+    fn refuse(&mut self, other: usize, reason: RefusalReason) -> MembershipCheck {
+        let me = self.members.server;
+        let is_reported = self.refused.insert(other, reason) == Some(reason);
+        let message = match reason {
             RefusalReason::LostData => format!(
                 "server {me} ignores server {other}, which came back without its data.\n\
                  {LOST_DATA_ADVICE}"
@@ -171,6 +355,11 @@ impl State {
                 "server {me} ignores server {other}, whose data belongs to another cluster.\n\
                  {OTHER_CLUSTER_ADVICE}"
             ),
+            RefusalReason::OtherBackup => format!(
+                "server {me} ignores server {other}, because they do not start from the same \
+                 backup.\n\
+                 Stop all servers, and run make restore with the same file on every machine."
+            ),
         };
         MembershipCheck::RefusePeer((!is_reported).then_some(message))
     }
@@ -178,39 +367,51 @@ impl State {
 
 #[cfg(test)]
 mod tests {
+    use super::MembershipCheck::{ExitThisServer, RefusePeer, SameCluster};
     use super::*;
     use crate::data_dir;
+    use crate::wal::RecordKind;
     use tempfile::TempDir;
 
+    fn try_start(folder: &TempDir, server: usize) -> Result<Membership> {
+        let (_, wal) = data_dir::open_wal(folder.path(), server, 3)?;
+        let path = data_dir::members_path(folder.path(), server);
+        Membership::load(path, &wal, server, 3)
+    }
+
     fn start(folder: &TempDir, server: usize) -> Membership {
-        let (_, wal) = data_dir::open_wal(folder.path(), server, 3).unwrap();
-        Membership::load(
-            data_dir::members_path(folder.path(), server),
-            &wal,
-            server,
-            3,
-        )
-        .unwrap()
+        try_start(folder, server).unwrap()
+    }
+
+    /// Starts a server that has persisted something. If it has no list, it is like a member from an
+    /// earlier release.
+    fn start_with_data(folder: &TempDir, server: usize) -> Membership {
+        let (_, mut wal) = data_dir::open_wal(folder.path(), server, 3).unwrap();
+        wal.append(RecordKind::State, b"vote", b"").unwrap();
+        start(folder, server)
+    }
+
+    fn check(ours: &Membership, theirs: &Membership) -> MembershipCheck {
+        ours.check_and_merge(&theirs.introduction())
     }
 
     fn connect(a: &Membership, b: &Membership) {
-        let members_of_a = a.members();
-        assert!(matches!(
-            a.check_and_merge(&b.members()),
-            MembershipCheck::SameCluster
-        ));
-        assert!(matches!(
-            b.check_and_merge(&members_of_a),
-            MembershipCheck::SameCluster
-        ));
+        assert!(matches!(check(a, b), SameCluster));
+        assert!(matches!(check(b, a), SameCluster));
     }
 
-    /// Returns a cluster in which server 2 has heard of server 0 only through server 1.
+    /// Returns a cluster that server 1 has created.
     fn start_cluster() -> (TempDir, [Membership; 3]) {
         let folder = tempfile::tempdir().unwrap();
         let servers = [0, 1, 2].map(|server| start(&folder, server));
+        for other in [0, 2] {
+            assert!(servers.iter().all(Membership::is_new));
+            connect(&servers[1], &servers[other]);
+            servers[1].create_cluster().unwrap();
+        }
         connect(&servers[0], &servers[1]);
-        connect(&servers[1], &servers[2]);
+        connect(&servers[2], &servers[0]);
+        assert!(!servers.iter().any(Membership::is_new));
         (folder, servers)
     }
 
@@ -220,49 +421,67 @@ mod tests {
         data_dir::remove_server(folder.path(), 0);
         let empty = start(&folder, 0);
         let witness = start(&folder, 2);
-        assert!(matches!(
-            empty.check_and_merge(&witness.members()),
-            MembershipCheck::ExitThisServer(_)
-        ));
-        let MembershipCheck::RefusePeer(Some(message)) = witness.check_and_merge(&empty.members())
-        else {
+        assert!(matches!(check(&empty, &witness), ExitThisServer(_)));
+        let RefusePeer(Some(message)) = check(&witness, &empty) else {
             panic!("the empty server was not reported");
         };
         assert!(message.contains("server 0, which came back without its data"));
-        assert!(matches!(
-            witness.check_and_merge(&empty.members()),
-            MembershipCheck::RefusePeer(None)
-        ));
+        assert!(matches!(check(&witness, &empty), RefusePeer(None)));
         connect(&witness, &original);
+    }
+
+    #[test]
+    fn an_empty_server_does_not_fill_a_gap_in_an_old_list() {
+        let folder = tempfile::tempdir().unwrap();
+        let old = start_with_data(&folder, 0);
+        let empty = start(&folder, 1);
+        assert!(matches!(check(&empty, &old), ExitThisServer(_)));
+        assert!(matches!(check(&old, &empty), RefusePeer(Some(_))));
+        connect(&old, &start_with_data(&folder, 2));
     }
 
     #[test]
     fn a_server_leaves_once_a_majority_belongs_to_another_cluster() {
         let (_folder, ours) = start_cluster();
         let (_other_folder, theirs) = start_cluster();
-        let before = ours[0].members();
-        let check_and_merge = |server: usize| ours[0].check_and_merge(&theirs[server].members());
-        assert!(matches!(
-            check_and_merge(1),
-            MembershipCheck::RefusePeer(Some(_))
-        ));
-        assert!(matches!(
-            check_and_merge(1),
-            MembershipCheck::RefusePeer(None)
-        ));
-        assert!(matches!(
-            check_and_merge(2),
-            MembershipCheck::ExitThisServer(_)
-        ));
-        assert_eq!(ours[0].members(), before);
+        let before = ours[0].introduction().members;
+        assert!(matches!(check(&ours[0], &theirs[1]), RefusePeer(Some(_))));
+        assert!(matches!(check(&ours[0], &theirs[1]), RefusePeer(None)));
+        assert!(matches!(check(&ours[0], &theirs[2]), ExitThisServer(_)));
+        assert_eq!(ours[0].introduction().members, before);
     }
 
     #[test]
     fn a_server_that_lost_only_its_list_rejoins() {
         let (folder, servers) = start_cluster();
         fs::remove_file(data_dir::members_path(folder.path(), 0)).unwrap();
-        let restarted = start(&folder, 0);
+        let restarted = start_with_data(&folder, 0);
         connect(&restarted, &servers[2]);
-        assert_eq!(restarted.members().data_ids, servers[2].members().data_ids);
+        assert!(restarted.introduction().members.is_complete());
+    }
+
+    #[test]
+    fn an_older_copy_is_refused_until_the_newest_files_are_back() {
+        let (folder, servers) = start_cluster();
+        let path = data_dir::wal_path(folder.path(), 0);
+        let put_back = |file: &[u8]| {
+            fs::write(&path, file).unwrap();
+            fs::remove_file(data_dir::marker_path(folder.path(), 0)).unwrap();
+        };
+        let older = fs::read(&path).unwrap();
+        servers[1].observe(0, start_with_data(&folder, 0).progress());
+        let newest = fs::read(&path).unwrap();
+
+        put_back(&older);
+        let witness = start(&folder, 1);
+        assert!(matches!(
+            check(&start(&folder, 0), &witness),
+            ExitThisServer(_)
+        ));
+        let error = try_start(&folder, 0).map(drop).unwrap_err();
+        assert!(error.to_string().contains("back in time"), "{error}");
+
+        put_back(&newest);
+        connect(&start(&folder, 0), &witness);
     }
 }

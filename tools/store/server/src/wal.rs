@@ -7,22 +7,27 @@
 //! torn record. Any other damage is an error. A second file, the marker, records how much of the
 //! log was synced, which distinguishes a torn record from a damaged one.
 
+mod history;
 mod marker;
 mod record;
 mod title;
 
+use crate::rate_limit::RateLimit;
 use crate::{control, durable_file};
 use anyhow::{Context, Result, anyhow, bail, ensure};
+pub(crate) use history::{History, Progress};
+use history::{Incarnation, Position};
 use marker::SyncMarker;
 pub(crate) use marker::marker_path;
+use parking_lot::Mutex;
 use raft::{Change, Persister};
 pub(crate) use record::RecordKind;
 use std::fs::{self, File};
-use std::io::{self, ErrorKind, Read, Write};
+use std::io::{self, BufRead, BufReader, ErrorKind, Write};
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
-use std::time::{Duration, Instant};
-use title::{MAX_TITLE_BYTES, TitleLine};
+use std::sync::Arc;
+use title::TitleLine;
 
 /// How many zero bytes are appended whenever the file has to grow. Later records overwrite them,
 /// which is faster than extending the file, because the file system need not sync a new length.
@@ -30,18 +35,14 @@ use title::{MAX_TITLE_BYTES, TitleLine};
 /// This number is part of the file format, because [`replay`] uses it to detect a truncated file.
 const PREALLOCATED_BYTES: usize = 256 << 10;
 
-/// The minimum average time between two updates of the marker file, which records how much of the
-/// log was synced. Updating it after every sync would cost a few percent of the throughput.
-const MARKER_UPDATE_INTERVAL: Duration = Duration::from_millis(10);
-
-/// How many times in quick succession the marker file may be updated, before updates are limited to
-/// one per [`MARKER_UPDATE_INTERVAL`].
-const MAX_MARKER_UPDATE_BURST: u32 = 100;
+/// The start of the owner's name in a backup, which is a log that belongs to no server.
+const BACKUP_OWNER_PREFIX: &str = "a backup of ";
 
 /// What to do about a server that has lost some or all of its data.
 pub(crate) const LOST_DATA_ADVICE: &str = "\
     A server that has forgotten votes or entries could lose acknowledged writes by rejoining.\n\
     Leave it down. The other servers keep the store available if they are a majority.\n\
+    To get all servers back, run make backup, quit, and run make restore with a new DATA.\n\
     To start over with an empty store, stop all servers and delete the data of all of them.";
 
 /// Returns the name with which a write-ahead log identifies its server, such as "server 1 of 3".
@@ -52,11 +53,81 @@ pub(crate) fn owner_name(server: usize, server_count: usize) -> String {
 /// Returns the number of servers in the cluster, as stated in the first line of the write-ahead log
 /// at `path`. Returns `None` if that line is missing or invalid.
 pub(crate) fn read_cluster_size(path: &Path) -> Option<usize> {
-    let mut start = Vec::new();
-    let mut file = File::open(path).ok()?.take(MAX_TITLE_BYTES as u64);
-    file.read_to_end(&mut start).ok()?;
-    let (title, _) = TitleLine::parse(&start)?;
-    title.owner.rsplit_once(" of ")?.1.parse().ok()
+    read_title(path)?.server_count()
+}
+
+/// Returns the data ID of the write-ahead log at `path`, unless its first line is missing or
+/// invalid.
+pub(crate) fn read_data_id(path: &Path) -> Option<u64> {
+    Some(read_title(path)?.data_id)
+}
+
+fn read_title(path: &Path) -> Option<TitleLine> {
+    let mut line = Vec::new();
+    let mut file = BufReader::new(File::open(path).ok()?);
+    file.read_until(b'\n', &mut line).ok()?;
+    Some(TitleLine::parse(&line)?.0)
+}
+
+/// What a write-ahead log or a backup holds.
+pub(crate) struct Contents {
+    pub(crate) persister: Persister,
+    pub(crate) server_count: usize,
+    pub(crate) is_backup: bool,
+}
+
+impl Contents {
+    /// Whether nothing was ever persisted.
+    pub(crate) fn is_empty(&self) -> bool {
+        is_empty(&self.persister)
+    }
+
+    pub(crate) fn checksum(&self) -> u32 {
+        let state = self.persister.read_raft_state();
+        record::body_checksum(&state, &self.persister.read_snapshot())
+    }
+}
+
+fn is_empty(persister: &Persister) -> bool {
+    persister.raft_state_size() + persister.snapshot_size() == 0
+}
+
+/// Reads a write-ahead log or a backup, without changing anything or looking at the marker.
+pub(crate) fn read(path: &Path) -> Result<Contents> {
+    let bytes = fs::read(path)?;
+    let not_ours = "it is neither a backup nor a server's file";
+    let (title, first_record) = TitleLine::parse(&bytes).context(not_ours)?;
+    let (persister, _) =
+        replay(&bytes, first_record).map_err(|evidence| anyhow!("it is damaged.\n{evidence}"))?;
+    Ok(Contents {
+        persister,
+        server_count: title.server_count().context(not_ours)?,
+        is_backup: title.owner.starts_with(BACKUP_OWNER_PREFIX),
+    })
+}
+
+/// Returns the bytes of a backup file.
+pub(crate) fn encode_backup(server_count: usize, state: &[u8], snapshot: &[u8]) -> Vec<u8> {
+    let mut file = TitleLine::new(&format!("{BACKUP_OWNER_PREFIX}{server_count}")).encode();
+    file.extend(record::encode(
+        RecordKind::StateAndSnapshot,
+        state,
+        snapshot,
+    ));
+    file.resize(file.len() + PREALLOCATED_BYTES, 0);
+    file
+}
+
+/// Atomically creates a write-ahead log with the contents of `persister`.
+pub(crate) fn create(path: &Path, owner: &str, data_id: u64, persister: &Persister) -> Result<()> {
+    let title = TitleLine {
+        data_id,
+        ..TitleLine::new(owner)
+    };
+    let state = persister.read_raft_state();
+    LogFile::create(path, &title, &state, &persister.read_snapshot())
+        .with_context(|| format!("cannot write {}", path.display()))?;
+    Ok(())
 }
 
 /// Opens or creates the write-ahead log at `path` for the server `owner`, such as "server 1 of 3".
@@ -64,13 +135,18 @@ pub(crate) fn read_cluster_size(path: &Path) -> Option<usize> {
 ///
 /// Fails without changing the file if it is damaged.
 pub fn open(path: &Path, owner: &str) -> Result<(Persister, Wal)> {
-    let (title, persister) = match fs::read(path) {
+    let (mut title, persister, bytes) = match fs::read(path) {
         Ok(bytes) => recover(path, owner, &bytes)?,
         Err(error) if error.kind() == ErrorKind::NotFound => {
-            (TitleLine::new(owner), Persister::new())
+            (TitleLine::new(owner), Persister::new(), 0)
         }
         Err(error) => return Err(error).context(format!("cannot read {}", path.display())),
     };
+    let generation = title.generation;
+    title.incarnations.push(Incarnation {
+        id: rand::random(),
+        start: Position { generation, bytes },
+    });
     let state = persister.read_raft_state();
     let log = LogFile::create(path, &title, &state, &persister.read_snapshot())
         .with_context(|| describe_save_error(path))?;
@@ -79,23 +155,29 @@ pub fn open(path: &Path, owner: &str) -> Result<(Persister, Wal)> {
     let marker_file = File::options().write(true).open(&marker_path);
     let wal = Wal {
         path: path.to_path_buf(),
+        history: Arc::new(History {
+            data_id: title.data_id,
+            incarnations: title.incarnations,
+            synced: Mutex::new(log.position()),
+        }),
+        was_empty: is_empty(&persister),
         log,
         marker_file: marker_file.with_context(|| describe_save_error(&marker_path))?,
-        marker_rate_limit_time: Instant::now(),
+        marker_rate_limit: RateLimit::new(),
     };
     Ok((persister, wal))
 }
 
-/// Parses the `bytes` of an existing write-ahead log, and returns its title line and a persister
-/// with its contents.
+/// Parses the `bytes` of an existing write-ahead log, and returns its title line, a persister with
+/// its contents, and the offset at which its valid records end.
 ///
 /// If a crash left the last record incomplete, this drops that record, prints a note and keeps a
 /// copy of the file.
-fn recover(path: &Path, owner: &str, bytes: &[u8]) -> Result<(TitleLine, Persister)> {
+fn recover(path: &Path, owner: &str, bytes: &[u8]) -> Result<(TitleLine, Persister, u64)> {
     let name = path.display();
     let damaged = |evidence| anyhow!("{name} is damaged.\n{evidence}\n{LOST_DATA_ADVICE}");
     let (title, first_record) = TitleLine::parse(bytes)
-        .context("Its first line is not that of a server's file in format 1 or 2.")
+        .context("Its first line is not that of a server's file in format 1, 2 or 3.")
         .map_err(damaged)?;
     ensure!(
         title.owner == owner,
@@ -114,7 +196,7 @@ fn recover(path: &Path, owner: &str, bytes: &[u8]) -> Result<(TitleLine, Persist
             copy.display()
         ));
     }
-    Ok((title, persister))
+    Ok((title, persister, intact_bytes as u64))
 }
 
 /// Applies the log's valid records to a new persister. Returns the persister and the offset at
@@ -178,7 +260,10 @@ fn check_marker(path: &Path, title: &TitleLine, intact_bytes: u64) -> Result<()>
     }
     if marker.generation == title.generation && marker.synced_bytes > intact_bytes {
         let synced_bytes = marker.synced_bytes;
-        bail!("The server had synced {synced_bytes} bytes, but only {intact_bytes} are intact.");
+        bail!(
+            "The server had synced {synced_bytes} bytes, but only {intact_bytes} are intact.\n\
+             A copy of a running store's folder can look like this. Use make backup instead."
+        );
     }
     Ok(())
 }
@@ -195,9 +280,9 @@ pub struct Wal {
     path: PathBuf,
     log: LogFile,
     marker_file: File,
-    /// Limits the rate of updates to the marker file. Each update advances this time by
-    /// [`MARKER_UPDATE_INTERVAL`], and updates are skipped while it is too far in the future.
-    marker_rate_limit_time: Instant,
+    marker_rate_limit: RateLimit,
+    history: Arc<History>,
+    was_empty: bool,
 }
 
 impl Wal {
@@ -205,6 +290,16 @@ impl Wal {
     /// first created.
     pub(crate) fn data_id(&self) -> u64 {
         self.log.title.data_id
+    }
+
+    /// Returns the log's history, which follows its later writes.
+    pub(crate) fn history(&self) -> Arc<History> {
+        self.history.clone()
+    }
+
+    /// Whether nothing had ever been persisted when the log was opened.
+    pub(crate) fn was_empty(&self) -> bool {
+        self.was_empty
     }
 
     /// Returns the size of the log's contents, without the preallocated zeros at the end of the
@@ -217,7 +312,7 @@ impl Wal {
     pub(crate) fn compact(&mut self, state: &[u8], snapshot: &[u8]) -> Result<()> {
         self.log = LogFile::create(&self.path, &self.log.title, state, snapshot)
             .with_context(|| describe_save_error(&self.path))?;
-        self.update_marker()
+        self.note_sync()
     }
 
     /// Appends a record, and waits until it is on the disk.
@@ -225,15 +320,14 @@ impl Wal {
         self.log
             .write_record(kind, state, snapshot)
             .with_context(|| describe_save_error(&self.path))?;
-        self.update_marker()
+        self.note_sync()
     }
 
-    fn update_marker(&mut self) -> Result<()> {
-        let now = Instant::now();
-        if self.marker_rate_limit_time > now + MARKER_UPDATE_INTERVAL * MAX_MARKER_UPDATE_BURST {
+    fn note_sync(&mut self) -> Result<()> {
+        *self.history.synced.lock() = self.log.position();
+        if !self.marker_rate_limit.try_acquire() {
             return Ok(());
         }
-        self.marker_rate_limit_time = self.marker_rate_limit_time.max(now) + MARKER_UPDATE_INTERVAL;
         self.marker_file
             .write_all_at(&self.log.marker().encode(), 0)
             .with_context(|| describe_save_error(&marker_path(&self.path)))
@@ -296,6 +390,13 @@ impl LogFile {
         }
         self.file.write_all_at(&record, offset)?;
         self.file.sync_data()
+    }
+
+    fn position(&self) -> Position {
+        Position {
+            generation: self.title.generation,
+            bytes: self.used_bytes,
+        }
     }
 
     fn marker(&self) -> SyncMarker {
@@ -365,7 +466,7 @@ mod tests {
 
         /// Returns Raft's state in `file`, without rewriting anything.
         fn recover(&self, file: &[u8]) -> Result<Vec<u8>> {
-            let (_, persister) = recover(&self.path, TEST_OWNER, file)?;
+            let (_, persister, _) = recover(&self.path, TEST_OWNER, file)?;
             Ok(persister.read_raft_state())
         }
 
@@ -474,6 +575,34 @@ mod tests {
         let (persister, reopened) = open(&sample.path, TEST_OWNER).unwrap();
         assert_eq!(persister.read_raft_state(), stage.state);
         assert_eq!(reopened.data_id(), converted.data_id());
+    }
+
+    #[test]
+    fn a_copy_has_lost_exactly_the_later_progress_even_after_it_has_run() {
+        let folder = tempfile::tempdir().unwrap();
+        let path = folder.path().join("server-0");
+        let mut stages = Vec::new();
+        for _ in 0..2 {
+            let (_, mut wal) = open(&path, TEST_OWNER).unwrap();
+            for step in 0..4 {
+                stages.push((wal.history().progress(), fs::read(&path).unwrap()));
+                match step {
+                    1 => wal.compact(b"state", b"").unwrap(),
+                    _ => wal.append(RecordKind::Append, b"entry", b"").unwrap(),
+                }
+            }
+        }
+        for (copied, (_, file)) in stages.iter().enumerate() {
+            let path = folder.path().join(format!("copy-{copied}"));
+            fs::write(&path, file).unwrap();
+            for _ in 0..6 {
+                let (_, mut wal) = open(&path, TEST_OWNER).unwrap();
+                wal.append(RecordKind::Append, &[0; 1000], b"").unwrap();
+                for (reported, (progress, _)) in stages.iter().enumerate() {
+                    assert_eq!(wal.history().has_lost(*progress), reported > copied);
+                }
+            }
+        }
     }
 
     #[test]

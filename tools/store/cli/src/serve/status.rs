@@ -109,7 +109,10 @@ pub fn explain_no_answer(supervisor: &Supervisor) -> String {
         links.any(|link| !matches!(link, LinkState::Up { max_delay } if max_delay.is_zero()));
     let mut statuses = views.iter().filter_map(|view| view.status);
     let advice = "Check your code with make lab3a. RUST_LOG=debug make serve shows its log.";
-    let other_cause = if count(ProcessState::Remote) > 0 {
+    let has_remote_servers = count(ProcessState::Remote) > 0;
+    let other_cause = if has_remote_servers && count(ProcessState::Starting) > 0 {
+        Some("Start all machines in PEERS, and check that they reach each other.".into())
+    } else if has_remote_servers {
         Some(
             "Start a majority of the machines in PEERS, and check that they reach each other."
                 .into(),

@@ -62,7 +62,7 @@ pub(super) fn decode_next<'a>(records: &mut &'a [u8]) -> Option<Change<'a>> {
     })
 }
 
-fn body_checksum(state: &[u8], snapshot: &[u8]) -> u32 {
+pub(super) fn body_checksum(state: &[u8], snapshot: &[u8]) -> u32 {
     let mut hasher = crc32fast::Hasher::new();
     hasher.update(state);
     hasher.update(snapshot);

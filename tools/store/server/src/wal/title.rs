@@ -3,14 +3,15 @@
 //! ```text
 //! key/value server, format 1, server 1 of 3
 //! key/value server, format 2, data 5c0e9d41b7a2f683, generation 7, server 1 of 3
+//! key/value server, format 3, data 5c0e9d41b7a2f683, generation 7, starts LIST, server 1 of 3
 //! ```
 //!
-//! Both formats have the same records. Opening a file in format 1 converts it to format 2.
+//! `LIST` has a word `ID:GENERATION:BYTES` for each of the server's incarnations. All formats have
+//! the same records. Opening a file converts it to format 3.
+
+use super::history::{Incarnation, Position};
 
 const TITLE_PREFIX: &str = "key/value server, format ";
-
-/// The maximum length of a log's first line.
-pub(super) const MAX_TITLE_BYTES: usize = 200;
 
 /// The first line of a write-ahead log, which says which server and which version of its data the
 /// file holds.
@@ -21,6 +22,7 @@ pub(super) struct TitleLine {
     pub(super) data_id: u64,
     /// How many times the log has been rewritten. Each compaction and each restart increases it.
     pub(super) generation: u64,
+    pub(super) incarnations: Vec<Incarnation>,
     /// The server that the log belongs to, such as "server 1 of 3".
     pub(super) owner: String,
 }
@@ -31,6 +33,7 @@ impl TitleLine {
         TitleLine {
             data_id: rand::random(),
             generation: 0,
+            incarnations: Vec::new(),
             owner: owner.to_string(),
         }
     }
@@ -40,21 +43,21 @@ impl TitleLine {
     ///
     /// Format 1 has no data ID, so a new random one is chosen for such a file.
     pub(super) fn parse(file: &[u8]) -> Option<(TitleLine, usize)> {
-        let mut start = file.iter().take(MAX_TITLE_BYTES);
-        let line_bytes = start.position(|byte| *byte == b'\n')?;
+        let line_bytes = file.iter().position(|byte| *byte == b'\n')?;
         let line = str::from_utf8(&file[..line_bytes]).ok()?;
-        let title = match line.strip_prefix(TITLE_PREFIX)?.split_once(", ")? {
-            ("1", owner) => TitleLine::new(owner),
-            ("2", fields) => {
-                let (data_id, rest) = fields.strip_prefix("data ")?.split_once(", generation ")?;
-                let (generation, owner) = rest.split_once(", ")?;
-                TitleLine {
-                    data_id: u64::from_str_radix(data_id, 16).ok()?,
-                    generation: generation.parse().ok()?,
-                    owner: owner.to_string(),
-                }
-            }
+        let fields: Vec<&str> = line.strip_prefix(TITLE_PREFIX)?.split(", ").collect();
+        let (data_id, generation, starts, owner) = match fields[..] {
+            ["1", owner] => return Some((TitleLine::new(owner), line_bytes + 1)),
+            ["2", data_id, generation, owner] => (data_id, generation, "starts", owner),
+            ["3", data_id, generation, starts, owner] => (data_id, generation, starts, owner),
             _ => return None,
+        };
+        let starts = starts.strip_prefix("starts")?.split_whitespace();
+        let title = TitleLine {
+            data_id: u64::from_str_radix(data_id.strip_prefix("data ")?, 16).ok()?,
+            generation: generation.strip_prefix("generation ")?.parse().ok()?,
+            incarnations: starts.map(parse_incarnation).collect::<Option<_>>()?,
+            owner: owner.to_string(),
         };
         Some((title, line_bytes + 1))
     }
@@ -63,9 +66,31 @@ impl TitleLine {
         let TitleLine {
             data_id,
             generation,
+            incarnations,
             owner,
         } = self;
-        format!("{TITLE_PREFIX}2, data {data_id:016x}, generation {generation}, {owner}\n")
-            .into_bytes()
+        let mut line =
+            format!("{TITLE_PREFIX}3, data {data_id:016x}, generation {generation}, starts");
+        for Incarnation { id, start } in incarnations {
+            line += &format!(" {id:x}:{}:{}", start.generation, start.bytes);
+        }
+        format!("{line}, {owner}\n").into_bytes()
     }
+
+    /// Returns the number of servers in the owner's cluster.
+    pub(super) fn server_count(&self) -> Option<usize> {
+        self.owner.rsplit_once(" of ")?.1.parse().ok()
+    }
+}
+
+fn parse_incarnation(word: &str) -> Option<Incarnation> {
+    let (id, start) = word.split_once(':')?;
+    let (generation, bytes) = start.split_once(':')?;
+    Some(Incarnation {
+        id: u64::from_str_radix(id, 16).ok()?,
+        start: Position {
+            generation: generation.parse().ok()?,
+            bytes: bytes.parse().ok()?,
+        },
+    })
 }

@@ -1,0 +1,52 @@
+//! `make backup` and `make restore`.
+
+use crate::supervisor::ClusterConfig;
+use anyhow::{Result, ensure};
+use std::path::Path;
+use store_server::backup::{self, Backup};
+use store_server::data_dir;
+use store_server::peers::Peers;
+
+/// Writes a backup of the store that another process serves.
+pub fn take(config: &ClusterConfig, file: &Path) -> Result<()> {
+    ensure!(
+        config.folder.join("secret").exists(),
+        "cannot take a backup, because no store has run in {}.\n\
+         Give make backup the same DATA as make serve.",
+        config.folder.display()
+    );
+    data_dir::check_cluster_size(&config.folder, config.addresses.len())?;
+    let peers = Peers {
+        addresses: config.addresses.clone(),
+        secret: data_dir::load_secret(&config.folder)?,
+        ..Peers::default()
+    };
+    backup::take(&peers, file)?;
+    println!(
+        "Wrote {}. It has every write that was acknowledged before this command.",
+        file.display()
+    );
+    Ok(())
+}
+
+/// Creates the data of this machine's servers from a backup.
+pub fn restore(config: &ClusterConfig, file: &Path) -> Result<()> {
+    let backup = Backup::read(file, config.addresses.len())?;
+    let _lock = data_dir::lock(&config.folder)?;
+    backup.restore(&config.folder, config.local_servers.clone())?;
+    // This also marks the folder as one that a storm must not delete.
+    data_dir::warn_if_code_changed(&config.folder, &config.server_binary)?;
+    let name = file.display();
+    println!(
+        "Restored {name} to {} as a new cluster.",
+        config.folder.display()
+    );
+    if backup.is_server_file() {
+        println!("Warning: {name} is one server's file, so acknowledged writes may be missing.");
+    }
+    if config.local_servers.len() < config.addresses.len() {
+        println!("Restore the same file on every machine, and give them all one secret.");
+    }
+    println!("To start it, run make serve with the same settings.");
+    Ok(())
+}
