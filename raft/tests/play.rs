@@ -42,7 +42,10 @@ fn play() {
             ledger.register_command(command);
             match ledger.start_on(&cluster, server, command) {
                 Some(started) => pending.lock().push(started),
-                None => on_server(server, || log::info!("rejects {command}: not the leader")),
+                None => {
+                    harness::record::step_missed(action, "the server was not the leader");
+                    on_server(server, || log::info!("rejects {command}: not the leader"));
+                }
             }
             true
         }

@@ -138,7 +138,15 @@ fn replay_exits_with_1_for_a_failed_run_and_2_for_an_invalid_step() {
             output.contains("did not crash before a save: there was none"),
             "{steps}: {output}"
         );
+        assert!(
+            output.contains("... Inconclusive") && !output.contains("... Passed"),
+            "{output}"
+        );
     }
+    let effective = combined_output(&replay(
+        "0 elect 1; 1 lose 1 0; 1 start 1 5; 1 crash 0 after a save",
+    ));
+    assert!(!effective.contains("Inconclusive"), "{effective}");
 
     let unknown_server = replay("1.5 crash 7");
     assert_eq!(unknown_server.status.code(), Some(1), "{unknown_server:?}");

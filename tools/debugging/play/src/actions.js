@@ -37,23 +37,11 @@ function unusedCommand() {
   return 1 + Math.max(100, ...requested.steps.map(commandOf));
 }
 
-// A `restart` step connects its server to all others, so a partition has to be made again.
-function restartServer(server) {
-  const isEarlierNetworkStep = (step) =>
-    stepTime(step) <= cursorTime() && /^\S+ (split|heal|block|cut \d|join \d)/.test(step);
-  const split =
-    run.steps
-      .filter(isEarlierNetworkStep)
-      .pop()
-      ?.match(/split .*/) ?? [];
-  addSteps(`restart ${server}`, ...split);
-}
-
 // Returns the actions that are possible on a server at the cursor, as { key, label, perform }.
 function serverActions(server) {
   const { role, group } = cluster.serverState(server, cursorTime());
   if (role === "down")
-    return [{ key: "c", label: "Restart", perform: () => restartServer(server) }];
+    return [{ key: "c", label: "Restart", perform: () => addSteps(`restart ${server}`) }];
   const action = (key, label, step) => ({ key, label, perform: () => addSteps(step) });
   const command = unusedCommand();
   return [
@@ -70,13 +58,27 @@ function serverActions(server) {
 
 // Actions on messages.
 
-// Returns the parts of a step that names a message: its time, its endpoints and its RPC's ID.
-function nameMessage({ lane, receiverLane, rpc, t }) {
-  const endpoints = [lane, receiverLane].map((end) => end.server ?? "client");
+// Returns the words with which a step finds a message. See `MessageTarget` in steps.rs.
+function messageTarget({ key, rpc }) {
+  const { requestNames, firstId } = report.data.messages;
+  if (requestNames.length === 0) return `rpc ${firstId + rpc}`;
+  const { from, to, endpoints } = report.rpcs;
+  const serverNames = serverLanes().map((lane) => lane.name);
+  // All clients count as one sender.
+  const senderOf = (number) => serverNames.indexOf(endpoints[from[number]]);
+  const isNamesake = (name, other) =>
+    name === requestNames[rpc] && to[other] === to[rpc] && senderOf(other) === senderOf(rpc);
+  const number = requestNames.slice(0, rpc + 1).filter(isNamesake).length;
+  return `${isReply(key) ? "reply" : "request"} ${requestNames[rpc]} ${number}`;
+}
+
+// Returns the parts of a step that names a message: its time, its endpoints and its target.
+function nameMessage(message) {
+  const endpoints = [message.lane, message.receiverLane].map((end) => end.server ?? "client");
   return {
-    seconds: t / MICROS_PER_SECOND,
+    seconds: message.t / MICROS_PER_SECOND,
     route: endpoints.join(" "),
-    id: rpc + report.data.messages.firstId,
+    target: messageTarget(message),
   };
 }
 
@@ -85,11 +87,11 @@ function nameMessage({ lane, receiverLane, rpc, t }) {
 function messageActions(message) {
   const { rpcs } = report;
   if (rpcs.deliveryTime(message.key) === NEVER && rpcs.outcome(message.rpc).failed) return [];
-  const { seconds, route, id } = nameMessage(message);
+  const { seconds, route, target } = nameMessage(message);
   const action = (key, label, step) => ({
     key,
     label,
-    perform: () => changeRun({ steps: [...requested.steps, `${seconds} ${step} rpc ${id}`] }),
+    perform: () => changeRun({ steps: [...requested.steps, `${seconds} ${step} ${target}`] }),
   });
   return [
     action("l", "Drop", `lose ${route}`),
@@ -103,21 +105,6 @@ function selectedMessageActions() {
   // In the cluster view, a message stays selected after it has arrived.
   if (cluster.isOpen() && !document.querySelector(".message.selected")) return [];
   return messageActions(item);
-}
-
-// Returns whether a step names a message that the run does not have. That happens if an earlier
-// step, the seed or the code has changed.
-function namesMissingMessage(step) {
-  const [, route, id] = step.match(/^\S+ \w+ (\w+ \w+) .*rpc (\d+)$/) ?? [];
-  if (id === undefined) return false;
-  const rpc = id - report.data.messages.firstId;
-  return ![requestKey(rpc), replyKey(rpc)].some((key) => {
-    const message = report.messageItem(key);
-    // named_messages.rs allows the same difference.
-    return (
-      message && Math.abs(message.t - stepTime(step)) <= 2 && nameMessage(message).route === route
-    );
-  });
 }
 
 // Actions of clients.

@@ -47,7 +47,7 @@ fn handle_connection(
         Ok(Resource::Page(run)) => (session.render_page(&run), false),
         Ok(Resource::Update(run)) => (session.render_page(&run), true),
         Ok(Resource::BuildId) => {
-            let id = session.build_id().unwrap_or_default();
+            let id = session.binary.source_stamp();
             return send_response(stream, "200 OK", PLAIN_TEXT, &id);
         }
         Err(BadRequest { error, is_update }) => {
@@ -108,12 +108,14 @@ fn rebuild_and_reload(mut stream: TcpStream, session: &Session) -> Result<()> {
     send_headers(&mut stream, "200 OK", HTML, None)?;
     write!(stream, "{}", include_str!("building.html"))?;
     stream.flush()?;
+    let source_stamp = session.binary.source_stamp();
     match session.binary.build() {
         Ok(_) => write!(stream, "<script>location.reload()</script></html>")?,
         Err(error) => write!(
             stream,
             "<style>#building {{ display: none }}</style>\
-             <script>document.title = 'make play: error'</script>{}",
+             <script>document.title = 'make play: error'; reloadAfterSave('{source_stamp}')\
+             </script>{}",
             error_page(&error)
         )?,
     }

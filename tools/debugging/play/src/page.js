@@ -22,10 +22,21 @@ function insertControls() {
 
 // Only a lab test can pass. Any other run can show only that nothing went wrong this time.
 function showVerdict() {
-  if (report.data.failed || run.isLabTest) return;
+  const missedCount = report.data.missedSteps.length;
+  const isWrong = !report.data.failed && hasWrongAnswer();
+  byId("result").className = "";
+  if (report.data.failed || (run.isLabTest && missedCount === 0)) return;
   const hasHadLeader = leaderBands().length > 0;
-  byId("result").textContent = hasHadLeader ? "no violation" : "no leader";
-  document.body.classList.toggle("passed", hasHadLeader);
+  let verdict = hasHadLeader ? "no violation" : "no leader";
+  if (isWrong) {
+    verdict = "✗ a Get would return a wrong value";
+    byId("result").className = "error";
+  } else if (missedCount > 0) {
+    verdict = `inconclusive: ${missedCount} ${missedCount === 1 ? "step" : "steps"} had no effect`;
+    byId("result").className = "inconclusive";
+  }
+  byId("result").textContent = verdict;
+  document.body.classList.toggle("passed", verdict === "no violation");
   // The message is the test's last line of output, which says "Passed".
   byId("message").textContent = hasHadLeader ? "" : "No server became the leader in this run.";
   byId("expand-message").hidden = true;
@@ -44,6 +55,7 @@ function showControlsForRun() {
 function updateControls() {
   updateStepBar();
   updateStepsPanel();
+  requestAnswers();
   // The cluster view has a menu for messages instead.
   const hasMessageButtons = !cluster.isOpen() && selectedMessageActions().length > 0;
   byId("drop-message").hidden = !hasMessageButtons;
@@ -156,6 +168,7 @@ function installEventListeners() {
   window.addEventListener("focus", retryFailedRequest);
   timeline.addEventListener("drawn", updateControls);
   byId("cluster").addEventListener("moved", updateControls);
+  byId("cluster-play").addEventListener("click", requestAnswers);
 }
 
 insertControls();

@@ -2,6 +2,7 @@
 
 use anyhow::{Context, Result, bail, ensure};
 use lab::{CargoMessages, SourceVersions};
+use std::hash::{DefaultHasher, Hash, Hasher};
 use std::path::PathBuf;
 use std::process::{Command, Stdio};
 use std::sync::{Mutex, MutexGuard};
@@ -67,6 +68,13 @@ impl Rebuilder {
         last_build
             .as_ref()
             .is_some_and(|build| build.sources == SourceVersions::read(&self.workspace_root))
+    }
+
+    /// Returns a text that changes whenever a source file is saved, even if it does not compile.
+    pub fn source_stamp(&self) -> String {
+        let mut hasher = DefaultHasher::new();
+        format!("{:?}", SourceVersions::read(&self.workspace_root)).hash(&mut hasher);
+        hasher.finish().to_string()
     }
 
     fn build_if_outdated(&self, compiler_output: Stdio) -> Result<PathBuf> {

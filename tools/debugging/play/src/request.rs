@@ -12,7 +12,7 @@ use std::net::TcpStream;
 use std::time::{Duration, Instant};
 
 /// The maximum size of a request. This is enough for a run with the maximum number of steps.
-const MAX_REQUEST_BYTES: usize = 32 << 10;
+const MAX_REQUEST_BYTES: usize = 64 << 10;
 
 /// The time that a browser may take to finish a request that it has begun to send.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
@@ -25,7 +25,7 @@ pub enum Resource {
     Page(RunParameters),
     /// The same page, for a script that takes the run's data from it. Errors are plain text.
     Update(RunParameters),
-    /// The ID of the current build, by which a page notices that the student's code has changed.
+    /// A stamp of the source files, by which a page notices that the student has saved one.
     BuildId,
 }
 

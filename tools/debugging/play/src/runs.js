@@ -26,6 +26,9 @@ const byId = (id) => document.getElementById(id);
 const serverLanes = () => report.lanes.filter((lane) => lane.kind === "server");
 const stepTime = (step) => Math.round(step.split(" ")[0] * MICROS_PER_SECOND);
 
+// Matches the end of a step that names one message.
+const MESSAGE_TARGET = / (rpc|(request|reply) \S+) \d+$/;
+
 function appendElement(parent, tag, text = "", className = "") {
   const element = document.createElement(tag);
   element.textContent = text;
@@ -194,17 +197,20 @@ function extendRunIfNeeded() {
     showNotice("A simulation cannot run for longer. Go back in time, or start `make play` again.");
 }
 
+// The stamp of the source files that `watchBuild` last tried to build.
+let triedBuild = null;
+
 // Runs the same steps again whenever the student's code has changed.
 async function watchBuild() {
   if (!isLoading && !document.hidden) {
     const request = requestCount;
     const response = await fetch("build").catch(() => undefined);
     const build = await response?.text();
-    // Code that does not compile stays out of date, so it is built again only on request.
-    const hasChanged = build !== run.build && !(isAutoFetchOff && build === "");
-    if (response?.ok && hasChanged && request === requestCount) {
+    // Code that does not compile is built again only after the next save.
+    if (response?.ok && build !== run.build && build !== triedBuild && request === requestCount) {
+      triedBuild = build;
       showNotice("Your code changed, and is being built…");
-      await showRun(run);
+      await showRun(failedRequest?.[0] ?? run);
     }
   }
   setTimeout(watchBuild, BUILD_POLL_MILLIS);

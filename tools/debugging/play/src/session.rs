@@ -3,6 +3,7 @@
 use crate::rebuilder::{BuildTarget, Rebuilder};
 use anyhow::{Result, bail};
 use cluster::Steps;
+use harness::record::VoteLayout;
 use harness::{LeakPolicy, SimulatedRun, TestRun, TrustLevel};
 use hunt::{Scenario, Trial};
 use lab::Part;
@@ -10,7 +11,8 @@ use serde_json::json;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::time::{Duration, UNIX_EPOCH};
+use std::sync::{Mutex, PoisonError};
+use std::time::Duration;
 
 /// The real time that one run may take. The simulator itself stops a stuck run after 10 s.
 const RUN_TIMEOUT: Duration = Duration::from_secs(60);
@@ -24,6 +26,7 @@ const CONTROLS_SCRIPT: &str = concat!(
     include_str!("action_menu.js"),
     include_str!("steps_panel.js"),
     include_str!("step_bar.js"),
+    include_str!("answers.js"),
     include_str!("exercises.js"),
     include_str!("page.js"),
     "})();\n",
@@ -59,6 +62,15 @@ pub struct Session {
     /// The name of the test function in `binary`.
     test: String,
     mode: SessionMode,
+    learned: Mutex<Learned>,
+}
+
+/// What a preliminary run has shown about one version of the student's code.
+#[derive(Default)]
+struct Learned {
+    source_stamp: String,
+    /// The contents of the file [`VoteLayout::FILE_NAME`].
+    vote_layout: Option<Vec<u8>>,
 }
 
 /// What the cluster does during a run, in addition to performing the steps that the user adds.
@@ -86,6 +98,7 @@ impl Session {
             })?,
             lab_package,
             test: test.to_string(),
+            learned: Mutex::default(),
             mode: SessionMode::IdleCluster,
         })
     }
@@ -110,6 +123,7 @@ impl Session {
             })?,
             lab_package,
             test: test.to_string(),
+            learned: Mutex::default(),
             mode: SessionMode::LabTest,
         })
     }
@@ -127,6 +141,7 @@ impl Session {
             })?,
             lab_package,
             test: format!("hunt_{lab_package}"),
+            learned: Mutex::default(),
             mode: SessionMode::HuntTrial {
                 lab_argument,
                 scenario,
@@ -136,28 +151,61 @@ impl Session {
 
     /// Simulates a run, and returns the HTML of its report with the controls added.
     pub fn render_page(&self, run: &RunParameters) -> Result<String> {
-        let report = self.simulate(run)?;
+        let source_stamp = self.binary.source_stamp();
+        let folder = tempfile::tempdir()?;
+        if let Some(layout) = self.learn_vote_layout(&source_stamp)? {
+            fs::write(folder.path().join(VoteLayout::FILE_NAME), layout)?;
+        }
+        let report = self.simulate(run, folder.path())?;
+        let controls = self.controls_html(run, &source_stamp);
         // The report's data cannot contain "</html>", because "<" is escaped there.
-        Ok(report.replace("</html>", &format!("{}\n</html>", self.controls_html(run))))
+        Ok(report.replace("</html>", &format!("{controls}\n</html>")))
     }
 
-    /// Returns a text that changes with each build of the student's code, or `None` if the code has
-    /// changed since the last build.
-    pub fn build_id(&self) -> Option<String> {
-        if !self.binary.is_up_to_date() {
-            return None;
+    /// Returns what a run with several elections shows about the fields of the student's
+    /// RequestVote. That run is simulated once for each version of the code.
+    fn learn_vote_layout(&self, source_stamp: &str) -> Result<Option<Vec<u8>>> {
+        if !matches!(self.mode, SessionMode::IdleCluster) {
+            return Ok(None);
         }
-        let executable = fs::metadata(self.binary.build().ok()?).ok()?;
-        let built_at = executable.modified().ok()?.duration_since(UNIX_EPOCH);
-        Some(built_at.ok()?.as_nanos().to_string())
+        let mut learned = self.learned.lock().unwrap_or_else(PoisonError::into_inner);
+        if learned.source_stamp != source_stamp {
+            self.binary.build()?;
+            let folder = tempfile::tempdir()?;
+            let run = RunParameters {
+                seed: 1,
+                steps: self.steps_with_elections().parse()?,
+            };
+            // Unfinished code may fail this run, and its votes are then read without it.
+            let _ = self.simulate(&run, folder.path());
+            *learned = Learned {
+                source_stamp: source_stamp.to_string(),
+                vote_layout: fs::read(folder.path().join(VoteLayout::FILE_NAME)).ok(),
+            };
+        }
+        Ok(learned.vote_layout.clone())
+    }
+
+    /// Returns steps in which the candidates, their terms and their logs all differ.
+    fn steps_with_elections(&self) -> String {
+        let mut steps = String::new();
+        for (second, leader) in [0, 4, 1].into_iter().enumerate() {
+            steps += &format!("{second} elect {leader};");
+            for command in 1..=3 {
+                steps += &match self.lab_package {
+                    "raft" => format!("{second}.8 start {leader} 1{second}{command};"),
+                    _ => format!("{second}.8 put {command} x {second}{command};"),
+                };
+            }
+        }
+        steps
     }
 
     /// Simulates a run, and returns the HTML of its report whether it passed or failed.
-    fn simulate(&self, run: &RunParameters) -> Result<String> {
+    fn simulate(&self, run: &RunParameters, report_folder: &Path) -> Result<String> {
         let mut command = Command::new(self.binary.build()?);
         // Cargo would set this variable. The report's replay command takes the package from it.
         command.env("CARGO_PKG_NAME", self.binary.package());
-        let report_folder = tempfile::tempdir()?;
         let test_run = TestRun {
             launch: command.into(),
             test: &self.test,
@@ -166,14 +214,14 @@ impl Session {
             workspace: None,
             simulation: Some(SimulatedRun {
                 is_shown: true,
-                folder: Some(report_folder.path().to_path_buf()),
+                folder: Some(report_folder.to_path_buf()),
                 ..self.simulation_settings(run)?
             }),
             left_threads: LeakPolicy::Ignore,
         };
         let mut output = Vec::new();
         let result = harness::run_test(test_run, &mut |text| output.extend_from_slice(text));
-        let Some(report) = find_html_file(report_folder.path())? else {
+        let Some(report) = find_html_file(report_folder)? else {
             let reason = match result {
                 Ok(_) => "the file could not be written".to_string(),
                 Err(failure) => failure.to_string(),
@@ -210,7 +258,7 @@ impl Session {
 
     /// Returns the HTML that adds the fault-injection controls to a report. It consists of a style
     /// sheet, the run's settings and the exercises as JSON, the elements and a script.
-    fn controls_html(&self, run: &RunParameters) -> String {
+    fn controls_html(&self, run: &RunParameters, source_stamp: &str) -> String {
         let steps = run.steps.to_string();
         let steps: Vec<&str> = steps.split_terminator("; ").collect();
         // Selects the controls that submit commands: a button that calls `start` on a Raft server,
@@ -228,7 +276,7 @@ impl Session {
             "commands": commands,
             // Only an idle cluster runs for as long as its steps say.
             "isExtensible": matches!(self.mode, SessionMode::IdleCluster),
-            "build": self.build_id(),
+            "build": source_stamp,
         });
         format!(
             "<style>{}</style>\n\

@@ -44,7 +44,7 @@ function createLaneButton({ name, server }) {
 function createStepChip(step, index) {
   const time = stepTime(step);
   const action = step.slice(step.indexOf(" ") + 1);
-  const chip = appendElement(byId("step-bar"), "div", action, "step");
+  const chip = appendElement(byId("step-bar"), "div", action.replace(MESSAGE_TARGET, ""), "step");
   chip.title = `${step}: click to select its time, or drag it to another time`;
   const removeButton = appendElement(chip, "span", "✕");
   removeButton.title = "Remove this step";
@@ -52,7 +52,7 @@ function createStepChip(step, index) {
   let dragStartX = null;
   chip.addEventListener("pointerdown", (event) => {
     // A step that names a message belongs to that message's time.
-    if (event.target === removeButton || / rpc \d+$/.test(step)) return;
+    if (event.target === removeButton || MESSAGE_TARGET.test(step)) return;
     dragStartX = event.clientX;
     chip.setPointerCapture(event.pointerId);
   });

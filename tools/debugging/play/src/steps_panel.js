@@ -12,12 +12,12 @@ const removeStep = (index) => changeRun({ steps: run.steps.filter((_, other) => 
 function createStepRow(step, index) {
   const time = stepTime(step);
   const row = document.createElement("li");
-  const action = step.slice(step.indexOf(" ") + 1).replace(/ rpc \d+$/, " (one message)");
+  const action = step.slice(step.indexOf(" ") + 1).replace(MESSAGE_TARGET, " (one message)");
   const text = `${(time / MICROS_PER_SECOND).toFixed(2)} s  ${action}`;
   const link = appendButton(row, text, () => moveCursorTo(time));
   link.title = step;
-  if (namesMissingMessage(step))
-    appendElement(link, "span", " has no effect, because the run has changed", "error");
+  const [, reason] = report.data.missedSteps.find(([missed]) => missed === step) ?? [];
+  if (reason) appendElement(link, "span", ` had no effect, because ${reason}`, "error");
   const remove = appendButton(row, "✕", () => removeStep(index));
   remove.setAttribute("aria-label", `Remove the step ${step}`);
   return { row, time, isStep: true };

@@ -73,6 +73,13 @@ fn try_write_artifacts(analysis: &Analysis<'_>, input: &ReportInput<'_>) -> Resu
         fs::write(&path, contents).with_context(|| write_error_message(&path))?;
         anyhow::Ok(path.display().to_string())
     };
+    if input.is_for_play()
+        && let Some(layout) = &analysis.vote_layout
+    {
+        let path = dir.join(record::VoteLayout::FILE_NAME);
+        fs::write(&path, serde_json::to_vec(layout)?)
+            .with_context(|| write_error_message(&path))?;
+    }
     let log = record::recorded_log();
     Ok(Artifacts::Drawn {
         log: write("log", format_log_file(analysis, input, &log))?,

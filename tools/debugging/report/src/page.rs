@@ -39,7 +39,11 @@ pub(crate) fn render_html(
     // Take the lock only once, so that every RPC in the table has a lane for its sender.
     let (lanes, rpc_table) = record::with_rpcs(|rpcs, _| {
         let lanes = build_lanes(analysis, input, lines, rpcs);
-        (lanes, RpcTable::new(rpcs, analysis, focus_time))
+        let mut table = RpcTable::new(rpcs, analysis, focus_time);
+        if input.is_for_play() {
+            table.add_request_names(rpcs);
+        }
+        (lanes, table)
     });
 
     // Escape "<", because a string that contains "</script>" would end the JSON's script element.
@@ -114,8 +118,16 @@ fn report_json(
     let counterexamples = &analysis.servers.findings;
     let commands = record::with_rpcs(|rpcs, _| EncodedCommands::new(analysis, rpcs));
     let logs = replay_logs(analysis, &commands);
+    // A failure can come before a step's turn, or before its message has arrived.
+    let missed_steps = record::missed_steps(analysis.end).into_iter();
+    let missed_steps: Vec<_> = missed_steps
+        .filter(|_| !input.has_failed)
+        .map(|miss| (miss.step, miss.reason))
+        .collect();
     json!({
         "name": input.test,
+        // The user's steps that found nothing to act on, each with the reason.
+        "missedSteps": missed_steps,
         "description": analysis.test.title,
         "failed": input.has_failed,
         "message": input.message.trim(),

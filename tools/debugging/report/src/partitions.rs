@@ -16,13 +16,6 @@ pub(crate) type Partition = Vec<Vec<usize>>;
 ///
 /// Crashed servers are ignored, so a crash or a restart alone is not a change.
 pub(crate) fn partition_changes(servers: &ClusterEvents) -> Vec<(Duration, Partition)> {
-    let is_up = |server: usize, time: Duration| {
-        let last_event = servers
-            .lives
-            .iter()
-            .rfind(|event| event.server == server && event.at <= time);
-        last_event.is_some_and(|event| event.is_up)
-    };
     let mut changes: Vec<(Duration, Partition)> = Vec::new();
     let mut link_changes = servers.groups.iter().peekable();
     while let Some(change) = link_changes.next() {
@@ -34,7 +27,7 @@ pub(crate) fn partition_changes(servers: &ClusterEvents) -> Vec<(Duration, Parti
             continue;
         }
         let running: Vec<usize> = (0..change.lowest.len())
-            .filter(|server| is_up(*server, change.at))
+            .filter(|server| is_running(servers, *server, change.at))
             .collect();
         if running.len() < 2 {
             continue;
@@ -48,6 +41,23 @@ pub(crate) fn partition_changes(servers: &ClusterEvents) -> Vec<(Duration, Parti
         }
     }
     changes
+}
+
+/// Returns how the servers that are running at `time` are partitioned. Unlike
+/// [`partition_changes`], this notices a server that restarts without any link.
+pub(crate) fn partition_at(servers: &ClusterEvents, time: Duration) -> Partition {
+    let Some(change) = servers.groups.iter().rfind(|change| change.at <= time) else {
+        return Partition::new();
+    };
+    let mut running: Vec<usize> = (0..change.lowest.len()).collect();
+    running.retain(|server| is_running(servers, *server, time));
+    group_servers(&running, &change.lowest)
+}
+
+fn is_running(servers: &ClusterEvents, server: usize, time: Duration) -> bool {
+    let mut events = servers.lives.iter();
+    let last_event = events.rfind(|event| event.server == server && event.at <= time);
+    last_event.is_some_and(|event| event.is_up)
 }
 
 /// Groups `servers` by their connected component, which is `components[server]`.

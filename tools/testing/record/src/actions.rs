@@ -13,4 +13,4 @@ mod steps;
 
 pub use action::{Action, CrashPoint, Endpoint, Verb};
 pub use parse::{MAX_STEPS, STEP_SYNTAX};
-pub use steps::{InvalidStep, Step, Steps};
+pub use steps::{InvalidStep, MessageTarget, Step, Steps};

@@ -30,6 +30,13 @@ assertEqual(
   "BBAAA",
 );
 
+await typeSteps("0.6 split 0 1 | 2 3 4; 0.65 cut 4; 0.6502 crash 1; 0.6504 restart 1");
+await seek(0.6506);
+await askDriver("screenshot", "restart-in-partition");
+const badges = selectAll(".faults").map((badge) => badge.textContent);
+assertEqual(badges, ["group A", "group A", "group B", "group B", "isolated"]);
+assertEqual(caption(), "Server 1 restarts.");
+
 // The playback has frames in which each message is in flight.
 const unseen = new Set(cluster.flightsBetween(0, 2e6).map((flight) => flight.key));
 for (let time = 0; time < 2.1e6; time = cluster.advancePlayback(time, 16))

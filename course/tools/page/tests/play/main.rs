@@ -79,6 +79,62 @@ mod in_copy {
     }
 
     #[test]
+    #[ignore = "course/check play/lecture-with-idiomatic runs it"]
+    fn lectures_have_readable_votes_on_every_seed() {
+        let script = "
+            for (let seed = 1; seed <= 10; seed++) {
+              const page = await (await fetch(`update?seed=${seed}&steps=`)).text();
+              report.replaceRun(new DOMParser().parseFromString(page, 'text/html'));
+              cluster.moveTo(2e6);
+              const votes = selectAll('.server-label .vote').map((each) => each.textContent);
+              assert(votes.every((vote) => vote.startsWith('voted')), `seed ${seed}: ${votes}`);
+            }";
+        run_scripts("2", LAPTOP, &[script]);
+    }
+
+    #[test]
+    #[ignore = "course/check play/no-duplicate-detection runs it"]
+    fn wrong_answer_is_shown() {
+        let script = r##"
+            await typeSteps("0 elect 0; 0.9 put 0 x a; 1 append 0 x b; 1 lose 0 client");
+            await seek(3.4);
+            await waitUntil(() => textOf("#answers").includes("3.40"));
+            await askDriver("screenshot", "wrong-answer");
+            assert(textOf("#answers").endsWith('x="abb" ✗ (expected "ab")'), textOf("#answers"));
+            assertEqual(textOf("#result"), "✗ a Get would return a wrong value");"##;
+        run_scripts("3B", LAPTOP, &[script]);
+    }
+
+    #[test]
+    #[ignore = "course/check play/saved-run runs it"]
+    fn saved_run_survives_an_edit() {
+        let path = lab::workspace_root().unwrap().join("raft/src/raft.rs");
+        let source = std::fs::read_to_string(&path).unwrap();
+        let marker = "// The test adds a call here.";
+        assert!(source.contains(marker), "this test must run in a copy");
+        let mut page = PlayPage::open("2", LAPTOP);
+        page.run_script(
+            "await typeSteps('0 elect 0; 1 start 0 101');
+             for (const server of [2, 3, 4]) {
+               await seek(1.0002);
+               const isTarget = ({ key }) => report.messageItem(key).receiverLane.server === server;
+               const { key } = cluster.flightsBetween(1.0001e6, 1.0002e6).find(isTarget);
+               await clickOn(`.message[data-key='${key}']`);
+               await clickOn('#action-menu button', 'Drop');
+             }
+             assert(textOf('#message').includes('early commit'), 'the bug');
+             window.firstBuild = play.run().build;",
+        );
+        std::fs::write(&path, source.replace(marker, "self.persist(&state);")).unwrap();
+        page.run_script(
+            "await waitUntil(() => play.run().build !== firstBuild);
+             await askDriver('screenshot', 'after-an-edit');
+             assert(textOf('#message').includes('early commit'), 'the same bug');",
+        );
+        std::fs::write(&path, source).unwrap();
+    }
+
+    #[test]
     #[ignore = "course/check play/true-state runs it"]
     fn page_shows_the_true_state() {
         for lab in ["2", "3B"] {
@@ -100,8 +156,7 @@ mod in_copy {
 
         std::fs::write(&path, source.replace("HEARD", "EDITED")).unwrap();
         page.run_script(
-            "await clickOn('#retry');
-             await waitUntil(() => allItems().some((item) => item.what.includes('EDITED')));
+            "await waitUntil(() => allItems().some((item) => item.what.includes('EDITED')));
              assertEqual([cluster.time(), roles()[1]], [2.5e6, 'down']);
              assert(!isVisible('#notice'), 'no notice');",
         );

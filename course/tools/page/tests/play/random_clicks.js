@@ -40,6 +40,9 @@ async function seekLaterMessage() {
   await seek((start + randomBelow(end - start)) / 1e6);
 }
 
+const isNamingStep = (step) => / (request|reply) /.test(step);
+const missedNamingSteps = () => report.data.missedSteps.map(([step]) => step).filter(isNamingStep);
+
 let clickCount = 0;
 for (let count = 0; count < RUNS_PER_ROUND * ROUNDS; count++) {
   await seek(0.3);
@@ -71,12 +74,13 @@ for (let count = 0; count < RUNS_PER_ROUND * ROUNDS; count++) {
     assertEqual([...clicked.keys()].map(describe), [...clicked.values()], "the clicked messages:");
     clickCount++;
   }
-  assert(!textOf("#step-list").includes("no effect"), "that every step has its message");
+  assertEqual(missedNamingSteps(), [], "no steps without their messages:");
 }
 
-// In another run, these steps say that their messages are missing, and affect no others.
-const namingSteps = steps().filter((step) => step.includes(" rpc "));
-await typeSteps(["0.01 pause 0 1", "0.01 cut 1", "0.01 elect 2", ...namingSteps].join(";"));
+// In a run in which no message arrives, these steps say so, and the run proves nothing.
+const namingSteps = steps().filter(isNamingStep);
+await typeSteps(["0 split 0 | 1 | 2 | 3 | 4", ...namingSteps].join(";"));
 assertEqual(textOf("#step-list").match(/no effect/g).length, namingSteps.length);
+assertEqual(textOf("#result"), `inconclusive: ${namingSteps.length} steps had no effect`);
 assert(!report.rpcs.outcomes.some((outcome) => outcome.dropped), "no dropped message");
 await askDriver("print", `${clickCount} clicks affected exactly their messages`);

@@ -103,7 +103,7 @@ function compareServer(server, truth, time) {
   const age = shown.progress.match(/heard (\d+) ms/)?.[1];
   if (age) check("ring", contacts, MAX_LAG_MICROS, (t) => Math.abs((time - t) / 1000 - age) < 1.1);
   if (shown.values) {
-    const sorted = shown.values.split(" ").sort().join(" ");
+    const sorted = shown.values.split(" ").slice(1).sort().join(" ");
     check("values", values, MAX_LAG_MICROS, (text) => text === sorted);
   }
 
@@ -119,6 +119,63 @@ function compareServer(server, truth, time) {
       const [next] = progress[server];
       return next <= snapshot || isMarkerTrue(shown.nextSlot, shown.slots, next);
     });
+  }
+}
+
+// Returns the side of each server, or "alone", and which ones are down, according to the steps.
+function networkAt(time) {
+  let sides = Array(5).fill(0);
+  const down = new Set();
+  for (const step of steps().filter((each) => each.split(" ")[0] * 1e6 <= time)) {
+    const [, verb, server] = step.split(" ");
+    const groups = step.slice(step.indexOf(verb)).split("|");
+    if (verb === "crash") down.add(Number(server));
+    if (verb === "restart") down.delete(Number(server));
+    if (verb === "cut") sides[server] = "alone";
+    if (verb === "heal") sides = Array(5).fill(0);
+    if (verb === "split") sides = sides.map((_, i) => groups.findIndex((g) => g.includes(i)));
+  }
+  return { down, areLinked: (a, b) => sides[a] === sides[b] && sides[a] !== "alone" };
+}
+
+// Compares the drawn partition and the sentence above it with the steps and the logged states.
+function compareNarration(truth, time) {
+  // The page merges changes of the network that are this close together.
+  if (steps().some((step) => Math.abs(step.split(" ")[0] * 1e6 - time) < 1500)) return;
+  const { down, areLinked } = networkAt(time);
+  const running = [0, 1, 2, 3, 4].filter((server) => !down.has(server));
+  const pairs = running.flatMap((a) => running.filter((b) => a < b).map((b) => [a, b]));
+  const groupOf = (server) => cluster.serverState(server, time).group;
+  // An `elect` step blocks links too.
+  for (const [a, b] of steps()[0].includes("elect") ? [] : pairs) {
+    const isShownLinked = groupOf(a) === groupOf(b) && groupOf(a) !== "alone";
+    assertEqual(isShownLinked, areLinked(a, b), `the link between ${a} and ${b} to be`);
+  }
+  const subjects = caption().match(/^Servers? ([\d, and]+) /)?.[1].match(/\d/g).map(Number) ?? [];
+  const number = Number(caption().match(/(\d+)\.$/)?.[1]);
+  const hasState = (isTrue) => (server) =>
+    valuesAround(truth[server].states, time, MAX_POLLED_LAG_MICROS).some(isTrue);
+  const claims = [
+    [/crash/, (server) => down.has(server)],
+    [/restart/, (server) => !down.has(server)],
+    [/the leader of term/, hasState(({ role, term }) => role === "leader" && term === number)],
+    [/(is a|are) candidate/, hasState(({ role }) => role === "candidate")],
+    [/commits/, hasState(({ commit }) => commit >= number)],
+    [/cut off/, (server) => running.every((to) => to === server || !areLinked(server, to))],
+  ];
+  for (const [, isTrue] of claims.filter(([pattern]) => pattern.test(caption()))) {
+    comparisons.narration = (comparisons.narration ?? 0) + 1;
+    assert(subjects.every(isTrue), "a true caption");
+  }
+}
+
+// Checks that each cell of the logs ends where the heading of its index does.
+function checkLogColumns() {
+  const rightEdge = (element) => Math.round(element.getBoundingClientRect().right);
+  const headings = selectAll("#cluster-logs .heading");
+  for (const slot of selectAll("#cluster-logs .slot")) {
+    const heading = headings.find((each) => each.textContent === slot.dataset.index);
+    assertEqual(rightEdge(slot), rightEdge(heading), `index ${slot.dataset.index} to end at`);
   }
 }
 
@@ -139,9 +196,15 @@ for (let count = 0; count < RUNS_PER_ROUND * ROUNDS; count++) {
     const time = sample % 4 ? chooseFrom(changes) - 600 + randomBelow(1500) : randomBelow(3.4e6);
     cluster.seek(time);
     cards().forEach((_, server) => compareServer(server, truth, cluster.time()));
+    compareNarration(truth, cluster.time());
+    checkLogColumns();
+  }
+  for (const step of steps()) {
+    cluster.seek(step.split(" ")[0] * 1e6 + 1600);
+    compareNarration(truth, cluster.time());
   }
 }
-const required = ["log", "ring", "vote count", "nextIndex"];
+const required = ["log", "ring", "vote count", "nextIndex", "narration"];
 if (play.run().commands === "operate") required.push("values");
 assert(
   required.every((name) => comparisons[name] > 0),

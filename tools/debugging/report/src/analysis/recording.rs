@@ -23,6 +23,8 @@ pub struct Recording {
     /// Decodes RequestVote messages that are sent after the recording, if their format is known.
     #[allow(dead_code, reason = "only the `judge` crate reads it")]
     pub(crate) vote_reader: Option<VoteReader>,
+    #[allow(dead_code, reason = "the `judge` crate does not read it")]
+    pub(crate) vote_layout: Option<record::VoteLayout>,
     /// The clients' operations, in the order in which they were invoked.
     pub(crate) operations: Vec<HistoryEntry>,
     /// The clients' RPCs, in the order in which they were sent.
@@ -64,6 +66,7 @@ impl Recording {
         Recording {
             gaps: decoded.gaps,
             vote_reader: decoded.vote_reader,
+            vote_layout: decoded.vote_layout,
             ..Recording::new(servers, decoded.rpcs, decoded.has_all_rpcs)
         }
     }

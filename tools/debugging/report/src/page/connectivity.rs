@@ -53,7 +53,7 @@ pub(super) fn connectivity_changes(cluster: &ClusterEvents) -> Vec<(Duration, Co
     for burst in times.chunk_by(|time, next| *next <= *time + SAME_EVENT_WINDOW) {
         let end = burst[burst.len() - 1];
         let connectivity = Connectivity::new(
-            value_at(&partitions, end),
+            partitions::partition_at(cluster, end),
             value_at(&blocked_links, end),
             cluster.count,
         );

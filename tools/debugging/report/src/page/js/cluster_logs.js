@@ -123,13 +123,12 @@ function createLogRow({ server }, log, state, { indexes, totals, progress }) {
 }
 
 function describeLogLegend(hasRows, leader) {
-  const lines = [];
+  const lines = ["Votes, roles other than leader, and logs are derived from RPCs."];
   if (hasRows) lines.push("T2: term 2. Solid frame: known to be committed.");
   if (hasRows && data.hasUnclearSnapshots) lines.push("Hatched: may already be in a snapshot.");
   if (hasRows && leader !== undefined)
     lines.push(`● matchIndex and ▲ nextIndex of leader ${leader}.`);
   if (areAllRpcsRecognized) lines.push("Ring: time without a leader, up to 1 s.");
-  if (areValuesShown()) lines.push("A server's values follow from its committed entries.");
   return lines.join("\n");
 }
 

@@ -188,6 +188,13 @@ function narrateLeaders(states) {
   return isKnown ? "no server is the leader" : "the roles of some servers are unknown";
 }
 
+// Returns false for a crash, a start or a change of role that a later one has replaced by `time`.
+function isStillTrue({ item }, time) {
+  if (item?.until === undefined || item.lane.kind !== "server") return true;
+  const current = lastItemBy(item.lane.bands, time);
+  return item.kind === "up" ? current?.kind !== "down" : current === item;
+}
+
 // Describes the selected message if it is in flight, or else the most recent events up to `time`.
 function narrate(stops, states, time) {
   const isRecent = (event) =>
@@ -196,7 +203,8 @@ function narrate(stops, states, time) {
       : time - event.t <= PAUSED_NARRATION_FLIGHTS * typicalFlightMicros;
   const flight = selected?.kind === "message" && flightOf(selected.key);
   const stop = stops[lowerBound(stops, time + 1e-3, ({ events }) => events[0].t) - 1];
-  const events = stop?.events.filter((event) => event.t < time + 1e-3 && isRecent(event)) ?? [];
+  const isShown = (event) => event.t < time + 1e-3 && isRecent(event) && isStillTrue(event, time);
+  const events = stop?.events.filter(isShown) ?? [];
   let text;
   if (flight && flight.start <= time && time < flight.end) text = narrateFlights([flight]);
   else if (events.length > 0) text = narrateEvents(events, time);

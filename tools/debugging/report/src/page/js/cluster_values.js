@@ -1,6 +1,6 @@
 // Works out which client operation each log entry holds, and from that each server's keys and
-// values. A server's own map is not recorded, so these are the values that its committed entries
-// give if each operation takes effect once.
+// values. A server's own map is not recorded, so these are only the expected values: those that its
+// committed entries give if each operation takes effect once.
 "use strict";
 
 // The time at which each entry first appeared in a log, by entry ID.
@@ -89,7 +89,7 @@ function valuesThrough(lastIndex, logs) {
 // A server that fails a test may well have other values than its log gives.
 const areValuesShown = () => keyValueOperations.length > 0 && !data.failed;
 
-// Returns a text such as "x=ab y=c", which starts with the latest write.
+// Returns a text such as "expected x=ab y=c", which starts with the latest write.
 function describeValues(server, time) {
   if (!areValuesShown()) return "";
   const logs = logsAtTime(time);
@@ -100,5 +100,12 @@ function describeValues(server, time) {
   const values = valuesByIndex.get(commitIndex);
   if (!values) return "values unknown";
   const pairs = [...values].map(([key, value]) => `${key}=${value}`);
-  return pairs.reverse().join(" ");
+  return pairs.length > 0 ? `expected ${pairs.reverse().join(" ")}` : "";
+}
+
+// Returns the values that the entries committed by `time` give, or undefined if they are unknown.
+function expectedValues(time) {
+  if (!playbackStops) prepareClusterView();
+  const logs = logsAtTime(time);
+  return valuesThrough(Math.max(...logs.map((log) => log.commitIndex)), logs);
 }

@@ -187,7 +187,7 @@ function fillLogRow(row, lane, log, { firstIndex, lastIndex, focusIndex, time })
   } else if (log.mayHaveMore) {
     // One cell spans the rest of the row.
     const cell = createElement("td", "unknown", "unknown");
-    cell.colSpan = 1 + lastIndex - log.entries.length;
+    cell.colSpan = 1 + lastIndex - Math.max(log.entries.length, firstIndex - 1);
     row.append(cell);
   } else {
     row.append(createElement("th"));

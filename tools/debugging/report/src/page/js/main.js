@@ -188,6 +188,7 @@ window.report = {
       return serverStateAt(serverLanes[server], time);
     },
     logsAtTime,
+    expectedValues,
     timeFor: clusterTimeFor,
     advancePlayback,
     flightsBetween,
