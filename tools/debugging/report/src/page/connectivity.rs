@@ -42,9 +42,8 @@ impl Connectivity {
 
 /// Returns each change in the connectivity of the running servers, with its time.
 pub(super) fn connectivity_changes(cluster: &ClusterEvents) -> Vec<(Duration, Connectivity)> {
-    let partitions = partitions::partition_changes(cluster);
     let blocked_links: Vec<(Duration, LinkSet)> = cluster.blocked_links.iter().copied().collect();
-    let mut times: Vec<Duration> = partitions.iter().map(|(at, _)| *at).collect();
+    let mut times: Vec<Duration> = cluster.groups.iter().map(|change| change.at).collect();
     times.extend(blocked_links.iter().map(|(at, _)| *at));
     times.sort();
 

@@ -123,7 +123,7 @@ function createLogRow({ server }, log, state, { indexes, totals, progress }) {
 }
 
 function describeLogLegend(hasRows, leader) {
-  const lines = ["Votes, roles other than leader, and logs are derived from RPCs."];
+  const lines = ["Derived from RPCs: votes, roles except leader, and logs."];
   if (hasRows) lines.push("T2: term 2. Solid frame: known to be committed.");
   if (hasRows && data.hasUnclearSnapshots) lines.push("Hatched: may already be in a snapshot.");
   if (hasRows && leader !== undefined)
