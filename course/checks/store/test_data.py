@@ -8,7 +8,7 @@ from pathlib import Path
 from cluster import wait_until
 from machines import MachineTest, is_synced, knows_all_members, read_files
 
-STORED = Path(__file__).parent.parent / "promises" / "stored"
+STORED = Path(__file__).parents[2] / "promises" / "stored"
 
 GREETING = {"greeting": "hello,world"}
 

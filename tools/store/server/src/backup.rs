@@ -91,6 +91,11 @@ pub fn take(peers: &Peers, file: &Path) -> Result<()> {
         let mut has_answer = false;
         for (server, address) in peers.addresses.iter().enumerate() {
             match request_backup(peers, server) {
+                // A leader has voted for itself, so its state cannot be empty.
+                Ok(Some((state, _))) if state.is_empty() => bail!(
+                    "cannot take a backup, because the leader has persisted nothing.\n\
+                     A backup holds what your Raft saves in its persister, so finish Lab 2C first."
+                ),
                 Ok(Some((state, snapshot))) => {
                     let backup = wal::encode_backup(peers.addresses.len(), &state, &snapshot);
                     return durable_file::write(file, &backup);

@@ -19,14 +19,13 @@ pub(crate) use history::{History, Progress};
 use history::{Incarnation, Position};
 use marker::SyncMarker;
 pub(crate) use marker::marker_path;
-use parking_lot::Mutex;
 use raft::{Change, Persister};
 pub(crate) use record::RecordKind;
 use std::fs::{self, File};
 use std::io::{self, BufRead, BufReader, ErrorKind, Write};
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 use title::TitleLine;
 
 /// How many zero bytes are appended whenever the file has to grow. Later records overwrite them,
@@ -324,7 +323,7 @@ impl Wal {
     }
 
     fn note_sync(&mut self) -> Result<()> {
-        *self.history.synced.lock() = self.log.position();
+        *self.history.lock_synced() = self.log.position();
         if !self.marker_rate_limit.try_acquire() {
             return Ok(());
         }

@@ -4,8 +4,8 @@
 //! again once a server runs on it. So each *incarnation* of a server, which lasts from one start to
 //! the next, gets a random ID. An old copy either lacks an incarnation, or ends it too early.
 
-use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
+use std::sync::{Mutex, MutexGuard, PoisonError};
 
 /// How far a write-ahead log has been written. Later positions are greater.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -64,16 +64,21 @@ pub(crate) struct History {
     pub(super) data_id: u64,
     /// All incarnations. The last one is that of this process.
     pub(super) incarnations: Vec<Incarnation>,
+    /// With the mutex of `parking_lot`, the public types that hold this would not be `UnwindSafe`.
     pub(super) synced: Mutex<Position>,
 }
 
 impl History {
+    pub(super) fn lock_synced(&self) -> MutexGuard<'_, Position> {
+        self.synced.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
     /// Returns how far the log is on the disk now.
     pub(crate) fn progress(&self) -> Progress {
         Progress {
             data_id: self.data_id,
             incarnation: self.incarnations.last().expect("the log is open").id,
-            position: *self.synced.lock(),
+            position: *self.lock_synced(),
         }
     }
 
@@ -88,7 +93,7 @@ impl History {
         };
         let end = match self.incarnations.get(index + 1) {
             Some(next) => next.start,
-            None => *self.synced.lock(),
+            None => *self.lock_synced(),
         };
         end < reported.position
     }
