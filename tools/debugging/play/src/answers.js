@@ -3,7 +3,7 @@
 "use strict";
 
 /* global run, report, byId, stepTime, cursorTime, fetchRun, showVerdict, MICROS_PER_SECOND */
-/* exported requestAnswers, hasWrongAnswer */
+/* exported requestAnswers, answersVerdict */
 
 // A replay starts this long after the cursor has moved, so that a series of moves needs only one.
 const ANSWER_DELAY_MILLIS = 300;
@@ -11,7 +11,11 @@ const ANSWER_DELAY_MILLIS = 300;
 // The service is also asked this long after the last step, so that the verdict covers the run.
 const FINAL_ANSWER_DELAY_MICROS = 1500000;
 
-/** @typedef {{ text: string, isWrong: boolean }} Answers */
+/**
+ * @typedef {object} Answers
+ * @property {string} text
+ * @property {string} [verdict] What went wrong in the replay, if anything did.
+ */
 
 // The replays of the run on the screen, by time. `answeredRun` identifies that run and its code.
 /** @type {Map<number, Answers>} */
@@ -26,24 +30,34 @@ const identifyRun = () => JSON.stringify([run.seed, run.steps, run.build]);
 const operationsIn = (steps) =>
   steps.map((step) => step.split(" ")).filter(([, verb]) => /^(put|append|get)$/.test(verb));
 
-const hasWrongAnswer = () =>
-  answeredRun === identifyRun() && [...answersByTime.values()].some(({ isWrong }) => isWrong);
+const firstFailedAnswers = () => [...answersByTime.values()].find(({ verdict }) => verdict);
+
+// Returns the verdict of a replay that failed, or undefined if none did.
+const answersVerdict = () =>
+  answeredRun === identifyRun() ? firstFailedAnswers()?.verdict : undefined;
+
+// Returns the number of a client that no step uses, and so none has disconnected.
+/** @param {string[]} steps */
+function unusedClient(steps) {
+  const clientIn = (/** @type {string} */ step) =>
+    Number(step.match(/^\S+ (?:put|append|get|\w+ client) (\d+)/)?.[1] ?? -1);
+  return 1 + Math.max(...steps.map(clientIn));
+}
 
 // Replays the steps up to `time`, and then lets a new client read every key that they use.
 /** @param {number} time @returns {Promise<Answers>} */
 async function askService(time) {
   /** @type {string[]} */
   const steps = run.steps.filter((/** @type {string} */ step) => stepTime(step) <= time);
-  const operations = operationsIn(steps);
-  const keys = [...new Set(operations.map(([, , , key]) => key))];
-  if (keys.length === 0) return { text: "", isWrong: false };
-  const client = 1 + Math.max(...operations.map(([, , number]) => Number(number)));
+  const keys = [...new Set(operationsIn(steps).map(([, , , key]) => key))];
+  if (keys.length === 0) return { text: "" };
+  const client = unusedClient(steps);
   const seconds = time / MICROS_PER_SECOND;
   const expected = report.cluster.expectedValues(time);
   const gets = keys.map((key) => `${seconds} get ${client} ${key}`);
   const { source } = await fetchRun({ seed: run.seed, steps: [...steps, ...gets] }, time);
-  /** @type {{ lanes: any[], findings: { refused: number[] }[] }} */
-  const { lanes, findings } = JSON.parse(source.getElementById("data").textContent);
+  /** @type {{ lanes: any[], findings: { refused: number[] }[], failed: boolean }} */
+  const { lanes, findings, failed } = JSON.parse(source.getElementById("data").textContent);
   /** @type {any[]} */
   const items = lanes.find((lane) => lane.name === `client ${client}`)?.items ?? [];
   const returned = items.filter((item) => item.kind === "operation" && !item.pending);
@@ -53,21 +67,27 @@ async function askService(time) {
     findings.some(({ refused }) => refused.includes(id));
   const describeKey = (/** @type {string} */ key) => {
     const get = returned.find(({ words }) => words[1] === key);
-    if (!get) return `${key} gets no answer`;
+    if (!get) return failed ? `${key} is unknown` : `${key} gets no answer`;
     const answer = `${key}=${get.result.replace("→ ", "")}`;
     if (!isRefused(get)) return answer;
     return `${answer} ✗ ${expected ? `(expected "${expected.get(key) ?? ""}")` : "(wrong)"}`;
   };
+  const values = keys.map(describeKey).join(", ");
+  const text = `Your service, asked at ${seconds.toFixed(2)} s: ${values}`;
+  if (returned.some(isRefused)) return { text, verdict: "✗ a Get would return a wrong value" };
+  if (!failed) return { text };
   return {
-    text: `Your service, asked at ${seconds.toFixed(2)} s: ${keys.map(describeKey).join(", ")}`,
-    isWrong: returned.some(isRefused),
+    text: `${text}. That replay failed. Add a get to see why.`,
+    verdict: "✗ a replay with a Get failed",
   };
 }
 
-// Returns the times for which answers are wanted: the cursor's, and one after the last step.
-function answerTimes() {
-  const finalTime = Math.max(0, ...run.steps.map(stepTime)) + FINAL_ANSWER_DELAY_MICROS;
-  return [Math.ceil(cursorTime()), finalTime];
+// Returns a time at which the service has yet to be asked: the cursor's, unless it is moving, or
+// the one after the last step.
+function nextAnswerTime() {
+  const times = report.cluster.isPlaying() ? [] : [Math.ceil(cursorTime())];
+  times.push(Math.max(0, ...run.steps.map(stepTime)) + FINAL_ANSWER_DELAY_MICROS);
+  return times.find((time) => !answersByTime.has(time));
 }
 
 // Shows the answers at the cursor, and starts a replay if any are missing.
@@ -79,23 +99,21 @@ function requestAnswers() {
   const line = byId("answers");
   line.hidden = !run.isExtensible || report.data.failed || operationsIn(run.steps).length === 0;
   if (line.hidden) return;
-  const wrong = [...answersByTime.values()].find(({ isWrong }) => isWrong);
-  const current = answersByTime.get(answerTimes()[0]);
-  const shown = current?.isWrong ? current : (wrong ?? current);
+  const current = answersByTime.get(Math.ceil(cursorTime()));
+  const shown = current?.verdict ? current : (firstFailedAnswers() ?? current);
   line.textContent = shown?.text ?? "Your service has not been asked at this moment yet.";
   line.title = line.textContent;
-  line.classList.toggle("error", Boolean(wrong));
-  const isComplete = answerTimes().every((time) => answersByTime.has(time));
-  if (isAskingService || isComplete || report.cluster.isPlaying()) return;
+  line.classList.toggle("error", Boolean(shown?.verdict));
+  if (isAskingService || nextAnswerTime() === undefined) return;
   isAskingService = true;
   setTimeout(fetchMissingAnswers, ANSWER_DELAY_MILLIS);
 }
 
 async function fetchMissingAnswers() {
   const askedRun = identifyRun();
-  const time = answerTimes().find((wanted) => !answersByTime.has(wanted));
+  const time = nextAnswerTime();
   if (time !== undefined) {
-    const unknown = { text: "The values are unknown, because the replay failed.", isWrong: false };
+    const unknown = { text: "The values are unknown, because the replay could not run." };
     const answers = await askService(time).catch(() => unknown);
     if (askedRun === answeredRun) answersByTime.set(time, answers);
   }

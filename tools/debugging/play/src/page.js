@@ -23,13 +23,12 @@ function insertControls() {
 // Only a lab test can pass. Any other run can show only that nothing went wrong this time.
 function showVerdict() {
   const missedCount = report.data.missedSteps.length;
-  const isWrong = !report.data.failed && hasWrongAnswer();
   byId("result").className = "";
   if (report.data.failed || (run.isLabTest && missedCount === 0)) return;
   const hasHadLeader = leaderBands().length > 0;
   let verdict = hasHadLeader ? "no violation" : "no leader";
-  if (isWrong) {
-    verdict = "✗ a Get would return a wrong value";
+  if (answersVerdict()) {
+    verdict = answersVerdict();
     byId("result").className = "error";
   } else if (missedCount > 0) {
     verdict = `inconclusive: ${missedCount} ${missedCount === 1 ? "step" : "steps"} had no effect`;
