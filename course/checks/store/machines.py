@@ -1,4 +1,5 @@
 """Runs a cluster of three machines on loopback, and reads the files in their data folders."""
+import socket
 import struct
 import subprocess
 from pathlib import Path
@@ -46,6 +47,14 @@ def read_files(folder: str) -> dict[str, bytes]:
     return {file.name: file.read_bytes() for file in Path(folder).iterdir()}
 
 
+def is_port_free(port: int) -> bool:
+    try:
+        socket.create_server((HOST, port)).close()
+    except OSError:
+        return False
+    return True
+
+
 def run_store(*options: str) -> subprocess.CompletedProcess[str]:
     """Runs a command that ends by itself, such as a backup. All its output is in `stdout`."""
     return subprocess.run(
@@ -77,6 +86,8 @@ class MachineTest(StoreTest):
         return ["--peers", peers, "--me", str(me)]
 
     def launch_machine(self, me: int, folder: str) -> Cluster:
+        # A killed server can release its folder before its port.
+        wait_until(lambda: is_port_free(self.port + me), f"the port of server {me}")
         return self.launch(*self.machine_options(me), folder=folder, port=self.port)
 
     def start_machines(self, folders: list[str], first: int = 0) -> list[Cluster]:

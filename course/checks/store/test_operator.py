@@ -1,9 +1,9 @@
 """Runs random sequences of an operator's actions on three machines, with a write after each one.
 
-Run it with `course/check store/operator`. `SEEDS=0-199` chooses other sequences.
+Run it with `course/check store/operator`. `SEQUENCES=0-199` chooses other seeds.
 
 The test keeps its own record of which writes each folder has held. A write may be lost only if an
-old copy was put back, and the loss must be reported unless no folder that held the write is left.
+old copy was put back. The loss must be reported, unless that copy or all its witnesses are gone.
 """
 import contextlib
 import copy
@@ -12,6 +12,7 @@ import random
 import re
 import shutil
 import unittest
+from collections import Counter
 from dataclasses import dataclass, field
 from itertools import count, permutations
 from pathlib import Path
@@ -19,7 +20,8 @@ from pathlib import Path
 from cluster import Client, Cluster, wait_until
 from machines import MachineTest, is_synced, read_files, run_store, seen_position, synced_position
 
-DEFAULT_SEEDS = "0-3"
+# Together these have every action, and a loss that must be reported.
+DEFAULT_SEEDS = "0,2,118"
 ACTIONS_PER_SEQUENCE = 12
 MACHINES = range(3)
 
@@ -27,6 +29,9 @@ MACHINES = range(3)
 COMMAND_TIMEOUT_SECONDS = 2
 
 REFUSAL = re.compile("cannot join|cannot start|make serve stopped")
+
+# How often each event happened in all sequences, which shows what they have covered.
+EVENTS: Counter[str] = Counter()
 
 
 @dataclass
@@ -70,10 +75,12 @@ class Sequence(MachineTest):
         self.launched = self.start_machines(folders)
         self.machines = dict(enumerate(self.launched))
         self.write_and_check()
+        for me in MACHINES:
+            self.copy(me)
 
     def run_sequence(self) -> None:
-        actions = [self.kill, self.restart, self.copy, self.put_back] * 3
-        actions += [self.restart, self.swap, self.wipe, self.take_backup, self.restore_backup]
+        actions = [self.kill, self.restart, self.copy, self.put_back, self.put_back_in_outage] * 2
+        actions += [self.kill, self.swap, self.wipe, self.take_backup, self.restore_backup]
         try:
             for _ in range(ACTIONS_PER_SEQUENCE):
                 action = self.random.choice(actions)
@@ -100,10 +107,12 @@ class Sequence(MachineTest):
         if sum(not disk.is_wiped for disk in self.disks) > 1:
             self.kill(me)
             self.disks[me] = Disk(self.new_machines()[me], is_wiped=True)
+            EVENTS["wipes"] += 1
             self.restart(me)
 
     def swap(self, me: int) -> None:
         """Starts two machines with each other's folders, and then with their own."""
+        EVENTS["swaps"] += 1
         pair = [me, (me + 1) % 3]
         for machine in pair:
             self.kill(machine)
@@ -135,12 +144,18 @@ class Sequence(MachineTest):
 
     def put_back(self, me: int) -> None:
         """Replaces a folder with its latest copy."""
-        if self.copies:
-            me = me if me in self.copies else min(self.copies)
-            self.kill(me)
-            self.disks[me] = self.duplicate(self.copies[me])
-            self.has_put_back = True
-            self.restart(me)
+        EVENTS["copies put back"] += 1
+        self.kill(me)
+        self.disks[me] = self.duplicate(self.copies[me])
+        self.has_put_back = True
+        self.restart(me)
+
+    def put_back_in_outage(self, me: int) -> None:
+        """Puts back a copy while all machines are down, and then starts one other machine."""
+        for machine in MACHINES:
+            self.kill(machine)
+        self.put_back(me)
+        self.restart(self.random.choice([other for other in MACHINES if other != me]))
 
     def take_backup(self, me: int) -> None:
         file = f"{self.new_folder()}/store.backup"
@@ -150,14 +165,17 @@ class Sequence(MachineTest):
             self.assertEqual(result.returncode, 0, result.stdout)
             self.backup = (file, set(self.acknowledged))
 
-    def restore_backup(self, _: int) -> None:
+    def restore_backup(self, me: int) -> None:
+        if self.backup is None:
+            self.take_backup(me)
         if self.backup is None:
             return
+        EVENTS["restores"] += 1
         self.end_cluster()
         file, writes = self.backup
         folders = self.new_machines()
-        for me, folder in enumerate(folders):
-            result = run_store("--restore", file, "--data", folder, *self.machine_options(me))
+        for machine, folder in enumerate(folders):
+            result = run_store("--restore", file, "--data", folder, *self.machine_options(machine))
             self.assertEqual(result.returncode, 0, result.stdout)
         self.begin_cluster(folders, writes)
 
@@ -194,6 +212,7 @@ class Sequence(MachineTest):
             with contextlib.closing(client):
                 if client.call("APPEND", "log", write).startswith(":"):
                     self.acknowledged.add(write)
+                    EVENTS["acknowledged writes"] += 1
                     value = client.call("GET", "log") or ""
         if not value.startswith("<"):
             return False
@@ -223,27 +242,39 @@ class Sequence(MachineTest):
         for me, other in permutations(self.members(), 2):
             self.disks[me].witnessed.setdefault(other, set()).update(present)
 
+    def has_witnessed_loss(self, witness: int, me: int) -> bool:
+        """Whether a witness saw this machine with a write that the store has lost since."""
+        forgotten = self.disks[witness].witnessed.get(me, set()) - self.disks[me].writes
+        return not self.disks[me].is_wiped and bool(self.lost & forgotten)
+
     def end_cluster(self) -> None:
         """Starts all machines for a last check, and then kills them."""
         for me in MACHINES:
             if me not in self.machines:
                 self.restart(me)
         self.write_and_check()
-        if any(self.lost & disk.writes for disk in self.disks):
+        if any(self.has_witnessed_loss(witness, me) for witness, me in permutations(MACHINES, 2)):
             wait_until(
                 lambda: any("may be lost" in machine.output for machine in self.launched),
                 "the loss to be reported",
             )
-            print(f"{self}: an old copy ran while its witnesses were down, and was reported")
+            EVENTS["losses that were reported when a witness returned"] += 1
         elif self.lost:
-            print(f"{self}: every folder that held a write was replaced, which cannot be detected")
+            EVENTS["losses whose old copy or witnesses were gone"] += 1
         for me in MACHINES:
             self.kill(me)
 
 
 def load_tests(*_: object) -> unittest.TestSuite:
-    first, last = os.environ.get("SEEDS", DEFAULT_SEEDS).split("-")
-    return unittest.TestSuite(Sequence(seed) for seed in range(int(first), int(last) + 1))
+    seeds: list[int] = []
+    for span in os.environ.get("SEQUENCES", DEFAULT_SEEDS).split(","):
+        bounds = span.split("-")
+        seeds += range(int(bounds[0]), int(bounds[-1]) + 1)
+    return unittest.TestSuite(map(Sequence, seeds))
+
+
+def tearDownModule() -> None:
+    print(", ".join(f"{name}: {number}" for name, number in sorted(EVENTS.items())))
 
 
 if __name__ == "__main__":

@@ -56,8 +56,9 @@ async function askService(time) {
   const expected = report.cluster.expectedValues(time);
   const gets = keys.map((key) => `${seconds} get ${client} ${key}`);
   const { source } = await fetchRun({ seed: run.seed, steps: [...steps, ...gets] }, time);
+  const data = /** @type {HTMLElement} */ (source.getElementById("data"));
   /** @type {{ lanes: any[], findings: { refused: number[] }[], failed: boolean }} */
-  const { lanes, findings, failed } = JSON.parse(source.getElementById("data").textContent);
+  const { lanes, findings, failed } = JSON.parse(data.textContent ?? "");
   /** @type {any[]} */
   const items = lanes.find((lane) => lane.name === `client ${client}`)?.items ?? [];
   const returned = items.filter((item) => item.kind === "operation" && !item.pending);
@@ -96,7 +97,7 @@ function requestAnswers() {
     answeredRun = identifyRun();
     answersByTime.clear();
   }
-  const line = byId("answers");
+  const line = /** @type {HTMLElement} */ (byId("answers"));
   line.hidden = !run.isExtensible || report.data.failed || operationsIn(run.steps).length === 0;
   if (line.hidden) return;
   const current = answersByTime.get(Math.ceil(cursorTime()));

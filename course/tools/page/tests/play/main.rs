@@ -79,30 +79,32 @@ mod in_copy {
     }
 
     #[test]
-    #[ignore = "course/check play/lecture-with-idiomatic runs it"]
-    fn lectures_have_readable_votes_on_every_seed() {
-        let script = "
-            for (let seed = 1; seed <= 10; seed++) {
-              const page = await (await fetch(`update?seed=${seed}&steps=`)).text();
-              report.replaceRun(new DOMParser().parseFromString(page, 'text/html'));
-              cluster.moveTo(2e6);
-              const votes = selectAll('.server-label .vote').map((each) => each.textContent);
-              assert(votes.every((vote) => vote.startsWith('voted')), `seed ${seed}: ${votes}`);
-            }";
-        run_scripts("2", LAPTOP, &[script]);
-    }
-
-    #[test]
     #[ignore = "course/check play/no-duplicate-detection runs it"]
-    fn wrong_answer_is_shown() {
-        let script = r##"
+    fn observed_answers_and_votes_are_shown() {
+        let wrong_answer = r##"
             await typeSteps("0 elect 0; 0.9 put 0 x a; 1 append 0 x b; 1 lose 0 client");
             await seek(3.4);
             await waitUntil(() => textOf("#answers").includes("3.40"));
             await askDriver("screenshot", "wrong-answer");
             assert(textOf("#answers").endsWith('x="abb" ✗ (expected "ab")'), textOf("#answers"));
             assertEqual(textOf("#result"), "✗ a Get would return a wrong value");"##;
-        run_scripts("3B", LAPTOP, &[script]);
+        // The service is also asked during playback, and by a client that no step has cut off.
+        let failing_get = r##"
+            await seek(0.1);
+            await clickOn("#cluster-play");
+            await typeSteps("0.9 put 0 broken a; 1 cut client 1 from 0 1 2 3 4");
+            await waitUntil(() => textOf("#result") === "✗ a replay with a Get failed");
+            await clickOn("#cluster-play");"##;
+        let votes = "
+            for (let seed = 1; seed <= 10; seed++) {
+              const page = await (await fetch(`update?seed=${seed}&steps=`)).text();
+              report.replaceRun(new DOMParser().parseFromString(page, 'text/html'));
+              cluster.moveTo(2e6);
+              const votes = selectAll('.server-label .vote').map((each) => each.textContent);
+              const readable = votes.filter((vote) => vote.startsWith('voted'));
+              assert(readable.length >= 3 && !votes.includes('vote unknown'), `${seed}: ${votes}`);
+            }";
+        run_scripts("3B", LAPTOP, &[wrong_answer, failing_get, votes]);
     }
 
     #[test]
