@@ -108,6 +108,15 @@ fn quick_build_make_variable() -> Option<String> {
     non_empty_env_var(QUICK_CONFIG_ENV_VAR).map(|_| "QUICK=1".to_string())
 }
 
+/// Returns the user's settings of the variables that add checks to a test. Without them, the replay
+/// of a failed run could pass.
+fn stricter_check_settings() -> impl Iterator<Item = String> {
+    ["LAB_GRADED", "LAB_STRICT"].into_iter().filter_map(|name| {
+        let value = non_empty_env_var(name)?;
+        Some(format!("{name}={}", shell_quote(&value)))
+    })
+}
+
 fn non_empty_env_var(name: &str) -> Option<String> {
     let value = std::env::var_os(name).filter(|value| !value.is_empty())?;
     Some(value.to_string_lossy().into_owned())
@@ -136,6 +145,7 @@ impl SimulatedRun {
         } else {
             seed_settings.into_iter().chain(other_settings).collect()
         };
+        words.extend(stricter_check_settings());
         // An instrumented binary must be rebuilt in the same way.
         if sim::is_instrumented() {
             for name in [
@@ -166,6 +176,7 @@ impl SimulatedRun {
             return None;
         }
         let mut words = Vec::from_iter(self.steps_setting("LAB_STEPS"));
+        words.extend(stricter_check_settings());
         words.push("make debug".to_string());
         words.extend(self.strategy_setting());
         if sim::is_instrumented() {

@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 use std::fs::File;
 use std::io::{self, BufRead, BufReader, Write};
 use std::os::fd::AsFd;
+use std::os::unix::process::CommandExt;
 use std::path::Path;
 use std::process::{Child, ChildStdout, Command, Stdio};
 
@@ -53,6 +54,8 @@ impl ForkServer {
             .arg(format!("--{FORK_SERVER_OPTION}"))
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
+            // Ctrl-C must not end a trial halfway. The server exits when its stdin is closed.
+            .process_group(0)
             .spawn()?;
         let stdout = BufReader::new(process.stdout.take().expect("stdout is piped"));
         Ok(ForkServer { process, stdout })
@@ -98,7 +101,7 @@ pub(crate) fn serve_requests(
             scenario: request.scenario.parse().map_err(io::Error::other)?,
         };
         let response = run_trial(&trial, request.options);
-        println!("{}", serde_json::to_string(&response)?);
+        writeln!(io::stdout(), "{}", serde_json::to_string(&response)?)?;
     }
     Ok(())
 }

@@ -6,15 +6,17 @@ use crate::scenario::Scenario;
 use crate::shrink::{Failure, Shrinker};
 use crate::signature::FailureSignature;
 use crate::trial::{Trial, TrialOutcome};
+use crate::trial_run::SPEED_FAILURE_PREFIX;
 use parking_lot::Mutex;
 use std::cell::Cell;
 use std::collections::BTreeMap;
+use std::sync::OnceLock;
 use std::sync::atomic::AtomicU64;
 use std::time::{Duration, Instant};
 
 /// Limits the real time that shrinking may take on a busy machine, as a multiple of
 /// [`Search::shrinking`].
-const MAX_SHRINKING_SLOWDOWN: u32 = 10;
+pub(crate) const MAX_SHRINKING_SLOWDOWN: u32 = 10;
 
 /// The settings of a search for a failing trial.
 #[derive(Clone, Debug)]
@@ -91,7 +93,7 @@ impl Search {
     ///
     /// In that stage, `to_scripts` converts the smallest trial to scenarios with scripted steps in
     /// place of random faults. If one of them reproduces the failure, it is shrunk too.
-    pub(crate) fn run_with_scripting(
+    fn run_with_scripting(
         &self,
         run_trial: &(dyn Fn(&Trial) -> TrialOutcome + Sync),
         on_progress: &(dyn Fn(SearchProgress) + Sync),
@@ -99,6 +101,18 @@ impl Search {
         clock: Clock<'_>,
     ) -> SearchResult {
         let result = self.find_failure(Scenario::generate, run_trial, on_progress, clock);
+        self.shrink_with_scripting(result, run_trial, on_progress, to_scripts, clock)
+    }
+
+    /// Shrinks the failure in `result` as [`Search::run_with_scripting`] does.
+    pub(crate) fn shrink_with_scripting(
+        &self,
+        result: SearchResult,
+        run_trial: &(dyn Fn(&Trial) -> TrialOutcome + Sync),
+        on_progress: &(dyn Fn(SearchProgress) + Sync),
+        to_scripts: &dyn Fn(&Trial) -> Vec<Scenario>,
+        clock: Clock<'_>,
+    ) -> SearchResult {
         let time_limit = self.shrinking * MAX_SHRINKING_SLOWDOWN;
         self.shrink_failure(
             result,
@@ -108,6 +122,47 @@ impl Search {
             clock,
             time_limit,
         )
+    }
+
+    /// Like [`Search::find_failure`], but a trial that is merely too slow does not end the search.
+    /// The first such trial goes to `on_slow` at once, and is the result if no other trial fails.
+    pub(crate) fn find_worst_failure(
+        &self,
+        run_trial: &(dyn Fn(&Trial) -> TrialOutcome + Sync),
+        on_progress: &(dyn Fn(SearchProgress) + Sync),
+        on_slow: &(dyn Fn(&Failure) + Sync),
+        clock: Clock<'_>,
+    ) -> SearchResult {
+        let slow_trial = OnceLock::new();
+        let run_despite_slowness = |trial: &Trial| {
+            let mut outcome = run_trial(trial);
+            let is_slow = |message: &mut String| message.starts_with(SPEED_FAILURE_PREFIX);
+            if let Some(message) = outcome.failure.take_if(is_slow) {
+                slow_trial.get_or_init(|| {
+                    let failure = Failure {
+                        first: trial.clone(),
+                        smallest: trial.clone(),
+                        message,
+                    };
+                    on_slow(&failure);
+                    failure
+                });
+            }
+            outcome
+        };
+        let mut result = self.find_failure(
+            Scenario::generate,
+            &run_despite_slowness,
+            on_progress,
+            clock,
+        );
+        if result.failure.is_none()
+            && let Some(failure) = slow_trial.into_inner()
+        {
+            result.runs = failure.first.seed.wrapping_sub(self.first_seed);
+            result.failure = Some(failure);
+        }
+        result
     }
 
     /// Shrinks the failure in `result`, if there is one, and gives up after `time_limit`.
@@ -342,6 +397,36 @@ mod tests {
             shrink(Duration::from_millis(1), 4),
             shrink(Duration::from_millis(100), 1)
         );
+    }
+
+    #[test]
+    fn a_slow_trial_is_reported_only_if_no_other_trial_fails() {
+        for (unsafe_seed, expected) in [(9, "Election Safety"), (0, "Speed: 3")] {
+            let trial_count = Mutex::new(0);
+            let epoch = Instant::now();
+            let clock = || epoch + Duration::from_secs(*trial_count.lock());
+            let run_trial = |trial: &Trial| {
+                *trial_count.lock() += 1;
+                let failure = match trial.seed {
+                    seed if seed == unsafe_seed => Some("Election Safety".to_string()),
+                    seed @ (3 | 5) => Some(format!("{SPEED_FAILURE_PREFIX}{seed}")),
+                    _ => None,
+                };
+                TrialOutcome {
+                    failure,
+                    ..TrialOutcome::default()
+                }
+            };
+            let search = Search {
+                workers: 1,
+                ..search_for(Duration::from_secs(20))
+            };
+            let slow_seeds = Mutex::new(Vec::new());
+            let on_slow = |failure: &Failure| slow_seeds.lock().push(failure.first.seed);
+            let result = search.find_worst_failure(&run_trial, &|_| (), &on_slow, &clock);
+            assert_eq!(result.failure.unwrap().message, expected);
+            assert_eq!(slow_seeds.into_inner(), [3]);
+        }
     }
 
     #[test]

@@ -5,7 +5,7 @@ use super::address_space::{self, ARENA_RANGE, STACKS_RANGE};
 use super::interpose::{INTERPOSED_FUNCTIONS, InterposedFunction};
 use super::lock_owners::PROBE_LOCK_COUNT;
 use super::scheduler::{inspection, lifecycle};
-use super::{arena, progress, thread};
+use super::{progress, thread};
 use crate::options::{Hooks, Outcome};
 use crate::strategy::Strategy;
 use std::cell::Cell;
@@ -85,7 +85,6 @@ pub(crate) fn check_determinism(hooks: Hooks) {
         );
         fail_self_test(hooks, &reason);
     }
-    arena::skip_to_fresh_page();
 }
 
 /// Simulates [`self_test_program`], and returns the simulation's outcome and the program's output.

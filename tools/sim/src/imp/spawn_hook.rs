@@ -2,8 +2,11 @@
 
 use crate::options::ThreadInit;
 use std::sync::OnceLock;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 static SPAWN_HOOK: OnceLock<fn() -> Option<ThreadInit>> = OnceLock::new();
+
+static IS_SUSPENDED: AtomicBool = AtomicBool::new(false);
 
 /// Installs a hook that runs in the parent thread before each thread is spawned. Only the first
 /// call has any effect.
@@ -18,6 +21,17 @@ pub fn set_spawn_hook(hook: fn() -> Option<ThreadInit>) {
 
 /// Calls the spawn hook, if there is one, and returns the closure that the new thread must run.
 pub(crate) fn call_spawn_hook() -> Option<ThreadInit> {
+    if IS_SUSPENDED.load(Ordering::Relaxed) {
+        return None;
+    }
     let hook = SPAWN_HOOK.get()?;
     hook()
+}
+
+/// Calls `f`. Until it returns, no thread calls the spawn hook.
+pub(crate) fn without_spawn_hook<T>(f: impl FnOnce() -> T) -> T {
+    IS_SUSPENDED.store(true, Ordering::Relaxed);
+    let result = f();
+    IS_SUSPENDED.store(false, Ordering::Relaxed);
+    result
 }

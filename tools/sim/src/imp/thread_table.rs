@@ -4,9 +4,11 @@ use super::lock_owners;
 use super::stacks::Stack;
 use super::thread::Thread;
 use super::timers::{Timer, TimerQueue};
+use crate::options::BlockedThread;
 use std::fmt;
 use std::iter::successors;
 use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::Duration;
 
 /// The scheduling state of a thread.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -50,6 +52,10 @@ pub(crate) struct ThreadEntry {
     /// The number of times that the thread has blocked. It distinguishes the current wait's timer
     /// from the stale timers of earlier waits.
     wait_number: u64,
+    /// The time at which the thread last blocked of its own accord.
+    blocked_since: u64,
+    /// Whether the thread is in a cycle of threads that wait for each other's locks.
+    pub(crate) is_deadlocked: bool,
     /// Whether the most recent wait timed out.
     pub(crate) timed_out: bool,
     /// The end time of a pause that was requested while the thread was blocked. The pause takes
@@ -78,6 +84,14 @@ impl ThreadEntry {
     /// pause, because a paused daemon may hold a lock that other threads need.
     fn deadline_rules_out_deadlock(&self) -> bool {
         !self.is_daemon || self.state == ThreadState::Paused
+    }
+
+    /// Returns whether the thread is waiting of its own accord, as opposed to being paused.
+    fn is_blocked(&self) -> bool {
+        matches!(
+            self.state,
+            ThreadState::Sleeping | ThreadState::WaitingOnFutex(_) | ThreadState::Joining(_)
+        )
     }
 
     /// Returns true until the thread has exited.
@@ -130,6 +144,8 @@ impl ThreadTable {
             state,
             deadline: None,
             wait_number: 0,
+            blocked_since: 0,
+            is_deadlocked: false,
             timed_out: false,
             pending_pause_end: None,
             timed_out_before_pause: None,
@@ -168,6 +184,51 @@ impl ThreadTable {
     /// `None` if the thread is not waiting for a lock, or if the holder is unknown.
     pub(crate) fn lock_holder(&self, id: usize) -> Option<usize> {
         self.lock_holder_among(&self.threads_holding_locks(), id)
+    }
+
+    /// Lists the threads that are sleeping or blocked at the time `now`.
+    pub(crate) fn blocked_threads(&self, now: u64) -> Vec<BlockedThread> {
+        let holders = self.threads_holding_locks();
+        let describe = |entry: &ThreadEntry| BlockedThread {
+            id: entry.thread.id,
+            waited: Duration::from_nanos(now - entry.blocked_since),
+            lock_holder: self.lock_holder_among(&holders, entry.thread.id),
+        };
+        let blocked = self.iter().filter(|entry| entry.is_blocked());
+        blocked.map(describe).collect()
+    }
+
+    /// Blocks thread `id` at the time `now`, and marks the threads of any deadlock that this causes.
+    pub(crate) fn block(&mut self, id: usize, state: ThreadState, now: u64, deadline: Option<u64>) {
+        self.park(id, state, deadline);
+        self.entries[id].blocked_since = now;
+        // The first two conditions are cheap, and rarely both hold.
+        let thread = self.get(id).thread;
+        if let ThreadState::WaitingOnFutex(futex) = state
+            && lock_owners::awaited_lock(thread, futex).is_some()
+            && lock_owners::holds_any_lock(thread)
+        {
+            self.mark_lock_cycle(id);
+        }
+    }
+
+    /// If thread `id` is in a cycle of waits for locks, none of which has a timeout, marks the
+    /// threads in that cycle as deadlocked.
+    #[cold]
+    fn mark_lock_cycle(&mut self, id: usize) {
+        let holders = self.threads_holding_locks();
+        let next_holder = |waiter: &usize| {
+            let holder = self.lock_holder_among(&holders, *waiter)?;
+            self.get(*waiter).deadline.is_none().then_some(holder)
+        };
+        let chain: Vec<usize> = successors(next_holder(&id), next_holder)
+            .take(holders.len())
+            .collect();
+        if chain.contains(&id) {
+            for member in chain {
+                self.entries[member].is_deadlocked = true;
+            }
+        }
     }
 
     /// Returns the threads that hold at least one lock. The list is short, even if the simulation
@@ -217,11 +278,7 @@ impl ThreadTable {
             .take(self.live_count)
             .last()?;
         let is_cycle = next_holder(&blocker).is_some();
-        let is_blocked = matches!(
-            self.get(blocker).state,
-            ThreadState::Sleeping | ThreadState::WaitingOnFutex(_) | ThreadState::Joining(_)
-        );
-        (is_blocked && !is_cycle).then_some(LockWaitKey {
+        (self.get(blocker).is_blocked() && !is_cycle).then_some(LockWaitKey {
             waiter: waiter.thread.id,
             wait_number: waiter.wait_number,
             blocker,

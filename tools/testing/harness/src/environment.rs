@@ -167,6 +167,16 @@ pub const VARIABLES: &[Variable] = &[
         apply: |environment, _, value| enable_flag(&mut environment.options.is_strict, value),
     },
     Variable {
+        name: "LAB_GRADED",
+        meaning: "Ends each test with the grader's \
+                  [final phase](submitting.md#previewing-your-score).",
+        values: "1",
+        default: "no final phase",
+        is_for_simulations: false,
+        is_for_maintainers: false,
+        apply: |environment, _, value| enable_flag(&mut environment.options.is_graded, value),
+    },
+    Variable {
         name: "LAB_TWICE",
         meaning: "Runs each seed twice, once with each method of switching threads, and fails if \
                   the traces differ.",

@@ -12,7 +12,7 @@ pub fn failed_seed_instructions(lab: Lab, function: &str, seed: u64) -> String {
     let command = harness::replay_command(lab.package(), GRADED_TEST_TARGET, function, seed);
     indent_lines(&format!(
         "This run was simulated (see docs/simulation.md), so its times are virtual.\n\
-         To replay this seed on your own Linux machine, run:\n  {command}\n\
+         To replay this seed on your own Linux machine, run:\n  LAB_GRADED=1 {command}\n\
          {SEED_PORTABILITY_NOTE}\n\
          If the test passes, put LAB_RUNS=100 in front of the command to try 100 seeds."
     ))

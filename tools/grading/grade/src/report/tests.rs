@@ -329,7 +329,8 @@ fn assert_has_indented_line(text: &str, expected: &str) {
 fn a_failed_seed_comes_with_its_replay_command() {
     assert_has_indented_line(
         &failed_seed_instructions(Lab::Three, "test_basic_3a", 17),
-        "LAB_SIM=1 LAB_SEED=17 cargo test -p kvraft --test test_test -- --exact test_basic_3a",
+        "LAB_GRADED=1 LAB_SIM=1 LAB_SEED=17 cargo test -p kvraft --test test_test -- --exact \
+         test_basic_3a",
     );
 }
 

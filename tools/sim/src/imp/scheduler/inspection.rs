@@ -4,10 +4,10 @@ use super::simulation::with_simulation;
 use crate::imp::lock_owners::{self, PROBE_LOCK_COUNT};
 use crate::imp::stacks::Stack;
 use crate::imp::symbolize::symbolize_backtrace;
-use crate::imp::thread::{Thread, unsimulated};
+use crate::imp::thread::{CapturedBacktrace, Thread, unsimulated};
 use crate::imp::thread_table::ThreadState;
 use crate::imp::{backtraces, progress};
-use crate::options::Frame;
+use crate::options::{BlockedThread, Frame};
 
 /// Returns the ID and name of each live thread.
 pub(crate) fn live_threads() -> Vec<(usize, String)> {
@@ -29,30 +29,41 @@ pub(crate) fn thread_stack(id: usize) -> Option<Stack> {
 /// Returns the backtrace of each thread in `ids`. It is empty for `me` and for threads that have
 /// not started or have exited.
 pub(crate) fn thread_backtraces(me: &'static Thread, ids: &[usize]) -> Vec<Vec<Frame>> {
-    let targets = with_simulation(|sim| {
-        sim.backtrace_collector = Some(me);
-        let mut targets = Vec::new();
-        for (index, id) in ids.iter().enumerate() {
-            let entry = sim.threads.get(*id);
-            if entry.is_alive() && entry.thread.has_started() && *id != me.id {
-                targets.push((index, entry.thread));
-            }
-        }
-        targets
-    });
     let mut frames: Vec<Vec<Frame>> = ids.iter().map(|_| Vec::new()).collect();
-    let threads: Vec<&Thread> = targets.iter().map(|(_, thread)| *thread).collect();
-    let describe = with_simulation(|sim| sim.hooks.describe);
     unsimulated(|| {
-        for ((index, _), thread) in targets.iter().zip(&threads) {
-            if let Some(captured) = backtraces::request_from_thread(me, thread, describe) {
-                frames[*index] = symbolize_backtrace(&captured.backtrace);
+        for (frames, id) in frames.iter_mut().zip(ids) {
+            if let Some(captured) = capture_backtrace(me, *id) {
+                *frames = symbolize_backtrace(&captured.backtrace);
             }
         }
     });
+    frames
+}
+
+/// Returns the description of thread `id`, unless it is `me`, has not started or has exited.
+pub(crate) fn describe_thread(me: &'static Thread, id: usize) -> Option<String> {
+    unsimulated(|| capture_backtrace(me, id)?.description)
+}
+
+/// Lets thread `id` capture its description and backtrace. Call this in unsimulated mode.
+fn capture_backtrace(me: &'static Thread, id: usize) -> Option<CapturedBacktrace> {
+    let (thread, describe) = with_simulation(|sim| {
+        let entry = sim.threads.get(id);
+        if !entry.is_alive() || !entry.thread.has_started() || id == me.id {
+            return None;
+        }
+        sim.backtrace_collector = Some(me);
+        Some((entry.thread, sim.hooks.describe))
+    })?;
+    let captured = backtraces::request_from_thread(me, thread, describe);
     with_simulation(|sim| sim.backtrace_collector = None);
     progress::set_running_kernel_id(me.kernel_id());
-    frames
+    captured
+}
+
+/// Lists the threads that are sleeping or blocked.
+pub(crate) fn blocked_threads() -> Vec<BlockedThread> {
+    with_simulation(|sim| sim.threads.blocked_threads(sim.clock.now()))
 }
 
 /// If thread `id` is waiting for a lock, returns the ID of the thread that holds that lock.

@@ -1,22 +1,30 @@
-//! Explains a test that timed out, with a thread dump and, if possible, a diagnosis.
+//! Explains why threads are stuck, with a wait-for graph and a thread dump.
 
-mod held_locks;
+mod findings;
 mod pending_rpc;
-mod rpc_cycle;
+mod snapshot;
 #[cfg(test)]
 mod tests;
+mod wait_graph;
 
 use super::thread_groups::{self, ThreadEntry, ThreadGroup};
 use super::thread_list::{self, ThreadInfo};
 use super::wait_reason::WaitReason;
 use super::{ipc, source_files};
-use held_locks::HeldLock;
 use labrpc::TaskName;
+use pending_rpc::oldest_pending_rpc;
+use report::Diagnosis;
 use std::cmp::Reverse;
+use std::time::Duration;
+use wait_graph::{Node, WaitGraph, wait_reason};
 
 /// The maximum number of diagnoses to show for one hang. More would be repetitive, because every
 /// server usually has the same bug.
 const MAX_DIAGNOSES: usize = 2;
+
+/// A simulated thread that has waited this long for a lock counts as stuck. The hunt's stalls and
+/// message delays are shorter.
+const MIN_STUCK_TIME: Duration = Duration::from_secs(3);
 
 /// The maximum number of thread groups in the dump.
 const MAX_GROUPS_IN_THREAD_DUMP: usize = 18;
@@ -47,35 +55,23 @@ enum ThreadDumpPriority {
     ServerAwaitingReply,
 }
 
-/// Inspects the threads to explain the hang, and adds the suspicious events to the recording.
+/// Inspects the threads to explain a timeout, and adds the suspicious events to the recording.
 pub(super) fn analyze_hang() -> HangReport {
-    let threads = thread_list::list_threads();
-    let tasks = thread_groups::entries_for_tasks(labrpc::running(), &threads);
-    let mut groups = thread_groups::group_threads(tasks, may_be_involved_in_hang);
-    groups.extend(test_thread_if_in_code_under_test(&threads));
-    let held_locks = held_locks::find_held_locks(&groups, pending_rpc::oldest_pending_rpc);
-    groups.sort_by_key(|group| {
-        (
-            dump_priority(group, &held_locks),
-            Reverse(group.thread_count),
-        )
-    });
+    // Without a simulator, the dump's threads are all that is known.
+    let stuck =
+        sim::is_simulated().then(|| sim::unsimulated(|| snapshot::stuck_threads(Duration::ZERO)));
+    let groups = list_thread_groups();
+    let graph = WaitGraph::new(stuck.as_ref().unwrap_or(&groups), oldest_pending_rpc);
 
-    let cycle = rpc_cycle::describe_rpc_cycle(&groups, &held_locks);
-    let findings = cycle
-        .iter()
-        .chain(held_locks.iter().map(|held| &held.diagnosis));
     let mut diagnosis = String::new();
-    for finding in findings.take(MAX_DIAGNOSES) {
+    for finding in findings::diagnose(&graph).iter().take(MAX_DIAGNOSES) {
         diagnosis += &format!("{finding}\n");
     }
     if !diagnosis.is_empty() {
         diagnosis += &format!("{}\n", report::DETAILS_HEADING);
     }
-    for held in &held_locks {
-        for event in &held.events {
-            record::add_hang_suspect(event.time, held.server, event.description.clone());
-        }
+    for event in findings::suspicious_events(&graph) {
+        record::add_hang_suspect(event.time, event.server, event.description);
     }
     if let Some((server, since)) = record::unresponsive_server() {
         let seconds = (record::elapsed() - since).as_secs_f64();
@@ -84,8 +80,45 @@ pub(super) fn analyze_hang() -> HangReport {
     }
     HangReport {
         diagnosis,
-        thread_dump: format_thread_dump(&groups, &held_locks),
+        thread_dump: format_thread_dump(&WaitGraph::new(&groups, |_| None)),
     }
+}
+
+/// Returns whether a thread has been waiting for a lock for at least `duration`. In real time, the
+/// only wait that is observed is that of the thread which polls `get_state`.
+pub(super) fn has_lock_wait_of(duration: Duration) -> bool {
+    if sim::is_simulated() {
+        let threads = sim::blocked_threads();
+        let mut waiters = threads.iter().filter(|thread| thread.lock_holder.is_some());
+        return waiters.any(|thread| thread.waited >= duration);
+    }
+    record::unresponsive_server()
+        .is_some_and(|(_, since)| record::elapsed().saturating_sub(since) >= duration)
+}
+
+/// Explains why threads are stuck waiting for a lock, if any are. This does not affect a simulated
+/// run.
+pub fn diagnose_stuck_threads() -> Option<Diagnosis> {
+    sim::unsimulated(|| {
+        let groups = if sim::is_simulated() {
+            snapshot::stuck_threads(MIN_STUCK_TIME)
+        } else {
+            list_thread_groups()
+        };
+        let graph = WaitGraph::new(&groups, oldest_pending_rpc);
+        findings::diagnose(&graph).into_iter().next()
+    })
+}
+
+/// Lists the threads in labrpc's pool, and the test's own thread.
+fn list_thread_groups() -> Vec<ThreadGroup> {
+    let threads = thread_list::list_threads();
+    let mut tasks = thread_groups::entries_for_tasks(labrpc::running(), &threads);
+    // Only the first threads get a backtrace, and there may be thousands of handlers.
+    tasks.sort_by_key(|entry| matches!(entry.task, TaskName::Handler { .. }));
+    let mut groups = thread_groups::group_threads(tasks, may_be_involved_in_hang);
+    groups.extend(test_thread_if_in_code_under_test(&threads));
+    groups
 }
 
 /// Returns the test's own thread if it is inside the code under test, such as a clerk or `start`.
@@ -124,15 +157,9 @@ fn may_be_involved_in_hang(group: &ThreadGroup) -> bool {
     )
 }
 
-fn wait_reason(group: &ThreadGroup) -> Option<WaitReason> {
-    group.status.as_ref().map(|status| status.wait_reason)
-}
-
-fn dump_priority(group: &ThreadGroup, held_locks: &[HeldLock]) -> ThreadDumpPriority {
-    let is_holder = held_locks
-        .iter()
-        .any(|held| group.single_server() == Some(held.server) && held.holder == group.name);
-    if is_holder {
+fn dump_priority(graph: &WaitGraph<'_>, node: Node) -> ThreadDumpPriority {
+    let group = &graph.groups[node];
+    if !graph.lock_waiters(node).is_empty() {
         return ThreadDumpPriority::LockHolder;
     }
     match wait_reason(group) {
@@ -145,37 +172,36 @@ fn dump_priority(group: &ThreadGroup, held_locks: &[HeldLock]) -> ThreadDumpPrio
     }
 }
 
-fn format_thread_dump(groups: &[ThreadGroup], held_locks: &[HeldLock]) -> String {
+fn format_thread_dump(graph: &WaitGraph<'_>) -> String {
+    let thread_count = |node: &Node| graph.groups[*node].thread_count;
+    let mut nodes: Vec<Node> = graph.nodes().collect();
+    nodes.sort_by_cached_key(|node| (dump_priority(graph, *node), Reverse(thread_count(node))));
+    let omitted = nodes.split_off(nodes.len().min(MAX_GROUPS_IN_THREAD_DUMP));
     let mut text = String::new();
-    for group in groups.iter().take(MAX_GROUPS_IN_THREAD_DUMP) {
-        text += &format!(
-            "  {group}{}\n",
-            describe_lock_holder(group, groups, held_locks)
-        );
+    for node in nodes {
+        let group = &graph.groups[node];
+        text += &format!("  {group}{}\n", describe_lock_holder(graph, node));
     }
-    if groups.len() > MAX_GROUPS_IN_THREAD_DUMP {
-        let omitted: usize = groups[MAX_GROUPS_IN_THREAD_DUMP..]
-            .iter()
-            .map(|group| group.thread_count)
-            .sum();
-        text += &format!("  and {omitted} other threads\n");
+    if !omitted.is_empty() {
+        let count: usize = omitted.iter().map(thread_count).sum();
+        text += &format!("  and {count} other threads\n");
     }
     text
 }
 
-/// Returns a clause that names the holder of the lock that `group` waits for, or an empty string.
-fn describe_lock_holder(
-    group: &ThreadGroup,
-    groups: &[ThreadGroup],
-    held_locks: &[HeldLock],
-) -> String {
-    let (holder, verb) = if let Some(holder) = group.lock_holder.as_deref() {
-        (holder, "holds")
-    } else if let Some(holder) = held_locks::guess_lock_holder(group, groups, held_locks) {
-        (holder, "seems to hold")
-    } else {
-        return String::new();
+/// Returns a clause that names the holder of the lock that `waiter` waits for, or an empty string.
+fn describe_lock_holder(graph: &WaitGraph<'_>, waiter: Node) -> String {
+    let group = &graph.groups[waiter];
+    let (holder, is_certain) = match (&group.lock_holder, graph.lock_edge(waiter)) {
+        (Some(holder), _) => (holder, true),
+        (None, Some(edge)) => (&graph.groups[edge.target].name, edge.is_certain),
+        (None, None) => return String::new(),
     };
-    let qualifier = if holder == group.name { "another " } else { "" };
+    let qualifier = if *holder == group.name {
+        "another "
+    } else {
+        ""
+    };
+    let verb = findings::holding_verb(is_certain);
     format!("; {qualifier}\"{holder}\" {verb} the lock")
 }

@@ -45,9 +45,10 @@ pub fn send_metrics(metrics: String) {
     ipc::send_to_parent(ChildMessage::Metrics { metrics });
 }
 
-/// Returns whether the grader is running this test on a submission.
+/// Returns whether the grader is running this test on a submission, or `LAB_GRADED` asks to repeat
+/// such a run.
 pub fn is_graded() -> bool {
-    ipc::request().is_some_and(|request| request.is_untrusted)
+    ipc::request().is_some_and(|request| request.is_untrusted || request.options.is_graded)
 }
 
 /// Returns the time that remains until the running test reaches its time limit.

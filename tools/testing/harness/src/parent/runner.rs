@@ -179,9 +179,22 @@ pub(super) fn rerun_with_recording(
 pub(super) fn run_once(
     launcher: &mut Launcher,
     trust: TrustLevel,
+    request: RunRequest,
+    limit: Duration,
+    on_output: &mut dyn FnMut(&[u8]),
+) -> Result<TestPass, TestFailure> {
+    run_once_watching(launcher, trust, request, limit, on_output, &|_| ())
+}
+
+/// Like [`run_once`], but calls `on_stuck` as soon as a simulation warns about stuck threads,
+/// because callers buffer a simulation's output. In real time, that warning is part of the output.
+pub(super) fn run_once_watching(
+    launcher: &mut Launcher,
+    trust: TrustLevel,
     mut request: RunRequest,
     limit: Duration,
     on_output: &mut dyn FnMut(&[u8]),
+    on_stuck: &dyn Fn(&str),
 ) -> Result<TestPass, TestFailure> {
     let deadline = Instant::now() + limit;
     // The code under test could find the token in its own process's memory, but nowhere else.
@@ -206,7 +219,13 @@ pub(super) fn run_once(
         }
         on_output(bytes);
     };
-    let has_exited = child.supervise_until(deadline, ChildResults::has_final_result, forward);
+    let has_news =
+        |results: &ChildResults| results.has_final_result() || results.stuck_warning.is_some();
+    let mut has_exited = child.supervise_until(deadline, has_news, forward);
+    if !has_exited && let Some(warning) = &child.results.stuck_warning {
+        on_stuck(warning);
+        has_exited = child.supervise_until(deadline, ChildResults::has_final_result, forward);
+    }
     if !has_exited && child.results.has_final_result() {
         wait_for_exit(&mut child, request.is_untrusted, forward);
     }

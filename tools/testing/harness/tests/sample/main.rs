@@ -42,7 +42,7 @@ macro_rules! sample_tests {
     ($($test:ident)*) => { [$((stringify!($test), || run_sample($test))),*] };
 }
 
-const SAMPLE_TESTS: [harness::Test; 55] = sample_tests! {
+const SAMPLE_TESTS: [harness::Test; 59] = sample_tests! {
     passes panics panics_on_a_thread panics_in_a_go_statement dies_by_exit dies_by_abort hangs
     deadlocks leaves_a_go_statement leaves_a_thread_without_a_name leaves_threads_of_some_kinds
     leaves_a_thread_that_spins leaves_a_thread_that_panics leaves_a_thread_extra
@@ -56,6 +56,7 @@ const SAMPLE_TESTS: [harness::Test; 55] = sample_tests! {
     leaves_a_thread_that_aborts holds_a_lock_across_an_rpc sends_with_the_lock_held
     panics_on_a_thread_without_a_name overflows_in_a_handler forgets_its_vote
     leads_without_votes applies_out_of_order panics_with_a_long_value
+    prints_its_addresses fails_only_if_graded recovers_from_being_stuck locks_in_a_cycle
 };
 
 fn main() -> ExitCode {
@@ -83,10 +84,13 @@ fn main() -> ExitCode {
 /// prints one line with the result and output of each run.
 fn print_forked_and_fresh_runs() {
     harness::prepare_to_fork();
-    for seed in 1..=4 {
+    let tests = ["shares_a_lock"; 3]
+        .into_iter()
+        .chain(["prints_its_addresses"]);
+    for (seed, test) in (1..).zip(tests) {
         let program = Command::new(std::env::current_exe().expect("the binary has a path"));
         for launch in [Launcher::Copy(&SAMPLE_TESTS), Launcher::Program(program)] {
-            let run = simulated_sample_run(launch, "shares_a_lock", seed);
+            let run = simulated_sample_run(launch, test, seed);
             let mut output = Vec::new();
             let result = harness::run_test(run, &mut |text| output.extend_from_slice(text));
             println!("{seed}: {result:?} {:?}", String::from_utf8_lossy(&output));
@@ -595,6 +599,43 @@ fn deadlocks() {
         });
     }
     sleep(LONG_WAIT);
+}
+
+/// Prints values that depend on what ran earlier in the process, unless the simulator hides that.
+fn prints_its_addresses() {
+    let blocks: Vec<Vec<u8>> = (1..4096).step_by(8).map(|size| vec![1; size]).collect();
+    let addresses: Vec<usize> = blocks.iter().map(|block| block.as_ptr().addr()).collect();
+    println!("{:?} {addresses:x?}", std::thread::current().id());
+}
+
+fn fails_only_if_graded() {
+    assert!(!harness::is_graded(), "the final phase failed");
+}
+
+/// Holds a lock for 12 seconds while another thread waits for it, and then passes.
+fn recovers_from_being_stuck() {
+    static SHARED_LOCK: Mutex<()> = Mutex::new(());
+    let holder = harness::spawn("server 0: sleeper", || {
+        let _held = SHARED_LOCK.lock();
+        sleep(Duration::from_secs(12));
+    });
+    sleep(Duration::from_secs(1));
+    drop(SHARED_LOCK.lock());
+    holder.wait();
+    // Give the parent real time in which to print the warning.
+    harness::unsimulated(|| sleep(Duration::from_millis(200)));
+}
+
+/// Deadlocks while another thread keeps taking backtraces outside the simulation, as the recording
+/// of call sites does.
+fn locks_in_a_cycle() {
+    labrpc::go("server 2: sender", || {
+        loop {
+            sim::unsimulated(|| drop(sim::current_backtrace(1)));
+            sleep(Duration::from_micros(100));
+        }
+    });
+    deadlocks();
 }
 
 /// Deadlocks on a channel, which parking_lot's deadlock detector cannot see.

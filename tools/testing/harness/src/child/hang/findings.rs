@@ -1,0 +1,280 @@
+//! Turns the wait-for graph into diagnoses.
+
+use super::wait_graph::{LockId, Node, WaitGraph, wait_reason};
+use crate::child::thread_groups::{ThreadGroup, sum_by_name};
+use crate::child::thread_status::ThreadStatus;
+use crate::child::wait_reason::WaitReason;
+use report::Diagnosis;
+use std::time::Duration;
+
+const NO_BLOCKING_UNDER_LOCK_RULE: &str =
+    "a thread must not wait for another thread while it holds a lock";
+
+const RELEASE_LOCK_BEFORE_RPC_HELP: &str =
+    "build the request, release the lock, and then make the call";
+
+/// The maximum number of source lines that a diagnosis lists for the waiting threads.
+const MAX_LISTED_WAIT_LOCATIONS: usize = 4;
+
+/// An event that contributed to a hang.
+pub(super) struct HangEvent {
+    pub(super) time: Duration,
+    pub(super) server: usize,
+    pub(super) description: String,
+}
+
+/// Explains each cycle and each end of a path in `graph`. The likeliest cause comes first.
+pub(super) fn diagnose(graph: &WaitGraph<'_>) -> Vec<Diagnosis> {
+    let mut diagnoses = Vec::from_iter(diagnose_rpc_cycle(graph));
+    let mut held_locks = find_held_locks(graph);
+    // Raft's applier waits for the service, so a stuck service explains a stuck Raft.
+    held_locks.sort_by_key(|held| (held.server, !is_in_service(held.holder())));
+    for held in &held_locks {
+        if held.status.wait_reason == WaitReason::ChannelSend && !is_in_service(held.holder()) {
+            diagnoses.extend(diagnose_blocked_service(graph, held.server));
+        }
+        diagnoses.push(held.diagnosis());
+    }
+    diagnoses
+}
+
+/// Returns the RPCs that threads sent while they held a lock, for the event history.
+pub(super) fn suspicious_events(graph: &WaitGraph<'_>) -> Vec<HangEvent> {
+    let held_locks = find_held_locks(graph);
+    held_locks.iter().flat_map(HeldLock::events).collect()
+}
+
+fn is_in_service(group: &ThreadGroup) -> bool {
+    let status = group.status.as_ref();
+    status.is_some_and(|status| status.current_line.file.starts_with("kvraft/src/"))
+}
+
+/// Explains servers that each hold a lock while they call another, whose handler needs its lock.
+fn diagnose_rpc_cycle(graph: &WaitGraph<'_>) -> Option<Diagnosis> {
+    let mut calls = Vec::new();
+    for node in graph.find_rpc_cycle()? {
+        if let Some(rpc) = graph.rpc(node) {
+            calls.push((graph.groups[node].single_server()?, rpc));
+        }
+    }
+    calls.sort_by_key(|(server, _)| *server);
+    let servers: Vec<String> = calls.iter().map(|(server, _)| server.to_string()).collect();
+    let summary = format!(
+        "lock held across an RPC. Servers {} seem to be deadlocked.",
+        servers.join(" and ")
+    );
+    let mut diagnosis =
+        Diagnosis::new(summary, NO_BLOCKING_UNDER_LOCK_RULE).help(RELEASE_LOCK_BEFORE_RPC_HELP);
+    for (server, rpc) in calls {
+        diagnosis = diagnosis.note(format!(
+            "server {server} waits for the {} handler of server {}, which waits for a lock",
+            rpc.method, rpc.target
+        ));
+    }
+    Some(diagnosis)
+}
+
+/// Explains a thread of the key/value service that is blocked on a send, although no thread waits
+/// for a lock that it holds. Call this only if the Raft server is blocked on a send too.
+fn diagnose_blocked_service(graph: &WaitGraph<'_>, server: usize) -> Option<Diagnosis> {
+    let sender = graph.nodes().find(|node| {
+        let group = &graph.groups[*node];
+        group.single_server() == Some(server)
+            && is_in_service(group)
+            && wait_reason(group) == Some(WaitReason::ChannelSend)
+            && graph.lock_waiters(*node).is_empty()
+    })?;
+    let sender = &graph.groups[sender];
+    let summary = format!("blocked send. The service of server {server} waits on a channel.");
+    let rule = "the service must keep receiving from the apply channel";
+    let diagnosis = Diagnosis::new(summary, rule)
+        .note(format!("\"{}\" {}", sender.name, sender.status.as_ref()?))
+        .help(BLOCKED_SERVICE_HELP);
+    Some(diagnosis)
+}
+
+const BLOCKED_SERVICE_HELP: &str = "a handler may have stopped waiting for its result, so give \
+                                    that channel room for one message";
+
+/// A thread that other threads wait for, and that itself waits for something other than a lock.
+struct HeldLock<'a> {
+    graph: &'a WaitGraph<'a>,
+    node: Node,
+    server: usize,
+    status: &'a ThreadStatus,
+    /// The groups that wait for the lock. There is at least one.
+    waiters: Vec<&'a ThreadGroup>,
+    /// Whether the simulator identified the holder, so that it is not just a guess.
+    is_certain: bool,
+}
+
+fn find_held_locks<'a>(graph: &'a WaitGraph<'a>) -> Vec<HeldLock<'a>> {
+    let held_by = |node: Node| {
+        let holder = &graph.groups[node];
+        let status = holder.status.as_ref()?;
+        let is_waiting = !matches!(
+            status.wait_reason,
+            WaitReason::Lock | WaitReason::Running | WaitReason::Unknown
+        );
+        let waiters = graph.lock_waiters(node);
+        let first_edge = graph.lock_edge(*waiters.first()?)?;
+        is_waiting.then_some(HeldLock {
+            graph,
+            node,
+            server: holder.single_server()?,
+            status,
+            waiters: waiters.iter().map(|node| &graph.groups[*node]).collect(),
+            is_certain: first_edge.is_certain,
+        })
+    };
+    graph.nodes().filter_map(held_by).collect()
+}
+
+/// Returns "holds" for a fact, and "seems to hold" for a guess.
+pub(super) fn holding_verb(is_certain: bool) -> &'static str {
+    if is_certain { "holds" } else { "seems to hold" }
+}
+
+impl HeldLock<'_> {
+    fn holder(&self) -> &ThreadGroup {
+        &self.graph.groups[self.node]
+    }
+
+    fn diagnosis(&self) -> Diagnosis {
+        let (activity, wait, help) = match self.status.wait_reason {
+            WaitReason::RpcReply => (
+                "an RPC",
+                "waits for a reply".to_string(),
+                RELEASE_LOCK_BEFORE_RPC_HELP,
+            ),
+            WaitReason::ChannelSend => (
+                "a send",
+                "waits on a channel".to_string(),
+                if is_in_service(self.holder()) {
+                    BLOCKED_SERVICE_HELP
+                } else {
+                    "copy what you need, release the lock, and then send"
+                },
+            ),
+            other => (
+                "a wait",
+                other.to_string(),
+                "release the lock before you wait, for example with `drop`",
+            ),
+        };
+        let summary = format!(
+            "lock held across {activity}. Server {} {} a lock while it {wait}.",
+            self.server,
+            holding_verb(self.is_certain)
+        );
+        let threads_wait = match self.waiters.iter().map(|group| group.thread_count).sum() {
+            1_usize => "1 thread waits".to_string(),
+            count => format!("{count} threads wait"),
+        };
+        let locations = format_wait_locations(&self.waiters);
+        let diagnosis = Diagnosis::new(summary, NO_BLOCKING_UNDER_LOCK_RULE)
+            .note(format!(
+                "\"{}\" {}",
+                self.holder().name,
+                self.describe_wait()
+            ))
+            .note(format!(
+                "{threads_wait} for {} at {locations}",
+                self.describe_lock()
+            ))
+            .help(help);
+        self.describe_chain()
+            .into_iter()
+            .fold(diagnosis, Diagnosis::note)
+    }
+
+    fn describe_lock(&self) -> String {
+        let lock = self
+            .waiters
+            .iter()
+            .find_map(|group| LockId::awaited_by(group));
+        lock.map_or("its lock".to_string(), |lock| lock.describe())
+    }
+
+    /// Returns a verb phrase that says why and where the holder is waiting.
+    fn describe_wait(&self) -> String {
+        let status = self.status;
+        let Some(rpc) = self.graph.rpc(self.node) else {
+            return status.to_string();
+        };
+        let mut text = format!("waits for the reply to {rpc}, at {}", status.current_line);
+        if let Some(caller) = status.displayed_callers().next() {
+            text += &format!(", called from {caller}");
+        }
+        text
+    }
+
+    /// Describes each link of the longest chain of threads that wait for the holder through other
+    /// locks. The result is empty if all of them wait for it directly.
+    fn describe_chain(&self) -> Vec<String> {
+        let chain = self.graph.longest_lock_chain_to(self.node);
+        if chain.len() <= 2 {
+            return Vec::new();
+        }
+        let describe_link = |node: &Node| {
+            let waiter = &self.graph.groups[*node];
+            let edge = self.graph.lock_edge(*node)?;
+            Some(format!(
+                "\"{}\" {}; \"{}\" {} that lock",
+                waiter.name,
+                waiter.status.as_ref()?,
+                self.graph.groups[edge.target].name,
+                holding_verb(edge.is_certain)
+            ))
+        };
+        chain.iter().filter_map(describe_link).collect()
+    }
+
+    fn events(&self) -> Vec<HangEvent> {
+        let Some(rpc) = self.graph.rpc(self.node) else {
+            return Vec::new();
+        };
+        let server = self.server;
+        let describe_call = |target: usize| {
+            format!(
+                "server {server} sent {} to server {target} and waited for the reply",
+                rpc.method
+            )
+        };
+        let hedge = if self.is_certain { "" } else { "apparently " };
+        let with_lock = format!("{hedge}with {} held", self.describe_lock());
+
+        let mut events = Vec::new();
+        if let Some(first) = &rpc.first_back_to_back_rpc {
+            let call = describe_call(first.target);
+            let until = first.ended_at.as_secs_f64();
+            events.push(HangEvent {
+                time: first.sent_at,
+                server,
+                description: format!("{call} until {until:.4} s, {with_lock}"),
+            });
+        }
+        let call = describe_call(rpc.target);
+        let location = self.status.current_line.file_and_line();
+        events.push(HangEvent {
+            time: rpc.sent_at,
+            server,
+            description: format!("{call}, {with_lock} ({location})"),
+        });
+        events
+    }
+}
+
+/// Lists the source lines at which these threads are waiting, with the most common first.
+pub(super) fn format_wait_locations(groups: &[&ThreadGroup]) -> String {
+    let counts = groups.iter().filter_map(|group| {
+        let location = group.status.as_ref()?.current_line.to_string();
+        Some((location, group.thread_count))
+    });
+    let locations: Vec<String> = sum_by_name(counts)
+        .into_iter()
+        .take(MAX_LISTED_WAIT_LOCATIONS)
+        .map(|(location, _)| location)
+        .collect();
+    locations.join(" and ")
+}
