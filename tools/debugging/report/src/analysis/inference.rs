@@ -59,6 +59,11 @@ impl<'a> Analysis<'a> {
         self.is_complete.then_some(&self.recording.rpcs)
     }
 
+    /// Like [`complete_rpcs`](Self::complete_rpcs), but allows RPCs that only forward something.
+    pub(crate) fn complete_raft_rpcs(&self) -> Option<&'a [RaftRpc]> {
+        self.is_raft_complete.then_some(&self.recording.rpcs)
+    }
+
     /// Returns the term and role changes of all servers in chronological order.
     pub(crate) fn role_changes(&self) -> &[RoleChange] {
         self.role_changes

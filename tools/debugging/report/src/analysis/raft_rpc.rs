@@ -31,7 +31,7 @@ pub(crate) struct RaftRpc {
     /// the receiver must have persisted anything that it accepted.
     pub(crate) receiver_incarnation: Option<usize>,
     pub(crate) kind: RpcKind,
-    /// Whether clients call this method too, so that it is not one of Raft's.
+    /// Whether the RPC forwards a client's request or a command, so that it is not one of Raft's.
     pub(crate) is_forwarded: bool,
     /// The number of values in the request if each is an integer or an empty `Option`.
     pub(crate) numeric_field_count: Option<usize>,
@@ -52,6 +52,8 @@ pub(crate) struct RaftRpc {
     pub(crate) commit: Option<u64>,
     /// The receiver's term.
     pub(crate) reply_term: Option<u64>,
+    /// Whether the reply has a field named `term` whose value is 0, which no request's term is.
+    pub(crate) has_zero_reply_term: bool,
     /// The receiver's commit index.
     pub(crate) reply_commit: Option<u64>,
     /// A lower bound for the last index that the receiver accepted, if the reply has a number that
@@ -141,6 +143,19 @@ impl RaftRpc {
             RpcKind::Unknown => self.entry_count == Some(0),
             RpcKind::Vote | RpcKind::PreVote | RpcKind::Snapshot => false,
         }
+    }
+
+    /// Whether this is a heartbeat that neither names an entry nor gets an index in its reply. It
+    /// tells neither server anything about the other's log.
+    pub(crate) fn is_heartbeat_without_log_position(&self) -> bool {
+        // The numbers are the term, the leader and the commit index.
+        let max_numbers = 2 + usize::from(self.commit.is_some());
+        self.kind == RpcKind::Append
+            && self.index.is_none()
+            && self.accepted_up_to.is_none()
+            && self
+                .numeric_field_count
+                .is_some_and(|count| count <= max_numbers)
     }
 
     /// Whether this is InstallSnapshot for `server`.

@@ -18,6 +18,9 @@ pub struct Recording {
     /// Whether `rpcs` has every RPC of the test, and the kind and term of each were recognized.
     /// Checkers that argue from the absence of a message require this.
     pub(crate) is_complete: bool,
+    /// Like `is_complete`, but `rpcs` may also have RPCs that forward a request or a command. They
+    /// cannot affect Raft's safety rules.
+    pub(crate) is_raft_complete: bool,
     /// The parts of the solution's RPCs that could not be decoded.
     pub(crate) gaps: Vec<DecodingGap>,
     /// Decodes RequestVote messages that are sent after the recording, if their format is known.
@@ -94,11 +97,16 @@ impl Recording {
             RpcKind::Unknown => false,
         };
         let is_complete = has_all_rpcs && rpcs.iter().all(is_recognized);
+        let is_raft_complete = has_all_rpcs
+            && rpcs
+                .iter()
+                .all(|rpc| rpc.is_forwarded || is_recognized(rpc));
         Recording {
             servers,
             incarnations,
             rpcs,
             is_complete,
+            is_raft_complete,
             ..Recording::default()
         }
     }

@@ -36,6 +36,8 @@
 //! | `~9` | The handler stalls for 9 ms. |
 //! | `running` | The handler has not returned when the test ends. |
 //! | `piece` | The request carries only one chunk of a snapshot. |
+//! | `truncated` | Only the first entry was recorded. |
+//! | `bare` | The request has only a term, a leader and a commit index, and its reply only a term. |
 //! | `short` | The request consists of just two integers. |
 //!
 //! A `?` in place of an entry's term means that the field was not recognized.
@@ -235,6 +237,14 @@ fn parse_rpc(sent: Duration, words: &[&str]) -> RaftRpc {
             ("+", millis) => delay = parse_millis(millis),
             ("~", millis) => stall = parse_millis(millis),
             _ if option == "piece" => rpc.is_snapshot_chunk = true,
+            _ if option == "truncated" => rpc.entries = rpc.entries[..1].into(),
+            _ if option == "bare" => {
+                rpc.numeric_field_count = Some(3);
+                rpc.index = None;
+                rpc.index_term = None;
+                rpc.entry_count = None;
+                rpc.is_granted = None;
+            }
             _ if option == "short" => rpc.numeric_field_count = Some(2),
             _ => {
                 rpc.has_reply = option != "lost";

@@ -40,6 +40,15 @@ impl AuditFinding {
         finding
     }
 
+    /// Like [`with_event`](Self::with_event). If the server persisted its state at time `at`, the
+    /// diagnosis also shows the source location of that call.
+    fn with_persist_event(self, at: Duration, description: String) -> AuditFinding {
+        let mut finding = self.with_event(at, description);
+        let call = harness::locate_persist(finding.server, at);
+        finding.diagnosis = finding.diagnosis.with_source_location(call);
+        finding
+    }
+
     fn note(mut self, text: String) -> AuditFinding {
         self.diagnosis = self.diagnosis.note(text);
         self
@@ -90,6 +99,8 @@ impl BrokenPromise {
         );
         let save = if copy.at > self.promised_at {
             "persisted a state that breaks this promise"
+        } else if is_saved_during_handler(copy, self.promised_at) {
+            "persisted its state while it handled the request"
         } else {
             "last persisted its state, or started"
         };
@@ -98,9 +109,23 @@ impl BrokenPromise {
                 self.promised_at,
                 format!("server {server} {}", self.promise),
             )
-            .with_event(copy.at, format!("server {server} {save}"))
+            .with_persist_event(copy.at, format!("server {server} {save}"))
             .note(format!("restarted from that state, it {}", self.behavior))
     }
+}
+
+/// Whether `copy` was persisted while its server was handling the request that it answered at time
+/// `answered`.
+fn is_saved_during_handler(copy: &DiskCopy, answered: Duration) -> bool {
+    record::with_rpcs(|rpcs, _| {
+        rpcs.iter().any(|rpc| {
+            rpc.server.map(usize::from) == Some(copy.server)
+                && rpc.answered() == Some(answered)
+                && rpc
+                    .arrived()
+                    .is_some_and(|arrived| (arrived..=answered).contains(&copy.at))
+        })
+    })
 }
 
 /// Reports that a server that restarted from `copy` came up in the term `restored`, which is older
@@ -199,6 +224,7 @@ pub(super) fn lost_entry(
     };
     let is_overwritten = copy.at > entry.at;
     let has_snapshot = copy.size.snapshot > 0;
+    let has_handler_saved = is_saved_during_handler(copy, entry.at);
     promise
         .into_finding(copy)
         .help_if(
@@ -216,7 +242,16 @@ pub(super) fn lost_entry(
              leader as its replica",
         )
         .help_if(
-            !is_overwritten && !entry.is_as_leader,
+            has_handler_saved,
+            "the AppendEntries handler must store every new entry before it persists and reports \
+             success",
+        )
+        .help_if(
+            has_handler_saved && has_snapshot,
+            "if prevLogIndex is inside the snapshot, still store the entries after the snapshot",
+        )
+        .help_if(
+            !is_overwritten && !entry.is_as_leader && !has_handler_saved,
             "persist in the AppendEntries handler whenever it changes the log, before it returns",
         )
         .help_if(
@@ -282,7 +317,7 @@ impl RestartedCluster<'_> {
                 append.returned_at,
                 format!("Append({key:?}, {value:?}) of {client} was acknowledged"),
             )
-            .with_event(
+            .with_persist_event(
                 self.leader_state.at,
                 format!("server {server} last persisted its state{with_snapshot}"),
             )
@@ -445,7 +480,7 @@ impl RestartedCluster<'_> {
             "no progress. The service does not answer after a restart.".to_string(),
             "the service makes progress whenever a majority is up and connected (section 2)",
         )
-        .with_event(
+        .with_persist_event(
             self.leader_state.at,
             format!("server {server} last persisted its state"),
         )

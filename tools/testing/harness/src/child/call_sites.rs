@@ -9,6 +9,9 @@ use std::time::Duration;
 /// The maximum length of a line that describes a call site. It leaves room for indentation.
 const MAX_LINE_CHARS: usize = 84;
 
+/// The number of callers that are shown for a persist, which usually goes through a helper or two.
+const MAX_PERSIST_CALLERS: usize = 3;
+
 /// Formats a call site with up to `max_callers` of its callers, as in "raft/src/raft.rs:365 in
 /// persist, called from request_vote (raft.rs:508)".
 ///
@@ -34,6 +37,13 @@ pub fn locate_handler(server: usize, time: Duration) -> Option<String> {
         rpcs.handler_path(position)
     })?;
     sim::unsimulated(|| source_files::locate_function(path))
+}
+
+/// Finds the call that persisted the state of `server` at `time`, and returns its source location
+/// and its callers.
+pub fn locate_persist(server: usize, time: Duration) -> Option<String> {
+    let site = record::persist_call_site(server, time)?;
+    sim::unsimulated(|| describe_call_site(site, MAX_PERSIST_CALLERS))
 }
 
 fn describe_backtrace(addresses: &[usize], max_callers: usize) -> Option<String> {

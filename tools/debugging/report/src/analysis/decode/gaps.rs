@@ -192,9 +192,20 @@ fn add_reply_gaps(method: &str, flag_name: &str, calls: &[&RaftRpc], gaps: &mut 
         });
     }
     if replies().next().is_some() && replies().all(|rpc| rpc.reply_term.is_none()) {
+        let (problem, fix) = if replies().any(|rpc| rpc.has_zero_reply_term) {
+            (
+                format!("The `term` in the replies to {method} was always 0"),
+                "Set it to currentTerm after the handler has adopted the request's term",
+            )
+        } else {
+            (
+                format!("No field of the reply to {method} is known to be its `term`"),
+                "Send the receiver's term in a field of the reply named `term`",
+            )
+        };
         gaps.push(DecodingGap {
-            problem: format!("No field of the reply to {method} is known to be its `term`"),
-            fix: Some("Send the receiver's term in a field of the reply named `term`".to_string()),
+            problem,
+            fix: Some(fix.to_string()),
             is_minor: true,
         });
     }

@@ -2,7 +2,7 @@
 //! compares the result with the original values.
 
 use super::wire_formats::{
-    EncodedRpc, FIELD_TO_RENAME, FORMATS, PLACEHOLDER_FIELD_NAME, WireFormat,
+    EncodedRpc, FIELD_TO_RENAME, FORMATS, PLACEHOLDER_FIELD_NAME, WireFormat, encode,
 };
 use super::{appended_entries, decode_rpcs};
 use crate::analysis::inference::Analysis;
@@ -12,6 +12,7 @@ use crate::analysis::safety::first_safety_violation;
 use crate::analysis::safety::log_evidence::CheckerInput;
 use crate::analysis::safety::raft_model::{InjectedBug, run_model};
 use crate::analysis::test_fixtures::{MILLISECOND, recording_from_script};
+use labgob::Bytes;
 use labrpc::{Outlines, Step};
 use lines::ServerState;
 use record::{RecordedRpcs, Sender};
@@ -397,7 +398,7 @@ fn snapshot_field_that_may_be_a_length_stays_unknown() {
         term: u64,
         covered: u64,
         last_term: u64,
-        data: labgob::Bytes,
+        data: Bytes,
     }
     // The leader continues one entry after the snapshot, as it would if `covered` were an index.
     let truth = recording_from_script(
@@ -407,7 +408,7 @@ fn snapshot_field_that_may_be_a_length_stays_unknown() {
         term: 2,
         covered: 1,
         last_term: 1,
-        data: labgob::Bytes::default(),
+        data: Bytes::default(),
     };
     let (_, minus_one) = FORMATS[1];
     let with_commit = |rpc: &RaftRpc| RaftRpc {
@@ -553,4 +554,96 @@ fn variant_name_gives_the_verdict_if_the_leader_never_reacts_to_it() {
     assert_verdicts!(Conflict, Inconsistency, LogGap, Nack, NoMatch => Some(false));
     // With these names, the integer could be the real verdict.
     assert_verdicts!(NoConflict, NoGap, Consistent, Done, Ok, Matched => None);
+}
+
+#[derive(Serialize, Deserialize)]
+struct AppendArgs {
+    term: u64,
+    prev_log_index: u64,
+    prev_log_term: u64,
+    entries: Vec<(u64, Bytes)>,
+}
+
+/// Encodes AppendEntries with one entry, whose command is `command`.
+fn encode_append<R>(rpc: &RaftRpc, command: &[u8], reply: &R) -> EncodedRpc
+where
+    R: Serialize + serde::de::DeserializeOwned,
+{
+    let args = AppendArgs {
+        term: rpc.term.unwrap(),
+        prev_log_index: rpc.index.unwrap(),
+        prev_log_term: rpc.index_term.unwrap(),
+        entries: vec![(rpc.term.unwrap(), command.to_vec().into())],
+    };
+    encode("Raft.AppendEntries", &args, reply)
+}
+
+#[test]
+fn an_extra_rpc_is_ignored_only_if_it_forwards_a_command() {
+    #[derive(Serialize, Deserialize)]
+    struct Propose {
+        from: usize,
+        round: Option<u64>,
+        data: Bytes,
+    }
+    let truth = recording_from_script("1 1>0 vote 2 0/0 yes; 5 0>1 append 2 0/0 [2] yes");
+    let is_checked = |data: &[u8], round: Option<u64>, reply: Option<u64>| {
+        let data = Bytes::from(data.to_vec());
+        let format = |rpc: &RaftRpc| match (rpc.kind, round) {
+            (RpcKind::Append, _) => encode_append(rpc, b"put", &true),
+            (_, None) => encode("Raft.Propose", &(data.clone(),), &reply),
+            (_, Some(_)) => {
+                let args = Propose {
+                    from: rpc.from,
+                    round,
+                    data: data.clone(),
+                };
+                encode("Raft.Propose", &args, &reply)
+            }
+        };
+        encode_and_decode(&truth, format).is_raft_complete
+    };
+    assert!(is_checked(b"put", None, None));
+    // The bytes, the number in the request, or the one in the reply could be a term.
+    assert!(!is_checked(b"other", None, None));
+    assert!(!is_checked(b"put", Some(7), None));
+    assert!(!is_checked(b"put", None, Some(7)));
+}
+
+#[test]
+fn a_reply_that_reports_index_0_confirms_no_entry() {
+    #[derive(Serialize, Deserialize)]
+    struct Reply {
+        term: u64,
+        success: bool,
+        match_index: u64,
+    }
+    let truth = recording_from_script("1 0>1 append 2 0/0 [2] yes; 5 0>1 append 2 1/2 [2] yes");
+    // This follower confirms an entry only in its next reply, once the entry is on its disk.
+    let read = encode_and_decode(&truth, |rpc| {
+        let reply = Reply {
+            term: 2,
+            success: true,
+            match_index: rpc.index.unwrap(),
+        };
+        encode_append(rpc, b"put", &reply)
+    });
+    assert_eq!(read.rpcs[0].confirmed_index(), Some(0));
+}
+
+#[test]
+fn advice_does_not_ask_for_a_term_field_that_exists() {
+    #[derive(Serialize, Deserialize)]
+    struct Reply {
+        term: u64,
+        success: bool,
+    }
+    let reply = Reply {
+        term: 0,
+        success: true,
+    };
+    let truth = recording_from_script("1 0>1 append 2 0/0 [2] yes");
+    let read = encode_and_decode(&truth, |rpc| encode_append(rpc, b"put", &reply));
+    let advice = read.gaps.last().unwrap().to_string();
+    assert!(advice.contains("was always 0"), "{advice}");
 }

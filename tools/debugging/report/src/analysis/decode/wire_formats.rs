@@ -85,7 +85,7 @@ fn outline_with_renamed_field<T: DeserializeOwned>(bytes: &[u8]) -> Outline {
     outline
 }
 
-fn encode<A, R>(method: &'static str, args: &A, reply: &R) -> EncodedRpc
+pub(super) fn encode<A, R>(method: &'static str, args: &A, reply: &R) -> EncodedRpc
 where
     A: Serialize + DeserializeOwned,
     R: Serialize + DeserializeOwned,

@@ -369,7 +369,7 @@ impl<'a> LogEvidence<'a> {
                     });
             overwrite.first_index = overwrite.first_index.min(first_index);
         }
-        if rpc.is_granted != Some(false) {
+        if rpc.is_granted != Some(false) && !rpc.is_heartbeat_without_log_position() {
             self.update_replication_bounds(analysis, term, rpc);
         }
     }
@@ -508,7 +508,17 @@ impl<'a> LogEvidence<'a> {
             .range(commit_term..)
             .map(|(_, indexes)| indexes[server]);
         let matched_index = replicated.max().unwrap_or(0);
-        if matched_index >= index {
+        // A handler may store the entries, stall, and then report failure because of a newer term.
+        let may_have_matched = |rpc: &RaftRpc| {
+            rpc.is_from_leader()
+                && rpc.to == server
+                && rpc.has_arrived_by(at)
+                && rpc.term >= Some(commit_term)
+                && rpc.last_index() >= Some(index)
+                && rpc.reply_term > rpc.term
+                && analysis.proof_of_newer_receiver_term(rpc).is_none()
+        };
+        if matched_index >= index || analysis.rpcs.iter().any(may_have_matched) {
             return None;
         }
         let rpc = analysis
@@ -516,7 +526,10 @@ impl<'a> LogEvidence<'a> {
             .iter()
             .rfind(|rpc| rpc.to == server && rpc.has_arrived_by(at) && rpc.commit >= Some(index))?;
         let leader = rpc.from;
-        let outcome = if rpc.is_granted == Some(false) {
+        let is_still_handling = rpc.answered.is_none_or(|answered| answered > at);
+        let outcome = if is_still_handling {
+            "began to handle"
+        } else if rpc.is_granted == Some(false) {
             "rejected"
         } else {
             "handled"
@@ -525,6 +538,10 @@ impl<'a> LogEvidence<'a> {
             "server {server} {outcome} AppendEntries from leader {leader} with leaderCommit {}",
             rpc.commit?
         );
+        let mut evidence = rpc.reply_event(evidence);
+        if is_still_handling {
+            evidence.at = rpc.arrived?;
+        }
         let summary = format!(
             "unchecked commit. Server {server} applied an entry that may differ \
                                from the leader's."
@@ -535,7 +552,7 @@ impl<'a> LogEvidence<'a> {
         let diagnosis = Diagnosis::new(summary, rule)
             .help_if(restart.is_some(), COMMIT_INDEX_AT_STARTUP_HELP)
             .with_cause(cause())
-            .with_evidence(rpc.reply_event(evidence))
+            .with_evidence(evidence)
             .with_context(restart)
             .note(format!(
                 "its log was known to match the leader's only up to index {matched_index}"

@@ -30,6 +30,9 @@ const KEEP_ENTRIES_RULE: &str = "a server removes an entry only if it conflicts 
 pub(crate) const TRUNCATION_HELP: &str = "truncate the log only at a conflicting entry, because an old \
                                AppendEntries can arrive late";
 
+const STOP_IN_NEW_TERM_HELP: &str =
+    "stop sending or retrying a request once currentTerm has changed";
+
 const LAST_LOG_TERM_RULE: &str = "lastLogTerm is the term of the candidate's last entry (Figure \
                                   2, RequestVote)";
 
@@ -38,7 +41,7 @@ const CONSISTENCY_CHECK_RULE: &str = "a follower accepts AppendEntries only if i
 
 /// Finds a server that campaigned or voted as if it lacked an entry that it must have.
 pub(super) fn find_lost_entry(input: &CheckerInput<'_, '_>) -> Option<Diagnosis> {
-    let rpcs = input.complete_rpcs()?;
+    let rpcs = input.complete_raft_rpcs()?;
     let uses_pre_vote = rpcs.iter().any(|rpc| rpc.kind == RpcKind::PreVote);
     rpcs.iter()
         .filter(|rpc| rpc.kind == RpcKind::Vote)
@@ -70,7 +73,8 @@ fn check_logs_in_vote(
         let lacks_entry =
             last_index < entry.index || vote.index_term.is_some_and(|term| term < entry.term);
         if describes_current_log && lacks_entry {
-            return diagnose_zero_last_term(input, vote)
+            return diagnose_proof_with_future_term(input, entry)
+                .or_else(|| diagnose_zero_last_term(input, vote))
                 .or_else(|| diagnose_candidate_log(input, vote, entry));
         }
     }
@@ -88,7 +92,23 @@ fn check_logs_in_vote(
     if !is_behind_voter(vote) || !requests_to_voter.all(is_behind_voter) {
         return None;
     }
-    diagnose_zero_last_term(input, vote).or_else(|| diagnose_voter_log(input, vote, entry))
+    diagnose_proof_with_future_term(input, entry)
+        .or_else(|| diagnose_zero_last_term(input, vote))
+        .or_else(|| diagnose_voter_log(input, vote, entry))
+}
+
+/// Returns a diagnosis if `entry` is newer than the request that carried it. The entry may then not
+/// have existed at the time of the vote, so that request is the violation.
+fn diagnose_proof_with_future_term(
+    analysis: &Analysis<'_>,
+    entry: RequiredEntry<'_>,
+) -> Option<Diagnosis> {
+    let leader_log = analysis.sender_log(entry.proof.rpc)?;
+    let request = leader_log.get(&entry.index)?.first_rpc;
+    if Some(entry.term) <= request.term {
+        return None;
+    }
+    diagnose_future_term(request, entry.term)
 }
 
 /// Returns a diagnosis if a candidate with a non-empty log sent 0 as its `lastLogTerm`. This
@@ -349,7 +369,7 @@ impl PossibleEntries {
 
 /// Finds a follower that accepted entries although it cannot have the entry at `prevLogIndex`.
 pub(super) fn find_skipped_consistency_check(analysis: &Analysis<'_>) -> Option<Diagnosis> {
-    if !analysis.is_complete {
+    if !analysis.is_raft_complete {
         return None;
     }
     let mut possible_entries = vec![PossibleEntries::default(); analysis.servers.count];
@@ -434,6 +454,10 @@ pub(super) fn find_changed_entry_term(analysis: &Analysis<'_>) -> Option<Diagnos
                 .is_some_and(|original| original.term != *term)
         })?;
         let original = log.get(&index)?;
+        // The request mixes two terms, so it does not show the log of one leader.
+        if Some(term) > rpc.term {
+            return diagnose_future_term(rpc, term);
+        }
         let &RaftRpc { from, to, .. } = rpc;
         let summary = format!(
             "changed entry. Leader {from} sent entry {index} with two different \
@@ -476,7 +500,7 @@ pub(super) fn find_changed_entry_term(analysis: &Analysis<'_>) -> Option<Diagnos
 /// Finds a request that mentions an entry whose term is too new. A leader has no entries from later
 /// terms, and a candidate has none from its own term either.
 pub(super) fn find_entry_from_future_term(analysis: &Analysis<'_>) -> Option<Diagnosis> {
-    let rpcs = analysis.complete_rpcs()?;
+    let rpcs = analysis.complete_raft_rpcs()?;
     rpcs.iter()
         .filter(|rpc| rpc.sender_incarnation.is_some())
         .find_map(|rpc| {
@@ -502,26 +526,31 @@ pub(super) fn find_entry_from_future_term(analysis: &Analysis<'_>) -> Option<Dia
             if rpcs.iter().any(may_explain_entry) {
                 return None;
             }
-            let request = rpc.kind.name();
-            let summary = format!(
-                "impossible entry. Server {server} sent {request} with too new a term for \
-                         an entry."
-            );
-            let rule = "an entry has the term in which a leader received it (section 5.3)";
-            let cause = format!(
-                "server {server} sent {request} in term {}, describing an entry from term \
-                 {entry_term}",
-                rpc.term?
-            );
-            let diagnosis = Diagnosis::new(summary, rule)
-                .with_cause(rpc.request_event(cause))
-                .help_if(
-                    rpc.kind == RpcKind::Vote,
-                    "lastLogTerm is the term of the last entry, not currentTerm",
-                )
-                .help("build the whole request under one lock, with copies of the entries");
-            Some(diagnosis)
+            diagnose_future_term(rpc, entry_term)
         })
+}
+
+/// Explains that `rpc` describes an entry from `entry_term`, which is too new for that request.
+fn diagnose_future_term(rpc: &RaftRpc, entry_term: u64) -> Option<Diagnosis> {
+    let server = rpc.from;
+    let request = rpc.kind.name();
+    let summary = format!(
+        "impossible entry. Server {server} sent {request} with too new a term for an entry."
+    );
+    let rule = "an entry has the term in which a leader received it (section 5.3)";
+    let cause = format!(
+        "server {server} sent {request} in term {}, describing an entry from term {entry_term}",
+        rpc.term?
+    );
+    let diagnosis = Diagnosis::new(summary, rule)
+        .with_cause(rpc.request_event(cause))
+        .help_if(
+            rpc.kind == RpcKind::Vote,
+            "lastLogTerm is the term of the last entry, not currentTerm",
+        )
+        .help_if(rpc.is_from_leader(), STOP_IN_NEW_TERM_HELP)
+        .help("build the whole request under one lock, with copies of the entries");
+    Some(diagnosis)
 }
 
 /// Finds a server that committed an entry before a majority had it, or that applied an entry
@@ -533,7 +562,7 @@ pub(super) fn find_premature_commit(input: &CheckerInput<'_, '_>) -> Option<Diag
 
 /// Whether the leaders' requests were decoded well enough to tell if a commit index is too high.
 pub(crate) fn can_check_commit_indexes(input: &Analysis<'_>) -> bool {
-    let rpcs = input.complete_rpcs().unwrap_or_default();
+    let rpcs = input.complete_raft_rpcs().unwrap_or_default();
     let mut leader_requests = rpcs.iter().filter(|rpc| rpc.is_from_leader()).peekable();
     // The bounds hold only if every request was fully decoded. A commit index beyond the end of the
     // leader's log suggests that the solution defines it differently from the paper.
@@ -544,7 +573,7 @@ pub(crate) fn can_check_commit_indexes(input: &Analysis<'_>) -> bool {
             .copied()
             .unwrap_or(0);
         let is_commit_within_log = rpc.commit.unwrap_or(0) <= log_end;
-        rpc.last_index().is_some()
+        (rpc.last_index().is_some() || rpc.is_heartbeat_without_log_position())
             && rpc.term.is_some()
             && (rpc.sender_incarnation.is_none() || is_commit_within_log)
     };
@@ -554,7 +583,7 @@ pub(crate) fn can_check_commit_indexes(input: &Analysis<'_>) -> bool {
 /// Finds a follower that accepted AppendEntries, but then applied an old entry that conflicts with
 /// that leader's log.
 pub(super) fn find_conflicting_apply(analysis: &Analysis<'_>) -> Option<Diagnosis> {
-    if !analysis.is_complete {
+    if !analysis.is_raft_complete {
         return None;
     }
     let commands = &analysis.servers.marks;

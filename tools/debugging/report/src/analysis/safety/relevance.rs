@@ -71,7 +71,7 @@ impl LeadersByTerm {
     ) -> Relevance {
         if candidates.iter().all(|server| self.has_led(*server, term)) {
             self.election_relevance(term)
-        } else if analysis.is_complete {
+        } else if analysis.is_raft_complete {
             Relevance::Harmless
         } else {
             Relevance::Unknown

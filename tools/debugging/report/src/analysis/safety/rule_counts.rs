@@ -25,7 +25,7 @@ pub struct RuleCounts {
 pub(crate) fn count_checked_messages(analysis: &Analysis<'_>) -> RuleCounts {
     let can_check_commit_indexes = can_check_commit_indexes(analysis);
     let mut counts = RuleCounts::default();
-    for rpc in analysis.complete_rpcs().unwrap_or_default() {
+    for rpc in analysis.complete_raft_rpcs().unwrap_or_default() {
         let names_entry = rpc.index > Some(0) && rpc.index_term.is_some();
         let is_vote = rpc.kind == RpcKind::Vote && rpc.is_accepted();
         let is_confirmed = rpc.confirmed_index() > rpc.index;

@@ -227,7 +227,7 @@ fn collect_cast_votes<'a>(analysis: &'a Analysis<'_>) -> Vec<CastVote<'a>> {
     }
     // Requesting votes does not prove that a candidate voted for itself. But a leader that needed
     // its own vote for a majority must have cast and persisted it.
-    if analysis.is_complete {
+    if analysis.is_raft_complete {
         for leader in first_leader_facts(analysis) {
             if !analysis.is_majority(possible_voters(analysis, leader).len())
                 && let Some(request) = vote_requests(analysis, leader).next()
@@ -311,7 +311,7 @@ fn diagnose_double_vote(
 
 /// Finds a server that acted as the leader without votes from a majority.
 pub(super) fn find_leader_without_majority(analysis: &Analysis<'_>) -> Option<Diagnosis> {
-    let rpcs = analysis.complete_rpcs()?;
+    let rpcs = analysis.complete_raft_rpcs()?;
     let all_vote_requests = || rpcs.iter().filter(|rpc| rpc.kind == RpcKind::Vote);
     // If no vote seems to have been granted, the field for it was probably not recognized.
     if !all_vote_requests().any(|rpc| rpc.is_granted == Some(true)) {
@@ -397,7 +397,7 @@ fn diagnose_snapshot_with_wrong_term(
     if request.kind != RpcKind::Snapshot || request.index_term != Some(term) {
         return None;
     }
-    let earlier_append = analysis.complete_rpcs()?.iter().rfind(|rpc| {
+    let earlier_append = analysis.complete_raft_rpcs()?.iter().rfind(|rpc| {
         rpc.kind == RpcKind::Append && rpc.from == server && rpc.sent < request.sent
     })?;
     let leader_term = earlier_append.term.filter(|later| *later > term)?;

@@ -1,5 +1,6 @@
 //! Checkers for the order in which the key/value servers applied commands and snapshots.
 
+use super::service_evidence::{CONSECUTIVE_ENTRIES_HELP, STATE_MACHINE_RULE};
 use crate::analysis::diagnosis::{Diagnosis, Layer};
 use crate::analysis::event::Event;
 use crate::explain::applied_logs::{
@@ -193,6 +194,14 @@ fn diagnose_out_of_order_apply(
             && rpc.has_arrived_by(command.at)
             && rpc.index >= Some(last_applied)
     });
+    let period = Duration::ZERO..=command.at;
+    if !is_repeat
+        && snapshot.is_none()
+        && let Some(request) =
+            analysis.unrecorded_entries_event(server, Some(last_applied + 1), period)
+    {
+        return diagnose_gap_in_unrecorded_entries(jump, previous, request);
+    }
     // The service may have ignored a snapshot that Raft delivered in the right place.
     let is_service_suspect = !is_repeat && snapshot.is_some();
     let summary = format!(
@@ -219,6 +228,28 @@ fn diagnose_out_of_order_apply(
         )
         .help("read the entries and advance lastApplied under one lock, on a single thread")
         .with_layer((!is_service_suspect).then_some(Layer::Raft))
+}
+
+/// Explains that a server missed the command after `previous`. It received that entry in `request`,
+/// which was recorded only in part, so the entry may already have had the wrong command.
+fn diagnose_gap_in_unrecorded_entries(
+    jump: OutOfOrderApply<'_>,
+    previous: &ServiceEvent,
+    request: Event,
+) -> Diagnosis {
+    let server = jump.command.server;
+    let missed = jump.last_applied + 1;
+    let summary = format!(
+        "skipped entries. Server {server} missed the command that is entry {missed} elsewhere."
+    );
+    let action = format!("applied the command that is entry {} elsewhere", jump.index);
+    Diagnosis::new(summary, STATE_MACHINE_RULE)
+        .with_cause(Event::for_service(jump.command, &action).with_index(jump.index))
+        .with_evidence(apply_event(previous, jump.last_applied))
+        .with_context(Some(request))
+        .help(CONSECUTIVE_ENTRIES_HELP)
+        .help("check that Raft sends each entry on the apply channel once, in order")
+        .with_layer(Some(Layer::Raft))
 }
 
 /// Explains that a server skipped the entries right after those in its snapshot.

@@ -114,9 +114,18 @@ impl ServiceAnalysis<'_, '_> {
     /// Operations that began after `until` are ignored.
     ///
     /// Appends are concatenated without separators, so the value must not be a substring of
-    /// another.
+    /// another. A test may repeat a value, and the key can still hold the earlier one.
     pub(super) fn is_value_unique_in_results(&self, write: &HistoryEntry, until: Duration) -> bool {
-        !self.may_match_other_operation(write, until, |text, value| text.contains(value))
+        let what = &write.call.what;
+        let value = what.written_value().unwrap_or_default();
+        let is_earlier_copy = |other: &HistoryEntry| {
+            let other_value = other.call.what.written_value();
+            other.ends_before(write.call.at)
+                && other.call.what.key() == what.key()
+                && other_value.is_some_and(|text| text.contains(value))
+        };
+        !self.operations.iter().any(is_earlier_copy)
+            && !self.may_match_other_operation(write, until, |text, value| text.contains(value))
     }
 
     /// Whether the key or value of another operation `contains` the value of `write`. Operations

@@ -12,7 +12,7 @@ use crate::analysis::diagnosis::{Diagnosis, Layer};
 use crate::analysis::event::Event;
 use crate::explain::handling::HandlerRun;
 use crate::explain::service_analysis::ServiceAnalysis;
-use record::HistoryEntry;
+use record::{HistoryEntry, ServiceEvent};
 
 const OWN_RESULT_HELP: &str = "before a handler accepts a result, check that the applied command \
                                has the client ID and sequence number of its request";
@@ -45,6 +45,14 @@ fn check_get_was_applied(
     let mut restores =
         logs.snapshots_restored_by(handler.server, get.operation.call.at, handler.answered);
     if applied.is_some_and(|applied| applied.at <= handler.answered) || restores.next().is_some() {
+        return None;
+    }
+    // A command that no recorded RPC carried may be another copy of the get.
+    let may_be_copy = |command: &ServiceEvent| {
+        (get.operation.call.at..=handler.answered).contains(&command.at)
+            && logs.first_sent(command).is_none()
+    };
+    if logs.commands_applied_by(handler.server).any(may_be_copy) {
         return None;
     }
     let diagnosis = diagnose_early_reply(analysis, get.operation, &handler, "Get");

@@ -1,6 +1,8 @@
 //! Checkers for a snapshot that Raft acknowledged, but that the service never restored.
 
-use super::service_evidence::{EITHER_LAYER_NOTE, STATE_MACHINE_RULE, is_stuck_since};
+use super::service_evidence::{
+    CONSECUTIVE_ENTRIES_HELP, EITHER_LAYER_NOTE, STATE_MACHINE_RULE, is_stuck_since,
+};
 use crate::analysis::diagnosis::Diagnosis;
 use crate::analysis::event::{Event, format_time};
 use crate::analysis::raft_rpc::{RaftRpc, RpcKind};
@@ -62,15 +64,19 @@ pub(super) fn diagnose_skipped_write(
         .map(diagnose_unrestored_snapshot)
         .unwrap_or_else(|| {
             let summary = format!(
-                "skipped entries. Server {server} went past a write's entry without applying it."
+                "skipped entries. Server {server} applied later commands, but not a completed \
+                 write."
             );
+            let unrecorded =
+                analysis.unrecorded_entries_event(server, index, write.call.at..=next.at);
+            let replay_help =
+                "after a restart, the service must get the snapshot and every later entry again";
             Diagnosis::new(summary, STATE_MACHINE_RULE)
-            .note(EITHER_LAYER_NOTE.to_string())
-            .help_if(
-                restart.is_some(),
-                "after a restart, the service must get the snapshot and every later entry again",
-            )
-            .help("check that Raft sends each entry on the apply channel once, in order")
+                .note(EITHER_LAYER_NOTE.to_string())
+                .help_if(unrecorded.is_some(), CONSECUTIVE_ENTRIES_HELP)
+                .with_context(unrecorded)
+                .help_if(restart.is_some(), replay_help)
+                .help("check that Raft sends each entry on the apply channel once, in order")
         });
     diagnosis
         .with_evidence(Event::for_service(

@@ -3,11 +3,13 @@
 use super::operation_queries::OperationRequests;
 use crate::analysis::diagnosis::{Diagnosis, Layer};
 use crate::analysis::event::{Anchor, Event};
+use crate::analysis::raft_rpc::RpcKind;
 use crate::explain::applied_logs::find_snapshot_source;
 use crate::explain::client_requests::return_time;
 use crate::explain::handling::HandlerRun;
 use crate::explain::service_analysis::ServiceAnalysis;
 use record::{Focus, HistoryEntry, Invocation, OpKind, ServiceEvent};
+use std::ops::RangeInclusive;
 use std::time::Duration;
 
 /// How long an operation must have waited to count as stuck. The hunt allows it 5 s.
@@ -30,6 +32,9 @@ pub(super) const OWN_ENTRY_RULE: &str =
 
 pub(super) const REPLAYED_ENTRY_HELP: &str =
     "an entry that is applied again after a restart must not answer a new request";
+
+pub(super) const CONSECUTIVE_ENTRIES_HELP: &str = "check that a long AppendEntries has consecutive \
+    entries from prevLogIndex + 1 on, and that the follower stores each at its own index";
 
 pub(super) const EITHER_LAYER_NOTE: &str =
     "this run does not clear Raft, so either Raft or the key/value service may be at fault";
@@ -55,6 +60,37 @@ impl ServiceAnalysis<'_, '_> {
     /// true whenever the service's checkers run.
     pub(super) fn is_raft_verified(&self) -> bool {
         self.is_complete && self.applied_logs().are_known_identical()
+    }
+
+    /// Finds an AppendEntries that `server` accepted by `time`, and that had an entry whose command
+    /// was not recorded, because the request was too long. If `index` is known, it must be that
+    /// entry. Returns the event in which the request was sent.
+    ///
+    /// The server's log may then differ from the one that the other RPCs show.
+    pub(super) fn unrecorded_entries_event(
+        &self,
+        server: usize,
+        index: Option<u64>,
+        period: RangeInclusive<Duration>,
+    ) -> Option<Event> {
+        let mut appends = self.rpcs.iter().filter(|rpc| {
+            rpc.kind == RpcKind::Append
+                && rpc.to == server
+                && rpc.is_accepted()
+                && rpc.arrived.is_some_and(|arrived| period.contains(&arrived))
+        });
+        appends.find_map(|rpc| {
+            let first = rpc.index? + rpc.entries.len() as u64 + 1;
+            let last = rpc.last_index()?;
+            let is_unrecorded = (first..=last).contains(&index.unwrap_or(first));
+            is_unrecorded.then(|| {
+                rpc.request_event(format!(
+                    "leader {} sent server {server} a request so long that entries {first} to \
+                     {last} were not recorded",
+                    rpc.from
+                ))
+            })
+        })
     }
 
     /// Returns the last restart of the server that ran `handler`, if the server was still

@@ -36,7 +36,8 @@ pub(crate) fn link_own_commands(recording: &mut Recording, recorded: &RecordedRp
 }
 
 /// Returns the digest of the log command that was created for `request`. Returns `None` if the
-/// request is not a get, or if no AppendEntries carried such a command.
+/// request is not a get, or unless AppendEntries carried exactly one such command. There can be
+/// several if the service puts a batch of requests into each entry, and the get was retried.
 fn find_command_digest_for_get(
     recording: &Recording,
     recorded: &RecordedRpcs,
@@ -53,6 +54,7 @@ fn find_command_digest_for_get(
         .find(|next| next.call.who == call.who && next.call.what.key() == Some(key))
         .map_or(Duration::MAX, |next| next.call.at);
     let mut seen = HashSet::new();
+    let mut digests = Vec::new();
     for rpc in recording.rpcs.iter().take_while(|rpc| rpc.sent < next_call) {
         for (offset, entry) in rpc.entries.iter().enumerate() {
             if let Some(digest) = entry.digest
@@ -62,11 +64,14 @@ fn find_command_digest_for_get(
                 && let Some(bytes) = command_bytes(recorded, rpc, offset)
                 && patterns.iter().all(|id| contains_bytes(&bytes, id))
             {
-                return Some(digest);
+                digests.push(digest);
             }
         }
     }
-    None
+    match digests[..] {
+        [digest] => Some(digest),
+        _ => None,
+    }
 }
 
 /// Returns the encoded bytes of each number in the ID of `request`, to search for in log commands.
