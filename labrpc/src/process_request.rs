@@ -15,6 +15,7 @@ use crate::go::{self, TaskName, Worker};
 use crate::observer::{Failure, Request, RpcReporter, Step};
 use crate::timer::{PendingOperation, Timer};
 use crate::wiring::{Endpoint, EndpointInfo, TargetServer, Wiring};
+use labgob::TypedBytes;
 use parking_lot::Mutex;
 use std::fmt;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -67,7 +68,7 @@ impl NetworkState {
 
 /// A callback that passes the encoded reply to the caller, or `None` if the RPC failed. It must not
 /// block.
-pub(crate) type ReplyCallback = Box<dyn FnOnce(Option<Vec<u8>>) + Send>;
+pub(crate) type ReplyCallback = Box<dyn FnOnce(Option<TypedBytes>) + Send>;
 
 /// An RPC in flight.
 pub(crate) struct Call {
@@ -94,7 +95,7 @@ pub(crate) fn process_request(
     net: &Arc<NetworkState>,
     endpoint: Arc<Endpoint>,
     svc_meth: &str,
-    args: Vec<u8>,
+    args: TypedBytes,
     on_reply: ReplyCallback,
 ) {
     let Some(info) = Wiring::read_end_info(&net.wiring, &endpoint) else {
@@ -195,7 +196,7 @@ impl Call {
 
     /// Runs the handler on a pool thread. Meanwhile, the timer checks every 100 ms whether the
     /// server is still reachable, and fails the call if it is not.
-    fn run_handler(self: Arc<Call>, svc_meth: Arc<str>, args: Vec<u8>) {
+    fn run_handler(self: Arc<Call>, svc_meth: Arc<str>, args: TypedBytes) {
         if !self.net.timer.start_polling(&self) {
             return;
         }
@@ -216,7 +217,7 @@ impl Call {
 
     /// Sends the handler's reply. `worker` is the pool thread that runs this method. That thread is
     /// marked idle before the caller is woken, so that the caller's next RPC can reuse it.
-    fn send_reply(self: Arc<Call>, svc_meth: &str, reply: Vec<u8>, worker: &Arc<Worker>) {
+    fn send_reply(self: Arc<Call>, svc_meth: &str, reply: TypedBytes, worker: &Arc<Worker>) {
         let rng = &mut rand::rng();
         let server = &self.target().name;
         let is_server_dead = self.is_server_dead();
@@ -328,7 +329,7 @@ impl Call {
     }
 
     /// Schedules [`Call::finish`] to run after `delay`.
-    fn finish_after(self: Arc<Call>, delay: Duration, reply: Option<Vec<u8>>) {
+    fn finish_after(self: Arc<Call>, delay: Duration, reply: Option<TypedBytes>) {
         self.schedule(delay, DelayedCallEvent::Finish(reply));
     }
 
@@ -362,7 +363,7 @@ impl Call {
     }
 
     /// Passes `reply` to the caller, unless the call has already completed.
-    fn finish(&self, reply: Option<Vec<u8>>) {
+    fn finish(&self, reply: Option<TypedBytes>) {
         let on_reply = self.on_reply.lock().take();
         if let Some(on_reply) = on_reply {
             self.reporter.report(Step::Ends(reply.is_some()));
@@ -390,7 +391,7 @@ pub(crate) enum DelayedCallEvent {
     /// small.
     Deliver(Box<DelayedRequest>),
     /// The call completes with this reply, or fails if there is none.
-    Finish(Option<Vec<u8>>),
+    Finish(Option<TypedBytes>),
 }
 
 /// A test's callback that receives each [`Message`] along with the name of its RPC's method.
@@ -439,7 +440,7 @@ impl Message {
 /// A request that is waiting in the timer's queue to be delivered.
 pub(crate) struct DelayedRequest {
     svc_meth: Arc<str>,
-    args: Vec<u8>,
+    args: TypedBytes,
 }
 
 impl PendingOperation for Call {

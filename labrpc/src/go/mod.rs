@@ -15,5 +15,5 @@ mod task_name;
 pub(crate) use oneshot::Oneshot;
 pub use owner::set_owner_finder;
 pub use pool::{Running, current_task, go, idle_threads, running, thread_census};
-pub(crate) use pool::{Worker, spawn_handler};
+pub(crate) use pool::{Worker, run_or_exit, spawn_handler};
 pub use task_name::TaskName;

@@ -11,6 +11,7 @@ use parking_lot::Mutex;
 use std::any::Any;
 use std::cell::RefCell;
 use std::collections::BTreeMap;
+use std::fmt::Display;
 use std::io::Write;
 use std::panic::{AssertUnwindSafe, Location, catch_unwind};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -148,9 +149,7 @@ impl Worker {
             let Task { name, body, .. } = self.next_task.recv();
             self.is_marked_idle.store(false, Ordering::Relaxed);
             CURRENT_TASK.set(Some(name.clone()));
-            if let Err(payload) = catch_unwind(AssertUnwindSafe(|| body(&self))) {
-                exit_with_error(&format!("{name} panicked: {}", panic_message(&*payload)));
-            }
+            run_or_exit(&name, || body(&self));
             CURRENT_TASK.set(None);
             self.mark_idle();
         }
@@ -174,6 +173,13 @@ impl Worker {
             assigned_at: Instant::now(),
             spawn_location: task.spawn_location,
         });
+    }
+}
+
+/// Runs `body`, and terminates the process if it panics. `name` describes it in the message.
+pub(crate) fn run_or_exit(name: impl Display, body: impl FnOnce()) {
+    if let Err(payload) = catch_unwind(AssertUnwindSafe(body)) {
+        exit_with_error(&format!("{name} panicked: {}", panic_message(&*payload)));
     }
 }
 

@@ -1,0 +1,12 @@
+//! Makes labgob report a command, snapshot or persisted value that a server would decode as a
+//! different value than the one that was encoded.
+
+/// Starts the checks. Call this before any server runs.
+pub(super) fn install() {
+    let mut options = labgob::TrackingOptions::default();
+    // The lab's own tools try to decode bytes whose type they do not know.
+    options.is_checked =
+        |caller| caller.file().starts_with("raft/src/") || caller.file().starts_with("kvraft/src/");
+    options.run = |bookkeeping| sim::unsimulated(bookkeeping);
+    labgob::track_types(options);
+}
