@@ -27,12 +27,13 @@ help-course: help-students
 	@echo "For maintainers: benchmarks (see course/docs/performance.md)"
 	@echo "  make bench             Measure the libraries, and compare the tools with BASE=commit."
 	@echo "  make memory            Run make cost with and without snapshots."
-	@echo "  make compare           Compare with GO_LAB=path, or with etcd and Redis (PART=store)."
+	@echo "  make compare           Also benchmarks: PART=rpc or ops against Go, and PART=store"
+	@echo "                         against etcd and Redis."
 	@echo "  make bench-porcupine   Compare the linearizability checker with PORCUPINE=path (3 min)."
 
 .PHONY: help-course lab2.tar lab3.tar assessment gradescope
 .PHONY: starter-check handin-check page-check systems-check arm-check e2e gradescope-check
-.PHONY: gallery mutants right full-check bench memory compare bench-porcupine
+.PHONY: gallery mutants right full-check bench memory bench-porcupine
 
 LINT = $(CARGO) clippy --workspace --all-targets -- -D warnings && \
   $(CARGO) clippy --package hunt-raft --package hunt-kvraft --features races \
@@ -96,9 +97,9 @@ full-check:
 bench-porcupine:
 	@$(CARGO) run --quiet --release --package bench -- porcupine "$(PORCUPINE)"
 
-PART ?= 3A
-compare:
-	@course/compare/$(if $(filter store,$(PART)),store,run "$(GO_LAB)" --part "$(PART)") $(COMPARE)
+ifeq ($(PART),store)
+RUN_COMPARISON = @course/benchmarks/store $(COMPARE)
+endif
 
 bench:
 	$(CARGO) run --quiet --release --package bench

@@ -1,6 +1,6 @@
 package lab
 
-// The Go side of `make compare PART=ops`. course/compare/run adds this file to the Go lab's kvraft
+// The Go side of `make compare PART=ops`. tools/compare adds this file to the Go lab's kvraft
 // package. One client performs a fixed number of operations, so that memory use is comparable.
 
 import (

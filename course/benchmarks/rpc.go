@@ -1,6 +1,6 @@
 package lab
 
-// The Go side of `make compare PART=rpc`. course/compare/run adds this file to the Go lab's labrpc
+// The Go side of `make compare PART=rpc`. tools/compare adds this file to the Go lab's labrpc
 // package. It measures how long RPCs take on a reliable network.
 
 import (

@@ -1,11 +1,11 @@
-//! Rust versions of the Go workloads in `course/compare`, which `make compare` runs side by side.
+//! Rust versions of the Go workloads in `course/benchmarks`, for `make compare`.
 
 use crate::fixtures::{
     KV_SERVER_COUNT, call_concurrently, connect_clerk, start_junk_rpc_server, start_kv_cluster,
 };
 use std::time::Instant;
 
-/// Runs the workload of `course/compare/rpc.go`, with the RPCs divided among `caller_count`
+/// Runs the workload of `course/benchmarks/rpc.go`, with the RPCs divided among `caller_count`
 /// threads.
 pub fn run_rpc_workload(caller_count: usize) {
     const RPC_COUNT: usize = 100_000;
@@ -15,7 +15,7 @@ pub fn run_rpc_workload(caller_count: usize) {
     print_passed_line(started, 1, RPC_COUNT, RPC_COUNT);
 }
 
-/// Runs the workload of `course/compare/ops.go`, in which one client alternates appends and gets.
+/// Runs the workload of `course/benchmarks/ops.go`, in which a client alternates appends and gets.
 pub fn run_kv_workload() {
     const OPERATION_COUNT: usize = 3000;
     let cluster = start_kv_cluster(KV_SERVER_COUNT);

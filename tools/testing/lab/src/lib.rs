@@ -4,6 +4,7 @@
 
 mod cargo_messages;
 mod compat;
+mod go_names;
 mod part;
 mod rubric;
 mod source_versions;
@@ -13,6 +14,7 @@ mod workspace;
 
 pub use cargo_messages::{CargoMessages, CompilerError, Executable};
 pub use compat::*;
+pub use go_names::go_test_name;
 pub use part::{Lab, ParsePartError, Part};
 pub use rubric::{DEFAULT_TIME_LIMIT, GradedTest, time_limit};
 pub use source_versions::SourceVersions;
