@@ -7,6 +7,7 @@ mod child_process;
 mod child_results;
 mod filter;
 mod launcher;
+mod leak_warning;
 mod libtest;
 mod line_reader;
 mod ordered_runner;
@@ -36,10 +37,12 @@ use crate::test::Test;
 use anyhow::Result;
 use arguments::Arguments;
 use lab::Part;
+use leak_warning::LeakWarningLimit;
 use libtest::{FailureMessage, TestCase};
 use runner::HANG_REPORT_TIMEOUT;
 use seed_runner::SeedRunner;
 use std::process::{Command, ExitCode};
+use std::sync::Arc;
 use std::time::Duration;
 use workspace_tests::FilterMatch;
 
@@ -96,6 +99,7 @@ pub(crate) fn run(
 
     // `make sim` reads the outcomes, and chooses which failures to print.
     let defers_failures = arguments.outcomes_file.is_some();
+    let leak_warning = Arc::new(LeakWarningLimit::default());
     let mut cases = Vec::new();
     for &(name, _) in tests {
         if is_simulated {
@@ -103,8 +107,9 @@ pub(crate) fn run(
         } else {
             let request = RunRequest::new(name, options.clone());
             let limit = lab::time_limit(name).unwrap_or(default_limit);
+            let leak_warning = leak_warning.clone();
             cases.push(TestCase::new(name, move || {
-                run_in_real_time(limit, request)
+                run_in_real_time(limit, request, &leak_warning)
             }));
         }
     }
@@ -193,7 +198,12 @@ fn no_match_error(filter: &str, package: &str, names: &[&str]) -> String {
 }
 
 /// Runs one test in real time in a child process, and prints its output as it arrives.
-fn run_in_real_time(limit: Duration, request: RunRequest) -> Result<(), FailureMessage> {
+fn run_in_real_time(
+    limit: Duration,
+    mut request: RunRequest,
+    leak_warning: &LeakWarningLimit,
+) -> Result<(), FailureMessage> {
+    leak_warning.adjust(&mut request);
     // `libtest` has just printed "test test_basic_3a ... ", but the title needs a line of its own.
     println!();
     let binary =
@@ -206,7 +216,12 @@ fn run_in_real_time(limit: Duration, request: RunRequest) -> Result<(), FailureM
         &mut write_stdout,
     );
     match result {
-        Ok(_) => Ok(()),
+        Ok(pass) => {
+            for warning in &pass.remarks {
+                leak_warning.record(warning);
+            }
+            Ok(())
+        }
         Err(failure) => Err(format_for_terminal(&failure.summary(), std::io::stdout())),
     }
 }

@@ -57,6 +57,19 @@ fn failure_shows_source_lines_in_the_output_and_the_html_report() {
 }
 
 #[test]
+fn a_run_warns_about_leaked_threads_once() {
+    let tests = ["leaves_a_go_statement", "leaves_a_thread_without_a_name"];
+    for is_simulated in [false, harness::CAN_SIMULATE] {
+        let mut command = sample_command(&tests);
+        command.env("LAB_SIM", u8::from(is_simulated).to_string());
+        let output = capture_output(&mut command);
+        output.assert_passed_with(&["2 passed"]);
+        let warning_count = output.text.matches("warning: 1 thread is left").count();
+        assert_eq!(warning_count, 1, "{}", output.text);
+    }
+}
+
+#[test]
 fn summary_repeats_the_headline_but_not_the_event_history() {
     let output = run_sample("elects_two_leaders", &[]);
     let count = |text: &str| output.text.matches(text).count();

@@ -15,7 +15,7 @@ pub(super) const HELP_TEXT: &str = "\
 Usage: cargo test -p PACKAGE [FILTER]... [-- OPTION...]
 
 Runs the tests whose names contain one of the filters, or all tests if there is no filter.
-A filter can also be a Go test name, such as TestBasic3A, or part of one, such as 3A.
+A filter can also be a pattern of go test -run, such as 3A or 'TestBasic3A|Persist.*3A'.
 
 Each test runs in its own process, and its output is not captured. Environment variables control
 how tests run; for example, LAB_SIM=1 simulates them. See docs/variables.md.
