@@ -11,7 +11,9 @@ use serde::{Deserialize, Serialize};
 /// The status of a request.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Err {
+    /// No status was set, like the empty string in Go.
     #[default]
+    Unset,
     OK,
     /// A get asked for a key that does not exist.
     ErrNoKey,
@@ -25,9 +27,9 @@ pub(crate) enum PutOrAppend {
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct PutAppendArgs {
-    pub(crate) op: PutOrAppend,
     pub(crate) key: String,
     pub(crate) value: String,
+    pub(crate) op: PutOrAppend,
     // Your data here.
 }
 

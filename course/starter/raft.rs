@@ -9,9 +9,9 @@
 //! - Each time an entry is committed, the server sends an [`ApplyMsg`] to its service.
 //!
 //! Keep the names, arguments and results of these functions. Everything else may change, and a
-//! method may take `self: &Arc<Raft>` instead of `&self` (see docs/rust-primer.md). So far, this
-//! file shows how to start a thread, send an RPC, handle an RPC and persist state. It does not yet
-//! elect a leader or replicate anything. The assignment is in docs/lab2.md.
+//! method or handler may take `self: &Arc<Raft>` instead of `&self` (see docs/rust-primer.md). So
+//! far, this file shows how to start a thread, send an RPC, handle an RPC and persist state. It
+//! does not yet elect a leader or replicate anything. The assignment is in docs/lab2.md.
 //!
 //! # Locking
 //! `Raft::state` guards all mutable state except the apply channel, which has its own lock. If you
@@ -274,6 +274,6 @@ impl Raft {
 /// Registers the RPC handlers under the names that other servers call.
 impl labrpc::Receiver for Raft {
     fn service(self: Arc<Raft>) -> Service {
-        Service::new("Raft").method("RequestVote", &self, Raft::request_vote)
+        Service::new("Raft").handler("RequestVote", &self, Raft::request_vote)
     }
 }

@@ -125,7 +125,7 @@ impl labrpc::Receiver for KVServer {
     fn service(self: Arc<KVServer>) -> Service {
         let service = Service::new("KVServer");
         service
-            .method("Get", &self, KVServer::get)
-            .method("PutAppend", &self, KVServer::put_append)
+            .handler("Get", &self, KVServer::get)
+            .handler("PutAppend", &self, KVServer::put_append)
     }
 }
