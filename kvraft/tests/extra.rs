@@ -4,7 +4,7 @@ use super::{
     ClientTasks, ELECTION_TIMEOUT, MAXRAFTSTATE, append_and_get_until_done, spawn_clients,
 };
 use crate::appends::{check_appends, nth};
-use crate::config::Config;
+use crate::config::{Config, make_config};
 use rand::RngExt;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -21,7 +21,7 @@ use std::time::{Duration, Instant};
 /// retries until a leader replies.
 #[cfg_attr(rust_analyzer, test)]
 pub fn test_append_outlives_its_leader_extra() {
-    let cfg = Config::new(5, false, None);
+    let cfg = make_config(5, false, None);
     let mut ck = cfg.make_client(&cfg.all());
     cfg.begin("Test (extra): an append that outlives its leader happens once");
     ck.put("k", "");
@@ -68,7 +68,7 @@ pub fn test_append_outlives_its_leader_extra() {
 pub fn test_speed_extra() {
     const OPERATION_COUNT: usize = 200;
     const MAX_MEAN_LATENCY: Duration = Duration::from_micros(100_000 / 3);
-    let cfg = Config::new(3, false, None);
+    let cfg = make_config(3, false, None);
     let mut ck = cfg.make_client(&cfg.all());
     cfg.begin("Test (extra): operations do not wait for heartbeats");
 
@@ -105,7 +105,7 @@ pub fn test_speed_extra() {
 /// election.
 #[cfg_attr(rust_analyzer, test)]
 pub fn test_any_majority_extra() {
-    let cfg = Config::new(5, false, None);
+    let cfg = make_config(5, false, None);
     cfg.begin("Test (extra): any majority goes on with all that clients were told");
     if let Err(reason) = cfg.check_each_majority(1) {
         panic!("{reason}");
@@ -126,7 +126,7 @@ pub fn test_any_majority_extra() {
 pub fn test_crash_after_any_save_extra() {
     const CLIENT_COUNT: usize = 3;
     // With such a small maxraftstate, every few saves include a snapshot.
-    let cfg = Config::new(3, false, Some(100));
+    let cfg = make_config(3, false, Some(100));
     cfg.begin("Test (extra): a crash after any save loses nothing");
 
     let done = Arc::new(AtomicBool::new(false));
@@ -170,7 +170,7 @@ pub fn test_crash_after_any_save_extra() {
 /// until a leader replies and only the number of appends is checked.
 #[cfg_attr(rust_analyzer, test)]
 pub fn test_retry_after_snapshot_extra() {
-    let cfg = Config::new(3, false, MAXRAFTSTATE);
+    let cfg = make_config(3, false, MAXRAFTSTATE);
     let mut ck = cfg.make_client(&cfg.all());
     let mut client = cfg.make_client(&cfg.all());
     cfg.begin("Test (extra): a snapshot tells which requests were executed");
