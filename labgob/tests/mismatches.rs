@@ -117,6 +117,23 @@ fn compatible_types_keep_working() {
 }
 
 #[test]
+fn a_decoder_reads_from_whatever_the_persister_returns() {
+    fn read_generically<R: std::io::Read>(reader: R) -> u64 {
+        LabDecoder::<R>::new(reader).decode_next().unwrap()
+    }
+    let state = [encode(&1001_u64).unwrap(), encode(&1002_u64).unwrap()].concat();
+    let snapshot = Bytes::from(state.clone());
+    let mut from_state = LabDecoder::new(&state);
+    let mut from_snapshot = LabDecoder::new(&snapshot);
+    for expected in [Some(1001_u64), Some(1002), None] {
+        assert_eq!(from_state.decode_next_or_end().unwrap(), expected);
+        assert_eq!(from_snapshot.decode_next_or_end().unwrap(), expected);
+    }
+    assert_eq!(read_generically(&state[..]), 1001);
+    assert_eq!(LabDecoder::new(state).decode_next::<u64>().unwrap(), 1001);
+}
+
+#[test]
 fn aliases_do_not_shift_the_names_of_fields_or_variants() {
     let entry = || Aliased { term: 1, vote: 2 };
     let put = AliasedOp::Put {
