@@ -3,9 +3,8 @@
 //! serde gives a deserializer one flat list of names, with each alias next to the name that it
 //! stands for. The nth name is then not the name of the nth field or variant.
 
-use crate::deserializer::LimitedDeserializer;
 use serde::de::value::{Error as ValueError, StrDeserializer, U32Deserializer};
-use serde::de::{Deserialize, DeserializeSeed, Error as _, MapAccess};
+use serde::de::{Deserialize, Error as _};
 use std::mem::discriminant;
 
 /// A list of names as serde provides it.
@@ -13,10 +12,6 @@ pub(crate) type Names = &'static [&'static str];
 
 /// [`is_name_of_variant`], instantiated for one enum.
 pub(crate) type IsNameOfVariant = fn(&str, u32) -> bool;
-
-/// The input from which [`FieldProbe`] reads a field. Zeros are a valid encoding of nearly any
-/// type.
-static ZEROS: [u8; 1024] = [0; 1024];
 
 /// Returns whether `name` and `index` stand for the same variant. `V` is the type with which serde
 /// identifies the variants of one enum.
@@ -44,29 +39,19 @@ impl FieldProbe {
         }
     }
 
+    /// Returns the index of the next field to offer.
+    pub(crate) fn next_index(&mut self) -> bincode::Result<u32> {
+        if self.keys_left == 0 {
+            return Err(bincode::Error::custom("the struct accepts a field twice"));
+        }
+        self.keys_left -= 1;
+        Ok(self.index)
+    }
+
     /// Returns the name in the error that a probe caused, if it is one of `names`.
     pub(crate) fn field_name(error: &bincode::Error, names: Names) -> Option<&'static str> {
         let text = error.to_string();
         let mut names = names.iter().copied();
         names.find(|name| bincode::Error::duplicate_field(name).to_string() == text)
-    }
-}
-
-impl<'v> MapAccess<'v> for FieldProbe {
-    type Error = bincode::Error;
-
-    fn next_key_seed<S: DeserializeSeed<'v>>(
-        &mut self,
-        seed: S,
-    ) -> bincode::Result<Option<S::Value>> {
-        if self.keys_left == 0 {
-            return Err(bincode::Error::custom("the struct accepts a field twice"));
-        }
-        self.keys_left -= 1;
-        seed.deserialize(U32Deserializer::new(self.index)).map(Some)
-    }
-
-    fn next_value_seed<S: DeserializeSeed<'v>>(&mut self, seed: S) -> bincode::Result<S::Value> {
-        seed.deserialize(&mut LimitedDeserializer::over_static(&ZEROS))
     }
 }

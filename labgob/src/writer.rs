@@ -7,8 +7,10 @@
 //! tuple. Names are compared separately, because a name may differ as long as it does not move.
 
 use crate::aliases::IsNameOfVariant;
-use crate::serializer::MAX_SINGLE_BYTE_INTEGER;
 use std::ptr;
+
+/// The largest unsigned integer that bincode encodes as a single byte.
+pub(crate) const MAX_SINGLE_BYTE_INTEGER: u8 = 250;
 
 /// The initial capacity of [`Layout::names`], which is enough for most RPCs.
 const PREALLOCATED_NAMES: usize = 12;
