@@ -201,7 +201,9 @@ pub(crate) struct Comparison<'a> {
 
 impl<'a> Comparison<'a> {
     pub(crate) fn new(writer: Writer<'a>, reader_type: &str) -> Comparison<'a> {
-        let is_same_type = writer.layout.type_name.trim_start_matches('&') == reader_type;
+        let writer_type = writer.layout.type_name;
+        let is_same_type = ptr::eq(writer_type, reader_type)
+            || writer_type.strip_prefix('&').unwrap_or(writer_type) == reader_type;
         Comparison {
             writer,
             structs: (!is_same_type).then(Vec::new),
