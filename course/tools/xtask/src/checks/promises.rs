@@ -4,7 +4,7 @@ use crate::api;
 use crate::context::Context;
 use crate::output::compile_regex;
 use crate::workspace::{copy_tracked_files, tracked_files};
-use anyhow::{Context as _, Result, ensure};
+use anyhow::{Context as _, Result, bail, ensure};
 use std::path::PathBuf;
 use xshell::{Shell, cmd};
 
@@ -15,7 +15,18 @@ pub fn check_api(context: &Context<'_>) -> Result<()> {
     let release_file = context.root.join("course/promises/newest-release");
     let release = context.shell.read_file(release_file)?;
     let release = release.trim();
-    let comparison = api::compare_with_release(context, release)?;
+    let mut comparison = api::compare_with_release(context, release)?;
+    let list_file = context.root.join("course/promises/compatible-changes");
+    let list = context.shell.read_file(list_file)?;
+    let is_change = |line: &&str| !line.is_empty() && !line.starts_with('#');
+    for change in list.lines().filter(is_change) {
+        let Some(position) = comparison.breaks.iter().position(|found| found == change) else {
+            bail!("remove this line from course/promises/compatible-changes: {change}");
+        };
+        comparison.breaks.remove(position);
+        comparison.fact_count -= 1;
+        println!("  listed as compatible: {change}");
+    }
     ensure!(
         comparison.breaks.is_empty(),
         "these changes break programs that were written against {release}:\n{}",
