@@ -31,7 +31,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::sleep;
 use std::time::Duration;
 
-/// A message from Raft to the service, announcing a committed entry.
+/// A message from Raft to the service, announcing a committed entry or a snapshot.
 #[derive(Clone, Debug, Default)]
 pub struct ApplyMsg {
     /// Whether the message carries a committed entry. A service must ignore any kind of message
@@ -42,7 +42,13 @@ pub struct ApplyMsg {
     pub command: Bytes,
     /// The entry's log index, starting at 1. Entries arrive in order, without gaps.
     pub command_index: usize,
-    // Your data here (3B): a snapshot, which replaces entries that are no longer in the log.
+    /// Whether the message carries a snapshot, which replaces the service's whole state (2D or 3B).
+    /// Until then, fill in the snapshot's fields with `..ApplyMsg::default()`.
+    pub snapshot_valid: bool,
+    /// The bytes that a service passed to [`Raft::snapshot`], on this server or another one.
+    pub snapshot: Bytes,
+    /// The index of the last entry that the snapshot covers.
+    pub snapshot_index: usize,
 }
 
 /// How often the main loop checks whether there is something to do.
@@ -137,6 +143,20 @@ impl Raft {
         (state.current_term, false)
     }
 
+    /// Replaces the entries up to and including `index` with `snapshot`, which holds the service's
+    /// state after it applied that entry.
+    ///
+    /// If you skip 2D, you may design another interface for 3B.
+    pub fn snapshot(&self, index: usize, snapshot: impl Into<Bytes>) {
+        let snapshot: Bytes = snapshot.into();
+        dprintf!(
+            "server {}: ignores a snapshot of {} bytes up to {index}",
+            self.me,
+            snapshot.len()
+        );
+        // Your code here (2D or 3B).
+    }
+
     /// Stops this server and its threads.
     pub fn kill(&self) {
         self.killed.store(true, Ordering::SeqCst);
@@ -158,9 +178,6 @@ impl Raft {
             let _ = apply_ch.send(msg);
         }
     }
-
-    // Your code here (3B): a method such as `snapshot(index, bytes)`, which the service calls to
-    // replace the entries up to `index` with a snapshot.
 
     fn is_killed(&self) -> bool {
         self.killed.load(Ordering::SeqCst)
@@ -193,7 +210,7 @@ impl Raft {
         encoder
             .encode(&state.current_term)
             .unwrap_or_else(|e| panic!("raft: persist: {e}"));
-        // 3B: call `save_state_and_snapshot` instead when there is a new snapshot.
+        // 2D or 3B: call `save_state_and_snapshot` instead when there is a new snapshot.
         self.persister.save_raft_state(bytes);
     }
 }
@@ -270,6 +287,13 @@ impl Raft {
 
 // Your code here (2A for heartbeats, 2B for entries): the AppendEntries RPC, with its arguments,
 // reply, handler and sender.
+
+// Snapshots.
+
+// When you start 2D, uncomment the next line to turn on its tests.
+// crate::enable_2d_tests!();
+
+// Your code here (2D or 3B): the InstallSnapshot RPC. See Figure 13.
 
 /// Registers the RPC handlers under the names that other servers call.
 impl labrpc::Receiver for Raft {

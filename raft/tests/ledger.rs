@@ -2,12 +2,13 @@
 //! State Machine Safety, Leader Completeness, and that each server applies entries in order.
 //! `make hunt` and `make play` use it.
 
+use crate::servers::snapshot_service::{ServiceObserver, SnapshotServices};
 use crate::servers::{Rafts, Service};
 use cluster::Incarnation;
 use harness::record::{self, on_server};
 use hunt::CheckedCluster;
 use parking_lot::Mutex;
-use raft::ApplyMsg;
+use raft::{ApplyMsg, Persister};
 use std::collections::HashSet;
 use std::sync::Arc;
 
@@ -117,6 +118,15 @@ impl Ledger {
         last[server] = 0;
         let ledger = self.clone();
         Box::new(move |msg| ledger.check_applied(server, &incarnation, msg))
+    }
+
+    /// Returns services that take a snapshot whenever Raft's state has at least `max_raft_state`
+    /// bytes (part 2D).
+    pub fn snapshot_services(self: &Arc<Ledger>, max_raft_state: usize) -> SnapshotServices {
+        SnapshotServices::new(Arc::new(SnapshotObserver {
+            ledger: self.clone(),
+            max_raft_state,
+        }))
     }
 
     /// Checks and records a message from a server's apply channel. As in Lab 2's tests, anything at
@@ -264,4 +274,25 @@ pub struct Started {
     pub index: usize,
     pub term: u64,
     pub command: Command,
+}
+
+/// Tells the ledger which entries a service has received as part of a snapshot.
+struct SnapshotObserver {
+    ledger: Arc<Ledger>,
+    max_raft_state: usize,
+}
+
+impl ServiceObserver for SnapshotObserver {
+    fn on_restore(&self, server: usize, incarnation: &Incarnation, index: usize) {
+        let state = &mut *self.ledger.0.lock();
+        if incarnation.is_alive() {
+            state.last_applied[server] = index;
+        }
+    }
+
+    fn choose_snapshot_index(&self, _: usize, index: usize, disk: &Persister) -> Option<usize> {
+        // If the server has just crashed, the ledger may have ignored this command.
+        let is_recorded = self.ledger.decided(index).is_some();
+        (is_recorded && disk.raft_state_size() >= self.max_raft_state).then_some(index)
+    }
 }

@@ -1,31 +1,46 @@
-//! The test behind `make play LAB=2`. Raft servers run undisturbed until the user crashes one,
-//! disconnects one or starts a command. The safety checks of `make hunt` run throughout.
+//! The tests behind `make play LAB=2` and, with snapshots, `LAB=2D`. Raft servers run undisturbed
+//! until the user crashes one, disconnects one or starts a command. The safety checks of
+//! `make hunt` run throughout.
 
 mod ledger;
 mod servers;
 
 use cluster::Action;
-use harness::record::on_server;
+use harness::record::{self, on_server};
 use hunt::TrialRun;
 use ledger::{Ledger, Started};
 use parking_lot::Mutex;
 use servers::Rafts;
+use servers::snapshot_service::IS_2D_ENABLED;
 use std::process::ExitCode;
 use std::sync::Arc;
 
 fn main() -> ExitCode {
-    harness::run_with_simulated(&[], &[("play_2", play)])
+    if !IS_2D_ENABLED {
+        harness::skip_tests("_2d", harness::PART_2D_SKIPPED);
+    }
+    harness::run_with_simulated(
+        &[],
+        &[("play_2", || play(false)), ("play_2d", || play(true))],
+    )
 }
 
-fn play() {
+/// The size of Raft's state at which a service takes a snapshot. It takes one after every command,
+/// so a server that misses a single entry needs InstallSnapshot.
+const SNAPSHOT_THRESHOLD_BYTES: usize = 0;
+
+fn play(has_snapshots: bool) {
     let ledger = Arc::new(Ledger::default());
-    let run = TrialRun::start_playback(
-        Rafts::new({
-            let ledger = ledger.clone();
-            move |server, incarnation| ledger.start_service(server, incarnation)
-        }),
-        "Play: Raft",
-    );
+    let mut driver = Rafts::new({
+        let ledger = ledger.clone();
+        move |server, incarnation| ledger.start_service(server, incarnation)
+    });
+    if has_snapshots {
+        driver.snapshots = Some(ledger.snapshot_services(SNAPSHOT_THRESHOLD_BYTES));
+    }
+    let run = TrialRun::start_playback(driver, "Play: Raft");
+    // A playback has no scenario from which the recording could learn this.
+    record::with_cluster_events(|events| events.has_snapshots = has_snapshots);
     // The commands that a leader accepted and whose outcome is not known yet.
     let pending: Arc<Mutex<Vec<Started>>> = Arc::default();
     harness::set_step_handler(run.cluster.n, {
@@ -43,7 +58,7 @@ fn play() {
             match ledger.start_on(&cluster, server, command) {
                 Some(started) => pending.lock().push(started),
                 None => {
-                    harness::record::step_missed(action, "the server was not the leader");
+                    record::step_missed(action, "the server was not the leader");
                     on_server(server, || log::info!("rejects {command}: not the leader"));
                 }
             }

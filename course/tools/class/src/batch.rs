@@ -279,7 +279,7 @@ impl ClassRun<'_> {
                 autolab: AutolabImport::new(self.data, autolab_export, options)?,
                 scheme: self.scheme,
                 policy: self.data.policy,
-                assignment: format!("Lab {}", options.part),
+                assignment: format!("Lab {}", options.lab_part()),
                 solutions: &solutions,
                 test_results: ledger
                     .records

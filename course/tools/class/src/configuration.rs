@@ -105,14 +105,14 @@ fn check_same_lab_part(
     stored_args: Option<&[OsString]>,
     journal: &mut Journal,
 ) -> Result<()> {
-    let part = options.part.to_string();
+    let part = options.lab_part().to_string();
     let names_part = |arg: &OsString| arg.to_string_lossy().starts_with("--part");
     let is_part_given = arguments.options.iter().any(names_part);
     if let Some(args) = stored_args {
         let stored = Options::try_parse_from(iter::once(&OsString::new()).chain(args));
-        let graded_part = stored.map_or(options.part, |stored| stored.part);
+        let graded_part = stored.map_or(options.lab_part(), |stored| stored.lab_part());
         ensure!(
-            graded_part == options.part || arguments.forget.contains(&SettingName::Part),
+            graded_part == options.lab_part() || arguments.forget.contains(&SettingName::Part),
             "The results folder belongs to Lab {graded_part}, but this run is for Lab {part}. Name \
              a new folder with --out. If {graded_part} was a mistake, pass --forget part, which \
              keeps the corrections and the deadline."

@@ -1,14 +1,24 @@
 //! Checks that the manual agrees with the rubric in the `lab` crate on the tests, their points and
 //! their durations. Each failure shows the text that the page should contain.
 
-use lab::{GradedTest, Part};
+use lab::{GradedTest, LabPart};
 use map::{assert_no_problems, read_file, tracked_files};
 
 /// Each assignment page, with the lab whose tests it lists.
-const ASSIGNMENT_PAGES: [(&str, Part); 2] =
-    [("docs/lab2.md", Part::Lab2), ("docs/lab3.md", Part::Lab3)];
+const ASSIGNMENT_PAGES: [(&str, LabPart); 2] = [
+    ("docs/lab2.md", LabPart::Lab2),
+    ("docs/lab3.md", LabPart::Lab3),
+];
 
-const BOTH_LABS: [Part; 2] = [Part::Lab2, Part::Lab3];
+const BOTH_LABS: [LabPart; 2] = [LabPart::Lab2, LabPart::Lab3];
+
+/// Returns the tests that a lab's assignment page lists, including those of its optional parts.
+fn listed_tests(lab: LabPart) -> Vec<GradedTest> {
+    match lab {
+        LabPart::Lab2 => [lab.tests(), LabPart::Lab2D.tests()].concat(),
+        _ => lab.tests().to_vec(),
+    }
+}
 
 fn total_points<'a>(tests: impl IntoIterator<Item = &'a GradedTest>) -> f64 {
     tests.into_iter().map(|test| test.points).sum()
@@ -38,7 +48,7 @@ fn assignments_list_the_graded_tests_in_order() {
             .map(table_cells)
             .filter(|cells| cells.len() > 1 && cells[0].parse::<usize>().is_ok())
             .collect();
-        for (index, test) in lab.tests().iter().enumerate() {
+        for (index, test) in listed_tests(lab).iter().enumerate() {
             let number = test_number(test).to_string();
             let is_listed = rows.get(index).is_some_and(|cells| {
                 cells[0] == number && test.function.contains(cells[1].trim_matches('`'))
@@ -47,7 +57,7 @@ fn assignments_list_the_graded_tests_in_order() {
                 problems.push(format!("{page}: row {number} should be {}", test.function));
             }
         }
-        if rows.len() > lab.tests().len() {
+        if rows.len() > listed_tests(lab).len() {
             problems.push(format!("{page} lists tests that are not in the rubric"));
         }
     }
@@ -58,11 +68,11 @@ fn assignments_list_the_graded_tests_in_order() {
 fn manual_lists_every_extra_test_and_whether_it_is_simulated() {
     let page = read_file("docs/tests.md");
     let mut missing = Vec::new();
-    for test in BOTH_LABS.into_iter().flat_map(Part::extra_tests) {
+    for test in BOTH_LABS.into_iter().flat_map(LabPart::extra_tests) {
         let name = test.function.trim_start_matches("test_");
         let name = name.trim_end_matches("_extra");
         let mode = if test.is_simulated { ", simulated" } else { "" };
-        let row_start = format!("| `{name}` | {}{mode} |", test.part);
+        let row_start = format!("| `{name}` | {}{mode} |", test.lab_part());
         if !page.contains(&row_start) {
             missing.push(row_start);
         }
@@ -74,7 +84,7 @@ fn manual_lists_every_extra_test_and_whether_it_is_simulated() {
 /// each worth the same number of points.
 fn format_points_row(group: &[GradedTest]) -> String {
     let first = &group[0];
-    let mut label = format!("{}: {}", first.part, test_number(first));
+    let mut label = format!("{}: {}", first.lab_part(), test_number(first));
     if let [_, .., last] = group {
         label += &format!(" to {}", test_number(last));
     }
@@ -87,8 +97,11 @@ fn format_points_row(group: &[GradedTest]) -> String {
 #[test]
 fn assignments_state_the_points_of_each_test() {
     for (page, lab) in ASSIGNMENT_PAGES {
-        let groups = lab.tests().chunk_by(|a, b| {
-            a.part == b.part && a.points == b.points && a.is_extra_credit == b.is_extra_credit
+        let tests = listed_tests(lab);
+        let groups = tests.chunk_by(|a, b| {
+            a.lab_part() == b.lab_part()
+                && a.points == b.points
+                && a.is_extra_credit == b.is_extra_credit
         });
         let expected: Vec<String> = groups.map(format_points_row).collect();
 
@@ -101,9 +114,9 @@ fn assignments_state_the_points_of_each_test() {
 }
 
 /// Formats a part's points as `course/README.md` shows them.
-fn describe_points(part: Part) -> String {
+fn describe_points(part: LabPart) -> String {
     let total = total_points(part.tests());
-    if part == Part::Lab3A {
+    if part == LabPart::Lab3A {
         let required = part.tests().iter().filter(|test| !test.is_extra_credit);
         format!("{total} ({} is full marks)", total_points(required))
     } else {
@@ -119,7 +132,7 @@ fn instructor_guide_states_the_test_count_and_points_of_each_part() {
         let [names, _topic, _time, counts, points, _submission] = table_cells(line)[..] else {
             continue;
         };
-        let parts: Result<Vec<Part>, _> = names
+        let parts: Result<Vec<LabPart>, _> = names
             .split(", ")
             .map(|name| name.trim_matches('`').parse())
             .collect();
@@ -157,9 +170,9 @@ fn class_commands_in_the_instructor_guide_name_the_part() {
 #[test]
 fn advertised_run_times_match_the_rubric() {
     let commands = [
-        ("make lab2 ", Part::Lab2),
-        ("make lab3a ", Part::Lab3A),
-        ("make lab3b ", Part::Lab3B),
+        ("make lab2 ", LabPart::Lab2),
+        ("make lab3a ", LabPart::Lab3A),
+        ("make lab3b ", LabPart::Lab3B),
     ];
     for page in ["Makefile", "README.md"] {
         let text = read_file(page);
@@ -224,7 +237,7 @@ fn no_other_page_states_the_time_limit() {
 fn graded_tests_that_the_go_lab_lacks_are_listed_as_differences() {
     let go_names = read_file("course/tools/map/go-names.txt").to_lowercase();
     let differences = read_file("docs/differences.md");
-    for test in BOTH_LABS.into_iter().flat_map(Part::tests) {
+    for test in BOTH_LABS.into_iter().flat_map(LabPart::tests) {
         // Go's TestOnePartition3A is split into three tests here.
         let go_name = if test.function.starts_with("test_one_partition_") {
             "testonepartition3a".to_string()

@@ -8,6 +8,7 @@
 #[path = "../../../../raft/src"]
 #[allow(dead_code, reason = "other crates use the rest")]
 mod sources {
+    mod part_2d;
     pub mod persister;
     pub mod raft;
     pub mod util;

@@ -18,7 +18,7 @@ use anyhow::{Context, Result, ensure};
 use clap::Parser;
 use cluster::Steps;
 use hunt::Scenario;
-use lab::{Lab, Part};
+use lab::{Lab, LabPart};
 use session::{RunParameters, Session};
 use std::io::Write;
 use std::net::{Ipv4Addr, TcpListener};
@@ -104,14 +104,15 @@ fn create_session(arguments: &Arguments) -> Result<Session> {
         return Session::for_lab_test(test);
     }
     let lab = &arguments.lab;
-    let part: Part = lab.parse().with_context(|| format!("LAB={lab}"))?;
+    let part: LabPart = lab.parse().with_context(|| format!("LAB={lab}"))?;
     let package = part.lab().package();
     if let Some(scenario) = &arguments.scenario {
         return Session::for_hunt_trial(package, format!("LAB={lab}"), scenario.clone());
     }
     let test = match (part.lab(), part) {
+        (_, LabPart::Lab2D) => "play_2d",
         (Lab::Two, _) => "play_2",
-        (_, Part::Lab3A) => "play_3a",
+        (_, LabPart::Lab3A) => "play_3a",
         _ => "play_3b",
     };
     Session::for_idle_cluster(package, test)

@@ -6,7 +6,7 @@ use cluster::Steps;
 use harness::record::VoteLayout;
 use harness::{LeakPolicy, SimulatedRun, TestRun, TrustLevel};
 use hunt::{Scenario, Trial};
-use lab::Part;
+use lab::LabPart;
 use serde_json::json;
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -89,7 +89,7 @@ enum SessionMode {
 
 impl Session {
     /// Creates a session in which the cluster does nothing but perform the user's steps. `test` is
-    /// `play_2`, `play_3a` or `play_3b`.
+    /// `play_2`, `play_2d`, `play_3a` or `play_3b`.
     pub fn for_idle_cluster(lab_package: &'static str, test: &str) -> Result<Session> {
         Ok(Session {
             binary: Rebuilder::new(BuildTarget::CargoTest {
@@ -105,11 +105,14 @@ impl Session {
 
     /// Creates a session for the lab test with this function name.
     pub fn for_lab_test(test: &str) -> Result<Session> {
-        let contains_test = |part: &Part| {
+        let contains_test = |part: &LabPart| {
             let mut tests = part.tests().iter().chain(part.extra_tests());
             tests.any(|candidate| candidate.function == test)
         };
-        let Some(part) = [Part::Lab2, Part::Lab3].into_iter().find(contains_test) else {
+        let Some(part) = [LabPart::Lab2, LabPart::Lab2D, LabPart::Lab3]
+            .into_iter()
+            .find(contains_test)
+        else {
             bail!(
                 "TEST={test}: no test has exactly this name.\n\
                  To list the tests, run `cargo test -p raft -p kvraft -- --list`."

@@ -6,7 +6,7 @@
 use anyhow::{Context, Result, bail, ensure};
 use clap::ValueEnum;
 use handin::write_atomically;
-use lab::{DEFAULT_TIME_LIMIT, GradedTest, Lab, Part};
+use lab::{DEFAULT_TIME_LIMIT, GradedTest, Lab, LabPart};
 use std::fs;
 use std::path::{Path, PathBuf};
 
@@ -16,12 +16,13 @@ const PROBLEM_PREFIX: &str = "hidden ";
 /// How long a hidden test is assumed to take in real time, when the grader plans its time.
 const ASSUMED_TEST_SECONDS: f64 = 10.0;
 
-const PART_SUFFIXES: [(&str, Part); 5] = [
-    ("_2a", Part::Lab2A),
-    ("_2b", Part::Lab2B),
-    ("_2c", Part::Lab2C),
-    ("_3a", Part::Lab3A),
-    ("_3b", Part::Lab3B),
+const PART_SUFFIXES: [(&str, LabPart); 6] = [
+    ("_2a", LabPart::Lab2A),
+    ("_2b", LabPart::Lab2B),
+    ("_2c", LabPart::Lab2C),
+    ("_2d", LabPart::Lab2D),
+    ("_3a", LabPart::Lab3A),
+    ("_3b", LabPart::Lab3B),
 ];
 
 /// The folders of the workspace whose files can reach students.
@@ -110,17 +111,14 @@ impl HiddenTests {
     }
 
     /// Returns the tests that belong to `part`.
-    pub(crate) fn tests(&self, part: Part) -> Vec<&'static GradedTest> {
-        let is_in_part = |test: &&GradedTest| match part {
-            Part::Lab2 | Part::Lab3 => test.part.lab() == part.lab(),
-            _ => test.part == part,
-        };
+    pub(crate) fn tests(&self, part: LabPart) -> Vec<&'static GradedTest> {
+        let is_in_part = |test: &&GradedTest| part.includes(test.lab_part());
         let tests = self.modules.iter().flat_map(|module| module.tests);
         tests.filter(is_in_part).collect()
     }
 
     /// Fails if the folder has no test for `part`, or if a handout of `workspace` could include it.
-    pub(crate) fn validate(&self, part: Part, workspace: &Path) -> Result<()> {
+    pub(crate) fn validate(&self, part: LabPart, workspace: &Path) -> Result<()> {
         let folder = self.folder.display();
         let workspace = workspace.canonicalize()?;
         for dir in HANDED_OUT_DIRS {
@@ -219,18 +217,18 @@ fn describe_test(function: &str) -> Result<GradedTest> {
         is_plain_identifier(function),
         "rename {function}, because Autolab allows only ASCII letters in a problem's name"
     );
-    let split = |&(suffix, part): &(&str, Part)| {
+    let split = |&(suffix, part): &(&str, LabPart)| {
         Some((function.strip_prefix("test_")?.strip_suffix(suffix)?, part))
     };
     let Some((name, part)) = PART_SUFFIXES.iter().find_map(split) else {
-        bail!("the name {function} must end with its part: _2a, _2b, _2c, _3a or _3b");
+        bail!("the name {function} must end with its part: _2a, _2b, _2c, _2d, _3a or _3b");
     };
     ensure!(
         lab::time_limit(function).is_none(),
         "rename {function}, because one of the lab's tests has that name"
     );
     Ok(GradedTest {
-        part,
+        part: part.nearest_original(),
         function: function.to_string().leak(),
         problem: format!("{PROBLEM_PREFIX}{}", name.replace('_', " ")).leak(),
         points: 0.0,
@@ -265,10 +263,13 @@ mod tests {
         ];
         let hidden = read(&files).unwrap();
         let problems = |part| Vec::from_iter(hidden.tests(part).iter().map(|test| test.problem));
-        assert_eq!(problems(Part::Lab2A), ["hidden two leaders"]);
-        assert_eq!(problems(Part::Lab2), ["hidden two leaders", "hidden gap"]);
-        assert_eq!(problems(Part::Lab3), ["hidden gap"]);
-        let error = hidden.validate(Part::Lab3B, Path::new(".")).unwrap_err();
+        assert_eq!(problems(LabPart::Lab2A), ["hidden two leaders"]);
+        assert_eq!(
+            problems(LabPart::Lab2),
+            ["hidden two leaders", "hidden gap"]
+        );
+        assert_eq!(problems(LabPart::Lab3), ["hidden gap"]);
+        let error = hidden.validate(LabPart::Lab3B, Path::new(".")).unwrap_err();
         assert!(error.to_string().contains("no test for Lab 3B"), "{error}");
     }
 
@@ -299,7 +300,7 @@ mod tests {
             let folder = workspace.path().join(dir);
             write_atomically(&folder.join("a.rs"), "pub fn test_a_2a() {}").unwrap();
             let hidden = HiddenTests::read(folder.to_str().unwrap()).unwrap();
-            let result = hidden.validate(Part::Lab2A, workspace.path());
+            let result = hidden.validate(LabPart::Lab2A, workspace.path());
             assert_eq!(result.is_ok(), is_allowed, "{dir}");
         }
     }

@@ -305,7 +305,7 @@ impl GradingJob {
         if time_left < MIN_TIME_TO_START_SIMULATION {
             return Ok(HuntResult::skipped(OUT_OF_TIME_MESSAGE));
         }
-        let part = self.options.part;
+        let part = self.options.lab_part();
         let first_seed = self.options.first_seed;
         self.print_stage_heading(&format!(
             "hunting for bugs with --hunt {} --first-seed {first_seed}",

@@ -15,6 +15,7 @@ mod cli;
 mod compat;
 mod console;
 mod cpu_contention;
+mod exact_part;
 mod hidden_tests;
 mod hunt_stage;
 mod job;

@@ -1,5 +1,6 @@
 //! The grading options that `grade handin` and `grade prepare` share, and their validation.
 
+use crate::exact_part::ExactPart;
 use crate::hidden_tests::{HiddenFeedback, HiddenTests};
 use crate::release::find_release;
 use crate::rubric::Rubric;
@@ -8,7 +9,7 @@ use crate::time_budget;
 use anyhow::{Context, Result, bail, ensure};
 use clap::parser::ValueSource;
 use clap::{ArgMatches, Args, Parser, ValueEnum, value_parser};
-use lab::{GradedTest, Part};
+use lab::{GradedTest, LabPart, Part};
 use std::path::PathBuf;
 use std::str::FromStr;
 use std::sync::OnceLock;
@@ -99,8 +100,12 @@ pub struct Options {
     /// already has. A lower system limit (ulimit -u) still applies.
     #[arg(long, value_name = "N", default_value_t = 2000)]
     pub processes: u64,
-    /// The part of the lab to grade: 2, 2A, 2B, 2C, 3, 3A or 3B.
+    // This must come before `part`, because clap consumes the value when it fills in that field.
+    #[command(flatten)]
+    exact_part: ExactPart,
+    /// The part of the lab to grade: 2, 2A, 2B, 2C, 2D, 3, 3A or 3B.
     #[arg(long, value_name = "PART", default_value_t = Part::Lab3A)]
+    #[arg(value_parser = |text: &str| text.parse().map(LabPart::nearest_original))]
     pub part: Part,
     #[arg(long, value_delimiter = ',', value_name = "LIST", help = points_help_text())]
     points: Option<Vec<f64>>,
@@ -111,6 +116,9 @@ pub struct Options {
     /// many points. With `gate`, the total score is zero if any of them fails.
     #[arg(long, value_name = "N|gate")]
     pub extra: Option<ExtraTestPolicy>,
+    /// With --extra, include the extra tests that docs/tests.md lists as additional.
+    #[arg(long, requires = "extra")]
+    all_extra: bool,
     /// The maximum number of real-time runs of each test.
     #[arg(long, value_name = "N", default_value_t = 1, value_parser = value_parser!(u8).range(1..))]
     pub runs: u8,
@@ -203,7 +211,7 @@ fn default_workspace() -> PathBuf {
 
 /// Returns the help text for `--points`, which lists the default points for Lab 3A.
 fn points_help_text() -> String {
-    let defaults: Vec<String> = Part::Lab3A
+    let defaults: Vec<String> = LabPart::Lab3A
         .tests()
         .iter()
         .map(|test| test.points.to_string())
@@ -255,6 +263,11 @@ pub fn forwarded_args(matches: &ArgMatches) -> String {
 }
 
 impl Options {
+    /// Returns the part to grade. Unlike the field `part`, this tells 2D from Lab 2.
+    pub fn lab_part(&self) -> LabPart {
+        self.exact_part.refine(self.part)
+    }
+
     /// Returns a copy of these options with `--deadline` set to `deadline` seconds.
     pub fn with_deadline(&self, deadline: u64) -> Options {
         Options {
@@ -336,7 +349,7 @@ impl Options {
     /// Results are stored under this text. It has only values that the instructor gave, so that it
     /// stays the same if a release changes a default.
     pub fn describe_test_conditions(&self) -> String {
-        let mut text = format!("--part {}", self.part);
+        let mut text = format!("--part {}", self.lab_part());
         if self.time == Clock::Simulated {
             text += " --time simulated";
         }
@@ -382,7 +395,13 @@ impl Options {
 
     /// Returns the part's regular tests and its extra tests.
     fn part_tests(&self) -> [&'static [GradedTest]; 2] {
-        let tests = [self.part.tests(), self.part.extra_tests()];
+        let part = self.lab_part();
+        let extra_tests = if self.all_extra {
+            part.extra_tests()
+        } else {
+            part.default_extra_tests()
+        };
+        let tests = [part.tests(), extra_tests];
         match &self.rubric {
             Some(rubric) => *self
                 .rubric_tests
@@ -401,7 +420,7 @@ impl Options {
         let points = self.regular_test_points()?;
         let mut tests: Vec<_> = regular_tests.iter().zip(points).collect();
         if let Some(hidden) = &self.hidden {
-            let hidden_tests = hidden.tests(self.part).into_iter();
+            let hidden_tests = hidden.tests(self.lab_part()).into_iter();
             tests.extend(hidden_tests.map(|test| (test, self.hidden_points)));
         }
         if let Some(policy) = self.extra {
@@ -471,7 +490,7 @@ impl Options {
     /// Returns whether `test` is needed for full marks. If not, its points are extra credit.
     pub fn counts_toward_full_marks(&self, test: &GradedTest) -> bool {
         // A test is extra credit only when its part is graded alone. With `--part 3`, it is not.
-        let is_extra_credit = test.is_extra_credit && self.part == test.part;
+        let is_extra_credit = test.is_extra_credit && self.lab_part() == test.lab_part();
         !test.is_extra() && !is_extra_credit
     }
 
@@ -519,7 +538,7 @@ impl Options {
             );
         }
         if let Some(hidden) = &self.hidden {
-            hidden.validate(self.part, &self.workspace)?;
+            hidden.validate(self.lab_part(), &self.workspace)?;
             ensure!(
                 self.hidden_points.is_finite() && self.hidden_points >= 0.0,
                 "--hidden-points: expected a number that is 0 or more"
@@ -568,13 +587,16 @@ impl Options {
     /// Fails if an option needs a Raft feature that the chosen part of the lab does not include.
     /// For example, `--hunt` needs persistence, so it cannot be used with Lab 2A.
     fn validate_options_suit_lab_part(&self) -> Result<()> {
-        if self.extra.is_some() && self.part.extra_tests().is_empty() {
+        if self.extra.is_some() && self.lab_part() == LabPart::Lab2D {
+            bail!("--extra: part 2D has no extra tests. Use --part 2C or --part 2.");
+        }
+        if self.extra.is_some() && self.lab_part().extra_tests().is_empty() {
             bail!("--extra: Lab 2's extra tests need persistence. Use --part 2C or --part 2.");
         }
-        if self.hunt.is_some() && matches!(self.part, Part::Lab2A | Part::Lab2B) {
+        if self.hunt.is_some() && matches!(self.lab_part(), LabPart::Lab2A | LabPart::Lab2B) {
             bail!("--hunt: the hunt needs persistence. Use --part 2C or --part 2.");
         }
-        if self.cost && self.part == Part::Lab2A {
+        if self.cost && self.lab_part() == LabPart::Lab2A {
             bail!("--cost: measuring needs log replication. Use --part 2B, 2C or 2.");
         }
         Ok(())
@@ -694,12 +716,29 @@ mod tests {
     }
 
     #[test]
+    fn part_2d_and_additional_extra_tests_are_graded_only_on_request() {
+        let last_test = |args: &str| {
+            let tests = parse_test_command_line(args).selected_tests().unwrap();
+            (tests.len(), tests.last().unwrap().0.problem)
+        };
+        assert_eq!(last_test("--part 2"), (17, "17 unreliable churn"));
+        assert_eq!(last_test("--part 2d"), (7, "24 restart from a snapshot"));
+        assert_eq!(last_test("--part 2D --part 2").0, 17);
+        assert_eq!(last_test("--part 2 --part 2D").0, 7);
+        assert_eq!(last_test("--part 2 --extra 1"), (30, "x13 stable leader"));
+    }
+
+    #[test]
     fn filtered_tests_keep_their_points_and_extra_tests_come_last() {
         let points = |args: &str| -> Vec<f64> {
             let tests = parse_test_command_line(args).selected_tests().unwrap();
             tests.into_iter().map(|(_, points)| points).collect()
         };
-        let defaults: Vec<f64> = Part::Lab3A.tests().iter().map(|test| test.points).collect();
+        let defaults: Vec<f64> = LabPart::Lab3A
+            .tests()
+            .iter()
+            .map(|test| test.points)
+            .collect();
         let count = defaults.len();
         assert_eq!(points(""), defaults);
         assert_eq!(points("--tests test_basic"), defaults[..1]);

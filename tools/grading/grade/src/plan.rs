@@ -235,7 +235,7 @@ pub fn next_action(run: &PlannedRun, test: &GradedTest, result: RunResult) -> Re
 mod tests {
     use super::*;
     use crate::options::parse_test_command_line;
-    use lab::Part;
+    use lab::LabPart;
 
     /// A sample run in real time that decides whether its test passes. The test is one that is
     /// quick to simulate.
@@ -257,7 +257,7 @@ mod tests {
     }
 
     fn next_action_after_run(run: &PlannedRun, result: RunResult) -> Result<NextAction> {
-        next_action(run, &Part::Lab3A.tests()[run.test_index], result)
+        next_action(run, &LabPart::Lab3A.tests()[run.test_index], result)
     }
 
     fn expect_rerun(run: &PlannedRun, inconclusive: Inconclusive) -> PlannedRun {
@@ -356,7 +356,7 @@ mod tests {
             test_index: 0,
             ..REAL_TIME_RUN
         };
-        run.switch_to_simulation(&Part::Lab3A.tests()[0]);
+        run.switch_to_simulation(&LabPart::Lab3A.tests()[0]);
         assert_eq!(run.seeds, 1);
 
         let replacement = expect_rerun(&run, SLOW_SEED_RESULT);

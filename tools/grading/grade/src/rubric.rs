@@ -4,7 +4,7 @@
 //! rubric with which it first graded a class, so that an update changes no total.
 
 use anyhow::{Context, Result};
-use lab::{GradedTest, Part};
+use lab::{GradedTest, LabPart};
 use serde::{Deserialize, Serialize};
 use std::fs;
 
@@ -24,7 +24,7 @@ impl Rubric {
     /// Returns the rubric of this release.
     pub fn current() -> Rubric {
         let mut rows = Vec::new();
-        for part in [Part::Lab2, Part::Lab3] {
+        for part in [LabPart::Lab2, LabPart::Lab2D, LabPart::Lab3] {
             for test in part.tests().iter().chain(part.extra_tests()) {
                 rows.push(RubricRow {
                     function: test.function.to_string(),

@@ -11,7 +11,7 @@ use crate::sanitize;
 use anyhow::{Result, bail};
 use harness::{LeakPolicy, PassedLine, SimulatedRun, TestFailure, TestPass, TestRun, TrustLevel};
 use hunt::{Trial, TrialOutcome};
-use lab::{Lab, Part};
+use lab::{Lab, LabPart};
 use rustix::process::getuid;
 use std::path::Path;
 use std::time::Duration;
@@ -93,7 +93,7 @@ impl TestRunner<'_> {
     /// worse than in correct solutions. The runner's binary must be the one that was built for
     /// `--cost`.
     pub fn find_inefficiencies(&self, timeout: Duration) -> Vec<String> {
-        let part = self.options.part;
+        let part = self.options.lab_part();
         let package = part.lab().package();
         let function = format!("cost_{package}");
         let measure = |simulation| match self.run_sandboxed(
@@ -105,8 +105,9 @@ impl TestRunner<'_> {
             Ok(finished) => finished.result.map_err(|failure| failure.to_string()),
             Err(error) => Err(error.to_string()),
         };
-        let inefficiencies =
-            cost::find_inefficiencies(package, part_uses_snapshots(part), 1, measure);
+        // Lab 2's workload takes no snapshots.
+        let snapshots = part.lab() == Lab::Three && part_uses_snapshots(part);
+        let inefficiencies = cost::find_inefficiencies(package, snapshots, 1, measure);
         reaper::kill_descendants();
         inefficiencies.unwrap_or_else(|error| vec![format!("the measurement failed: {error}")])
     }
@@ -203,8 +204,8 @@ impl TestRunner<'_> {
 }
 
 /// Returns whether servers must take snapshots in this part of the lab.
-pub fn part_uses_snapshots(part: Part) -> bool {
-    matches!(part, Part::Lab3 | Part::Lab3B)
+pub fn part_uses_snapshots(part: LabPart) -> bool {
+    matches!(part, LabPart::Lab2D | LabPart::Lab3 | LabPart::Lab3B)
 }
 
 /// Converts the harness's result for a passed test to a [`PassedRun`]. If the test sent

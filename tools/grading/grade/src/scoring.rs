@@ -180,7 +180,7 @@ impl TestProgress {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use lab::Part;
+    use lab::LabPart;
 
     const FIRST_RUN: PlannedRun = PlannedRun {
         test_index: 0,
@@ -207,7 +207,7 @@ mod tests {
         TestProgress {
             required_passes,
             allowed_failures,
-            ..TestProgress::new(&Part::Lab3A.tests()[0], 5.0)
+            ..TestProgress::new(&LabPart::Lab3A.tests()[0], 5.0)
         }
     }
 

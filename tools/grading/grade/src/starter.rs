@@ -6,10 +6,14 @@ use anyhow::{Context, Result};
 use handin::{Solution, provided_raft};
 use lab::Lab;
 use std::fs;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 /// The directory with the starter code, relative to the workspace.
 pub const STARTER_DIR: &str = "course/starter";
+
+/// The directory in [`STARTER_DIR`] with a copy of the starter code for each earlier release,
+/// because students may keep an old handout.
+const EARLIER_STARTERS_DIR: &str = "earlier";
 
 /// The start of the message for unchanged starter code. Stored results contain it, so it must not
 /// change.
@@ -55,13 +59,20 @@ pub fn detect_handed_out_code(solution: &Solution, workspace: &Path) -> Option<S
 /// Comments and formatting are ignored. When Lab 3 is graded, `raft.rs` is ignored too, because it
 /// belongs to Lab 2. A student's workspace has no [`STARTER_DIR`], so nothing is detected there.
 fn detect_unchanged_starter(solution: &Solution, workspace: &Path) -> Option<String> {
+    let mut starter_dirs = vec![workspace.join(STARTER_DIR)];
+    if let Ok(releases) = fs::read_dir(starter_dirs[0].join(EARLIER_STARTERS_DIR)) {
+        starter_dirs.extend(releases.flatten().map(|release| release.path()));
+    }
     let mut unchanged_files = Vec::new();
     for (file, text) in &solution.files {
         if !file.path.starts_with(solution.lab.package()) {
             continue;
         }
-        let starter = fs::read_to_string(workspace.join(STARTER_DIR).join(file.name)).ok()?;
-        if !rules::is_same_code(text, &starter) {
+        let is_same = |dir: &PathBuf| {
+            fs::read_to_string(dir.join(file.name))
+                .is_ok_and(|starter| rules::is_same_code(text, &starter))
+        };
+        if !starter_dirs.iter().any(is_same) {
             return None;
         }
         unchanged_files.push(file.name);
@@ -113,6 +124,22 @@ mod tests {
         assert!(detect(Lab::Three, Some("client.rs")).is_none());
         assert!(detect(Lab::Two, None).is_some());
         assert!(detect(Lab::Two, Some("raft.rs")).is_none());
+    }
+
+    #[test]
+    fn the_starter_code_of_an_earlier_release_is_detected() {
+        let workspace = lab::workspace_root().unwrap();
+        // A handout has no starter code to compare with.
+        let path = workspace.join(STARTER_DIR).join("earlier/2466f7ce/raft.rs");
+        let Ok(text) = fs::read_to_string(path) else {
+            assert!(!workspace.join(STARTER_DIR).exists());
+            return;
+        };
+        let solution = Solution {
+            lab: Lab::Two,
+            files: vec![(&STUDENT_FILES[0], text)],
+        };
+        assert!(detect_unchanged_starter(&solution, &workspace).is_some());
     }
 
     #[test]

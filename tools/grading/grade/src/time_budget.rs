@@ -134,7 +134,7 @@ fn time_left_after_real_time_runs(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use lab::Part;
+    use lab::LabPart;
 
     fn seconds(value: f64) -> Duration {
         Duration::from_secs_f64(value)
@@ -144,7 +144,7 @@ mod tests {
     /// the first `hanging_tests` tests use up their whole timeout, and that the others take their
     /// typical time.
     fn timeouts_for_lab_3a(total_seconds: f64, hanging_tests: usize) -> Vec<Duration> {
-        let tests = Part::Lab3A.tests();
+        let tests = LabPart::Lab3A.tests();
         let reserve = |test: &GradedTest| time_reserved_for_real_time_run(test.seconds);
         let mut time_left = seconds(total_seconds);
         let mut timeouts = Vec::new();
@@ -165,7 +165,7 @@ mod tests {
 
     #[test]
     fn every_test_gets_its_maximum_time_if_none_hangs() {
-        let maximums: Vec<Duration> = Part::Lab3A.tests().iter().map(max_run_time).collect();
+        let maximums: Vec<Duration> = LabPart::Lab3A.tests().iter().map(max_run_time).collect();
         assert_eq!(timeouts_for_lab_3a(600.0, 0), maximums);
     }
 
@@ -176,7 +176,7 @@ mod tests {
             [(800.0, 15, 1.0), (400.0, 3, 1.0), (130.0, 15, 0.2)]
         {
             let timeouts = timeouts_for_lab_3a(total_seconds, hanging_tests);
-            for (test, timeout) in Part::Lab3A.tests().iter().zip(timeouts) {
+            for (test, timeout) in LabPart::Lab3A.tests().iter().zip(timeouts) {
                 let minimum = time_reserved_for_real_time_run(test.seconds).mul_f64(min_fraction);
                 assert!(timeout >= minimum, "{}: {timeout:?}", test.problem);
             }
@@ -202,7 +202,10 @@ mod tests {
 
     #[test]
     fn seed_timeout_exceeds_a_real_time_run_but_not_the_time_left() {
-        for test in [Part::Lab3, Part::Lab2].into_iter().flat_map(Part::tests) {
+        for test in [LabPart::Lab3, LabPart::Lab2, LabPart::Lab2D]
+            .into_iter()
+            .flat_map(LabPart::tests)
+        {
             if test.is_long {
                 assert!(
                     time_reserved_for_real_time_run(test.seconds)

@@ -2,7 +2,7 @@
 //! forbidden code and compile.
 //!
 //! ```text
-//! handin LAB          packs 2, 2A, 2B, 2C, 3, 3A or 3B; an empty LAB means 3
+//! handin LAB          packs 2, 2A, 2B, 2C, 2D, 3, 3A or 3B; an empty LAB means 3
 //! handin --check      lists the forbidden code in the four student files, and packs nothing
 //! handin --fold FILE  prints one student file as it would be packed, with its modules inlined
 //! ```
@@ -18,7 +18,7 @@ use anyhow::{Context, Result, bail, ensure};
 use handin::inline_modules::read_with_inlined_modules;
 use handin::tar_writer::TarWriter;
 use handin::{Solution, handout, provided_raft, write_atomically};
-use lab::{Lab, Part, StudentFile};
+use lab::{Lab, LabPart, StudentFile};
 use std::fs;
 use std::io::IsTerminal;
 use std::path::Path;
@@ -59,8 +59,8 @@ fn print_packed_file(path: &str) -> Result<()> {
 }
 
 fn pack_submission(lab_variable: &str) -> Result<()> {
-    let selected_part = Part::from_lab_variable(lab_variable)?;
-    let part = selected_part.unwrap_or(Part::Lab3);
+    let selected_part = LabPart::from_lab_variable(lab_variable)?;
+    let part = selected_part.unwrap_or(LabPart::Lab3);
     let solution = read_solution_and_check_rules(part.lab())?;
     check_compiles(&solution)?;
     let mut starter_files = handout::starter_files(Path::new(WORKSPACE_ROOT), &solution)?;

@@ -1,6 +1,6 @@
 //! Warns students whose solution uses very many threads. The warning does not affect their score.
 
-use lab::{Part, ThreadStats};
+use lab::{LabPart, ThreadStats};
 use std::process::{Command, Stdio};
 
 /// The default thread count above which `make handin` prints a warning. The `PROCESSES` variable
@@ -24,7 +24,7 @@ const HANDLER_THREAD_ADVICE: &str = "\
 ///
 /// It does not matter whether the test passes, because the solution may be incomplete. Prints
 /// nothing on a system that cannot simulate.
-pub(crate) fn warn_if_many_threads(cargo: Command, part: Part) {
+pub(crate) fn warn_if_many_threads(cargo: Command, part: LabPart) {
     let threshold = std::env::var("PROCESSES")
         .ok()
         .and_then(|value| value.parse().ok())
@@ -54,19 +54,18 @@ pub(crate) fn warn_if_many_threads(cargo: Command, part: Part) {
     }
 }
 
-fn most_thread_intensive_test(part: Part) -> &'static str {
+fn most_thread_intensive_test(part: LabPart) -> &'static str {
     match part {
-        Part::Lab2A => "test_re_election_2a",
-        Part::Lab2B => "test_backup_2b",
-        Part::Lab2C | Part::Lab2 => "test_figure8_unreliable_2c",
-        Part::Lab3 | Part::Lab3A | Part::Lab3B => {
-            "test_persist_partition_unreliable_linearizable_3a"
-        }
+        LabPart::Lab2A => "test_re_election_2a",
+        LabPart::Lab2B => "test_backup_2b",
+        LabPart::Lab2C | LabPart::Lab2 => "test_figure8_unreliable_2c",
+        LabPart::Lab2D => "test_snapshot_install_unreliable_2d",
+        _ => "test_persist_partition_unreliable_linearizable_3a",
     }
 }
 
 /// Simulates one test and returns its thread statistics, or `None` if it could not be run.
-fn measure_threads(mut cargo: Command, part: Part, test: &str) -> Option<ThreadStats> {
+fn measure_threads(mut cargo: Command, part: LabPart, test: &str) -> Option<ThreadStats> {
     let output = cargo
         .args(["test", "--quiet", "--package", part.lab().package()])
         .args(["--test", "test_test", "--", "--exact", test])

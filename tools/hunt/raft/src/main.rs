@@ -1,4 +1,4 @@
-//! `make hunt LAB=2`: searches for bugs in Raft on its own.
+//! `make hunt LAB=2` and, with snapshots, `LAB=2D`: searches for bugs in Raft on its own.
 //!
 //! Clients start commands on the current leader while the nemesis injects faults. The ledger checks
 //! every command that a server applies.
@@ -15,6 +15,7 @@ use parking_lot::Mutex;
 use rand::RngExt;
 use rand::seq::{IndexedRandom, SliceRandom};
 use servers::Rafts;
+use servers::snapshot_service::IS_2D_ENABLED;
 use std::cell::RefCell;
 use std::ops::Range;
 use std::process::ExitCode;
@@ -22,6 +23,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::sleep;
 use std::time::{Duration, Instant};
+
+/// The exit code when the hunt could not run at all.
+const CANNOT_HUNT_EXIT_CODE: u8 = 2;
 
 /// The number of times that the servers must agree on a short burst of commands after the faults.
 const FINAL_AGREEMENT_ROUNDS: usize = 10;
@@ -65,8 +69,12 @@ fn main() -> ExitCode {
     static HUNT_TARGET: HuntTarget = HuntTarget {
         test: ("hunt_raft", hunt_raft),
         lab: "LAB=2",
-        lab_with_snapshots: None,
+        lab_with_snapshots: Some("LAB=2D"),
     };
+    if !IS_2D_ENABLED && std::env::args_os().any(|argument| argument == "--snapshots") {
+        eprintln!("hunt: {}", harness::PART_2D_SKIPPED);
+        return ExitCode::from(CANNOT_HUNT_EXIT_CODE);
+    }
     hunt::main(&HUNT_TARGET)
 }
 
@@ -81,7 +89,11 @@ fn hunt_raft() {
     // wait for the channel's reader.
     let is_buffered = rand::rng().random_ratio(3, 4);
     driver.buffer = if is_buffered { 100 } else { 0 };
-    let run = TrialRun::start(driver, hunt::current_scenario(), "Hunt: Raft");
+    let scenario = hunt::current_scenario();
+    driver.snapshots = scenario
+        .snapshots_at
+        .map(|size| ledger.snapshot_services(size));
+    let run = TrialRun::start(driver, scenario, "Hunt: Raft");
 
     let client_count = run.cluster.scenario.clients;
     let newest_command = Arc::new(Mutex::new(None));

@@ -17,7 +17,7 @@ mod supervisor;
 use anyhow::{Context, Result, bail, ensure};
 use clap::{Parser, value_parser};
 use harness::record;
-use lab::Part;
+use lab::LabPart;
 use std::net::TcpListener;
 use std::ops::Range;
 use std::path::PathBuf;
@@ -84,10 +84,10 @@ impl Options {
             Some(_) => STORM_SNAPSHOT_BYTES,
             None => DEFAULT_SNAPSHOT_BYTES,
         };
-        match Part::from_lab_variable(&self.lab)? {
-            Some(Part::Lab3A) if chosen.is_none() => Ok(None),
-            Some(Part::Lab3A) => bail!("SNAPSHOT_BYTES needs snapshots. Add LAB=3B."),
-            Some(Part::Lab3B | Part::Lab3) => Ok(Some(chosen.unwrap_or(default))),
+        match LabPart::from_lab_variable(&self.lab)? {
+            Some(LabPart::Lab3A) if chosen.is_none() => Ok(None),
+            Some(LabPart::Lab3A) => bail!("SNAPSHOT_BYTES needs snapshots. Add LAB=3B."),
+            Some(LabPart::Lab3B | LabPart::Lab3) => Ok(Some(chosen.unwrap_or(default))),
             _ => bail!("the store needs Lab 3. Use LAB=3A, or LAB=3B to take snapshots."),
         }
     }

@@ -16,6 +16,7 @@ mod printed_output;
 mod run_options;
 mod runner;
 mod seed_runner;
+mod skipped;
 mod temp_dir;
 mod test_binary;
 mod test_result;
@@ -27,6 +28,7 @@ pub use outcome::{FailureSummary, TestOutcome, TestWarning};
 pub use run_options::RunOptions;
 pub use runner::{TestRun, run_test};
 pub use seed_runner::random_seed;
+pub use skipped::skip_tests;
 pub use test_binary::{SimulationResults, TestBinary};
 pub use test_result::{TestFailure, TestPass};
 
@@ -36,7 +38,7 @@ use crate::terminal::{format_for_terminal, write_stdout};
 use crate::test::Test;
 use anyhow::Result;
 use arguments::Arguments;
-use lab::Part;
+use lab::LabPart;
 use leak_warning::LeakWarningLimit;
 use libtest::{FailureMessage, TestCase};
 use runner::HANG_REPORT_TIMEOUT;
@@ -118,9 +120,14 @@ pub(crate) fn run(
             .iter()
             .map(|(name, _)| seed_runner.test_case(name, defers_failures)),
     );
+    let cases = skipped::mark_ignored(cases);
 
     let run_cases = || libtest::run(&arguments.libtest, cases, &selected, workers);
     let has_failed = seed_runner.progress.show_while(is_simulated, run_cases);
+    // `make sim` has a summary of its own, and a list must contain only tests.
+    if !defers_failures && !arguments.libtest.list {
+        skipped::print_reason(&selected);
+    }
     let outcomes = seed_runner.take_outcomes();
     match &arguments.outcomes_file {
         Some(path) => outcome::write_outcomes(path, &outcomes)?,
@@ -171,7 +178,7 @@ fn unmatched_filter_errors(arguments: &Arguments, names: &[&str]) -> String {
 /// Returns the error message for a filter that matches nothing, with suggestions if there are any.
 fn no_match_error(filter: &str, package: &str, names: &[&str]) -> String {
     // Plain `cargo test` covers both labs, but stops at the first binary that rejects the filter.
-    let other_lab = [Part::Lab2, Part::Lab3]
+    let other_lab = [LabPart::Lab2, LabPart::Lab3]
         .into_iter()
         .find(|part| part.lab().other().package() == package);
     let mut candidates = names.to_vec();

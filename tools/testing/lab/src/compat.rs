@@ -1,6 +1,7 @@
 //! Deprecated aliases for the names that earlier releases exported.
 
-use crate::part::{Lab, ParsePartError, Part};
+use crate::original_part::Part;
+use crate::part::{Lab, ParsePartError};
 use crate::rubric::{DEFAULT_TIME_LIMIT, GradedTest, time_limit};
 use crate::student_files::{STUDENT_FILES, StudentFile};
 use crate::thread_stats::ThreadStats;

@@ -5,6 +5,7 @@
 mod cargo_messages;
 mod compat;
 mod go_names;
+mod original_part;
 mod part;
 mod rubric;
 mod source_versions;
@@ -15,7 +16,8 @@ mod workspace;
 pub use cargo_messages::{CargoMessages, CompilerError, Executable};
 pub use compat::*;
 pub use go_names::go_test_name;
-pub use part::{Lab, ParsePartError, Part};
+pub use original_part::Part;
+pub use part::{Lab, LabPart, ParsePartError};
 pub use rubric::{DEFAULT_TIME_LIMIT, GradedTest, time_limit};
 pub use source_versions::SourceVersions;
 pub use student_files::{STUDENT_FILES, StudentFile};
@@ -28,3 +30,7 @@ pub const SIMULATION_NEEDS_LINUX: &str = "\
     simulation needs Linux with glibc on x86-64 or aarch64.\n\
     On other systems, use the dev container: open this folder in VS Code and choose\n\
     \"Reopen in Container\". See \"Dev container\" in docs/setup.md.";
+
+/// The sentence that explains why the tests of 2D did not run.
+pub const PART_2D_SKIPPED: &str =
+    "2D was skipped: to opt in, add `crate::enable_2d_tests!();` to raft.rs (see docs/lab2.md).";

@@ -6,7 +6,7 @@
 //! target's executable. On any error, the message goes to stderr and the exit code is 2.
 #![forbid(unsafe_code)]
 
-use lab::{CargoMessages, Part, SIMULATION_NEEDS_LINUX};
+use lab::{CargoMessages, LabPart, SIMULATION_NEEDS_LINUX};
 use std::error::Error;
 use std::process::ExitCode;
 
@@ -50,13 +50,13 @@ fn answer_query(query: &str, argument: &str) -> Result<String, Box<dyn Error>> {
             None => Err(format!("cargo did not report a binary for {argument}").into()),
         };
     }
-    let part = Part::from_lab_variable(argument)?;
+    let part = LabPart::from_lab_variable(argument)?;
     let answer = match query {
         // The part to grade.
-        "part" => part.unwrap_or(Part::Lab3A).to_string(),
+        "part" => part.unwrap_or(LabPart::Lab3A).to_string(),
         // The prefix of the names of generated files.
-        "name" => format!("lab{}", part.unwrap_or(Part::Lab3)).to_lowercase(),
-        "handin" => part.unwrap_or(Part::Lab3).submission_file_name(),
+        "name" => format!("lab{}", part.unwrap_or(LabPart::Lab3)).to_lowercase(),
+        "handin" => part.unwrap_or(LabPart::Lab3).submission_file_name(),
         "tests" => cargo_test_arguments(part),
         "hunts" => hunt_command_arguments(part)?.to_string(),
         "costs" => cost_tool_arguments(part)?.to_string(),
@@ -77,39 +77,43 @@ fn require_simulation(target: &str, is_supported: bool) -> Result<(), String> {
 
 /// Returns the arguments that make `cargo test` run the tests of `part`. If `part` is `None`, they
 /// select the tests of both labs.
-fn cargo_test_arguments(part: Option<Part>) -> String {
+fn cargo_test_arguments(part: Option<LabPart>) -> String {
     let Some(part) = part else {
         return "-p raft -p kvraft --test test_test --no-fail-fast".to_string();
     };
     let whole_lab = format!("-p {} --test test_test", part.lab().package());
     match part {
-        Part::Lab2 | Part::Lab3 => whole_lab,
+        LabPart::Lab2 => format!("{whole_lab} -- --skip _2d"),
+        LabPart::Lab3 => whole_lab,
         _ => format!("{whole_lab} {}", part.as_str().to_lowercase()),
     }
 }
 
 /// Returns the arguments for each hunt that `make hunt` runs for `part`, one hunt per line. A line
 /// has the package to test, followed by any options.
-fn hunt_command_arguments(part: Option<Part>) -> Result<&'static str, &'static str> {
+fn hunt_command_arguments(part: Option<LabPart>) -> Result<&'static str, &'static str> {
     match part {
         None => Ok("raft\nkvraft --snapshots"),
-        Some(Part::Lab2A | Part::Lab2B) => Err("`make hunt` restarts servers, so it needs \
+        Some(LabPart::Lab2A | LabPart::Lab2B) => Err("`make hunt` restarts servers, so it needs \
             persistence. Finish 2C, then run `make hunt LAB=2`."),
-        Some(Part::Lab2 | Part::Lab2C) => Ok("raft"),
-        Some(Part::Lab3A) => Ok("kvraft"),
-        Some(Part::Lab3 | Part::Lab3B) => Ok("kvraft --snapshots"),
+        Some(LabPart::Lab2 | LabPart::Lab2C) => Ok("raft"),
+        Some(LabPart::Lab3A) => Ok("kvraft"),
+        Some(LabPart::Lab2D) => Ok("raft --snapshots"),
+        Some(_) => Ok("kvraft --snapshots"),
     }
 }
 
 /// Returns the arguments that follow `cargo run --package` in `make cost`.
-fn cost_tool_arguments(part: Option<Part>) -> Result<&'static str, &'static str> {
+fn cost_tool_arguments(part: Option<LabPart>) -> Result<&'static str, &'static str> {
     match part {
-        Some(Part::Lab2A) => {
+        Some(LabPart::Lab2A) => {
             Err("`make cost` needs log replication. Finish 2B, then run `make cost LAB=2`.")
         }
-        Some(Part::Lab2 | Part::Lab2B | Part::Lab2C) => Ok("cost-raft --"),
-        Some(Part::Lab3A) => Ok("cost-kvraft --"),
-        None | Some(Part::Lab3 | Part::Lab3B) => Ok("cost-kvraft -- --snapshots"),
+        Some(LabPart::Lab2 | LabPart::Lab2B | LabPart::Lab2C | LabPart::Lab2D) => {
+            Ok("cost-raft --")
+        }
+        Some(LabPart::Lab3A) => Ok("cost-kvraft --"),
+        _ => Ok("cost-kvraft -- --snapshots"),
     }
 }
 

@@ -55,8 +55,9 @@ impl Lab {
 
 /// A value of the `LAB` variable: a whole lab, or one part of a lab.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Part {
-    /// All of Lab 2.
+#[non_exhaustive]
+pub enum LabPart {
+    /// Parts 2A to 2C. The optional part 2D is not included.
     Lab2,
     /// Leader election.
     Lab2A,
@@ -64,6 +65,8 @@ pub enum Part {
     Lab2B,
     /// Persistence.
     Lab2C,
+    /// Raft's snapshots, without the key/value service.
+    Lab2D,
     /// All of Lab 3.
     Lab3,
     /// The key/value service without log compaction.
@@ -72,19 +75,20 @@ pub enum Part {
     Lab3B,
 }
 
-const ALL_PARTS: [Part; 7] = [
-    Part::Lab2,
-    Part::Lab2A,
-    Part::Lab2B,
-    Part::Lab2C,
-    Part::Lab3,
-    Part::Lab3A,
-    Part::Lab3B,
+const ALL_PARTS: [LabPart; 8] = [
+    LabPart::Lab2,
+    LabPart::Lab2A,
+    LabPart::Lab2B,
+    LabPart::Lab2C,
+    LabPart::Lab2D,
+    LabPart::Lab3,
+    LabPart::Lab3A,
+    LabPart::Lab3B,
 ];
 
-impl Part {
+impl LabPart {
     /// Parses the value of `make`'s `LAB` variable. Returns `Ok(None)` if the value is empty.
-    pub fn from_lab_variable(value: &str) -> Result<Option<Part>, ParsePartError> {
+    pub fn from_lab_variable(value: &str) -> Result<Option<LabPart>, ParsePartError> {
         if value.is_empty() {
             return Ok(None);
         }
@@ -97,21 +101,32 @@ impl Part {
     /// The lab that this part belongs to.
     pub fn lab(self) -> Lab {
         match self {
-            Part::Lab2A | Part::Lab2B | Part::Lab2C | Part::Lab2 => Lab::Two,
-            Part::Lab3A | Part::Lab3B | Part::Lab3 => Lab::Three,
+            LabPart::Lab2A | LabPart::Lab2B | LabPart::Lab2C | LabPart::Lab2D | LabPart::Lab2 => {
+                Lab::Two
+            }
+            LabPart::Lab3A | LabPart::Lab3B | LabPart::Lab3 => Lab::Three,
+        }
+    }
+
+    /// Whether the tests of `part` belong to this selection.
+    pub fn includes(self, part: LabPart) -> bool {
+        match self {
+            LabPart::Lab2 | LabPart::Lab3 => part.lab() == self.lab() && part != LabPart::Lab2D,
+            _ => part == self,
         }
     }
 
     /// The part's name as users write it in `LAB`, such as "2B".
     pub fn as_str(self) -> &'static str {
         match self {
-            Part::Lab2 => "2",
-            Part::Lab2A => "2A",
-            Part::Lab2B => "2B",
-            Part::Lab2C => "2C",
-            Part::Lab3 => "3",
-            Part::Lab3A => "3A",
-            Part::Lab3B => "3B",
+            LabPart::Lab2 => "2",
+            LabPart::Lab2A => "2A",
+            LabPart::Lab2B => "2B",
+            LabPart::Lab2C => "2C",
+            LabPart::Lab2D => "2D",
+            LabPart::Lab3 => "3",
+            LabPart::Lab3A => "3A",
+            LabPart::Lab3B => "3B",
         }
     }
 
@@ -124,34 +139,34 @@ impl Part {
     }
 }
 
-impl fmt::Display for Part {
+impl fmt::Display for LabPart {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(self.as_str())
     }
 }
 
 /// Parsing is case-insensitive, and accepts `both` as a synonym for `3`.
-impl FromStr for Part {
+impl FromStr for LabPart {
     type Err = ParsePartError;
 
-    fn from_str(text: &str) -> Result<Part, ParsePartError> {
+    fn from_str(text: &str) -> Result<LabPart, ParsePartError> {
         if text.eq_ignore_ascii_case("both") {
-            return Ok(Part::Lab3);
+            return Ok(LabPart::Lab3);
         }
         for part in ALL_PARTS {
             if part.as_str().eq_ignore_ascii_case(text) {
                 return Ok(part);
             }
         }
-        let [others @ .., last] = ALL_PARTS.map(Part::as_str);
+        let [others @ .., last] = ALL_PARTS.map(LabPart::as_str);
         let message = format!("it must be {} or {last}", others.join(", "));
         Err(ParsePartError(message))
     }
 }
 
-/// The error for a string that is not the name of a [`Part`]. Its message lists the valid names.
+/// The error for a string that is not the name of a [`LabPart`]. Its message lists the valid names.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct ParsePartError(String);
+pub struct ParsePartError(pub(crate) String);
 
 impl fmt::Display for ParsePartError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -171,19 +186,19 @@ mod tests {
             assert_eq!(part.as_str().parse(), Ok(part));
             assert_eq!(part.as_str().to_lowercase().parse(), Ok(part));
         }
-        assert_eq!(Part::from_lab_variable(""), Ok(None));
-        assert_eq!(Part::from_lab_variable("both"), Ok(Some(Part::Lab3)));
+        assert_eq!(LabPart::from_lab_variable(""), Ok(None));
+        assert_eq!(LabPart::from_lab_variable("both"), Ok(Some(LabPart::Lab3)));
     }
 
     #[test]
     fn parse_error_lists_the_valid_names() {
-        let error = Part::from_lab_variable("2D").unwrap_err().to_string();
-        assert_eq!(error, "LAB=2D: it must be 2, 2A, 2B, 2C, 3, 3A or 3B");
+        let error = LabPart::from_lab_variable("2E").unwrap_err().to_string();
+        assert_eq!(error, "LAB=2E: it must be 2, 2A, 2B, 2C, 2D, 3, 3A or 3B");
     }
 
     #[test]
     fn only_lab2_has_a_submission_per_part() {
-        let names = ["2", "2a", "2b", "2c", "3", "3", "3"];
+        let names = ["2", "2a", "2b", "2c", "2d", "3", "3", "3"];
         for (part, name) in ALL_PARTS.into_iter().zip(names) {
             assert_eq!(part.submission_file_name(), format!("lab{name}-handin.tar"));
         }

@@ -3,7 +3,8 @@
 //! All tools get these facts from here. `cargo test -p map` checks the pages of the manual that
 //! repeat them.
 
-use crate::part::{Lab, Part};
+use crate::original_part::Part;
+use crate::part::{Lab, LabPart};
 use std::sync::LazyLock;
 use std::time::Duration;
 
@@ -14,7 +15,8 @@ pub const DEFAULT_TIME_LIMIT: Duration = Duration::from_secs(120);
 /// One test in the rubric.
 #[derive(Clone, Copy, Debug)]
 pub struct GradedTest {
-    /// The part of the lab that the test belongs to.
+    /// The part of the Go lab that the test belongs to, or [`Part::Lab2`] for a test of 2D. Prefer
+    /// [`GradedTest::lab_part`].
     pub part: Part,
     /// The name of the test's function in the test binary.
     pub function: &'static str,
@@ -81,6 +83,14 @@ impl GradedTest {
         self
     }
 
+    /// The part of the lab that the test belongs to.
+    pub fn lab_part(&self) -> LabPart {
+        match self.part {
+            Part::Lab2 => LabPart::Lab2D,
+            part => part.into(),
+        }
+    }
+
     /// Whether this is an extra test, which the Go lab does not have. Extra tests earn no points,
     /// and the grader runs them only if the instructor asks for them.
     pub fn is_extra(&self) -> bool {
@@ -93,12 +103,12 @@ impl GradedTest {
 /// A row gives the function, the name, the points (except for extra tests) and the typical duration
 /// in seconds. Lab 2's extra tests are all under 2C, because they restart servers.
 #[rustfmt::skip]
-static RUBRIC: [(Part, &[GradedTest]); 5] = [
-    (Part::Lab2A, &[
+static RUBRIC: [(LabPart, &[GradedTest]); 6] = [
+    (LabPart::Lab2A, &[
         scored("test_initial_election_2a", "initial election", 5.0, 3.5),
         scored("test_re_election_2a", "election after network failure", 5.0, 5.0),
     ]),
-    (Part::Lab2B, &[
+    (LabPart::Lab2B, &[
         scored("test_basic_agree_2b", "basic agreement", 5.0, 1.0),
         scored("test_fail_agree_2b", "follower disconnection", 5.0, 5.5),
         scored("test_fail_no_agree_2b", "too many followers disconnect", 5.0, 4.0),
@@ -107,7 +117,7 @@ static RUBRIC: [(Part, &[GradedTest]); 5] = [
         scored("test_backup_2b", "leader backs up quickly", 5.0, 18.0),
         scored("test_count_2b", "RPC counts", 5.0, 3.0),
     ]),
-    (Part::Lab2C, &[
+    (LabPart::Lab2C, &[
         scored("test_persist1_2c", "basic persistence", 5.0, 4.5),
         scored("test_persist2_2c", "more persistence", 5.0, 18.0),
         scored("test_persist3_2c", "leader and follower crash", 5.0, 2.5),
@@ -130,7 +140,18 @@ static RUBRIC: [(Part, &[GradedTest]); 5] = [
         extra("test_vote_in_a_known_term_extra", "vote in a known term", 5.0).simulated(),
         extra("test_stable_leader_extra", "stable leader", 5.0).simulated(),
     ]),
-    (Part::Lab3A, &[
+    (LabPart::Lab2D, &[
+        scored("test_snapshot_basic_2d", "snapshots basic", 5.0, 2.0),
+        scored("test_snapshot_install_2d", "install after disconnect", 5.0, 10.0),
+        scored("test_snapshot_install_unreliable_2d",
+               "install after disconnect unreliable", 5.0, 15.0),
+        scored("test_snapshot_install_crash_2d", "install after crash", 5.0, 10.0),
+        scored("test_snapshot_install_unreliable_crash_2d",
+               "install after crash unreliable", 5.0, 15.0),
+        scored("test_snapshot_all_crash_2d", "all servers crash", 5.0, 6.0),
+        scored("test_snapshot_init_2d", "restart from a snapshot", 5.0, 4.0),
+    ]),
+    (LabPart::Lab3A, &[
         scored("test_basic_3a", "one client", 5.0, 16.0).long(),
         scored("test_concurrent_3a", "many clients", 5.0, 16.5).long(),
         scored("test_unreliable_3a", "unreliable net", 5.0, 18.5),
@@ -156,7 +177,7 @@ static RUBRIC: [(Part, &[GradedTest]); 5] = [
         extra("test_speed_extra", "speed", 5.0).simulated(),
         extra("test_any_majority_extra", "any majority", 10.0),
     ]),
-    (Part::Lab3B, &[
+    (LabPart::Lab3B, &[
         scored("test_snapshot_rpc_3b", "InstallSnapshot RPC", 5.0, 2.5),
         scored("test_snapshot_size_3b", "snapshot size", 5.0, 1.0),
         scored("test_snapshot_recover_3b", "snapshots one client", 5.0, 19.5).long(),
@@ -178,6 +199,12 @@ static SCORED_TESTS: LazyLock<Vec<GradedTest>> =
 static EXTRA_TESTS: LazyLock<Vec<GradedTest>> =
     LazyLock::new(|| collect_numbered_tests(GradedTest::is_extra));
 
+static DEFAULT_EXTRA_TESTS: LazyLock<Vec<GradedTest>> = LazyLock::new(|| {
+    let lab2 = &LabPart::Lab2.extra_tests()[..13];
+    let lab3 = &LabPart::Lab3.extra_tests()[..5];
+    [lab2, lab3].concat()
+});
+
 /// Returns the selected rows of the rubric, with their parts and problem numbers filled in. The
 /// numbers start at 1 in each lab.
 fn collect_numbered_tests(is_selected: fn(&GradedTest) -> bool) -> Vec<GradedTest> {
@@ -193,7 +220,7 @@ fn collect_numbered_tests(is_selected: fn(&GradedTest) -> bool) -> Vec<GradedTes
                     format!("{number:02} {}", row.problem)
                 };
                 numbered.push(GradedTest {
-                    part: *part,
+                    part: part.nearest_original(),
                     // The list is stored in a static, so the name is never freed anyway.
                     problem: problem.leak(),
                     ..*row
@@ -214,7 +241,7 @@ pub fn time_limit(function: &str) -> Option<Duration> {
         .map(|test| test.limit)
 }
 
-impl Part {
+impl LabPart {
     /// This part's tests that earn points, in the order in which they run.
     pub fn tests(self) -> &'static [GradedTest] {
         self.select_tests(&SCORED_TESTS)
@@ -225,12 +252,16 @@ impl Part {
         self.select_tests(&EXTRA_TESTS)
     }
 
+    /// The extra tests that the grader's `--extra` selects, unless `--all-extra` is given too.
+    ///
+    /// This list never grows, because the same options must give the same total in every release.
+    pub fn default_extra_tests(self) -> &'static [GradedTest] {
+        self.select_tests(&DEFAULT_EXTRA_TESTS)
+    }
+
     /// Returns the slice of `tests` that belongs to this part. A part's tests are contiguous.
     fn select_tests(self, tests: &'static [GradedTest]) -> &'static [GradedTest] {
-        let is_in_part = |test: &GradedTest| match self {
-            Part::Lab2 | Part::Lab3 => test.part.lab() == self.lab(),
-            _ => test.part == self,
-        };
+        let is_in_part = |test: &GradedTest| self.includes(test.lab_part());
         let start = tests.iter().take_while(|test| !is_in_part(test)).count();
         let count = tests.iter().filter(|test| is_in_part(test)).count();
         &tests[start..start + count]
@@ -252,11 +283,11 @@ mod tests {
     #[test]
     fn problem_names_are_numbered_and_valid_on_autolab() {
         assert_eq!(
-            problem_names(Part::Lab2A.tests()),
+            problem_names(LabPart::Lab2A.tests()),
             ["01 initial election", "02 election after network failure"]
         );
         assert_eq!(
-            problem_names(Part::Lab3B.extra_tests()),
+            problem_names(LabPart::Lab3B.default_extra_tests()),
             ["x4 crash after any save", "x5 retry after snapshot"]
         );
         let is_allowed = |c: char| c.is_ascii_alphanumeric() || " _-".contains(c);
@@ -266,9 +297,22 @@ mod tests {
     }
 
     #[test]
+    fn additions_change_neither_lab2_nor_the_default_extra_tests() {
+        let last_name = |tests: &[GradedTest]| tests.last().map(|test| test.problem);
+        assert_eq!(
+            last_name(LabPart::Lab2.tests()),
+            Some("17 unreliable churn")
+        );
+        assert_eq!(LabPart::Lab2D.tests()[0].problem, "18 snapshots basic");
+        let [lab2, lab3] = [LabPart::Lab2, LabPart::Lab3].map(LabPart::default_extra_tests);
+        assert_eq!(last_name(lab2), Some("x13 stable leader"));
+        assert_eq!(last_name(lab3), Some("x5 retry after snapshot"));
+    }
+
+    #[test]
     fn function_names_end_with_their_part() {
         for test in SCORED_TESTS.iter() {
-            let suffix = format!("_{}", test.part).to_lowercase();
+            let suffix = format!("_{}", test.lab_part()).to_lowercase();
             assert!(test.function.ends_with(&suffix), "{test:?}");
         }
     }
@@ -276,17 +320,20 @@ mod tests {
     #[test]
     fn whole_lab_has_the_tests_of_all_its_parts() {
         for (lab, parts) in [
-            (Part::Lab2, &[Part::Lab2A, Part::Lab2B, Part::Lab2C][..]),
-            (Part::Lab3, &[Part::Lab3A, Part::Lab3B]),
+            (
+                LabPart::Lab2,
+                &[LabPart::Lab2A, LabPart::Lab2B, LabPart::Lab2C][..],
+            ),
+            (LabPart::Lab3, &[LabPart::Lab3A, LabPart::Lab3B]),
         ] {
-            for list_tests in [Part::tests, Part::extra_tests] {
+            for list_tests in [LabPart::tests, LabPart::extra_tests] {
                 let total: usize = parts.iter().map(|part| list_tests(*part).len()).sum();
                 assert_eq!(list_tests(lab).len(), total);
             }
             assert!(lab.tests().len() > lab.extra_tests().len());
         }
-        assert!(Part::Lab2A.extra_tests().is_empty());
-        assert!(Part::Lab2B.extra_tests().is_empty());
+        assert!(LabPart::Lab2A.extra_tests().is_empty());
+        assert!(LabPart::Lab2B.extra_tests().is_empty());
     }
 
     #[test]
@@ -304,7 +351,7 @@ mod tests {
     fn rubric_lists_the_same_tests_as_the_test_binaries() {
         let raft_source = include_str!("../../../../raft/tests/test_test.rs");
         let kvraft_source = include_str!("../../../../kvraft/tests/test_test.rs");
-        for (source, part) in [(raft_source, Part::Lab2), (kvraft_source, Part::Lab3)] {
+        for (source, part) in [(raft_source, LabPart::Lab2), (kvraft_source, LabPart::Lab3)] {
             let (_, list) = source.split_once("\nconst TESTS: ").unwrap();
             let (list, _) = list.split_once("\n};\n").unwrap();
             let in_binary: Vec<&str> = list
@@ -313,7 +360,7 @@ mod tests {
                 .collect();
 
             let mut in_rubric = Vec::new();
-            for test in part.tests().iter().chain(part.extra_tests()) {
+            for test in all_tests().filter(|test| test.part.lab() == part.lab()) {
                 if test.is_simulated {
                     // The binary has a separate list for the tests that are always simulated.
                     assert!(source.contains(test.function), "{test:?}");

@@ -1,19 +1,22 @@
 //! The order of the parts, and the section of the manual that explains each test.
 
-use lab::{GradedTest, Part};
+use lab::{GradedTest, LabPart};
 use std::fmt;
 
 /// The parts, in the order in which students write them.
-pub const PARTS: [Part; 5] = [
-    Part::Lab2A,
-    Part::Lab2B,
-    Part::Lab2C,
-    Part::Lab3A,
-    Part::Lab3B,
+pub const PARTS: [LabPart; 6] = [
+    LabPart::Lab2A,
+    LabPart::Lab2B,
+    LabPart::Lab2C,
+    LabPart::Lab2D,
+    LabPart::Lab3A,
+    LabPart::Lab3B,
 ];
 
-/// The part that not every course assigns.
-pub const OPTIONAL_PART: Part = Part::Lab3B;
+/// Returns whether `part` is one that not every course assigns.
+pub fn is_optional(part: LabPart) -> bool {
+    matches!(part, LabPart::Lab2D | LabPart::Lab3B)
+}
 
 /// The tests that pass after the first of the two tasks in 3A.
 const FIRST_TASK_TESTS: [&str; 2] = ["test_basic_3a", "test_concurrent_3a"];
@@ -32,17 +35,16 @@ impl fmt::Display for Section {
 }
 
 /// Returns the parts that a value of `LAB` selects. Without a value, these are the required parts.
-pub fn selected_parts(selection: Option<Part>) -> Vec<Part> {
-    let is_selected = |part: &Part| match selection {
-        None => *part != OPTIONAL_PART,
-        Some(lab @ (Part::Lab2 | Part::Lab3)) => part.lab() == lab.lab(),
-        Some(selected) => *part == selected,
+pub fn selected_parts(selection: Option<LabPart>) -> Vec<LabPart> {
+    let is_selected = |part: &LabPart| match selection {
+        None => !is_optional(*part),
+        Some(selected) => selected.includes(*part),
     };
     PARTS.into_iter().filter(is_selected).collect()
 }
 
 /// Returns the tests that earn points in these parts, in order.
-pub fn graded_tests(parts: &[Part]) -> Vec<&'static GradedTest> {
+pub fn graded_tests(parts: &[LabPart]) -> Vec<&'static GradedTest> {
     parts.iter().flat_map(|part| part.tests()).collect()
 }
 
@@ -54,8 +56,8 @@ pub fn assignment_position(test: &str) -> Option<usize> {
 }
 
 /// Returns the part in which a test earns points, or `None` if it earns none.
-pub fn part_of(test: &str) -> Option<Part> {
-    let has_test = |part: &Part| part.tests().iter().any(|graded| graded.function == test);
+pub fn part_of(test: &str) -> Option<LabPart> {
+    let has_test = |part: &LabPart| part.tests().iter().any(|graded| graded.function == test);
     PARTS.into_iter().find(has_test)
 }
 
@@ -68,12 +70,13 @@ pub fn section_for(test: &str) -> Section {
         };
     };
     let heading = match part {
-        Part::Lab2 | Part::Lab2A => "Part 2A: leader election",
-        Part::Lab2B => "Part 2B: log replication",
-        Part::Lab2C => "Part 2C: persistence",
+        LabPart::Lab2 | LabPart::Lab2A => "Part 2A: leader election",
+        LabPart::Lab2B => "Part 2B: log replication",
+        LabPart::Lab2C => "Part 2C: persistence",
+        LabPart::Lab2D => "Part 2D: snapshots",
+        LabPart::Lab3B => "Part 3B: snapshots",
         _ if FIRST_TASK_TESTS.contains(&test) => "Part 3A, first task: no failures",
-        Part::Lab3 | Part::Lab3A => "Part 3A, second task: failures and duplicates",
-        Part::Lab3B => "Part 3B: snapshots",
+        _ => "Part 3A, second task: failures and duplicates",
     };
     Section {
         page: part.lab().select("docs/lab2.md", "docs/lab3.md"),
@@ -107,7 +110,7 @@ mod tests {
 
     #[test]
     fn first_task_has_the_first_tests_of_3a() {
-        let tests = Part::Lab3A.tests();
+        let tests = LabPart::Lab3A.tests();
         let is_in_first_task = |index: usize| {
             section_for(tests[index].function)
                 .heading
@@ -117,10 +120,11 @@ mod tests {
     }
 
     #[test]
-    fn the_optional_part_runs_only_on_request() {
-        assert_eq!(selected_parts(None), PARTS[..4]);
-        assert_eq!(selected_parts(Some(Part::Lab2)), PARTS[..3]);
-        assert_eq!(selected_parts(Some(Part::Lab3)), PARTS[3..]);
-        assert_eq!(selected_parts(Some(Part::Lab3B)), [Part::Lab3B]);
+    fn optional_parts_run_only_on_request() {
+        assert_eq!(selected_parts(None), [&PARTS[..3], &PARTS[4..5]].concat());
+        assert_eq!(selected_parts(Some(LabPart::Lab2D)), [LabPart::Lab2D]);
+        assert_eq!(selected_parts(Some(LabPart::Lab2)), PARTS[..3]);
+        assert_eq!(selected_parts(Some(LabPart::Lab3)), PARTS[4..]);
+        assert_eq!(selected_parts(Some(LabPart::Lab3B)), [LabPart::Lab3B]);
     }
 }

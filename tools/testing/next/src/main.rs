@@ -8,7 +8,7 @@
 //! next LAB --all-races  does the same with the instrumented build (make sim-races)
 //! ```
 //!
-//! LAB is 2, 2A, 2B, 2C, 3, 3A, 3B or empty. The exit code is 0 if all tests passed, 2 if the
+//! LAB is 2, 2A, 2B, 2C, 2D, 3, 3A, 3B or empty. The exit code is 0 if all tests passed, 2 if the
 //! command line or a variable is invalid, and otherwise 101, as with `cargo test`.
 #![forbid(unsafe_code)]
 
@@ -26,7 +26,7 @@ mod watch;
 use anyhow::{Result, bail};
 use build::Builder;
 use harness::OrderedRunner;
-use lab::Part;
+use lab::LabPart;
 use screen::Screen;
 use std::process::ExitCode;
 
@@ -43,7 +43,7 @@ fn main() -> ExitCode {
 
 fn run() -> Result<ExitCode> {
     let mut arguments = std::env::args().skip(1);
-    let selection = Part::from_lab_variable(&arguments.next().unwrap_or_default())?;
+    let selection = LabPart::from_lab_variable(&arguments.next().unwrap_or_default())?;
     let workspace = lab::workspace_root()?;
     let builder = Builder::new(&workspace);
     match arguments.next().as_deref() {

@@ -7,7 +7,7 @@
 use crate::options::Options;
 use crate::writeup;
 use anyhow::{Context, Result};
-use grade::lab::Part;
+use grade::lab::LabPart;
 use jiff::civil::time;
 use jiff::{ToSpan, ZonedDateTime};
 
@@ -25,9 +25,9 @@ pub fn render_yaml(
     handout: Option<&str>,
 ) -> Result<String> {
     let name = options.assessment_name();
-    let title = assessment_title(options.grading.part);
+    let title = assessment_title(options.grading.lab_part());
     let description = writeup::describe_full_marks(&options.grading)?;
-    let submission = options.grading.part.submission_file_name();
+    let submission = options.grading.lab_part().submission_file_name();
     let handout = handout.unwrap_or("''");
     let writeup = options.writeup_file_name();
     let problems = render_problem_list(options)?;
@@ -83,14 +83,15 @@ dates:
 }
 
 /// Returns the assessment's title in Autolab.
-fn assessment_title(part: Part) -> &'static str {
+fn assessment_title(part: LabPart) -> &'static str {
     match part {
-        Part::Lab2A => "Lab 2A: elections",
-        Part::Lab2B => "Lab 2B: the log",
-        Part::Lab2C => "Lab 2C: persistence",
-        Part::Lab2 => "Lab 2: Raft",
-        Part::Lab3A | Part::Lab3 => "Lab 3: a fault-tolerant key/value service",
-        Part::Lab3B => "Lab 3B: log compaction",
+        LabPart::Lab2A => "Lab 2A: elections",
+        LabPart::Lab2B => "Lab 2B: the log",
+        LabPart::Lab2C => "Lab 2C: persistence",
+        LabPart::Lab2 => "Lab 2: Raft",
+        LabPart::Lab2D => "Lab 2D: snapshots",
+        LabPart::Lab3B => "Lab 3B: log compaction",
+        _ => "Lab 3: a fault-tolerant key/value service",
     }
 }
 

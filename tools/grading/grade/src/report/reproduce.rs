@@ -2,7 +2,7 @@
 
 use crate::build::GRADED_TEST_TARGET;
 use hunt::{Failure, Trial};
-use lab::{Lab, Part};
+use lab::{Lab, LabPart};
 
 const SEED_PORTABILITY_NOTE: &str =
     "A seed repeats a run only in the same binary, and yours may differ from the grader's.";
@@ -19,7 +19,7 @@ pub fn failed_seed_instructions(lab: Lab, function: &str, seed: u64) -> String {
 }
 
 /// Returns indented instructions for reproducing the bug that the hunt found.
-pub fn hunt_failure_instructions(part: Part, failure: &Failure) -> String {
+pub fn hunt_failure_instructions(part: LabPart, failure: &Failure) -> String {
     let describe = |label: &str, trial: &Trial| {
         format!("{label}, with seed {}:\n  {}\n", trial.seed, trial.scenario)
     };

@@ -8,7 +8,7 @@ use crate::results::{GradingResult, HuntResult, PassedRun, Reason};
 use crate::scoring::{Scoreboard, TestProgress};
 use harness::PassedLine;
 use hunt::{Failure, SearchResult, Trial};
-use lab::{Lab, Part};
+use lab::{Lab, LabPart};
 use serde_json::{Value, json};
 use std::time::Duration;
 
@@ -23,12 +23,12 @@ fn sample_scoreboard() -> Scoreboard {
         rpc_width: 5,
         operations: 126,
     };
-    let mut passed = TestProgress::new(&Part::Lab3A.tests()[0], 5.0);
+    let mut passed = TestProgress::new(&LabPart::Lab3A.tests()[0], 5.0);
     passed.runs.push(Ok(PassedRun {
         stats: Some(stats),
         notes: Vec::new(),
     }));
-    let mut failed = TestProgress::new(&Part::Lab3A.tests()[9], 2.5);
+    let mut failed = TestProgress::new(&LabPart::Lab3A.tests()[9], 2.5);
     failed.runs.push(Err("it: \"hung\"\x1b[2J\nmore".into()));
     passed.build_failure_credit = 0.5;
     failed.build_failure_credit = 0.5;
@@ -89,7 +89,7 @@ fn sample_hunt_failure() -> Failure {
 fn undecided_gate_test() -> TestProgress {
     TestProgress {
         is_gate_test: true,
-        ..TestProgress::new(&Part::Lab3A.extra_tests()[0], 0.0)
+        ..TestProgress::new(&LabPart::Lab3A.extra_tests()[0], 0.0)
     }
 }
 
@@ -337,7 +337,7 @@ fn a_failed_seed_comes_with_its_replay_command() {
 #[test]
 fn a_hunt_failure_comes_with_its_scenario_and_replay_commands() {
     let scenario = "3 servers, 1 client, 1000 ms, uniform: crash";
-    for (part, lab_arg) in [(Part::Lab3A, "LAB=3A"), (Part::Lab2, "LAB=2")] {
+    for (part, lab_arg) in [(LabPart::Lab3A, "LAB=3A"), (LabPart::Lab2, "LAB=2")] {
         let text = hunt_failure_instructions(part, &sample_hunt_failure());
         assert_has_indented_line(&text, scenario);
         let hunt_command = format!("make hunt {lab_arg} SCENARIO='{scenario}'");

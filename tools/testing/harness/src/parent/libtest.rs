@@ -21,7 +21,7 @@ pub(super) type FailureMessage = String;
 
 /// A named test that is ready to run.
 pub(super) struct TestCase {
-    name: &'static str,
+    pub(super) name: &'static str,
     is_ignored: bool,
     run: Box<dyn FnOnce() -> Result<(), FailureMessage> + Send>,
 }
