@@ -218,6 +218,72 @@ pub fn test_retry_after_snapshot_extra() {
     cfg.end();
 }
 
+/// A server must take no snapshots if `maxraftstate` is `None`, as MIT's current tests require.
+///
+/// A correct Raft may persist a few bytes of its own in place of a snapshot.
+#[cfg_attr(rust_analyzer, test)]
+pub fn test_no_needless_snapshots_extra() {
+    const VALUE_BYTES: usize = 200;
+    let cfg = make_config(3, false, None);
+    let mut ck = cfg.make_client(&cfg.all());
+    cfg.begin("Test (extra): no snapshots without maxraftstate");
+
+    for i in 0..200 {
+        ck.put(&(i % 10).to_string(), &format!("{i:VALUE_BYTES$}"));
+    }
+    for (i, size) in cfg.snapshot_sizes().into_iter().enumerate() {
+        assert!(
+            size < VALUE_BYTES,
+            "server {i} took a snapshot, although maxraftstate is None\n  \
+             its persister holds a snapshot of {size} bytes"
+        );
+    }
+
+    cfg.end();
+}
+
+/// Duplicate detection must free a reply once its clerk has sent another request.
+///
+/// Several clerks read a large value, which is then overwritten. After each of them has sent more
+/// requests, no snapshot may be large enough to hold their copies. The test sees only snapshots,
+/// whereas `make cost` measures the memory itself.
+///
+/// A correct solution may keep each clerk's latest reply.
+#[cfg_attr(rust_analyzer, test)]
+pub fn test_old_replies_are_freed_extra() {
+    const CLIENT_COUNT: usize = 8;
+    const VALUE_BYTES: usize = 500;
+    const MAX_SNAPSHOT_BYTES: usize = CLIENT_COUNT * VALUE_BYTES / 2;
+    let cfg = make_config(3, false, MAXRAFTSTATE);
+    let mut ck = cfg.make_client(&cfg.all());
+    cfg.begin("Test (extra): duplicate detection frees old replies");
+
+    for i in 0..CLIENT_COUNT {
+        let mut client = cfg.make_client(&cfg.all());
+        let value = format!("{i:VALUE_BYTES$}");
+        ck.put("k", &value);
+        client.check("k", &value);
+        client.put("k", "");
+        client.check("k", "");
+    }
+    // Fill the log several times, so that every server takes a new snapshot.
+    for i in 0..100 {
+        ck.put("k", &format!("{i:50}"));
+    }
+    for (i, size) in cfg.snapshot_sizes().into_iter().enumerate() {
+        assert!(
+            size <= MAX_SNAPSHOT_BYTES,
+            "snapshot too large ({size} > {MAX_SNAPSHOT_BYTES})\n  \
+             server {i}'s snapshot has {size} bytes, for one short value and {} clients\n  \
+             {CLIENT_COUNT} of them read {VALUE_BYTES} bytes each, and then sent more requests\n  \
+             help: forget a reply once its clerk sends another request",
+            CLIENT_COUNT + 1
+        );
+    }
+
+    cfg.end();
+}
+
 fn wait_for_leader(cfg: &Config) -> usize {
     let timeout = 10 * ELECTION_TIMEOUT;
     let leader = cfg.cluster.wait_for_leader(&cfg.all(), timeout);

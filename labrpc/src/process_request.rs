@@ -103,6 +103,7 @@ pub(crate) fn process_request(
         return;
     };
     endpoint.sent_count.fetch_add(1, Ordering::Relaxed);
+    endpoint.sent_bytes.fetch_add(args.len(), Ordering::Relaxed);
     let long_delays = info.long_delays;
     let reporter = RpcReporter::start(Request {
         end: &endpoint.name,

@@ -726,6 +726,8 @@ mod tests {
         assert_eq!(last_test("--part 2D --part 2").0, 17);
         assert_eq!(last_test("--part 2 --part 2D").0, 7);
         assert_eq!(last_test("--part 2 --extra 1"), (30, "x13 stable leader"));
+        assert_eq!(last_test("--part 3 --extra 1").0, 28);
+        assert_eq!(last_test("--part 3 --extra 1 --all-extra").0, 30);
     }
 
     #[test]

@@ -139,6 +139,11 @@ static RUBRIC: [(LabPart, &[GradedTest]); 6] = [
         extra("test_late_votes_extra", "late votes", 5.0).simulated(),
         extra("test_vote_in_a_known_term_extra", "vote in a known term", 5.0).simulated(),
         extra("test_stable_leader_extra", "stable leader", 5.0).simulated(),
+        extra("test_rpc_bytes_extra", "RPC bytes", 5.0).simulated(),
+        extra("test_many_elections_extra", "many elections", 5.0).simulated(),
+        extra("test_follower_failure_extra", "follower failure", 5.0).simulated(),
+        extra("test_leader_failure_extra", "leader failure", 5.0).simulated(),
+        extra("test_candidate_follows_leader_extra", "candidate follows leader", 5.0).simulated(),
     ]),
     (LabPart::Lab2D, &[
         scored("test_snapshot_basic_2d", "snapshots basic", 5.0, 2.0),
@@ -190,6 +195,8 @@ static RUBRIC: [(LabPart, &[GradedTest]); 6] = [
                "snapshots linearizability", 5.0, 27.0),
         extra("test_crash_after_any_save_extra", "crash after any save", 20.0),
         extra("test_retry_after_snapshot_extra", "retry after snapshot", 5.0),
+        extra("test_no_needless_snapshots_extra", "no needless snapshots", 5.0).simulated(),
+        extra("test_old_replies_are_freed_extra", "old replies are freed", 5.0).simulated(),
     ]),
 ];
 

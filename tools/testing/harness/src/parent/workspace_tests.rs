@@ -159,7 +159,9 @@ fn test_names_in_source(source: &str) -> Vec<&str> {
     for line in source.lines().map(str::trim) {
         if line == "#[test]" || line == "#[cfg_attr(rust_analyzer, test)]" {
             next_fn_is_test = true;
-        } else if next_fn_is_test && let Some(signature) = line.strip_prefix("fn ") {
+        } else if next_fn_is_test
+            && let Some(signature) = line.trim_start_matches("pub ").strip_prefix("fn ")
+        {
             names.extend(signature.split('(').next());
             next_fn_is_test = false;
         }
@@ -170,6 +172,12 @@ fn test_names_in_source(source: &str) -> Vec<&str> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_public_test_function_is_found() {
+        let source = "#[cfg_attr(rust_analyzer, test)]\npub fn test_a_2d() {}\nfn helper() {}";
+        assert_eq!(test_names_in_source(source), ["test_a_2d"]);
+    }
 
     #[test]
     fn package_name_comes_from_the_package_table() {
