@@ -4,7 +4,6 @@
 //! tools use [`LabPart`].
 
 use crate::part::{Lab, LabPart, ParsePartError};
-use crate::rubric::GradedTest;
 use std::fmt;
 use std::str::FromStr;
 
@@ -78,16 +77,6 @@ impl Part {
     /// See [`LabPart::submission_file_name`].
     pub fn submission_file_name(self) -> String {
         LabPart::from(self).submission_file_name()
-    }
-
-    /// See [`LabPart::tests`].
-    pub fn tests(self) -> &'static [GradedTest] {
-        LabPart::from(self).tests()
-    }
-
-    /// See [`LabPart::default_extra_tests`].
-    pub fn extra_tests(self) -> &'static [GradedTest] {
-        LabPart::from(self).default_extra_tests()
     }
 }
 

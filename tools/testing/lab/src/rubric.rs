@@ -275,6 +275,18 @@ impl LabPart {
     }
 }
 
+impl Part {
+    /// See [`LabPart::tests`].
+    pub fn tests(self) -> &'static [GradedTest] {
+        LabPart::from(self).tests()
+    }
+
+    /// See [`LabPart::default_extra_tests`].
+    pub fn extra_tests(self) -> &'static [GradedTest] {
+        LabPart::from(self).default_extra_tests()
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -337,7 +349,7 @@ mod tests {
                 let total: usize = parts.iter().map(|part| list_tests(*part).len()).sum();
                 assert_eq!(list_tests(lab).len(), total);
             }
-            assert!(lab.tests().len() > lab.extra_tests().len());
+            assert!(lab.tests().len() > lab.default_extra_tests().len());
         }
         assert!(LabPart::Lab2A.extra_tests().is_empty());
         assert!(LabPart::Lab2B.extra_tests().is_empty());
