@@ -15,7 +15,8 @@
 //!
 //! - An *export* or *download* is the set of files that the instructor got from a course system.
 //! - An *upload* is one version of a student's or a group's work. Its type is
-//!   [`submission::Submission`]. An *attempt* is an upload as it appears in one student's record.
+//!   [`model::submission::Submission`].
+//! - An *attempt* is an upload as it appears in one student's record.
 //! - An *account* is the author of an upload as the export names it. A *claim* links an upload to a
 //!   student on the roster.
 //! - An upload *counts* if the student's grade is based on it.

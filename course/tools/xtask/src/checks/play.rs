@@ -46,9 +46,9 @@ fn read_header(context: &Context<'_>, steps: &str) -> Result<Output> {
     );
     // Without a display, `make play` opens no browser of its own.
     let mut server = context.start(command.env_remove("DISPLAY").env_remove("WAYLAND_DISPLAY"))?;
-    let url = server.wait_for_line("^http://")?;
+    let url = server.wait_for_line("^ *http://")?;
     let mut browser = Chromium::start(WINDOW_SIZE)?;
-    browser.open(&url)?;
+    browser.open(url.trim())?;
     let text = browser.evaluate("document.querySelector('header').textContent")?;
     let text = text.as_str().context("the page has no header")?;
     Ok(Output::from_text(text))
