@@ -123,8 +123,7 @@ impl KVServer {
 /// Registers the RPC handlers under the names that clerks call.
 impl labrpc::Receiver for KVServer {
     fn service(self: Arc<KVServer>) -> Service {
-        let service = Service::new("KVServer");
-        service
+        Service::new("KVServer")
             .handler("Get", &self, KVServer::get)
             .handler("PutAppend", &self, KVServer::put_append)
     }
