@@ -38,7 +38,9 @@ fn assert_rejected(port: u16, method_and_path: &str, headers: &str, reason: &str
 /// requests. All the checks share one server, because starting a server runs cargo.
 #[test]
 fn server_accepts_only_authorized_and_valid_requests() {
-    let command = Command::new(env!("CARGO_BIN_EXE_play"));
+    let mut command = Command::new(env!("CARGO_BIN_EXE_play"));
+    // The variable would appear in the replay command.
+    command.env_remove("LAB_STRICT");
     let play = PlayProcess::start(command, &["--steps", "1 crash 1", "--servers", "3"]);
     let get = format!("GET {}", play.path);
     check_printed_url_is_served(play.port, &get);
