@@ -25,6 +25,8 @@ const JUDGE_HELP: &str = "\
 Variables:
   SEEDS=N       The number of seeds, for diagnoses, styles, grades (default: 10) and costs (3)
   FIRST_SEED=N  The first seed, for diagnoses and styles (default: 1)
+  SECONDS_PER_HUNT=N
+                The time limit of each hunt, for diagnoses, generated and styles (default: 60)
   STYLES=NAMES  The wire formats and the solutions in course/right, for styles (default: all)
   RUNS=N        The number of runs for each mutant, for times (default: 1000)
   SHARES=TEXT   The weight of each fault, alone and combined with others, for times. An example is
@@ -115,6 +117,8 @@ pub enum JudgeCommand {
     Times { names: Vec<String> },
     /// Prints whether each mutant gets its expected diagnosis, and saves the messages
     Diagnoses { names: Vec<String> },
+    /// Generates mutants of the model answer, and checks their failures against the true state
+    Generated(GeneratedOptions),
     /// Prints whether each mutant gets its expected diagnosis in each style
     Styles { names: Vec<String> },
     /// Prints how many seeds of Lab 3A's tests each mutant passes
@@ -139,6 +143,19 @@ pub enum JudgeCommand {
     Gallery { names: Vec<String> },
     /// The same as course/check --of cost
     Wasteful { names: Vec<String> },
+}
+
+#[derive(Args)]
+pub struct GeneratedOptions {
+    /// Half 1 is for tuning the diagnoses, and half 2 is for measuring them
+    #[arg(value_parser = clap::value_parser!(u8).range(1..=2))]
+    pub half: u8,
+    /// The number of mutants to skip
+    #[arg(long, default_value_t = 0)]
+    pub skip: usize,
+    /// The number of mutants to hunt [default: all]
+    #[arg(long)]
+    pub count: Option<usize>,
 }
 
 #[derive(Args)]

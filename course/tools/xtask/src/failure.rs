@@ -30,7 +30,7 @@ pub enum Verdict {
     Right,
     /// There is no diagnosis.
     Undiagnosed,
-    /// The diagnosis does not match the header, or it points to a file that the mutant leaves alone.
+    /// The diagnosis does not match the header, or it blames a file that the mutant leaves alone.
     Unexpected,
     DidNotFail,
 }
@@ -82,7 +82,7 @@ impl Failure {
     }
 
     /// Returns the path in a line such as "  look in: Raft (raft/src/raft.rs)".
-    fn blamed_path(&self) -> Option<&str> {
+    pub fn blamed_path(&self) -> Option<&str> {
         let mut lines = self.message.text.lines();
         let place = lines.find_map(|line| line.strip_prefix("  look in: "))?;
         let (_, rest) = place.split_once('(')?;
@@ -146,7 +146,7 @@ fn simulate_listed_tests(context: &Context<'_>, mutant: &Solution) -> Result<Opt
 }
 
 /// Hunts until a run fails, without shrinking it.
-fn hunt(context: &Context<'_>, package: &str) -> Result<Option<Failure>> {
+pub fn hunt(context: &Context<'_>, package: &str) -> Result<Option<Failure>> {
     let first_seed = context.settings.first_seed.to_string();
     let mut options = vec!["--shrink", "0", "--first-seed", &first_seed];
     if package != "raft" {

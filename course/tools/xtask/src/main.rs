@@ -85,6 +85,7 @@ fn judge(repository: &Repository, command: JudgeCommand) -> Result<Outcome> {
     match command {
         JudgeCommand::Times { names } => surveys::times::run(repository, &names),
         JudgeCommand::Diagnoses { names } => surveys::diagnoses::run(repository, &names),
+        JudgeCommand::Generated(options) => surveys::generated::run(repository, &options),
         JudgeCommand::Styles { names } => surveys::styles::run(repository, &names),
         JudgeCommand::Grades { names } => surveys::grades::run(repository, &names),
         JudgeCommand::Costs { names } => surveys::costs::run(repository, &names),

@@ -1,0 +1,210 @@
+//! Finds the statements about a server's term, role or log in a failure message, and checks them.
+//!
+//! These statements are inferred from the RPCs. Those about the RPCs themselves are not checked.
+
+use super::true_state::{Role, State, TrueStates};
+use crate::output::compile_regex;
+use anyhow::Result;
+
+/// Messages round times to this many seconds.
+const TIME_PRECISION_SECONDS: f64 = 0.0001;
+
+pub struct CheckedClaim {
+    pub text: String,
+    pub is_true: bool,
+}
+
+/// The values in one statement, and the states to compare them with.
+struct Claim<'a> {
+    /// The states of all servers up to the statement's time, or to the end if it has none.
+    states: &'a [State],
+    server: u64,
+    term: u64,
+    index: u64,
+    /// A second term, or a number of servers.
+    number: u64,
+}
+
+impl Claim<'_> {
+    fn states_of(&self, server: u64) -> impl Iterator<Item = &State> {
+        self.states.iter().filter(move |s| s.server == server)
+    }
+
+    fn was_ever(&self, condition: impl Fn(&State) -> bool) -> bool {
+        self.states_of(self.server).any(condition)
+    }
+
+    fn had_role(&self, role: Role) -> bool {
+        self.was_ever(|state| state.term == self.term && state.role == role)
+    }
+
+    /// Whether the server was in a state that satisfies `first`, and later in one that satisfies
+    /// `then`.
+    fn went(&self, first: impl Fn(&State) -> bool, then: impl Fn(&State) -> bool) -> bool {
+        let states = self.states_of(self.server);
+        states.skip_while(|state| !first(state)).any(then)
+    }
+
+    /// Returns the latest state of each server.
+    fn latest_states(&self) -> impl Iterator<Item = &State> {
+        let highest = self.states.iter().map(|state| state.server).max();
+        (0..=highest.unwrap_or(0)).filter_map(|server| self.states_of(server).last())
+    }
+
+    fn latest_state(&self, server: u64) -> Option<&State> {
+        self.states_of(server).last()
+    }
+}
+
+type Predicate = fn(&Claim<'_>) -> bool;
+
+/// The statements that can be checked. In a pattern, `@` stands for an event's time, and `$s`, `$t`,
+/// `$i` and `$n` for the fields of [`Claim`].
+const STATEMENTS: &[(&str, Predicate)] = &[
+    ("@ server $s was (?:still )?in term $t", was_in_term),
+    (
+        r"@ get_state\(\) on server $s returned term $t",
+        was_in_term,
+    ),
+    ("server $s forget that it reached term $t", was_in_term),
+    ("Server $s went (?:back )?from term $t to term $n", |c| {
+        c.went(|state| state.term == c.term, |state| state.term == c.number)
+    }),
+    ("@ server $s was a candidate in term $t", |c| {
+        c.had_role(Role::Candidate)
+    }),
+    ("@ server $s became leader in term $t", was_leader),
+    ("Server $s acted as leader in term $t", was_leader),
+    ("@ server $s stepped down as leader of term $t", |c| {
+        let is_leader = |state: &State| state.term == c.term && state.role == Role::Leader;
+        c.went(is_leader, |state| !is_leader(state))
+    }),
+    (
+        r"remained leader .*? @ server $s still sent \w+ in term $t",
+        |c| {
+            let state = c.latest_state(c.server);
+            state.is_some_and(|state| state.term == c.term && state.role == Role::Leader)
+        },
+    ),
+    (r"@ server $s had entry $i \(term $t\)", had_entry),
+    (
+        r"@ server $s counted [a-z ]+ entry $i \(term $t\)",
+        had_entry,
+    ),
+    (r"server $s forget entry $i \(term $t\)", had_entry),
+    ("@ server $s applied entry $i with term $t", had_entry),
+    ("@ server $s had entry $i and could tell", |c| {
+        c.was_ever(|state| state.last_index >= c.index)
+    }),
+    ("Server $s no longer had entry $i", |c| {
+        let terms: Vec<_> = c.states_of(c.server).map(|s| s.term_at(c.index)).collect();
+        let is_loss = |pair: &[Option<u64>]| pair[0].is_some() && pair[0] != pair[1];
+        terms.windows(2).any(is_loss)
+    }),
+    ("@ server $s applied entry $i", |c| {
+        c.was_ever(|state| state.last_applied >= c.index)
+    }),
+    ("Server $s treated entry $i as committed", |c| {
+        c.was_ever(|state| state.commit_index.max(state.last_applied) >= c.index)
+    }),
+    ("never applied committed entry $i", |c| {
+        c.states.iter().any(|state| state.commit_index >= c.index)
+    }),
+    (
+        r"@ server $s (?:applied entry|sent leaderCommit) [^@]*? at most $n of the \d+ servers had entry $i",
+        |c| {
+            let term = c.latest_state(c.server).and_then(|s| s.term_at(c.index));
+            let has_entry = |state: &&State| term.is_some_and(|t| state.has_entry(c.index, t));
+            c.latest_states().filter(has_entry).count() as u64 <= c.number
+        },
+    ),
+    (
+        r"@ leader $s sent .*? $n of the \d+ servers had entry $i over",
+        |c| {
+            let replicas = c.latest_states().filter(|s| s.last_index >= c.index);
+            replicas.count() as u64 >= c.number
+        },
+    ),
+    (
+        r"candidate that was behind it\. .*? @ server $s voted for server $n \(",
+        |c| {
+            let log_end = |server| {
+                let state = c.latest_state(server)?;
+                Some((state.term_at(state.last_index), state.last_index))
+            };
+            log_end(c.number) < log_end(c.server)
+        },
+    ),
+];
+
+fn was_in_term(claim: &Claim<'_>) -> bool {
+    claim.was_ever(|state| state.term == claim.term)
+}
+
+fn was_leader(claim: &Claim<'_>) -> bool {
+    claim.had_role(Role::Leader)
+}
+
+fn had_entry(claim: &Claim<'_>) -> bool {
+    claim.was_ever(|state| state.has_entry(claim.index, claim.term))
+}
+
+/// Checks every known statement in `message`. Nothing is checked if there are no states.
+pub fn check_claims(message: &str, truth: &TrueStates) -> Result<Vec<CheckedClaim>> {
+    let TrueStates(states) = truth;
+    if states.is_empty() {
+        return Ok(Vec::new());
+    }
+    let text = message.split_whitespace().collect::<Vec<_>>().join(" ");
+    let mut claims = Vec::new();
+    for (pattern, is_true) in STATEMENTS {
+        let mut pattern = pattern.replacen('@', r"(?<time>\d+\.\d+) s", 1);
+        for name in ["s", "t", "i", "n"] {
+            pattern = pattern.replace(&format!("${name}"), &format!(r"(?<{name}>\d+)"));
+        }
+        for captures in compile_regex(&pattern)?.captures_iter(&text) {
+            let value = |name| captures.name(name).map_or(Ok(0), |m| m.as_str().parse());
+            let time = match captures.name("time") {
+                Some(time) => time.as_str().parse::<f64>()? + TIME_PRECISION_SECONDS,
+                None => f64::INFINITY,
+            };
+            let claim = Claim {
+                states: &states[..states.partition_point(|state| state.seconds <= time)],
+                server: value("s")?,
+                term: value("t")?,
+                index: value("i")?,
+                number: value("n")?,
+            };
+            claims.push(CheckedClaim {
+                text: captures[0].to_string(),
+                is_true: is_true(&claim),
+            });
+        }
+    }
+    Ok(claims)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_claim_is_compared_with_the_states_up_to_its_time() {
+        // Server 1 has entries 1 and 2 from term 3, and leads term 4 after two seconds.
+        let log = "1000.000 S1 F3 main true state: 1 3 0 0 0 0 3 1 3 0 0 \n\
+                   2000.000 S1 L4 main true state: 1 4 2 0 0 0 3 1 3 0 0 \n";
+        let truth = TrueStates::from_log(log).unwrap();
+        for (message, expected) in [
+            ("2.0000 s  server 1 became leader in\n  term 4", true),
+            ("1.5000 s  server 1 became leader in term 4", false),
+            ("2.0000 s  server 0 became leader in term 4", false),
+            ("1.0000 s  server 1 had entry 2 (term 3)", true),
+            ("1.0000 s  server 1 had entry 3 (term 3)", false),
+            ("Server 1 went from term 4 to term 3.", false),
+        ] {
+            let claims = check_claims(message, &truth).unwrap();
+            let results: Vec<bool> = claims.iter().map(|claim| claim.is_true).collect();
+            assert_eq!(results, [expected], "{message}");
+        }
+    }
+}
