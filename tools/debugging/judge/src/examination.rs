@@ -38,7 +38,7 @@ pub fn examine_and_count(saves: &[Save]) -> (Examination, RuleCounts) {
         let major_gaps = recording.gaps.iter().filter(|gap| !gap.is_minor);
         let gaps: Vec<String> = major_gaps.map(ToString::to_string).collect();
         let naming_problem = (!gaps.is_empty()).then(|| gaps.join("\n"));
-        if !recording.is_raft_complete {
+        if !recording.can_prove_violations {
             let examination = Examination {
                 naming_problem,
                 ..Examination::default()

@@ -49,9 +49,7 @@ impl Check {
     /// about a check that rarely ran.
     fn requirement(self) -> &'static str {
         match self {
-            Check::GrantedVotes => {
-                "the rule needs the purpose and the term of every RPC, and `vote_granted`"
-            }
+            Check::GrantedVotes => "the rule needs RequestVote, its `term` and `vote_granted`",
             Check::CandidateLogs => {
                 "the rule needs a vote for a server with entries, `last_log_index` and \
                  `last_log_term`"

@@ -198,7 +198,7 @@ impl ThreadTable {
         blocked.map(describe).collect()
     }
 
-    /// Blocks thread `id` at the time `now`, and marks the threads of any deadlock that this causes.
+    /// Blocks thread `id` at time `now`, and marks the threads of any deadlock that this causes.
     pub(crate) fn block(&mut self, id: usize, state: ThreadState, now: u64, deadline: Option<u64>) {
         self.park(id, state, deadline);
         self.entries[id].blocked_since = now;

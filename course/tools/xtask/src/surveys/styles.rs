@@ -1,5 +1,5 @@
-//! `course/judge styles` crosses mutants with styles, and judges the diagnosis of each pair. A style
-//! is a wire format, or a correct solution such as `right/pre-vote`.
+//! `course/judge styles` crosses mutants with styles, and judges the diagnosis of each pair. A
+//! style is a wire format, or a correct solution such as `right/pre-vote`.
 
 use super::diagnoses::judge;
 use super::{measure_each, select_mutants};

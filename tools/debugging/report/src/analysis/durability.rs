@@ -104,8 +104,10 @@ impl Circumstances {
     }
 }
 
-/// Returns the promises for each of `saves`, which must be in chronological order. The recording
-/// must be complete.
+/// Returns the promises for each of `saves`, which must be in chronological order.
+///
+/// If the purpose of an RPC is unknown, only terms are promised. That RPC could replace an entry,
+/// or announce a leader that the server then records in `votedFor`.
 pub(crate) fn promises_per_save(analysis: &CheckerInput<'_, '_>, saves: &[Save]) -> Vec<Promises> {
     let server_count = analysis.servers.count;
     let mut trackers: Vec<PromiseTracker<'_, '_>> = (0..server_count)
@@ -130,6 +132,12 @@ pub(crate) fn promises_per_save(analysis: &CheckerInput<'_, '_>, saves: &[Save])
     }
     for save in &saves[result.len()..] {
         result.push(trackers[save.server].current_promises());
+    }
+    if !analysis.is_raft_complete {
+        for promises in &mut result {
+            promises.vote = None;
+            promises.entry = None;
+        }
     }
     result
 }
@@ -352,6 +360,21 @@ mod tests {
         assert!(denied.vote.is_none() && denied.term.is_none());
         // A candidate may ask for votes before it persists its term.
         assert!(promises_at("10 0>1 vote 3 0/0 yes", 0, 0).term.is_none());
+    }
+
+    #[test]
+    fn only_terms_are_promised_if_an_rpc_is_unknown() {
+        let script = "10 0>1 vote 3 0/0 yes; 20 0>1 append 3 0/0 [3] yes";
+        let mut recording = recording_from_script(script);
+        recording.is_raft_complete = false;
+        let analysis = Analysis::new(&recording);
+        let save = Save {
+            server: 1,
+            at: Duration::ZERO,
+        };
+        let promises = promises_per_save(&CheckerInput::new(&analysis), &[save])[0];
+        assert_eq!(promises.term.unwrap().term, 3);
+        assert!(promises.vote.is_none() && promises.entry.is_none());
     }
 
     #[test]

@@ -21,6 +21,10 @@ pub struct Recording {
     /// Like `is_complete`, but `rpcs` may also have RPCs that forward a request or a command. They
     /// cannot affect Raft's safety rules.
     pub(crate) is_raft_complete: bool,
+    /// Whether the recognized RPCs mean what they seem to, whatever the others are for. The safety
+    /// checkers may then fail a run. Those that argue from the absence of a message also require
+    /// `is_raft_complete`.
+    pub(crate) can_prove_violations: bool,
     /// The parts of the solution's RPCs that could not be decoded.
     pub(crate) gaps: Vec<DecodingGap>,
     /// Decodes RequestVote messages that are sent after the recording, if their format is known.
@@ -66,11 +70,14 @@ impl Recording {
         with_commands: bool,
     ) -> Recording {
         let decoded = decode_rpcs(recorded, &servers, with_commands);
+        let recording = Recording::new(servers, decoded.rpcs, decoded.has_all_rpcs);
         Recording {
+            can_prove_violations: recording.is_raft_complete
+                || (decoded.has_all_rpcs && decoded.are_kinds_named),
             gaps: decoded.gaps,
             vote_reader: decoded.vote_reader,
             vote_layout: decoded.vote_layout,
-            ..Recording::new(servers, decoded.rpcs, decoded.has_all_rpcs)
+            ..recording
         }
     }
 

@@ -43,11 +43,11 @@ pub(crate) const SAFETY_CHECKERS: &[Checker] = checkers! {
 
 /// Whether the RPCs recorded so far prove that a server violated one of Raft's safety rules.
 ///
-/// Returns false if any RPC could not be recognized, either as one from the Raft paper or as one
-/// that forwards a request or a command.
+/// An RPC whose purpose is unknown could carry votes, entries or a commit index. If there is one,
+/// only a violation that consists of recognized messages counts, such as a double vote.
 pub fn has_safety_violation() -> bool {
     Recording::with_server_data(|recording| {
-        recording.is_raft_complete
+        recording.can_prove_violations
             && first_safety_violation(&CheckerInput::new(&Analysis::new(recording))).is_some()
     })
 }

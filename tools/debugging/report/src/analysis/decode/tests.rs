@@ -611,6 +611,47 @@ fn an_extra_rpc_is_ignored_only_if_it_forwards_a_command() {
 }
 
 #[test]
+fn an_unknown_rpc_does_not_hide_a_double_vote_among_named_rpcs() {
+    #[derive(Serialize, Deserialize)]
+    struct VoteArgs {
+        term: u64,
+        candidate_id: usize,
+    }
+    #[derive(Serialize, Deserialize)]
+    struct VoteReply {
+        term: u64,
+        vote_granted: bool,
+    }
+    let truth = recording_from_script(
+        "1 0>1 vote 2 0/0 yes; 5 2>1 vote 2 0/0 yes; 6 state 0 2; 7 state 2 2; \
+         9 0>1 append 2 0/0 yes",
+    );
+    let decode = |vote_method| {
+        encode_and_decode(&truth, |rpc| {
+            let args = VoteArgs {
+                term: 2,
+                candidate_id: rpc.from,
+            };
+            let reply = VoteReply {
+                term: 2,
+                vote_granted: true,
+            };
+            match rpc.kind {
+                RpcKind::Vote => encode(vote_method, &args, &reply),
+                _ => encode("Raft.Gossip", &(77_u64, 88_u64), &()),
+            }
+        })
+    };
+    let named = decode("Raft.RequestVote");
+    assert!(!named.is_raft_complete && named.can_prove_violations);
+    assert!(first_safety_violation(&CheckerInput::new(&Analysis::new(&named))).is_some());
+    // This could be a Pre-Vote, which a server may grant to several candidates.
+    let inferred = decode("Raft.WouldVote");
+    assert_eq!(inferred.rpcs[0].kind, RpcKind::Vote);
+    assert!(!inferred.can_prove_violations);
+}
+
+#[test]
 fn a_reply_that_reports_index_0_confirms_no_entry() {
     #[derive(Serialize, Deserialize)]
     struct Reply {

@@ -8,8 +8,8 @@ use crate::analysis::raft_rpc::RpcKind;
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct RuleCounts {
-    /// The number of granted votes, which were checked for double votes and leaders without a
-    /// majority.
+    /// The number of granted votes, which were checked for double votes. If the purpose of every
+    /// RPC is known, they were also checked for leaders without a majority.
     pub votes: u64,
     /// The number of granted votes for which the candidate's non-empty log was compared with the
     /// voter's.
@@ -20,13 +20,14 @@ pub struct RuleCounts {
     pub commit_indexes: u64,
 }
 
-/// Counts the messages to which each safety rule applies. All counts are 0 if the recording is
-/// incomplete.
+/// Counts the messages to which each safety rule applies. Only votes are checked if the purpose of
+/// an RPC is unknown.
 pub(crate) fn count_checked_messages(analysis: &Analysis<'_>) -> RuleCounts {
     let can_check_commit_indexes = can_check_commit_indexes(analysis);
     let mut counts = RuleCounts::default();
-    for rpc in analysis.complete_raft_rpcs().unwrap_or_default() {
-        let names_entry = rpc.index > Some(0) && rpc.index_term.is_some();
+    for rpc in &analysis.rpcs {
+        let names_entry =
+            analysis.is_raft_complete && rpc.index > Some(0) && rpc.index_term.is_some();
         let is_vote = rpc.kind == RpcKind::Vote && rpc.is_accepted();
         let is_confirmed = rpc.confirmed_index() > rpc.index;
         counts.votes += u64::from(is_vote);

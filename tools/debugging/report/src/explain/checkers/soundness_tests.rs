@@ -2,7 +2,7 @@
 
 use super::LIVENESS_CHECKERS;
 use crate::analysis::inference::Analysis;
-use crate::analysis::raft_rpc::{RpcKind, SentEntry};
+use crate::analysis::raft_rpc::{RaftRpc, RpcKind, SentEntry};
 use crate::analysis::recording::Recording;
 use crate::analysis::safety::first_safety_violation;
 use crate::analysis::safety::log_evidence::CheckerInput;
@@ -94,6 +94,34 @@ fn correct_servers_are_never_blamed() {
         }
     }
     assert_no_wrong_diagnoses(&wrong);
+}
+
+/// Imitates a solution that sends a random half of its requests through an unknown method.
+fn hide_some_rpcs(seed: u64, mut recording: Recording) -> Recording {
+    let mut rng = StdRng::seed_from_u64(seed);
+    for rpc in &mut recording.rpcs {
+        if rng.random() {
+            *rpc = RaftRpc {
+                number: rpc.number,
+                from: rpc.from,
+                to: rpc.to,
+                sent: rpc.sent,
+                ..RaftRpc::default()
+            };
+        }
+    }
+    Recording::new(recording.servers, recording.rpcs, true)
+}
+
+#[test]
+fn unknown_rpcs_hide_some_violations_but_never_create_one() {
+    let is_violation = |seed, bug| {
+        let recording = hide_some_rpcs(seed, run_model(seed, bug));
+        first_safety_violation(&CheckerInput::new(&Analysis::new(&recording))).is_some()
+    };
+    assert_eq!((0..500).find(|seed| is_violation(*seed, None)), None);
+    let mut buggy_runs = (0..500).zip(InjectedBug::ALL.into_iter().cycle());
+    assert!(buggy_runs.any(|(seed, bug)| is_violation(seed, Some(bug))));
 }
 
 #[test]
