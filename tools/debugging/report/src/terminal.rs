@@ -1,7 +1,7 @@
 //! Formats the parts of a failure message that are printed in the terminal.
 
 use crate::analysis::diagnosis::DIAGNOSIS_PREFIX;
-use crate::analysis::event::{format_seconds, wrap_line};
+use crate::analysis::event::{Event, format_seconds, wrap_line};
 use crate::analysis::inference::Analysis;
 use crate::event_history::EventHistory;
 use crate::explain::client_requests::return_time;
@@ -99,7 +99,7 @@ pub fn with_diagnosis(message: &str, history: &EventHistory) -> String {
         Some(diagnosis) => diagnosis.to_string(),
         None if history.suspects_service => SUSPECTED_SERVICE_HINT.to_string(),
         None => match &history.stuck_exchange {
-            Some(exchange) => wrap_line("  note: ", exchange),
+            Some(exchange) => format_note(exchange),
             None => return message.to_string(),
         },
     };
@@ -108,6 +108,14 @@ pub fn with_diagnosis(message: &str, history: &EventHistory) -> String {
     } else {
         format!("{first_line}\n{explanation}{rest}")
     }
+}
+
+/// Formats an event as a note, followed by its places in the student's code.
+fn format_note(event: &Event) -> String {
+    let prefix = "  note: ";
+    let mut lines = vec![wrap_line(prefix, &event.description)];
+    lines.extend(event.format_source_locations(prefix.len()));
+    lines.join("\n")
 }
 
 /// Shortens a failure message to its first line and the summary of its diagnosis. For a timeout
@@ -171,6 +179,7 @@ pub fn format_event_history(
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::analysis::event::Anchor;
 
     #[test]
     fn layer_to_look_in_comes_before_the_details() {
@@ -186,13 +195,20 @@ mod tests {
 
     #[test]
     fn stuck_exchange_comes_before_the_threads() {
+        let exchange = Event {
+            source_locations: vec!["a.rs:1 in send".to_string()],
+            ..Event::new(Duration::ZERO, Anchor::Cluster, "an exchange")
+        };
         let history = EventHistory {
-            stuck_exchange: Some("an exchange".to_string()),
+            stuck_exchange: Some(exchange),
             ..EventHistory::default()
         };
         assert_eq!(
             with_diagnosis("timeout\n  1 thread", &history),
-            format!("timeout\n  note: an exchange\n{DETAILS_HEADING}\n  1 thread")
+            format!(
+                "timeout\n  note: an exchange\n        a.rs:1 in send\n{DETAILS_HEADING}\n  \
+                 1 thread"
+            )
         );
     }
 

@@ -136,12 +136,9 @@ impl Diagnosis {
         for event in events {
             let prefix = format!("  {:>width$}  ", format_time(event.at));
             lines.push(wrap_line(&prefix, &event.description));
-            if let Some(location) = &event.source_location {
-                let indent = " ".repeat(prefix.len());
-                let wrapped = location.lines().map(|line| wrap_line(&indent, line));
-                let line = wrapped.collect::<Vec<_>>().join("\n");
-                if !lines.contains(&line) {
-                    lines.push(line);
+            for location in event.format_source_locations(prefix.len()) {
+                if !lines.contains(&location) {
+                    lines.push(location);
                 }
             }
         }

@@ -20,10 +20,10 @@ pub(crate) struct Event {
     pub(crate) index: Option<u64>,
     /// Whether this event is the root cause of the failure, which the test noticed only later.
     pub(crate) is_cause: bool,
-    /// The number of the RPC whose handler returned in this event, if any.
+    /// The number of the RPC whose handler the event is about, if any.
     pub(crate) handled_rpc: Option<usize>,
-    /// The place in the student's code, as in "raft/src/raft.rs:412 in request_vote".
-    pub(crate) source_location: Option<String>,
+    /// The places in the student's code, such as "raft/src/raft.rs:412 in request_vote".
+    pub(crate) source_locations: Vec<String>,
 }
 
 /// Links an event to an item on the timeline. The failure report selects the item of this kind that
@@ -145,7 +145,7 @@ impl Event {
             index: None,
             is_cause: false,
             handled_rpc: None,
-            source_location: None,
+            source_locations: Vec::new(),
         }
     }
 
@@ -163,7 +163,7 @@ impl Event {
     pub(crate) fn for_service(event: &ServiceEvent, action: &str) -> Event {
         let description = format!("server {} {action}", event.server);
         Event {
-            source_location: Some(format!("{}:{}", event.file, event.line)),
+            source_locations: vec![format!("{}:{}", event.file, event.line)],
             ..Event::new(event.at, Anchor::Message(event.server), description)
         }
     }
@@ -176,7 +176,7 @@ impl Event {
         }
     }
 
-    /// Sets the number of the RPC whose handler returned in this event.
+    /// Sets the number of the RPC whose handler the event is about.
     pub(crate) fn in_handler_of(self, rpc: usize) -> Event {
         Event {
             handled_rpc: Some(rpc),
@@ -196,6 +196,15 @@ impl Event {
     /// Sets the time at which the event's effect ended.
     pub(crate) fn lasting_until(self, until: Duration) -> Event {
         Event { until, ..self }
+    }
+
+    /// Formats each of the event's source locations, which may take several lines.
+    pub(crate) fn format_source_locations(&self, indent: usize) -> impl Iterator<Item = String> {
+        let indent = " ".repeat(indent);
+        self.source_locations.iter().map(move |location| {
+            let lines = location.lines().map(|line| wrap_line(&indent, line));
+            lines.collect::<Vec<_>>().join("\n")
+        })
     }
 
     /// Returns the server whose code was running in this event, if any.

@@ -18,27 +18,41 @@ impl Diagnosis {
     /// Sets the place in the student's code of the event that was added last.
     pub fn with_source_location(mut self, location: Option<String>) -> Diagnosis {
         if let Some(event) = self.events.last_mut() {
-            event.source_location = location;
+            event.source_locations = Vec::from_iter(location);
         }
         self
     }
 }
 
-/// Adds the call that sent each request or applied each entry that `diagnosis` mentions. For each
-/// restart, adds an event for the last persist before the crash.
-pub(super) fn add_call_sites(diagnosis: &mut Diagnosis, describe: CallSiteFormatter) {
+/// Adds the call that sent the request or applied the entry in `event`. If the event is about a
+/// handler, adds the last call with which that handler persisted the state.
+pub(super) fn add_call_sites(event: &mut Event, describe: CallSiteFormatter) {
+    if let Some(site) = send_call_site(event)
+        && let Some(location) = describe(site, MAX_SEND_CALLERS)
+    {
+        event.source_locations.insert(0, location);
+    }
+    if let Some(number) = event.handled_rpc
+        && let Some(site) = record::handler_persist_call_site(rpc_id(number))
+        && let Some(location) = describe(site, MAX_PERSIST_CALLERS)
+    {
+        let location = format!("the handler persisted at {location}");
+        event.source_locations.push(location);
+    }
+}
+
+/// For each restart that `diagnosis` mentions, adds an event for the last persist before the crash.
+pub(super) fn add_persists_before_crashes(diagnosis: &mut Diagnosis, describe: CallSiteFormatter) {
     let mut persists = Vec::new();
-    for event in diagnosis.events.iter_mut().chain(&mut diagnosis.context) {
-        if let Some(site) = send_call_site(event) {
-            event.source_location = describe(site, MAX_SEND_CALLERS);
-        } else if let Anchor::Start(server) = event.anchor
+    for event in diagnosis.events.iter().chain(&diagnosis.context) {
+        if let Anchor::Start(server) = event.anchor
             && let Some(persist) = record::last_persist_before_restart(server, event.at)
             && let Some(location) = describe(persist.site, MAX_PERSIST_CALLERS)
         {
             let description =
                 format!("server {server} persisted for the last time before its crash");
             persists.push(Event {
-                source_location: Some(location),
+                source_locations: vec![location],
                 ..Event::new(persist.at, Anchor::Message(server), description)
             });
         }
@@ -53,11 +67,13 @@ fn send_call_site(event: &Event) -> Option<&'static CallSite> {
             number,
             is_reply: false,
             ..
-        } => {
-            let first_id = record::with_rpcs(|rpcs, _| rpcs.dropped());
-            record::request_call_site(first_id + number as u64)
-        }
+        } => record::request_call_site(rpc_id(number)),
         Anchor::Focus(Focus::Mark(id)) => record::apply_call_site(id),
         _ => None,
     }
+}
+
+/// Converts a position among the RPCs that are still recorded to the RPC's ID.
+fn rpc_id(number: usize) -> u64 {
+    record::with_rpcs(|rpcs, _| rpcs.dropped()) + number as u64
 }

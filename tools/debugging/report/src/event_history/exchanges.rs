@@ -128,13 +128,14 @@ struct RepeatedRpc<'a> {
 impl RepeatedRpc<'_> {
     fn to_event(&self, recorded: &RecordedRpcs) -> Event {
         let RaftRpc { from, to, .. } = self.last;
-        self.last.request_event(format!(
+        let event = self.last.request_event(format!(
             "server {from} kept sending server {to} {}, {} times since {}; {}",
             describe_request(recorded, self.last),
             self.count,
             format_time(self.first.sent),
             describe_outcome(recorded, self.last)
-        ))
+        ));
+        event.in_handler_of(self.last.number)
     }
 }
 

@@ -31,12 +31,13 @@ impl AuditFinding {
         self
     }
 
-    /// Like [`with_event`](Self::with_event). If the server sent a reply at time `at`, the
-    /// diagnosis also shows the source location of the handler.
-    fn with_reply_event(self, at: Duration, description: String) -> AuditFinding {
+    /// Like [`with_event`](Self::with_event). If the server sent a reply or a request at time `at`,
+    /// the diagnosis also shows the source location of the handler or the call.
+    fn with_message_event(self, at: Duration, description: String) -> AuditFinding {
         let mut finding = self.with_event(at, description);
-        let handler = harness::locate_handler(finding.server, at);
-        finding.diagnosis = finding.diagnosis.with_source_location(handler);
+        let location = harness::locate_handler(finding.server, at)
+            .or_else(|| harness::locate_request(finding.server, at));
+        finding.diagnosis = finding.diagnosis.with_source_location(location);
         finding
     }
 
@@ -105,7 +106,7 @@ impl BrokenPromise {
             "last persisted its state, or started"
         };
         AuditFinding::new(headline, server, self.summary, self.rule)
-            .with_reply_event(
+            .with_message_event(
                 self.promised_at,
                 format!("server {server} {}", self.promise),
             )

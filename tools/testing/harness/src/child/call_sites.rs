@@ -3,7 +3,7 @@
 use super::backtraces::SourceLine;
 use super::source_files;
 use super::thread_status::ThreadStatus;
-use record::CallSite;
+use record::{CallSite, Sender};
 use std::time::Duration;
 
 /// The maximum length of a line that describes a call site. It leaves room for indentation.
@@ -37,6 +37,19 @@ pub fn locate_handler(server: usize, time: Duration) -> Option<String> {
         rpcs.handler_path(position)
     })?;
     sim::unsimulated(|| source_files::locate_function(path))
+}
+
+/// Finds the call with which `server` sent a request at `time`, and returns its source location and
+/// its caller.
+pub fn locate_request(server: usize, time: Duration) -> Option<String> {
+    let rpc_id = record::with_rpcs(|rpcs, _| {
+        let position = rpcs
+            .iter()
+            .position(|rpc| rpc.sender == Sender::Server(server) && rpc.sent() == time)?;
+        Some(rpcs.dropped() + position as u64)
+    })?;
+    let site = record::request_call_site(rpc_id)?;
+    sim::unsimulated(|| describe_call_site(site, 1))
 }
 
 /// Finds the call that persisted the state of `server` at `time`, and returns its source location
