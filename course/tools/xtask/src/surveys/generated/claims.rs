@@ -58,8 +58,8 @@ impl Claim<'_> {
 
 type Predicate = fn(&Claim<'_>) -> bool;
 
-/// The statements that can be checked. In a pattern, `@` stands for an event's time, and `$s`, `$t`,
-/// `$i` and `$n` for the fields of [`Claim`].
+/// The statements that can be checked. In a pattern, `@` stands for an event's time, and `$s`,
+/// `$t`, `$i` and `$n` for the fields of [`Claim`].
 const STATEMENTS: &[(&str, Predicate)] = &[
     ("@ server $s was (?:still )?in term $t", was_in_term),
     (
@@ -96,11 +96,6 @@ const STATEMENTS: &[(&str, Predicate)] = &[
     ("@ server $s had entry $i and could tell", |c| {
         c.was_ever(|state| state.last_index >= c.index)
     }),
-    ("Server $s no longer had entry $i", |c| {
-        let terms: Vec<_> = c.states_of(c.server).map(|s| s.term_at(c.index)).collect();
-        let is_loss = |pair: &[Option<u64>]| pair[0].is_some() && pair[0] != pair[1];
-        terms.windows(2).any(is_loss)
-    }),
     ("@ server $s applied entry $i", |c| {
         c.was_ever(|state| state.last_applied >= c.index)
     }),
@@ -111,28 +106,10 @@ const STATEMENTS: &[(&str, Predicate)] = &[
         c.states.iter().any(|state| state.commit_index >= c.index)
     }),
     (
-        r"@ server $s (?:applied entry|sent leaderCommit) [^@]*? at most $n of the \d+ servers had entry $i",
-        |c| {
-            let term = c.latest_state(c.server).and_then(|s| s.term_at(c.index));
-            let has_entry = |state: &&State| term.is_some_and(|t| state.has_entry(c.index, t));
-            c.latest_states().filter(has_entry).count() as u64 <= c.number
-        },
-    ),
-    (
         r"@ leader $s sent .*? $n of the \d+ servers had entry $i over",
         |c| {
             let replicas = c.latest_states().filter(|s| s.last_index >= c.index);
             replicas.count() as u64 >= c.number
-        },
-    ),
-    (
-        r"candidate that was behind it\. .*? @ server $s voted for server $n \(",
-        |c| {
-            let log_end = |server| {
-                let state = c.latest_state(server)?;
-                Some((state.term_at(state.last_index), state.last_index))
-            };
-            log_end(c.number) < log_end(c.server)
         },
     ),
 ];

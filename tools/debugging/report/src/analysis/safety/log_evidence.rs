@@ -535,7 +535,8 @@ impl<'a> LogEvidence<'a> {
             "handled"
         };
         let evidence = format!(
-            "server {server} {outcome} AppendEntries from leader {leader} with leaderCommit {}",
+            "server {server} {outcome} {} from leader {leader} with leaderCommit {}",
+            rpc.kind.name(),
             rpc.commit?
         );
         let mut evidence = rpc.reply_event(evidence);
@@ -611,7 +612,7 @@ impl<'a> LogEvidence<'a> {
                 .help("advance commitIndex to N only if log[N].term equals currentTerm");
         }
         let replicas = format!(
-            "at most {} of the {} servers had entry {index}",
+            "no leader had replicated entry {index} on more than {} of the {} servers",
             follower_count + 1,
             analysis.servers.count
         );

@@ -200,7 +200,8 @@ fn diagnose_voter_log(
         )
     } else {
         format!(
-            "vote for an outdated log. Server {voter} voted for a candidate that was behind it."
+            "vote for an outdated log. Server {voter} voted as if it lacked entry {}.",
+            entry.index
         )
     };
     let rule = "a server votes only for a candidate whose log is at least as up-to-date as its \
@@ -238,7 +239,8 @@ pub(crate) fn required_entry_event(server: usize, entry: RequiredEntry<'_>) -> E
     event.with_index(index)
 }
 
-/// Explains that `cause` shows that `server` no longer had `entry`.
+/// Explains that `server` acted in `cause` as if it no longer had `entry`. It may instead have
+/// misread its own log.
 pub(crate) fn diagnose_lost_entry(
     analysis: &Analysis<'_>,
     server: usize,
@@ -248,7 +250,7 @@ pub(crate) fn diagnose_lost_entry(
     let end = cause.at;
     let has_restarted = analysis.last_restart(server, entry.proof.at, end).is_some();
     let summary = format!(
-        "lost entry. Server {server} no longer had entry {} in its log.",
+        "lost entry. Server {server} acted as if it no longer had entry {}.",
         entry.index
     );
     let rule = if has_restarted {

@@ -76,7 +76,8 @@ fn diagnose_changed_command(
     term: u64,
 ) -> Diagnosis {
     let server = changed.from;
-    let summary = format!("changed command. Server {server} had another command in entry {index}.");
+    let summary =
+        format!("changed command. Server {server} sent another command as entry {index}.");
     let rule =
         "entries with the same index and term have the same command (Log Matching, Figure 3)";
     let evidence = format!("leader {} sent entry {index} (term {term})", original.from);
@@ -90,6 +91,7 @@ fn diagnose_changed_command(
         .with_context(restart)
         .with_cause(changed.request_event(cause).with_index(index))
         .with_evidence(original.request_event(evidence).with_index(index))
+        .help("a request must carry consecutive entries, starting right after prevLogIndex")
         .help("in AppendEntries, store each entry at its own index, counting from prevLogIndex")
         .help_if(
             analysis.servers.has_snapshots,

@@ -71,7 +71,8 @@ fn diagnose_idle_server(analysis: &Analysis<'_>, server: usize) -> Option<Diagno
     }
 
     let summary = format!(
-        "no timeout. Server {server} started no election for {:.1} s, although there was no leader.",
+        "no timeout. Server {server} requested no votes for {:.1} s, and no leader reached a \
+         majority.",
         idle_time.as_secs_f64()
     );
     let rule =
