@@ -22,6 +22,8 @@ pub(crate) struct Event {
     pub(crate) is_cause: bool,
     /// The number of the RPC whose handler the event is about, if any.
     pub(crate) handled_rpc: Option<usize>,
+    /// Whether the event is a reply whose receiver is suspect, and not its handler.
+    pub(crate) is_about_caller: bool,
     /// The places in the student's code, such as "raft/src/raft.rs:412 in request_vote".
     pub(crate) source_locations: Vec<String>,
 }
@@ -145,6 +147,7 @@ impl Event {
             index: None,
             is_cause: false,
             handled_rpc: None,
+            is_about_caller: false,
             source_locations: Vec::new(),
         }
     }
@@ -184,12 +187,19 @@ impl Event {
         }
     }
 
-    /// Keeps the diagnosis from showing the RPC handler's source location for this event. Use it if
-    /// the bug is in the code that received the reply.
+    /// Keeps the diagnosis from showing the RPC handler's source location for this event.
     pub(crate) fn without_handler_location(self) -> Event {
         Event {
             handled_rpc: None,
             ..self
+        }
+    }
+
+    /// Makes the diagnosis show the call that got this reply, instead of the handler.
+    pub(crate) fn with_caller_location(self) -> Event {
+        Event {
+            is_about_caller: true,
+            ..self.without_handler_location()
         }
     }
 

@@ -32,6 +32,14 @@ pub(super) fn add_call_sites(event: &mut Event, describe: CallSiteFormatter) {
     {
         event.source_locations.insert(0, location);
     }
+    if let Anchor::Rpc { number, .. } = event.anchor
+        && event.is_about_caller
+        && let Some(site) = record::request_call_site(rpc_id(number))
+        && let Some(location) = describe(site, MAX_SEND_CALLERS)
+    {
+        let location = format!("the request was sent at {location}");
+        event.source_locations.push(location);
+    }
     if let Some(number) = event.handled_rpc
         && let Some(site) = record::handler_persist_call_site(rpc_id(number))
         && let Some(location) = describe(site, MAX_PERSIST_CALLERS)
@@ -60,7 +68,8 @@ pub(super) fn add_persists_before_crashes(diagnosis: &mut Diagnosis, describe: C
     diagnosis.context.append(&mut persists);
 }
 
-/// Returns the call site of an event in which a server sent a request or applied an entry.
+/// Returns the call site of an event in which a server or a clerk sent a request, or a server
+/// applied an entry.
 fn send_call_site(event: &Event) -> Option<&'static CallSite> {
     match event.anchor {
         Anchor::Rpc {
@@ -69,6 +78,14 @@ fn send_call_site(event: &Event) -> Option<&'static CallSite> {
             ..
         } => record::request_call_site(rpc_id(number)),
         Anchor::Focus(Focus::Mark(id)) => record::apply_call_site(id),
+        Anchor::Focus(Focus::Operation(_)) => {
+            // No two recorded events have the same time.
+            let number = record::with_rpcs(|rpcs, _| {
+                rpcs.iter()
+                    .position(|rpc| rpc.sent() == event.at && rpc.sender.client_name().is_some())
+            })?;
+            record::request_call_site(rpc_id(number))
+        }
         _ => None,
     }
 }

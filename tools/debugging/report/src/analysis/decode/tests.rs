@@ -646,7 +646,7 @@ fn an_unknown_rpc_does_not_hide_a_double_vote_among_named_rpcs() {
     assert!(!named.is_raft_complete && named.can_prove_violations);
     assert!(first_safety_violation(&CheckerInput::new(&Analysis::new(&named))).is_some());
     // This could be a Pre-Vote, which a server may grant to several candidates.
-    let inferred = decode("Raft.WouldVote");
+    let inferred = decode("Raft.AskVote");
     assert_eq!(inferred.rpcs[0].kind, RpcKind::Vote);
     assert!(!inferred.can_prove_violations);
 }

@@ -348,10 +348,12 @@ fn diagnose_unelected_leader(analysis: &Analysis<'_>, leader: &Fact<'_>) -> Diag
         1 => format!("only server {names} had voted for it in term {term}"),
         _ => format!("only servers {names} had voted for it in term {term}"),
     };
-    let summary = format!(
-        "unelected leader. Server {server} acted as leader in term {term} \
-                               without a majority."
-    );
+    let behavior = match leader.source {
+        Some(_) => "acted as leader",
+        None => "claimed to lead",
+    };
+    let summary =
+        format!("unelected leader. Server {server} {behavior} in term {term} without a majority.");
     let rule = "a candidate becomes leader only with votes from a majority in its term \
                     (section 5.2)";
     let cause = match leader.source {
@@ -364,6 +366,10 @@ fn diagnose_unelected_leader(analysis: &Analysis<'_>, leader: &Fact<'_>) -> Diag
     Diagnosis::new(summary, rule)
         .with_cause(leader.source_event(cause))
         .note(votes)
+        .help_if(
+            leader.source.is_none() && !has_campaigned,
+            "check that `get_state` returns true only on the leader",
+        )
         .help_if(
             analysis.is_majority(count_repliers(analysis, leader) + 1),
             "enough servers had replied, but some refused, so count a reply only if \

@@ -337,7 +337,7 @@ pub(super) fn find_repeated_snapshot(analysis: &Analysis<'_>) -> Option<Diagnosi
             .with_cause(last.request_event(format!(
                 "leader {from} sent server {to} this snapshot again"
             )))
-            .with_evidence(first.reply_event(evidence).without_handler_location())
+            .with_evidence(first.reply_event(evidence).with_caller_location())
             .note(format!(
                 "server {to} acknowledged this snapshot {} times",
                 copies.len()

@@ -81,7 +81,7 @@ pub(super) fn find_leader_ignoring_newer_term(analysis: &Analysis<'_>) -> Option
                 request.kind.name()
             );
             let diagnosis = Diagnosis::new(summary, rule)
-                .with_cause(ignored.rpc.reply_event(cause).without_handler_location())
+                .with_cause(ignored.rpc.reply_event(cause).with_caller_location())
                 .with_evidence(request.request_event(evidence))
                 .help("check the term of every reply, as well as of every request");
             return Some(diagnosis);
@@ -351,8 +351,8 @@ pub(super) fn find_winner_not_becoming_leader(analysis: &Analysis<'_>) -> Option
         last.to, last.from, last.term?
     );
     let diagnosis = Diagnosis::new(summary, rule)
-        .with_cause(first.reply_event(cause).without_handler_location())
-        .with_evidence(last.reply_event(evidence).without_handler_location())
+        .with_cause(first.reply_event(cause).with_caller_location())
+        .with_evidence(last.reply_event(evidence).with_caller_location())
         .note(format!(
             "{} more elections were won, and no winner sent AppendEntries",
             wins.len() - 1

@@ -133,7 +133,7 @@ fn check_leader_backs_up(analysis: &Analysis<'_>, requests: &[&RaftRpc]) -> Opti
     );
     let diagnosis = Diagnosis::new(summary, BACK_UP_RULE)
         .with_cause(later.request_event(cause).with_index(index))
-        .with_evidence(first.rejection_event()?.without_handler_location())
+        .with_evidence(first.rejection_event()?.with_caller_location())
         .note(format!(
             "server {to} rejected {rejection_count} requests in a row"
         ))
@@ -206,7 +206,7 @@ pub(super) fn find_repeatedly_rejected_append(analysis: &Analysis<'_>) -> Option
         );
         let evidence = format!("leader {from} sent the same prevLogIndex again");
         let diagnosis = Diagnosis::new(summary, BACK_UP_RULE)
-            .with_cause(cause.without_handler_location())
+            .with_cause(cause.with_caller_location())
             .with_evidence(last.request_event(evidence))
             .note(repetitions);
         Some(add_last_next_index_advance(diagnosis, analysis, last))
@@ -246,7 +246,7 @@ fn add_last_next_index_advance(
                 .with_context(Some(if overstates {
                     event
                 } else {
-                    event.without_handler_location()
+                    event.with_caller_location()
                 }))
                 .help_if(
                     overstates,
