@@ -13,6 +13,8 @@ const DEFAULT_SEED_COUNT: u64 = 10;
 const TEST_FAILURE_PREFIX: &str = "  ... FAILED after";
 /// How many lines of a failure message a student is expected to read.
 const LINES_READ: usize = 15;
+/// Ends the `Why` header of a mutant for which only some runs get a diagnosis.
+const NO_DIAGNOSIS_SUFFIX: &str = "|(none)";
 
 pub struct Failure {
     /// The test that failed, or `None` if the hunt did.
@@ -36,11 +38,12 @@ pub enum Verdict {
 }
 
 impl Verdict {
-    /// Returns the verdict that a mutant's headers promise.
-    pub fn expected_for(mutant: &Solution) -> Verdict {
-        match mutant.diagnosis {
-            Some(_) => Verdict::Right,
-            None => Verdict::Undiagnosed,
+    /// Whether a mutant's headers allow this verdict.
+    pub fn is_expected_for(self, mutant: &Solution) -> bool {
+        match (self, &mutant.diagnosis) {
+            (Verdict::Right, Some(_)) | (Verdict::Undiagnosed, None) => true,
+            (Verdict::Undiagnosed, Some(pattern)) => pattern.ends_with(NO_DIAGNOSIS_SUFFIX),
+            _ => false,
         }
     }
 }
@@ -71,7 +74,8 @@ impl Failure {
         let words: Vec<&str> = first_lines.flat_map(str::split_whitespace).collect();
         let opening = words.join(" ");
         if let Some(pattern) = &mutant.diagnosis
-            && compile_regex(pattern)?.is_match(self.diagnosis().unwrap_or(&opening))
+            && compile_regex(pattern.trim_end_matches(NO_DIAGNOSIS_SUFFIX))?
+                .is_match(self.diagnosis().unwrap_or(&opening))
         {
             return Ok(Verdict::Right);
         }

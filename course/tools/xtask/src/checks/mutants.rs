@@ -2,7 +2,7 @@
 
 use crate::case::{ListedTest, Solution};
 use crate::context::Context;
-use crate::failure::{Failure, STRATEGIES, Verdict, find_failure, run_replay_command};
+use crate::failure::{Failure, STRATEGIES, find_failure, run_replay_command};
 use crate::lab_tools::{compile_tests, failed_tests, with_simulation};
 use anyhow::{Result, bail};
 use std::time::Duration;
@@ -35,7 +35,7 @@ pub fn check(context: &Context<'_>, mutant: &Solution) -> Result<()> {
 
 fn assert_diagnosis(mutant: &Solution, failure: &Failure) -> Result<()> {
     let verdict = failure.judge(mutant)?;
-    if verdict == Verdict::expected_for(mutant) {
+    if verdict.is_expected_for(mutant) {
         return Ok(());
     }
     let expected = match &mutant.diagnosis {

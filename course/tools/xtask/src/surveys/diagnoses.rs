@@ -75,7 +75,7 @@ pub(super) fn judge(context: &Context<'_>, mutant: &Solution, file_stem: &str) -
     let diagnosis = failure.as_ref().and_then(|failure| failure.diagnosis());
     Ok(Judgment {
         verdict,
-        is_expected: verdict == Verdict::expected_for(mutant),
+        is_expected: verdict.is_expected_for(mutant),
         diagnosis: diagnosis.unwrap_or_default().to_string(),
         has_unreadable_rpcs: message.contains("\nSome RPCs could not be read"),
     })

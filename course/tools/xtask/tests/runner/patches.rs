@@ -68,6 +68,17 @@ fn a_mutant_must_get_the_diagnosis_of_its_header() {
 }
 
 #[test]
+fn a_header_may_allow_no_diagnosis_but_never_another_one() {
+    let repository = repository_with_tests();
+    let failure = r"hunt: run 1 failed\n\ntwo leaders\nTo replay it, run:\n  hunt\n";
+    repository.write_script("bin/hunt", &format!("printf '{failure}'; exit 1"));
+    check_mutant(&repository, "Hunt: raft\nWhy: lost").assert_fails("The diagnosis was: none");
+    check_mutant(&repository, "Hunt: raft\nWhy: lost|(none)").assert_passes();
+    check_mutant(&repository, "Run: raft test_catches\nWhy: lost|(none)")
+        .assert_fails("The diagnosis was: double vote");
+}
+
+#[test]
 fn the_replay_command_of_a_mutant_must_fail() {
     let repository = repository_with_tests();
     repository.write("replay", "cargo test test_misses");

@@ -48,7 +48,7 @@ const HEURISTIC_CHECKERS: &[Checker] = checkers! {
     terms::find_decreasing_term:
         "A running server's term decreases, for example on InstallSnapshot.",
     terms::find_ignored_leader_term:
-        "A server handles a request from a newer leader, but stays in its old term.",
+        "A server handles a request from a newer leader, but has an older term afterward.",
     terms::find_start_without_election:
         "`start` accepts a command on a server that is not the leader.",
     applies::find_out_of_order_apply:

@@ -61,7 +61,7 @@ type Predicate = fn(&Claim<'_>) -> bool;
 /// The statements that can be checked. In a pattern, `@` stands for an event's time, and `$s`,
 /// `$t`, `$i` and `$n` for the fields of [`Claim`].
 const STATEMENTS: &[(&str, Predicate)] = &[
-    ("@ server $s was (?:still )?in term $t", was_in_term),
+    ("@ server $s was in term $t", was_in_term),
     (
         r"@ get_state\(\) on server $s returned term $t",
         was_in_term,

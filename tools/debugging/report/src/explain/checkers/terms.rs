@@ -110,7 +110,8 @@ pub(super) fn find_accepted_stale_append(analysis: &Analysis<'_>) -> Option<Diag
     })
 }
 
-/// Finds a server that handled a request from the leader of a newer term, but stayed in its own.
+/// Finds a server that handled a request from the leader of a newer term, but had an older term
+/// afterward. It either ignored the request's term or went back from it.
 ///
 /// A reply with the old term is not enough, because a handler may fill in its reply first.
 pub(super) fn find_ignored_leader_term(analysis: &Analysis<'_>) -> Option<Diagnosis> {
@@ -144,7 +145,7 @@ pub(super) fn find_ignored_leader_term(analysis: &Analysis<'_>) -> Option<Diagno
         })?;
         let request = rpc.kind.name();
         let summary = format!(
-            "ignored term. Server {to} stayed in its term after {request} from a newer one."
+            "ignored term. Server {to} had an older term after {request} from a newer leader."
         );
         let rule = "a server that sees a newer term adopts it and becomes a follower (Figure 2, \
                     All Servers)";
@@ -152,11 +153,12 @@ pub(super) fn find_ignored_leader_term(analysis: &Analysis<'_>) -> Option<Diagno
             "server {to} answered {request} from leader {from} (term {term}) with term {}",
             rpc.reply_term?
         );
-        let still_behind = format!("server {to} was still in term {}", later.term);
+        let later_term = format!("server {to} was in term {}", later.term);
         let diagnosis = Diagnosis::new(summary, rule)
             .with_cause(rpc.reply_event(cause))
-            .with_context(Some(later.source_event(still_behind)))
-            .help("compare the terms at the start of every handler, before anything else");
+            .with_context(Some(later.source_event(later_term)))
+            .help("compare the terms at the start of every handler, before anything else")
+            .help("check that the handler cannot lower currentTerm");
         Some(diagnosis)
     })
 }
