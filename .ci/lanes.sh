@@ -36,7 +36,9 @@ run_timed() {
   local times wall user system
   if ! times=$({ time nice -n "$niceness" bash -ec "$command" >"$log" 2>&1 </dev/null; } 2>&1); then
     result=FAILED
-    echo "$command" >>"$failures_file"
+    # The end of the output is repeated last, because a CI service may show only part of a long log.
+    { echo "$command" && tail -n 30 "$log" | sed 's/^/  /'; } >"$log.failure"
+    cat "$log.failure" >>"$failures_file"
   fi
   read -r wall user system <<<"${times##*$'\n'}"
   echo "CI: $result in $wall s ($((user + system)) CPU s), lane $lane: $command" >>"$log"
