@@ -269,6 +269,9 @@ impl ClassRun<'_> {
             self.write_ledger(results, &ledger)?;
             let solutions = read_solutions(&ledger, self.lab());
             let find_resemblance = |solution: &Option<Solution>| {
+                if !handin::provided_raft::solves(options.lab_part()) {
+                    return None;
+                }
                 let entry = resemblances.entry(solution.clone()?);
                 entry.or_insert_with_key(describe_resemblance).clone()
             };

@@ -231,7 +231,9 @@ impl GradingJob {
         }
 
         let solution = submission.solution;
-        if let Some(message) = starter::detect_handed_out_code(&solution, &self.options.workspace) {
+        let part = self.options.lab_part();
+        let workspace = &self.options.workspace;
+        if let Some(message) = starter::detect_handed_out_code(&solution, part, workspace) {
             self.reject_submission(message.into());
             return Ok(None);
         }

@@ -4,7 +4,7 @@
 use crate::results::Reason;
 use anyhow::{Context, Result};
 use handin::{Solution, provided_raft};
-use lab::Lab;
+use lab::{Lab, LabPart};
 use std::fs;
 use std::path::{Path, PathBuf};
 
@@ -43,11 +43,14 @@ pub fn read_starter(lab: Lab, workspace: &Path) -> Result<Option<Solution>> {
 }
 
 /// Returns a message for the student if `solution` earns no points because the course handed it
-/// out. That applies to the unchanged starter code, and to a Lab 2 submission of the working Raft
-/// that is provided for Lab 3.
-pub fn detect_handed_out_code(solution: &Solution, workspace: &Path) -> Option<String> {
-    // Lab 3 may use the provided Raft, because all of its tests score the service.
-    if solution.lab == Lab::Two && provided_raft::is_used_by(solution) {
+/// out. That applies to the unchanged starter code, and to the working Raft that is provided for
+/// Lab 3 if that Raft solves `part`.
+pub fn detect_handed_out_code(
+    solution: &Solution,
+    part: LabPart,
+    workspace: &Path,
+) -> Option<String> {
+    if provided_raft::solves(part) && provided_raft::is_used_by(solution) {
         return Some(provided_raft::NO_POINTS_MESSAGE.to_string());
     }
     detect_unchanged_starter(solution, workspace)

@@ -85,10 +85,11 @@ fn pack_submission(lab_variable: &str) -> Result<()> {
         println!("  {:<10} {:>7} bytes", file.name, text.len());
     }
     warn_about_starter_code(&starter_files);
-    match part.lab() {
-        Lab::Two if has_provided_raft => println!("warning: {}", provided_raft::NO_POINTS_MESSAGE),
-        Lab::Three if !has_provided_raft => suggest_lab2_if_only_raft_is_written(&starter_files),
-        _ => {}
+    if has_provided_raft && provided_raft::solves(part) {
+        println!("warning: {}", provided_raft::NO_POINTS_MESSAGE);
+    }
+    if !has_provided_raft && part.lab() == Lab::Three {
+        suggest_lab2_if_only_raft_is_written(&starter_files);
     }
     thread_warning::warn_if_many_threads(cargo_command(), part);
     let lab_argument = match selected_part {

@@ -1,12 +1,12 @@
 //! Recognizes the working Raft that a course may include in its Lab 3 handout. That code earns no
-//! points in Lab 2.
+//! points in parts 2A to 2C.
 //!
 //! Every handout contains this module, so it must not reveal that code. It holds only a
 //! fingerprint, which consists of the hashes of some of the code's token sequences. Comments and
 //! formatting do not change the fingerprint, and a small edit changes little of it.
 
 use crate::solution::Solution;
-use lab::Lab;
+use lab::{Lab, LabPart};
 use std::collections::BTreeSet;
 
 /// The fingerprint of the provided Raft, with one hexadecimal hash per line.
@@ -26,6 +26,12 @@ const MIN_MATCHING_PERCENT: usize = 70;
 /// What `make handin` and the grader tell a student who submits the provided Raft for Lab 2.
 pub const NO_POINTS_MESSAGE: &str =
     "raft.rs is the Raft that is provided for Lab 3, so it earns no points in Lab 2.";
+
+/// Returns whether the provided Raft alone passes the tests of `part`. It has no snapshots, so a
+/// student may build on it in 2D as in Lab 3.
+pub fn solves(part: LabPart) -> bool {
+    part.lab() == Lab::Two && part != LabPart::Lab2D
+}
 
 /// Returns whether the solution's `raft.rs` is the working Raft from the Lab 3 handout, even if it
 /// has additions or small edits.

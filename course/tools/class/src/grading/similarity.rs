@@ -3,7 +3,6 @@
 //! The provided Raft is derived from the model answer. The grader gives no points for a copy that
 //! it recognizes for certain. This measure is less certain, so it only asks for a review.
 
-use grade::lab::Lab;
 use handin::Solution;
 use std::collections::HashSet;
 use std::sync::LazyLock;
@@ -26,12 +25,9 @@ const KEYWORDS: &str = "as break const continue else enum false fn for if impl i
 static MODEL_SEQUENCES: LazyLock<HashSet<String>> =
     LazyLock::new(|| &list_sequences(MODEL_SOURCE) - &list_sequences(STARTER_SOURCE));
 
-/// Returns a note for the instructor if `solution` is for Lab 2 and resembles the provided Raft.
+/// Returns a note for the instructor if a Lab 2 `solution` resembles the provided Raft.
 pub fn describe_resemblance(solution: &Solution) -> Option<String> {
-    let (_, source) = solution
-        .files
-        .first()
-        .filter(|_| solution.lab == Lab::Two)?;
+    let (_, source) = solution.files.first()?;
     let percent = matching_percent(source);
     (percent >= MIN_SUSPICIOUS_PERCENT).then(|| {
         format!(
@@ -66,6 +62,7 @@ fn list_sequences(source: &str) -> HashSet<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use grade::lab::Lab;
     use handin::inline_modules::read_with_inlined_modules;
     use regex_lite::{Captures, Regex};
     use std::fs;
