@@ -101,14 +101,16 @@ pub fn find_failure(context: &Context<'_>, mutant: &Solution) -> Result<Option<F
     context.shell.set_var("LAB_PICTURE", "0");
     // The reference solution leaks no threads, so a leak counts as catching the mutant.
     context.shell.set_var("LAB_STRICT", "1");
+    let is_2d = mutant.tests.iter().any(|test| test.name.ends_with("_2d"));
+    let hunt = |package: &str| hunt_part(context, package, is_2d || package != "raft");
     if let Some(package) = &mutant.hunt_package {
-        return hunt(context, package);
+        return hunt(package);
     }
     if let Some(failure) = simulate_listed_tests(context, mutant)? {
         return Ok(Some(failure));
     }
     match mutant.tests.iter().rfind(|test| test.is_in_handout()) {
-        Some(test) => hunt(context, &test.package),
+        Some(test) => hunt(&test.package),
         None => Ok(None),
     }
 }
@@ -151,9 +153,13 @@ fn simulate_listed_tests(context: &Context<'_>, mutant: &Solution) -> Result<Opt
 
 /// Hunts until a run fails, without shrinking it.
 pub fn hunt(context: &Context<'_>, package: &str) -> Result<Option<Failure>> {
+    hunt_part(context, package, package != "raft")
+}
+
+fn hunt_part(context: &Context<'_>, package: &str, has_snapshots: bool) -> Result<Option<Failure>> {
     let first_seed = context.settings.first_seed.to_string();
     let mut options = vec!["--shrink", "0", "--first-seed", &first_seed];
-    if package != "raft" {
+    if has_snapshots {
         options.push("--snapshots");
     }
     let seconds = context.settings.seconds_per_mutant;

@@ -12,19 +12,23 @@ const TEST_OPTIONS: [&str; 6] = ["-p", "raft", "-p", "kvraft", "--test", "test_t
 const MIN_HUNT_SECONDS: u64 = 8;
 
 pub fn check(context: &Context<'_>, solution: &Solution) -> Result<()> {
-    assert_tests_pass(context, solution)?;
+    let passed_tests = assert_tests_pass(context, solution)?;
     let needs_hunt = !solution.forbidden_texts.is_empty();
     let default_seconds = needs_hunt.then_some(MIN_HUNT_SECONDS);
     if let Some(seconds) = context.settings.hunt_seconds.or(default_seconds) {
         for package in ["raft", "kvraft"] {
             assert_hunt_passes(context, solution, package, seconds)?;
         }
+        if passed_tests.iter().any(|test| test.ends_with("_2d")) {
+            hunt_with_options(context, solution, "raft", seconds, &["--snapshots"])?;
+        }
     }
     Ok(())
 }
 
-/// Simulates the tests of both labs, except those in the `Skip` header.
-fn assert_tests_pass(context: &Context<'_>, solution: &Solution) -> Result<()> {
+/// Simulates the tests of both labs, except those in the `Skip` header. Returns the names of those
+/// that ran.
+fn assert_tests_pass(context: &Context<'_>, solution: &Solution) -> Result<Vec<String>> {
     compile_tests(context, &TEST_OPTIONS)?;
     let seed_count = context.settings.seed_count.unwrap_or(1);
     let skips = solution.skipped_tests.iter().map(|w| format!("--skip={w}"));
@@ -41,7 +45,10 @@ fn assert_tests_pass(context: &Context<'_>, solution: &Solution) -> Result<()> {
     let failed_count = failures.len();
     println!("  tests: {passed_count} pass, {failed_count} fail (seeds: {seed_count})");
     if output.is_success() {
-        return output.ensure(passed_count > 0, "no test ran");
+        output.ensure(passed_count > 0, "no test ran")?;
+        let passes = events.iter().filter(|e| e["event"] == "ok");
+        let names = passes.filter_map(|e| e["name"].as_str());
+        return Ok(names.map(String::from).collect());
     }
     let mut report = String::new();
     for test in &failures {
@@ -68,12 +75,22 @@ pub fn assert_hunt_passes(
     if package == "kvraft" && solution.supports_snapshots() {
         options.push("--snapshots");
     }
-    let output = run_hunt(context, package, seconds, &options)?;
+    hunt_with_options(context, solution, package, seconds, &options)
+}
+
+fn hunt_with_options(
+    context: &Context<'_>,
+    solution: &Solution,
+    package: &str,
+    seconds: u64,
+    options: &[&str],
+) -> Result<Output> {
+    let output = run_hunt(context, package, seconds, options)?;
     output.ensure(output.is_success(), format!("the {package} hunt failed"))?;
     let summary = output.assert_matches("^hunt: [1-9][0-9]* runs? in ")?;
     for text in &solution.forbidden_texts {
         output.assert_lacks(text)?;
     }
-    println!("  {package}, {summary}");
+    println!("  {}, {summary}", [&[package], options].concat().join(" "));
     Ok(output)
 }
