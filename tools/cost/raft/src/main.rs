@@ -1,5 +1,6 @@
 //! `make cost LAB=2`: measures Raft on its own, with clients that submit numbers as commands.
 
+#[allow(dead_code, reason = "the measurements take no snapshots")]
 #[path = "../../../../raft/tests/servers.rs"]
 mod servers;
 
