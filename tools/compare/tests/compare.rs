@@ -176,7 +176,8 @@ fn bad_input_gets_one_error_that_names_the_fix() {
         (&folder.path().join("none"), "", "cannot open this folder"),
         (folder.path(), "", "is not a Go lab"),
         (&lab2_only, "", "has no kvraft/test_test.go"),
-        (&lab2_only, "--part 2D", "PART=2D: it must be 2, 2A"),
+        (&lab2_only, "--part 2E", "PART=2E: it must be 2, 2A"),
+        (&lab2_only, "--part 2D", "the Go lab has no part 2D"),
         (&lab2_only, "--part 2A --only Basic", "\n  TestReElection2A"),
         (&lab2_only.join("raft"), "--part 2A", "Go is not installed"),
     ] {
