@@ -150,12 +150,11 @@ pub struct GeneratedOptions {
     /// Half 1 is for tuning the diagnoses, and half 2 is for measuring them
     #[arg(value_parser = clap::value_parser!(u8).range(1..=2))]
     pub half: u8,
-    /// The number of mutants to skip
-    #[arg(long, default_value_t = 0)]
-    pub skip: usize,
-    /// The number of mutants to hunt [default: all]
+    /// The numbers of the mutants to hunt [default: all]
+    pub numbers: Vec<usize>,
+    /// Also simulate the lab's tests on each mutant that survives the hunts
     #[arg(long)]
-    pub count: Option<usize>,
+    pub tests: bool,
 }
 
 #[derive(Args)]

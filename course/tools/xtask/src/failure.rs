@@ -2,10 +2,11 @@
 
 use crate::case::Solution;
 use crate::context::Context;
-use crate::lab_tools::{compile_tests, run_hunt, with_simulation};
+use crate::lab_tools::{build_hunt, compile_tests, run_hunt, with_simulation};
 use crate::output::{Output, compile_regex};
 use anyhow::Result;
 use std::fmt;
+use std::path::Path;
 use xshell::cmd;
 
 pub const STRATEGIES: [&str; 3] = ["uniform", "priorities", "pauses"];
@@ -149,15 +150,19 @@ fn simulate_listed_tests(context: &Context<'_>, mutant: &Solution) -> Result<Opt
     Ok(None)
 }
 
-/// Hunts until a run fails, without shrinking it.
-pub fn hunt(context: &Context<'_>, package: &str) -> Result<Option<Failure>> {
+fn hunt(context: &Context<'_>, package: &str) -> Result<Option<Failure>> {
+    hunt_with(context, package, &build_hunt(context, package)?)
+}
+
+/// Runs a package's hunt, which is in `binary`, until a run fails. It does not shrink that run.
+pub fn hunt_with(context: &Context<'_>, package: &str, binary: &Path) -> Result<Option<Failure>> {
     let first_seed = context.settings.first_seed.to_string();
     let mut options = vec!["--shrink", "0", "--first-seed", &first_seed];
     if package != "raft" {
         options.push("--snapshots");
     }
     let seconds = context.settings.seconds_per_mutant;
-    let output = run_hunt(context, package, seconds, &options)?;
+    let output = run_hunt(context, binary, seconds, &options)?;
     if output.is_success() {
         return Ok(None);
     }

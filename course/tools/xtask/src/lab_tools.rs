@@ -71,14 +71,13 @@ pub fn build_hunt(context: &Context<'_>, package: &str) -> Result<PathBuf> {
     Ok(PathBuf::from(path.trim_end()))
 }
 
-/// Runs a package's hunt. The output has exit code 0 if all runs passed, and 1 if one failed.
+/// Runs a hunt that has been built. The output has exit code 0 if all runs passed, and 1 if one failed.
 pub fn run_hunt(
     context: &Context<'_>,
-    package: &str,
+    binary: &Path,
     seconds: u64,
     options: &[&str],
 ) -> Result<Output> {
-    let binary = build_hunt(context, package)?;
     let seconds = seconds.to_string();
     let command = cmd!(context.shell, "{binary} --seconds {seconds} {options...}");
     // The binary is in the real workspace, but the paths in backtraces are relative to the copy.

@@ -2,7 +2,7 @@
 
 use crate::case::Solution;
 use crate::context::Context;
-use crate::lab_tools::{compile_tests, failed_tests, run_hunt, with_simulation};
+use crate::lab_tools::{build_hunt, compile_tests, failed_tests, run_hunt, with_simulation};
 use crate::output::Output;
 use anyhow::Result;
 use xshell::cmd;
@@ -68,7 +68,7 @@ pub fn assert_hunt_passes(
     if package == "kvraft" && solution.supports_snapshots() {
         options.push("--snapshots");
     }
-    let output = run_hunt(context, package, seconds, &options)?;
+    let output = run_hunt(context, &build_hunt(context, package)?, seconds, &options)?;
     output.ensure(output.is_success(), format!("the {package} hunt failed"))?;
     let summary = output.assert_matches("^hunt: [1-9][0-9]* runs? in ")?;
     for text in &solution.forbidden_texts {

@@ -4,18 +4,22 @@
 
 mod claims;
 mod mutations;
+mod switches;
 mod true_state;
 
-use super::Measurements;
 use crate::cli::GeneratedOptions;
 use crate::context::{Context, Repository};
-use crate::failure::{Failure, hunt};
+use crate::failure::{Failure, hunt_with};
+use crate::lab_tools::{build_hunt, compile_tests, failed_tests, with_simulation};
 use crate::output::compile_regex;
 use crate::runner::{self, Outcome};
 use crate::workspace::{disable_own_assertions, enter_copy_of, file_name};
-use anyhow::Result;
+use anyhow::{Result, bail, ensure};
 use claims::{CheckedClaim, check_claims};
 use mutations::{Mutation, SourceFile};
+use std::collections::HashMap;
+use std::path::PathBuf;
+use switches::{SELECTOR_VARIABLE, add_switches};
 use true_state::{TrueStates, expose_true_state};
 use xshell::cmd;
 
@@ -29,9 +33,16 @@ const MUTATED_PATHS: [&str; 3] = [
 /// How many functions a student is expected to look at.
 const MAX_FUNCTIONS_READ: usize = 5;
 
+const PACKAGES: [&str; 2] = ["raft", "kvraft"];
+const TEST_BINARIES: [&str; 4] = ["--test", "test_test", "--test", "extra"];
+
+/// The hunt's binary for each package.
+type Hunts = HashMap<&'static str, PathBuf>;
+
 enum Fate {
-    DidNotCompile,
     Survived,
+    /// The hunts found nothing, but these tests failed.
+    FailedTests(Vec<String>),
     Failed(Judgment),
 }
 
@@ -50,57 +61,99 @@ pub fn run(repository: &Repository, options: &GeneratedOptions) -> Result<Outcom
     }
     let half = mutations::shuffled_half(&files, options.half);
     println!("Half {} has {} mutants.\n", options.half, half.len());
-    println!("| mutant | change | result | function shown | claims checked |");
-    println!("| --- | --- | --- | --- | ---: |");
-
-    let _lock = repository.lock_scratch_folder()?;
-    let mut fates = Measurements {
-        values: Vec::new(),
-        is_complete: true,
+    let numbers = match &options.numbers[..] {
+        [] => (0..half.len()).collect(),
+        numbers => numbers.to_vec(),
     };
-    let count = options.count.unwrap_or(half.len());
-    for (number, mutation) in half.iter().enumerate().skip(options.skip).take(count) {
-        let name = format!("{}-{number}", options.half);
-        match runner::attempt(repository, |context| {
-            measure(context, &files, mutation, &name)
-        })? {
-            Some(fate) => {
-                print_row(&name, mutation, &fate);
-                fates.values.push(fate);
-            }
-            None => {
-                println!("  {name} could not be measured: {mutation}");
-                fates.is_complete = false;
-            }
-        }
+    if let Some(number) = numbers.iter().find(|number| **number >= half.len()) {
+        bail!("there is no mutant {number}. Use 0 to {}.", half.len() - 1);
     }
-    let false_claim_count = print_totals(&fates.values);
-    Ok(fates.outcome(false_claim_count == 0))
+
+    runner::run_task(repository, |context| {
+        let hunts = build_mutants(context, &files, &half)?;
+        println!("| mutant | change | result | function shown | claims checked |");
+        println!("| --- | --- | --- | --- | ---: |");
+        let mut fates = Vec::new();
+        for number in numbers {
+            let mutation = &half[number];
+            let name = format!("{}-{number}", options.half);
+            context.shell.set_var(SELECTOR_VARIABLE, number.to_string());
+            let fate = match find_failure(context, &hunts, mutation.hunt_packages())? {
+                Some(failure) => Fate::Failed(judge(context, &files, mutation, &name, &failure)?),
+                None if options.tests => simulate_tests(context)?,
+                None => Fate::Survived,
+            };
+            print_row(&name, mutation, &fate);
+            fates.push(fate);
+        }
+        ensure!(print_totals(&fates) == 0, "some claims were false");
+        Ok(())
+    })
 }
 
-fn measure(
+/// Changes into a copy of the model answer that has a switch for each mutation, and builds it.
+fn build_mutants(
+    context: &Context<'_>,
+    files: &[SourceFile],
+    mutations: &[Mutation<'_>],
+) -> Result<Hunts> {
+    let shell = &context.shell;
+    enter_copy_of(context, MODEL)?;
+    disable_own_assertions(shell)?;
+    for file in files {
+        shell.write_file(file.path, add_switches(file, mutations))?;
+    }
+    expose_true_state(shell)?;
+    let mut hunts = Hunts::new();
+    for package in PACKAGES {
+        hunts.insert(package, build_hunt(context, package)?);
+    }
+    shell.set_var(SELECTOR_VARIABLE, "none");
+    if let Some(failure) = find_failure(context, &hunts, &PACKAGES)? {
+        return Err(failure.message.error("a run failed without a mutation"));
+    }
+    Ok(hunts)
+}
+
+fn find_failure(
+    context: &Context<'_>,
+    hunts: &Hunts,
+    packages: &[&str],
+) -> Result<Option<Failure>> {
+    for package in packages {
+        if let Some(failure) = hunt_with(context, package, &hunts[package])? {
+            return Ok(Some(failure));
+        }
+    }
+    Ok(None)
+}
+
+/// Simulates each of the lab's tests once.
+fn simulate_tests(context: &Context<'_>) -> Result<Fate> {
+    for package in PACKAGES {
+        let options = [&["-p", package][..], &TEST_BINARIES].concat();
+        compile_tests(context, &options)?;
+        let command = cmd!(context.shell, "cargo test -q {options...} -- --format json");
+        let command = with_simulation(command, context.settings.first_seed, 1);
+        // With this variable, a leaked thread fails a test.
+        let output = context.capture(command.env("LAB_STRICT", "1").env("LAB_PICTURE", "0"))?;
+        if !output.is_success() {
+            let names = failed_tests(&output).into_iter().map(|test| test.name);
+            return Ok(Fate::FailedTests(names.collect()));
+        }
+    }
+    Ok(Fate::Survived)
+}
+
+/// Saves the message of a mutant's failure under `name`, and checks it.
+fn judge(
     context: &Context<'_>,
     files: &[SourceFile],
     mutation: &Mutation<'_>,
     name: &str,
-) -> Result<Fate> {
+    failure: &Failure,
+) -> Result<Judgment> {
     let shell = &context.shell;
-    enter_copy_of(context, MODEL)?;
-    disable_own_assertions(shell)?;
-    shell.write_file(mutation.file.path, mutation.mutated_text())?;
-    expose_true_state(shell)?;
-
-    let package = mutation.hunt_package();
-    let build = shell.current_dir().join("tools/hunt/build");
-    if !context
-        .capture(cmd!(shell, "{build} {package}"))?
-        .is_success()
-    {
-        return Ok(Fate::DidNotCompile);
-    }
-    let Some(failure) = hunt(context, package)? else {
-        return Ok(Fate::Survived);
-    };
     let message = &failure.message.text;
     let saved_path = context.root.join(format!("target/generated/{name}.txt"));
     shell.write_file(saved_path, format!("{mutation}\n{message}"))?;
@@ -114,13 +167,13 @@ fn measure(
         None => String::new(),
     };
     let mut claims = check_claims(message, &TrueStates::from_log(&log)?)?;
-    claims.extend(check_blamed_path(&failure, mutation));
+    claims.extend(check_blamed_path(failure, mutation));
     let shown_functions = find_shown_functions(message, files)?;
-    Ok(Fate::Failed(Judgment {
+    Ok(Judgment {
         diagnosis: failure.diagnosis().map(String::from),
         shows_mutated_function: shown_functions.contains(&(mutation.file.path, mutation.function)),
         claims,
-    }))
+    })
 }
 
 fn check_blamed_path(failure: &Failure, mutation: &Mutation<'_>) -> Option<CheckedClaim> {
@@ -152,7 +205,12 @@ fn find_shown_functions<'a>(
 fn print_row(name: &str, mutation: &Mutation<'_>, fate: &Fate) {
     let change = mutation.to_string().replace('|', r"\|");
     let judgment = match fate {
-        Fate::DidNotCompile => return println!("| {name} | {change} | did not compile | | |"),
+        Fate::FailedTests(tests) => {
+            return println!(
+                "| {name} | {change} | failed only {} | | |",
+                tests.join(", ")
+            );
+        }
         Fate::Survived => return println!("| {name} | {change} | survived | | |"),
         Fate::Failed(judgment) => judgment,
     };
@@ -175,7 +233,7 @@ fn print_totals(fates: &[Fate]) -> usize {
     let mut survivor_count = 0;
     for fate in fates {
         match fate {
-            Fate::DidNotCompile => {}
+            Fate::FailedTests(_) => {}
             Fate::Survived => survivor_count += 1,
             Fate::Failed(judgment) => judgments.push(judgment),
         }

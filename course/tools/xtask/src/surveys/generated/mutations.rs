@@ -64,6 +64,10 @@ impl SourceFile {
         SourceFile { path, lines }
     }
 
+    pub fn lines(&self) -> impl Iterator<Item = &str> {
+        self.lines.iter().map(|line| &*line.text)
+    }
+
     /// Returns the function that has this line. The first line is number 1.
     pub fn function_at(&self, line_number: usize) -> Option<&str> {
         let line = self.lines.get(line_number.checked_sub(1)?)?;
@@ -92,7 +96,8 @@ impl SourceFile {
 
 /// Replaces an operator, fixes the outcome of a condition, or deletes a statement.
 fn mutate_line(code: &str) -> Vec<String> {
-    if code.starts_with("//") || code.starts_with("dprintf!") {
+    // The `||` of a closure is no operator.
+    if code.starts_with("//") || code.starts_with("dprintf!") || code.starts_with("move ||") {
         return Vec::new();
     }
     let mut variants = Vec::new();
@@ -117,25 +122,20 @@ fn mutate_line(code: &str) -> Vec<String> {
 pub struct Mutation<'a> {
     pub file: &'a SourceFile,
     pub function: &'a str,
-    position: usize,
-    new_code: String,
+    /// The position of the line in the file.
+    pub position: usize,
+    pub new_code: String,
 }
 
 impl Mutation<'_> {
-    /// Returns the changed file, in which every line keeps its number.
-    pub fn mutated_text(&self) -> String {
-        let mut lines: Vec<&str> = self.file.lines.iter().map(|line| &*line.text).collect();
-        lines[self.position] = &self.new_code;
-        lines.join("\n") + "\n"
-    }
-
-    /// Returns the package whose hunt runs the function. Only the service takes snapshots.
-    pub fn hunt_package(&self) -> &'static str {
+    /// Returns the packages whose hunts run this code, in the order to try them. Only the
+    /// service takes snapshots.
+    pub fn hunt_packages(&self) -> &'static [&'static str] {
         let is_for_snapshots = self.function.contains("snapshot") || self.function == "compact_log";
         if is_for_snapshots || self.file.path.starts_with("kvraft") {
-            "kvraft"
+            &["kvraft"]
         } else {
-            "raft"
+            &["raft", "kvraft"]
         }
     }
 }

@@ -50,9 +50,9 @@ pub struct State {
 impl State {
     fn parse(line: &str, numbers: &str) -> Result<State> {
         let millis: f64 = line.split_whitespace().next().unwrap_or_default().parse()?;
-        // Every number is followed by a space, unless the line was truncated.
-        let (numbers, _) = numbers.rsplit_once(' ').unwrap_or_default();
-        let numbers = numbers.split(' ').map(str::parse);
+        // The last number of a truncated line may be incomplete.
+        let words = numbers.split_whitespace();
+        let numbers = words.filter(|word| !word.ends_with("...")).map(str::parse);
         let numbers = numbers.collect::<Result<Vec<u64>, _>>()?;
         let Some((&[server, term, role, commit, applied, first, end], runs)) =
             numbers.split_first_chunk()
