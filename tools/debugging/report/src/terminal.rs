@@ -6,6 +6,7 @@ use crate::analysis::inference::Analysis;
 use crate::event_history::EventHistory;
 use crate::explain::client_requests::return_time;
 use record::Invocation;
+use std::collections::HashSet;
 use std::time::Duration;
 
 /// The heading that is printed after a diagnosis if indented lines follow. Without it, they would
@@ -151,10 +152,22 @@ pub fn format_event_history(
     };
     let mut text = format!("\nWhat happened before{omitted}:");
     let numbered_events = || (1_usize..).zip(&history.events);
+    // Each place is shown once, and a diagnosis shows the places of its own events.
+    let note_locations = history
+        .stuck_exchange
+        .iter()
+        .flat_map(|event| &event.source_locations);
+    let mut shown_locations: HashSet<&String> = note_locations.collect();
     for (number, event) in numbered_events() {
-        let time = format_seconds(event.at);
+        let prefix = format!("  {number:2}. {:>9} s  ", format_seconds(event.at));
         text += "\n";
-        text += &wrap_line(&format!("  {number:2}. {time:>9} s  "), &event.description);
+        text += &wrap_line(&prefix, &event.description);
+        let formatted = event.format_source_locations(prefix.len());
+        for (location, lines) in event.source_locations.iter().zip(formatted) {
+            if history.diagnosis.is_none() && shown_locations.insert(location) {
+                text += &format!("\n{lines}");
+            }
+        }
     }
     if history.needs_naming_hints {
         text += "\nSome RPCs could not be read, so fewer bugs can be diagnosed. See \

@@ -156,7 +156,7 @@ fn judge(
     let shell = &context.shell;
     let message = &failure.message.text;
     let saved_path = context.root.join(format!("target/generated/{name}.txt"));
-    shell.write_file(saved_path, format!("{mutation}\n{message}"))?;
+    shell.write_file(&saved_path, format!("{mutation}\n{message}"))?;
 
     // A run whose process was killed has no log.
     let log = match message
@@ -167,6 +167,9 @@ fn judge(
         None => String::new(),
     };
     let mut claims = check_claims(message, &TrueStates::from_log(&log)?)?;
+    if claims.iter().any(|claim| !claim.is_true) {
+        shell.write_file(saved_path.with_extension("log"), &log)?;
+    }
     claims.extend(check_blamed_path(failure, mutation));
     let shown_functions = find_shown_functions(message, files)?;
     Ok(Judgment {

@@ -35,6 +35,8 @@ pub struct Diagnosis {
     /// The help lines, which tell the student what to check. They name only causes that fit the
     /// evidence.
     help: Vec<&'static str>,
+    /// The line in `help` that tells the student to persist, if there is one.
+    persist_help: Option<&'static str>,
     /// The code that has the bug, if the recording shows it.
     pub(crate) layer: Option<Layer>,
     /// How the bug relates to the failure.
@@ -57,6 +59,10 @@ pub(crate) enum Layer {
 }
 
 impl Diagnosis {
+    /// The help for a state that was lost although the handler that changed it did persist.
+    pub const HANDLER_PERSISTED_HELP: &str = "the handler did persist, so check that it does so \
+        after its last change, that the bytes include that change, and that `make` restores it";
+
     /// Creates a diagnosis without evidence.
     pub fn new(summary: String, rule: &'static str) -> Diagnosis {
         Diagnosis {
@@ -66,6 +72,7 @@ impl Diagnosis {
             notes: Vec::new(),
             rule,
             help: Vec::new(),
+            persist_help: None,
             layer: None,
             relevance: Relevance::Unknown,
         }
@@ -113,6 +120,25 @@ impl Diagnosis {
     /// Adds a `help:` line only if `fits_evidence` is true.
     pub(crate) fn help_if(self, fits_evidence: bool, text: &'static str) -> Diagnosis {
         if fits_evidence { self.help(text) } else { self }
+    }
+
+    /// Like [`help_if`](Self::help_if), for advice to persist the state before a crash. It is
+    /// replaced if the handler in the evidence turns out to have done so.
+    pub(crate) fn help_to_persist(mut self, fits_evidence: bool, text: &'static str) -> Diagnosis {
+        if fits_evidence {
+            self.persist_help = Some(text);
+        }
+        self.help_if(fits_evidence, text)
+    }
+
+    /// Replaces the advice to persist, because a handler in the evidence did persist.
+    #[allow(dead_code, reason = "the `judge` crate records no call sites")]
+    pub(crate) fn replace_persist_help(&mut self) {
+        for text in &mut self.help {
+            if Some(*text) == self.persist_help {
+                *text = Diagnosis::HANDLER_PERSISTED_HELP;
+            }
+        }
     }
 
     /// Sets the part of the solution that has the bug, or `None` if that is unknown.

@@ -22,8 +22,10 @@ pub(crate) struct Event {
     pub(crate) is_cause: bool,
     /// The number of the RPC whose handler the event is about, if any.
     pub(crate) handled_rpc: Option<usize>,
-    /// Whether the event is a reply whose receiver is suspect, and not its handler.
+    /// Whether the event is a reply whose receiver is suspect.
     pub(crate) is_about_caller: bool,
+    /// The path of the public function whose result the event reports, if any.
+    pub(crate) called_function: Option<&'static str>,
     /// The places in the student's code, such as "raft/src/raft.rs:412 in request_vote".
     pub(crate) source_locations: Vec<String>,
 }
@@ -148,17 +150,26 @@ impl Event {
             is_cause: false,
             handled_rpc: None,
             is_about_caller: false,
+            called_function: None,
             source_locations: Vec::new(),
         }
     }
 
     /// Creates an event for a server that started or applied a command.
     pub(crate) fn for_command(command: &CommandEvent, description: String) -> Event {
-        Event::new(
-            command.at,
-            Anchor::Focus(Focus::Mark(command.id)),
-            description,
-        )
+        let anchor = Anchor::Focus(Focus::Mark(command.id));
+        Event {
+            called_function: (!command.is_applied()).then_some("raft::raft::Raft::start"),
+            ..Event::new(command.at, anchor, description)
+        }
+    }
+
+    /// Creates an event for a result of `get_state()` on `server`.
+    pub(crate) fn for_state(at: Duration, server: usize, description: String) -> Event {
+        Event {
+            called_function: Some("raft::raft::Raft::get_state"),
+            ..Event::new(at, Anchor::Role(server), description)
+        }
     }
 
     /// Creates an event in which a key/value server encoded or decoded a value. Its description is
@@ -200,6 +211,14 @@ impl Event {
         Event {
             is_about_caller: true,
             ..self.without_handler_location()
+        }
+    }
+
+    /// Makes the diagnosis show both the handler and the call that got this reply.
+    pub(crate) fn with_both_locations(self) -> Event {
+        Event {
+            is_about_caller: true,
+            ..self
         }
     }
 

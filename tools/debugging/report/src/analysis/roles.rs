@@ -1,7 +1,10 @@
 //! Reduces the facts about each server to a list of its term and role changes.
 
+use super::event::{Anchor, Event};
 use super::facts::{Fact, Role};
+use super::raft_rpc::RpcKind;
 use super::recording::Recording;
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 /// The time at which a server was first seen in a new term or role.
@@ -11,11 +14,27 @@ pub(crate) struct RoleChange {
     pub(crate) server: usize,
     pub(crate) term: u64,
     pub(crate) role: Role,
+    /// Whether only `get_state()` says that the server is the leader, and the RPCs do not.
+    pub(crate) is_unconfirmed: bool,
 }
 
 impl RoleChange {
     pub(crate) fn is_leader(&self) -> bool {
         self.role == Role::Leader
+    }
+
+    /// Creates the event for a change to the role of leader.
+    pub(crate) fn election_event(&self) -> Event {
+        let &RoleChange {
+            at, server, term, ..
+        } = self;
+        if self.is_unconfirmed {
+            let claim =
+                format!("get_state() on server {server} said that it was leader in term {term}");
+            return Event::for_state(at, server, claim);
+        }
+        let description = format!("server {server} became leader in term {term}");
+        Event::new(at, Anchor::Role(server), description)
     }
 
     /// Returns a noun phrase such as "a follower in term 3".
@@ -49,10 +68,33 @@ pub(super) fn collect_role_changes(recording: &Recording, facts: &[Fact<'_>]) ->
                 server: fact.server,
                 term: fact.term,
                 role,
+                is_unconfirmed: role == Role::Leader && !is_confirmed_leader(recording, fact),
             });
         }
     }
     changes
+}
+
+/// Whether the RPCs show that the server in `fact` had won its term, or had acted as its leader.
+fn is_confirmed_leader(recording: &Recording, fact: &Fact<'_>) -> bool {
+    let mut voters = BTreeSet::from([fact.server]);
+    for rpc in recording
+        .rpcs
+        .iter()
+        .take_while(|rpc| rpc.sent <= fact.latest)
+    {
+        if rpc.from != fact.server || rpc.term != Some(fact.term) {
+            continue;
+        }
+        if rpc.is_from_leader() {
+            return true;
+        }
+        let has_arrived = rpc.has_reply && rpc.ended <= Some(fact.latest);
+        if rpc.kind == RpcKind::Vote && rpc.is_accepted() && has_arrived {
+            voters.insert(rpc.to);
+        }
+    }
+    2 * voters.len() > recording.servers.count
 }
 
 /// Tracks the most recent term and role of one server.

@@ -1,15 +1,17 @@
-//! Adds to a diagnosis the places in the student's code at which its events happened.
+//! Adds to a failure the places in the student's code at which its events happened.
 
+use super::EventHistory;
 use crate::analysis::diagnosis::Diagnosis;
 use crate::analysis::event::{Anchor, Event};
 use record::{CallSite, Focus};
+use std::time::Duration;
 
 /// The number of callers that are shown for an RPC or a send on the apply channel.
 const MAX_SEND_CALLERS: usize = 1;
 
-/// The number of callers that are shown for a persist. It usually goes through a helper or two,
-/// which say nothing about the reason for it.
-const MAX_PERSIST_CALLERS: usize = 3;
+/// The number of callers that are shown for a persist, a wakeup or a call of labgob. These usually
+/// go through a helper or two, which say nothing about the reason for the call.
+const MAX_HELPER_CALLERS: usize = 3;
 
 /// Formats a call site with at most the given number of callers, if its place is known.
 pub type CallSiteFormatter = fn(&CallSite, usize) -> Option<String>;
@@ -25,7 +27,7 @@ impl Diagnosis {
 }
 
 /// Adds the call that sent the request or applied the entry in `event`. If the event is about a
-/// handler, adds the last call with which that handler persisted the state.
+/// handler, adds each call with which that handler persisted the state.
 pub(super) fn add_call_sites(event: &mut Event, describe: CallSiteFormatter) {
     if let Some(site) = send_call_site(event)
         && let Some(location) = describe(site, MAX_SEND_CALLERS)
@@ -40,32 +42,143 @@ pub(super) fn add_call_sites(event: &mut Event, describe: CallSiteFormatter) {
         let location = format!("the request was sent at {location}");
         event.source_locations.push(location);
     }
-    if let Some(number) = event.handled_rpc
-        && let Some(site) = record::handler_persist_call_site(rpc_id(number))
-        && let Some(location) = describe(site, MAX_PERSIST_CALLERS)
-    {
-        let location = format!("the handler persisted at {location}");
-        event.source_locations.push(location);
+    let persists = event
+        .handled_rpc
+        .map(rpc_id)
+        .map(record::handler_persist_call_sites);
+    for site in persists.unwrap_or_default() {
+        if let Some(location) = describe(site, MAX_HELPER_CALLERS) {
+            let location = format!("the handler persisted at {location}");
+            event.source_locations.push(location);
+        }
+    }
+    match event.anchor {
+        Anchor::Focus(Focus::Mark(id)) if event.source_locations.is_empty() => {
+            if let Some(chain) = record::apply_wakeups(id)
+                && let Some(location) = describe(chain.wakeup.site, MAX_SEND_CALLERS)
+            {
+                let location = format!("this or an earlier entry was sent at {location}");
+                event.source_locations.push(location);
+            }
+        }
+        Anchor::Start(server) => {
+            if let Some(site) = record::first_decode_call_site(server, event.at)
+                && let Some(location) = describe(site, MAX_HELPER_CALLERS)
+            {
+                let location = format!("it began to decode at {location}");
+                event.source_locations.push(location);
+            }
+        }
+        Anchor::Message(_) => {
+            if let Some(site) = record::conversion_call_site(event.at)
+                && let Some(location) = describe(site, MAX_HELPER_CALLERS)
+            {
+                event.source_locations = vec![location];
+            }
+        }
+        _ => {}
     }
 }
 
-/// For each restart that `diagnosis` mentions, adds an event for the last persist before the crash.
-pub(super) fn add_persists_before_crashes(diagnosis: &mut Diagnosis, describe: CallSiteFormatter) {
-    let mut persists = Vec::new();
+/// Adds the events that only the call sites reveal to `diagnosis`, and corrects its help.
+pub(super) fn add_context(diagnosis: &mut Diagnosis, describe: CallSiteFormatter) {
+    let mut context = Vec::new();
+    let mut has_handler_persisted = false;
     for event in diagnosis.events.iter().chain(&diagnosis.context) {
-        if let Anchor::Start(server) = event.anchor
-            && let Some(persist) = record::last_persist_before_restart(server, event.at)
-            && let Some(location) = describe(persist.site, MAX_PERSIST_CALLERS)
-        {
-            let description =
-                format!("server {server} persisted for the last time before its crash");
-            persists.push(Event {
-                source_locations: vec![location],
-                ..Event::new(persist.at, Anchor::Message(server), description)
-            });
+        context.extend(persist_before_restart(event, describe));
+        if event.is_cause {
+            context.extend(applier_wakeup(event, describe));
+        }
+        if let Anchor::Start(server) = event.anchor {
+            let mut earlier = diagnosis.events.iter().filter(|other| other.at < event.at);
+            has_handler_persisted |= earlier.any(|other| has_persisted_in_handler(server, other));
         }
     }
-    diagnosis.context.append(&mut persists);
+    diagnosis.context.append(&mut context);
+    if has_handler_persisted {
+        diagnosis.replace_persist_help();
+    }
+}
+
+/// Whether `event` is a reply of `server` whose handler persisted the state.
+fn has_persisted_in_handler(server: usize, event: &Event) -> bool {
+    matches!(event.anchor, Anchor::Rpc { server: replier, .. } if replier == server)
+        && event
+            .handled_rpc
+            .is_some_and(|number| record::handler_persist_call_site(rpc_id(number)).is_some())
+}
+
+/// Returns events for what `server` last did before a failure that has no diagnosis.
+pub(super) fn last_actions(
+    history: &EventHistory,
+    server: usize,
+    describe: CallSiteFormatter,
+) -> Vec<Event> {
+    let mut events = Vec::new();
+    let last_start = history
+        .events
+        .iter()
+        .rfind(|event| event.anchor == Anchor::Start(server));
+    events.extend(last_start.and_then(|start| persist_before_restart(start, describe)));
+    if history.is_on_suspect_server {
+        if let Some(persist) = record::last_persist(server) {
+            let action = "persisted for the last time";
+            events.extend(call_event(
+                persist.at,
+                server,
+                action,
+                persist.site,
+                describe,
+            ));
+        }
+        if let Some(wakeup) = record::last_wakeup() {
+            let action = "woke the thread that later failed";
+            events.extend(call_event(wakeup.at, server, action, wakeup.site, describe));
+        }
+    }
+    events
+}
+
+/// If `event` is a restart, returns the event for the last persist before the crash.
+fn persist_before_restart(event: &Event, describe: CallSiteFormatter) -> Option<Event> {
+    let Anchor::Start(server) = event.anchor else {
+        return None;
+    };
+    let persist = record::last_persist_before_restart(server, event.at)?;
+    let action = "persisted for the last time before its crash";
+    call_event(persist.at, server, action, persist.site, describe)
+}
+
+/// If a server applied an entry in `event`, returns the event in which it had woken its applier.
+fn applier_wakeup(event: &Event, describe: CallSiteFormatter) -> Option<Event> {
+    let Anchor::Focus(Focus::Mark(id)) = event.anchor else {
+        return None;
+    };
+    let chain = record::apply_wakeups(id)?;
+    // The reader may have been woken by one of the test's threads instead.
+    describe(chain.wakeup.site, 0)?;
+    let wakeup = chain.cause?;
+    let server = record::with_cluster_events(|events| event.server(events))?;
+    let action = "woke a thread that applies entries";
+    call_event(wakeup.at, server, action, wakeup.site, describe)
+}
+
+/// Creates the event in which `server` did `action` at `site`, if that is in the student's code.
+fn call_event(
+    at: Duration,
+    server: usize,
+    action: &str,
+    site: &CallSite,
+    describe: CallSiteFormatter,
+) -> Option<Event> {
+    Some(Event {
+        source_locations: vec![describe(site, MAX_HELPER_CALLERS)?],
+        ..Event::new(
+            at,
+            Anchor::Message(server),
+            format!("server {server} {action}"),
+        )
+    })
 }
 
 /// Returns the call site of an event in which a server or a clerk sent a request, or a server

@@ -262,7 +262,12 @@ pub(super) fn last_received_events(analysis: &Analysis<'_>, server: usize) -> Ve
                 let rpc = raw_rpc(recorded, number)?;
                 let description = describe_received(recorded, rpc, is_reply)?;
                 let description = format!("server {server} received {description}");
-                Some(Event::new(at, Anchor::Message(server), description))
+                let event = Event::new(at, Anchor::Message(server), description);
+                Some(if is_reply {
+                    event
+                } else {
+                    event.in_handler_of(number)
+                })
             })
             .collect()
     })

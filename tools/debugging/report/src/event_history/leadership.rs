@@ -11,6 +11,7 @@ struct OpenLeadership {
     term: u64,
     /// The position of the event that announced it.
     event_position: usize,
+    is_unconfirmed: bool,
 }
 
 /// Returns an event for each time that a server became the leader or stepped down.
@@ -32,6 +33,7 @@ pub(super) fn leadership_events(analysis: &Analysis<'_>) -> Vec<Event> {
         if let Some(OpenLeadership {
             term: old_term,
             event_position,
+            is_unconfirmed,
         }) = leaderships[server]
         {
             let period = events[event_position].at..at;
@@ -46,24 +48,38 @@ pub(super) fn leadership_events(analysis: &Analysis<'_>) -> Vec<Event> {
             leaderships[server] = None;
             // A crash has an event of its own.
             if crash.is_none() && !change.is_leader() {
-                let mut description =
-                    format!("server {server} stepped down as leader of term {old_term}");
-                if term != old_term {
-                    description += &format!(" (now in term {term})");
-                }
-                events.push(Event::new(at, Anchor::Role(server), description).lasting_until(at));
+                events.push(step_down_event(change, old_term, is_unconfirmed).lasting_until(at));
             }
         }
         if change.is_leader() {
             leaderships[server] = Some(OpenLeadership {
                 term,
                 event_position: events.len(),
+                is_unconfirmed: change.is_unconfirmed,
             });
-            let description = format!("server {server} became leader in term {term}");
-            events.push(Event::new(at, Anchor::Role(server), description));
+            events.push(change.election_event());
         }
     }
     events
+}
+
+/// Creates the event for the `change` that ended a server's leadership of `old_term`.
+fn step_down_event(change: &RoleChange, old_term: u64, was_unconfirmed: bool) -> Event {
+    let &RoleChange {
+        at, server, term, ..
+    } = change;
+    // Only `get_state()` can show the end of a leadership within its term.
+    if term == old_term {
+        let claim =
+            format!("get_state() on server {server} said that it was not leader in term {term}");
+        return Event::for_state(at, server, claim);
+    }
+    let description = if was_unconfirmed {
+        format!("server {server} was in term {term}")
+    } else {
+        format!("server {server} stepped down as leader of term {old_term} (now in term {term})")
+    };
+    Event::new(at, Anchor::Role(server), description)
 }
 
 /// Returns the last term in which `server` was the leader, if another server was too.
@@ -76,4 +92,33 @@ fn term_with_two_leaders(changes: &[RoleChange], server: usize) -> Option<u64> {
     elections
         .any(|change| change.term == term && change.server != server)
         .then_some(term)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::analysis::test_fixtures::{MILLISECOND, recording_from_script};
+    use lines::ServerState;
+
+    #[test]
+    fn get_state_alone_does_not_prove_a_change_of_leader() {
+        for (vote, election) in [
+            ("yes", "server 0 became leader in term 1"),
+            (
+                "no",
+                "get_state() on server 0 said that it was leader in term 1",
+            ),
+        ] {
+            let mut recording = recording_from_script(&format!("10 0>1 vote 1 0/0 {vote}"));
+            for (millis, is_leader) in [(20, true), (30, false)] {
+                let at = millis * MILLISECOND;
+                let state = ServerState { term: 1, is_leader };
+                recording.servers.record_state(at, at, 0, state);
+            }
+            let events = leadership_events(&Analysis::new(&recording));
+            let lines: Vec<&str> = events.iter().map(|event| &*event.description).collect();
+            let denial = "get_state() on server 0 said that it was not leader in term 1";
+            assert_eq!(lines, [election, denial]);
+        }
+    }
 }

@@ -49,15 +49,12 @@ impl HandlerRun {
     /// event in which the newest leader was elected.
     pub(crate) fn superseding_election_event(&self, changes: &[RoleChange]) -> Option<Event> {
         let own_term = self.role_at(changes, self.answered)?.term;
-        let &RoleChange {
-            at, server, term, ..
-        } = changes
+        let election = changes
             .iter()
             .filter(|change| change.at <= self.answered)
             .filter(|change| change.is_leader() && change.term > own_term)
             .max_by_key(|change| change.term)?;
-        let description = format!("server {server} became leader in term {term}");
-        Some(Event::new(at, Anchor::Role(server), description))
+        Some(election.election_event())
     }
 }
 
@@ -74,6 +71,7 @@ mod tests {
             server,
             term,
             role,
+            is_unconfirmed: false,
         };
         let changes = [
             change(1, 2, 1, Role::Leader),

@@ -99,7 +99,7 @@ impl BrokenPromise {
             self.loss
         );
         let save = if copy.at > self.promised_at {
-            "persisted a state that breaks this promise"
+            "persisted its state again"
         } else if is_saved_during_handler(copy, self.promised_at) {
             "persisted its state while it handled the request"
         } else {
@@ -139,12 +139,17 @@ pub(super) fn lost_term(copy: &DiskCopy, promise: TermPromise, restored: u64) ->
             "lost term. After a restart, server {} would be in an older term.",
             copy.server
         ),
-        loss: format!("that it reached term {term}"),
-        promise: format!("acted as a voter, follower or leader in term {term}"),
+        loss: format!("term {term}"),
+        promise: format!("accepted or sent a request of term {term}"),
         promised_at,
         behavior: format!("is in term {restored}"),
         rule: "a server persists currentTerm before it replies to an RPC or acts as the leader \
                (Figure 2)",
+    };
+    let persist_help = if is_saved_during_handler(copy, promised_at) {
+        Diagnosis::HANDLER_PERSISTED_HELP
+    } else {
+        "persist in every place that changes currentTerm, and restore it in `make`"
     };
     promise
         .into_finding(copy)
@@ -152,7 +157,7 @@ pub(super) fn lost_term(copy: &DiskCopy, promise: TermPromise, restored: u64) ->
             copy.at > promised_at,
             "adopt the term of a request or reply only if it is greater than currentTerm",
         )
-        .help("persist in every place that changes currentTerm, and restore it in `make`")
+        .help(persist_help)
 }
 
 /// Reports that a server that restarted from `copy` forgot `vote`, and voted for another candidate
@@ -173,14 +178,16 @@ pub(super) fn lost_vote(copy: &DiskCopy, vote: VotePromise) -> AuditFinding {
     };
     let is_own_vote = vote.candidate == copy.server;
     let is_overwritten = copy.at > vote.at;
+    let has_handler_saved = is_saved_during_handler(copy, vote.at);
     promise
         .into_finding(copy)
         .help_if(
             is_own_vote,
             "when you start an election, set votedFor to the server itself and persist it",
         )
+        .help_if(has_handler_saved, Diagnosis::HANDLER_PERSISTED_HELP)
         .help_if(
-            !is_own_vote && !is_overwritten,
+            !is_own_vote && !is_overwritten && !has_handler_saved,
             "in the RequestVote handler, check, set and persist votedFor under one lock",
         )
         .help_if(
@@ -191,7 +198,7 @@ pub(super) fn lost_vote(copy: &DiskCopy, vote: VotePromise) -> AuditFinding {
             is_overwritten,
             "check votedFor and set it without releasing the lock in between",
         )
-        .help("check that `make` restores votedFor")
+        .help_if(!has_handler_saved, "check that `make` restores votedFor")
 }
 
 /// Reports that a server that restarted from `copy` lost `entry`. `last_index` and `last_term`

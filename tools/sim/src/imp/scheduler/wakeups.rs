@@ -5,10 +5,17 @@ use super::simulation::with_simulation;
 use crate::imp::thread::{Thread, unsimulated};
 use crate::imp::{backtraces, progress};
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{MutexGuard, PoisonError};
+use std::sync::{MutexGuard, OnceLock, PoisonError};
 
-/// Whether any thread has asked for these backtraces. Other simulations need only check this flag.
+/// Whether these backtraces or the hook are wanted. Other simulations need only check this flag.
 static IS_COLLECTING_ENABLED: AtomicBool = AtomicBool::new(false);
+
+static WAKEUP_HOOK: OnceLock<fn(usize)> = OnceLock::new();
+
+pub(crate) fn set_hook(hook: fn(usize)) {
+    WAKEUP_HOOK.get_or_init(|| hook);
+    IS_COLLECTING_ENABLED.store(true, Ordering::Relaxed);
+}
 
 /// Starts collecting the backtrace of each thread that wakes `me`, or that `me` wakes.
 pub(crate) fn start_collecting(me: &Thread) {
@@ -43,6 +50,9 @@ fn capture_backtraces(me: &'static Thread, address: usize) {
         return;
     };
     unsimulated(|| {
+        if let Some(hook) = WAKEUP_HOOK.get() {
+            hook(waiter.id);
+        }
         if let Some(collected) = &mut *lock_collected_backtraces(waiter) {
             collected.push(backtraces::current_backtrace(usize::MAX));
         }

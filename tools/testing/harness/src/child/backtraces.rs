@@ -73,13 +73,15 @@ impl fmt::Display for SourceLine {
 /// Closure names are unreliable, because the compiler merges closures that have identical machine
 /// code and keeps only one of their names.
 fn function_display_name(name: &str) -> &str {
-    if name.contains("{closure") {
-        return "";
-    }
-    match name.split_once('<') {
+    let base_name = match name.split_once('<') {
         Some((base_name, _)) if !base_name.is_empty() => base_name,
         _ => name,
+    };
+    // A type argument may be a closure too, so only the ends of the name count.
+    if base_name.contains("{closure") || name.ends_with('}') {
+        return "";
     }
+    base_name
 }
 
 /// Returns the frames of `backtrace` that have a file and line number, innermost first.
@@ -155,8 +157,9 @@ fn format_panic_frames(frames: &[sim::Frame], location: Option<SourceLine>) -> S
         if !text.is_empty() && source_files::is_lab_test_file(&line.file) && !is_test {
             continue;
         }
-        // Every handler is called by labrpc.
-        if !text.is_empty() && line.file.starts_with("labrpc/src/") {
+        // Every handler is called by labrpc, and the hunt's own calls explain nothing either.
+        let is_tool = line.file.starts_with("labrpc/src/") || line.file.starts_with("tools/hunt/");
+        if !text.is_empty() && is_tool {
             continue;
         }
         let label = if text.is_empty() { "at" } else { "called from" };
@@ -183,6 +186,17 @@ fn format_source_lines(lines: &[SourceLine]) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn function_that_takes_a_closure_keeps_its_name() {
+        for (name, expected) in [
+            ("retry<(), client::put::{closure_env#0}>", "retry"),
+            ("{closure#0}<u8>", ""),
+            ("Clerk<T>::put::{{closure}}", ""),
+        ] {
+            assert_eq!(function_display_name(name), expected);
+        }
+    }
 
     #[test]
     fn panic_backtrace_has_every_line_of_the_solution() {

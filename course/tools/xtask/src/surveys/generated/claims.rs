@@ -66,7 +66,6 @@ const STATEMENTS: &[(&str, Predicate)] = &[
         r"@ get_state\(\) on server $s returned term $t",
         was_in_term,
     ),
-    ("server $s forget that it reached term $t", was_in_term),
     ("Server $s went (?:back )?from term $t to term $n", |c| {
         c.went(|state| state.term == c.term, |state| state.term == c.number)
     }),
@@ -75,6 +74,33 @@ const STATEMENTS: &[(&str, Predicate)] = &[
     }),
     ("@ server $s became leader in term $t", was_leader),
     ("Server $s acted as leader in term $t", was_leader),
+    ("@ server $s became leader (?:[^i]|$)", |c| {
+        c.was_ever(|state| state.role == Role::Leader)
+    }),
+    ("@ server $s voted for itself in term $t", was_in_term),
+    (
+        r"@ server $s (?:answered|acknowledged|replied) [^.]*? as the leader of term $t",
+        was_leader,
+    ),
+    (
+        r"@ server $s (?:answered|acknowledged|replied) [^.]*? as a [a-z ]+ in term $t",
+        was_in_term,
+    ),
+    (
+        "@ server $s was the leader, and had committed entry $i",
+        |c| c.was_ever(|state| state.role == Role::Leader && state.commit_index >= c.index),
+    ),
+    (
+        r"that server $s already had.*?\(lastIncludedIndex $i\)",
+        |c| c.was_ever(|state| state.last_index >= c.index),
+    ),
+    (
+        r"@ server $s denied [^.]*?\) note.*? its last term was at most $t",
+        |c| {
+            let state = c.latest_state(c.server);
+            state.is_some_and(|state| state.term_at(state.last_index) <= Some(c.term))
+        },
+    ),
     ("@ server $s stepped down as leader of term $t", |c| {
         let is_leader = |state: &State| state.term == c.term && state.role == Role::Leader;
         c.went(is_leader, |state| !is_leader(state))

@@ -76,7 +76,7 @@ impl State {
         })
     }
 
-    fn term_at(&self, index: u64) -> Option<u64> {
+    pub fn term_at(&self, index: u64) -> Option<u64> {
         let (_, term) = self.runs.iter().find(|(first, _)| *first <= index)?;
         (index <= self.last_index).then_some(*term)
     }

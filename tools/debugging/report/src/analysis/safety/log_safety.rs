@@ -164,7 +164,7 @@ fn diagnose_candidate_log(
     let diagnosis = Diagnosis::new(summary, LAST_LOG_TERM_RULE)
         .with_cause(cause)
         .with_evidence(required_entry_event(candidate, entry))
-        .help_if(restart.is_some(), PERSIST_ENTRIES_HELP)
+        .help_to_persist(restart.is_some(), PERSIST_ENTRIES_HELP)
         .help("check that conflicting entries are replaced, and how you fill in lastLogTerm")
         .with_context(restart);
     Some(diagnosis)
@@ -280,7 +280,7 @@ pub(crate) fn add_possible_causes_of_lost_entry(
         .filter(|snapshot| snapshot.answered > Some(entry.proof.at));
     let late_append = find_late_append(analysis, server, entry, end);
     diagnosis
-        .help_if(restart.is_some(), PERSIST_ENTRIES_HELP)
+        .help_to_persist(restart.is_some(), PERSIST_ENTRIES_HELP)
         .help_if(late_append.is_some(), TRUNCATION_HELP)
         .with_context(late_append)
         .help_if(
@@ -714,7 +714,7 @@ fn check_applied_entry(
     let diagnosis = Diagnosis::new(summary, rule)
         .with_cause(append.reply_event(cause).with_index(index))
         .with_evidence(Event::for_command(apply, evidence).with_index(index))
-        .help_if(restart.is_some(), PERSIST_ENTRIES_HELP)
+        .help_to_persist(restart.is_some(), PERSIST_ENTRIES_HELP)
         .help_if(
             is_running(append),
             "advance commitIndex only after the consistency check has passed",
@@ -777,7 +777,10 @@ fn check_entry_restored_by_restart(
         .with_cause(replacement.reply_event(cause).with_index(index))
         .with_evidence(Event::for_command(apply, evidence).with_index(index))
         .with_context(analysis.restart_event(server, replacement.answered?, at))
-        .help("persist the log when entries are replaced, not only when it grows")
+        .help_to_persist(
+            true,
+            "persist the log when entries are replaced, not only when it grows",
+        )
         .help("check that the handler replaces every conflicting entry");
     Some(diagnosis)
 }

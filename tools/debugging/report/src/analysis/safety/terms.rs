@@ -2,7 +2,7 @@
 
 use super::relevance::{LeadersByTerm, Relevance};
 use crate::analysis::diagnosis::Diagnosis;
-use crate::analysis::event::{Anchor, Event};
+use crate::analysis::event::Event;
 use crate::analysis::facts::{Fact, Role};
 use crate::analysis::inference::Analysis;
 use crate::analysis::raft_rpc::{RaftRpc, RpcKind};
@@ -22,7 +22,7 @@ impl Fact<'_> {
         match self.source {
             Some(rpc) if rpc.to == self.server => rpc.reply_event(description),
             Some(rpc) => rpc.request_event(description),
-            None => Event::new(self.latest, Anchor::Role(self.server), description),
+            None => Event::for_state(self.latest, self.server, description),
         }
     }
 }
@@ -99,7 +99,10 @@ fn diagnose_term_regression(
             .with_context(analysis.restart_event(server, newer.earliest, older.latest))
             .with_cause(cause)
             .with_evidence(evidence)
-            .help("persist whenever currentTerm changes, and restore it at startup");
+            .help_to_persist(
+                true,
+                "persist whenever currentTerm changes, and restore it at startup",
+            );
     }
     let summary = format!("stale term. Server {server} accepted {request} from an older term.");
     let stale_snapshot = analysis.rpcs.iter().rfind(|other| {
@@ -296,7 +299,7 @@ fn diagnose_double_vote(
         .with_cause(cause)
         .with_evidence(evidence)
         .with_context(restart)
-        .help_if(
+        .help_to_persist(
             has_restarted,
             "persist currentTerm and votedFor before you reply or request votes, and restore them \
              at startup",

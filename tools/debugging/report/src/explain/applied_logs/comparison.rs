@@ -16,6 +16,19 @@ pub(crate) struct OutOfOrderApply<'a> {
     pub(crate) command: &'a ServiceEvent,
     /// The log index of `command`.
     pub(crate) index: u64,
+    /// Whether the command was also sent at another index, which the server may have applied.
+    has_copies: bool,
+}
+
+impl OutOfOrderApply<'_> {
+    /// Names what the server applied, as in "entry 7".
+    pub(crate) fn entry_name(&self) -> String {
+        if self.has_copies {
+            format!("the command of entry {}", self.index)
+        } else {
+            format!("entry {}", self.index)
+        }
+    }
 }
 
 /// What a server had last done before an [`OutOfOrderApply`].
@@ -245,6 +258,7 @@ impl<'a, 's> ApplyOrderCheck<'a, 's> {
             last_applied,
             command: self.steps[step].command,
             index,
+            has_copies: self.sent.indexes_of(self.digest(step)).len() > 1,
         })
     }
 

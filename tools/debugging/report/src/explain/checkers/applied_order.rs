@@ -23,6 +23,11 @@ fn apply_event(command: &ServiceEvent, index: u64) -> Event {
     Event::for_service(command, &format!("applied entry {index}")).with_index(index)
 }
 
+fn jump_event(jump: OutOfOrderApply<'_>) -> Event {
+    let action = format!("applied {}", jump.entry_name());
+    Event::for_service(jump.command, &action).with_index(jump.index)
+}
+
 /// Finds two key/value servers that applied different commands at the same index.
 pub(super) fn find_diverging_logs(analysis: &ServiceAnalysis<'_, '_>) -> Option<Diagnosis> {
     let Divergence {
@@ -145,7 +150,7 @@ fn diagnose_skip_at_start(
     analysis: &ServiceAnalysis<'_, '_>,
     jump: OutOfOrderApply<'_>,
 ) -> Diagnosis {
-    let OutOfOrderApply { command, index, .. } = jump;
+    let command = jump.command;
     let server = command.server;
     let has_snapshots = has_snapshot_by(analysis, command.at);
     let restart = analysis.restart_event(server, Duration::ZERO, command.at);
@@ -154,9 +159,10 @@ fn diagnose_skip_at_start(
     } else {
         ""
     };
-    let summary = format!("skipped entries. Server {server} began with entry {index}{occasion}.");
+    let entry = jump.entry_name();
+    let summary = format!("skipped entries. Server {server} began with {entry}{occasion}.");
     let diagnosis = Diagnosis::new(summary, APPLY_IN_ORDER_RULE)
-        .with_cause(apply_event(command, index))
+        .with_cause(jump_event(jump))
         .help_if(has_snapshots && restart.is_some(), ATOMIC_SAVE_HELP)
         .help_if(
             has_snapshots,
@@ -205,11 +211,11 @@ fn diagnose_out_of_order_apply(
     // The service may have ignored a snapshot that Raft delivered in the right place.
     let is_service_suspect = !is_repeat && snapshot.is_some();
     let summary = format!(
-        "out-of-order apply. Server {server} applied entry {index} right after entry \
-         {last_applied}."
+        "out-of-order apply. Server {server} applied {} right after entry {last_applied}.",
+        jump.entry_name()
     );
     Diagnosis::new(summary, APPLY_IN_ORDER_RULE)
-        .with_cause(apply_event(command, index))
+        .with_cause(jump_event(jump))
         .with_evidence(apply_event(previous, last_applied))
         .with_context(snapshot.map(|rpc| rpc.snapshot_event()))
         .help_if(
@@ -276,7 +282,7 @@ fn diagnose_skip_after_snapshot(
     Diagnosis::new(summary, SNAPSHOT_COVERAGE_RULE)
         .with_cause(Event::for_service(taken, &snapshot).with_index(last_applied))
         .with_evidence(Event::for_service(restored, "restored that snapshot"))
-        .with_evidence(apply_event(command, index))
+        .with_evidence(jump_event(jump))
         .help(
             "give Raft the index of the last entry that the service has applied, and read it under \
              the same lock as the state",

@@ -411,7 +411,7 @@ pub(super) fn find_stuck_follower(analysis: &Analysis<'_>) -> Option<Diagnosis> 
         let other_vote = find_vote_for_rival(analysis, last);
         let diagnosis = Diagnosis::new(summary, rule)
             .with_cause(last.rejection_event()?)
-            .with_evidence(rejections[0].rejection_event()?)
+            .with_evidence(rejections[0].rejection_event()?.with_both_locations())
             .with_context(snapshot.map(|rpc| rpc.snapshot_event()))
             .note(format!(
                 "it rejected {} requests in a row; the RPCs do not show which side is wrong",

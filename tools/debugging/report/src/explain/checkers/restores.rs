@@ -16,12 +16,14 @@ const RESTORE_RULE: &str =
 
 /// Finds a service that skipped the entries in an acknowledged snapshot without restoring it.
 pub(super) fn find_skipped_snapshot(analysis: &ServiceAnalysis<'_, '_>) -> Option<Diagnosis> {
+    let jump = analysis.applied_logs().first_out_of_order_apply?;
     let OutOfOrderApply {
         origin,
         last_applied,
         command,
         index,
-    } = analysis.applied_logs().first_out_of_order_apply?;
+        ..
+    } = jump;
     let server = command.server;
     let started = analysis.incarnation_start_time(server, command.at)?;
     let snapshot = acknowledged_snapshots(analysis, server, started).rfind(|rpc| {
@@ -39,7 +41,7 @@ pub(super) fn find_skipped_snapshot(analysis: &ServiceAnalysis<'_, '_>) -> Optio
         Origin::Start => "with an empty state".to_string(),
         _ => format!("to its state after entry {last_applied}"),
     };
-    let action = format!("applied entry {index} {state}");
+    let action = format!("applied {} {state}", jump.entry_name());
     let diagnosis = diagnose_unrestored_snapshot(snapshot)
         .with_evidence(Event::for_service(command, &action).with_index(index));
     Some(diagnosis)

@@ -45,7 +45,7 @@ fn diagnose_decreasing_term(
             "get_state() on server {server} returned term {}",
             state.term
         );
-        Event::new(state.at, Anchor::Role(server), description)
+        Event::for_state(state.at, server, description)
     };
     let is_in_between =
         |time: Option<Duration>| time.is_some_and(|time| (before.asked..=after.at).contains(&time));
