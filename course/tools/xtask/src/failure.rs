@@ -2,10 +2,11 @@
 
 use crate::case::Solution;
 use crate::context::Context;
-use crate::lab_tools::{compile_tests, run_hunt, with_simulation};
+use crate::lab_tools::{build_hunt, compile_tests, run_hunt, with_simulation};
 use crate::output::{Output, compile_regex};
 use anyhow::Result;
 use std::fmt;
+use std::path::Path;
 use xshell::cmd;
 
 pub const STRATEGIES: [&str; 3] = ["uniform", "priorities", "pauses"];
@@ -102,7 +103,10 @@ pub fn find_failure(context: &Context<'_>, mutant: &Solution) -> Result<Option<F
     // The reference solution leaks no threads, so a leak counts as catching the mutant.
     context.shell.set_var("LAB_STRICT", "1");
     let is_2d = mutant.tests.iter().any(|test| test.name.ends_with("_2d"));
-    let hunt = |package: &str| hunt_part(context, package, is_2d || package != "raft");
+    let hunt = |package: &str| {
+        let binary = build_hunt(context, package)?;
+        hunt_with(context, &binary, is_2d || package != "raft")
+    };
     if let Some(package) = &mutant.hunt_package {
         return hunt(package);
     }
@@ -151,19 +155,19 @@ fn simulate_listed_tests(context: &Context<'_>, mutant: &Solution) -> Result<Opt
     Ok(None)
 }
 
-/// Hunts until a run fails, without shrinking it.
-pub fn hunt(context: &Context<'_>, package: &str) -> Result<Option<Failure>> {
-    hunt_part(context, package, package != "raft")
-}
-
-fn hunt_part(context: &Context<'_>, package: &str, has_snapshots: bool) -> Result<Option<Failure>> {
+/// Runs the hunt in `binary` until a run fails. It does not shrink that run.
+pub fn hunt_with(
+    context: &Context<'_>,
+    binary: &Path,
+    has_snapshots: bool,
+) -> Result<Option<Failure>> {
     let first_seed = context.settings.first_seed.to_string();
     let mut options = vec!["--shrink", "0", "--first-seed", &first_seed];
     if has_snapshots {
         options.push("--snapshots");
     }
     let seconds = context.settings.seconds_per_mutant;
-    let output = run_hunt(context, package, seconds, &options)?;
+    let output = run_hunt(context, binary, seconds, &options)?;
     if output.is_success() {
         return Ok(None);
     }
