@@ -12,6 +12,15 @@ use xshell::{Cmd, cmd};
 
 const ARM_TARGET: &str = "aarch64-unknown-linux-gnu";
 
+/// The emulator runs inside the process that it emulates. It adds a thread, so the process counts
+/// one too many and refuses to fork. Its own memory also counts toward `ulimit -v`.
+const TESTS_THAT_CANNOT_BE_EMULATED: [&str; 4] = [
+    "a_simulation_has_few_kernel_threads",
+    "run_in_a_fork_matches_the_run_in_a_new_process",
+    "a_brief_failure_has_the_same_first_line_but_no_backtrace_or_diagnosis",
+    "running_out_of_memory_for_stacks_fails_the_test",
+];
+
 pub fn check_macos(context: &Context<'_>) -> Result<()> {
     lint_for_target(context, "aarch64-apple-darwin", &handout_packages(context)?)
 }
@@ -108,9 +117,9 @@ fn install_rust(context: &Context<'_>, version: &str) -> Result<PathBuf> {
 pub fn check_arm_simulator(context: &Context<'_>) -> Result<()> {
     prepare_emulator(context)?;
     context.run(test_on_arm(context, "sim"))?;
-    // The emulator adds a thread of its own, which breaks the test that counts kernel threads.
-    let skip = "--skip=a_simulation_has_few_kernel_threads";
-    context.run(test_on_arm(context, "harness").args(["--test", "simulation", "--", skip]))?;
+    let skips = TESTS_THAT_CANNOT_BE_EMULATED.map(|test| format!("--skip={test}"));
+    let command = test_on_arm(context, "harness").args(["--test", "simulation", "--"]);
+    context.run(command.args(skips))?;
     Ok(())
 }
 
