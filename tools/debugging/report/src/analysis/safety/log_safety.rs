@@ -428,8 +428,7 @@ fn check_prev_entry(
         return None;
     }
     let summary = format!(
-        "skipped consistency check. Server {to} accepted entries that do not \
-                           fit its log."
+        "wrong acceptance. Server {to} accepted entries after one that no leader had sent it."
     );
     let cause = format!(
         "server {to} accepted AppendEntries from leader {from} (prevLogIndex \
@@ -443,6 +442,10 @@ fn check_prev_entry(
         .help(
             "reply false if the log has no entry at prevLogIndex, or if that entry's term \
                differs",
+        )
+        .help_if(
+            rpc.receiver_incarnation > Some(0),
+            "the server had restarted, so also check that it restores each entry at its own index",
         );
     Some(diagnosis)
 }

@@ -409,16 +409,17 @@ impl<'a> LeaderProgress<'a> {
             return None;
         }
         let leader = rpc.from;
-        let summary = format!(
-            "missing commit. Leader {leader} did not commit an entry that a \
-                               majority had."
-        );
-        let rule = "a leader commits an entry from its term once a majority has it (Figure 2, \
-                    Leaders)";
         let cause = format!(
             "leader {leader} sent server {} leaderCommit {}",
             first.to, first.commit?
         );
+        if let Some(diagnosis) = check_commit_index_was_sent(analysis, first) {
+            return Some(diagnosis.with_cause(first.request_event(cause)));
+        }
+        let summary =
+            format!("missing commit. Leader {leader} did not commit an entry that a majority had.");
+        let rule = "a leader commits an entry from its term once a majority has it (Figure 2, \
+                    Leaders)";
         let replicas = format!(
             "counting the leader, {} of the {} servers had entry {index} over a second earlier",
             followers_needed + 1,
@@ -433,6 +434,30 @@ impl<'a> LeaderProgress<'a> {
             );
         Some(diagnosis)
     }
+}
+
+/// Returns a diagnosis without a cause if the sender of `rpc` had applied an entry beyond the commit
+/// index in it. That proves that the sender had committed the entry.
+fn check_commit_index_was_sent(analysis: &Analysis<'_>, rpc: &RaftRpc) -> Option<Diagnosis> {
+    let leader = rpc.from;
+    let sent_index = rpc.commit?;
+    let start_time = analysis
+        .incarnations
+        .start_time(leader, rpc.sender_incarnation?);
+    let apply = analysis.servers.marks.iter().find(|event| {
+        event.is_applied()
+            && event.server == leader
+            && event.index > sent_index
+            && (start_time..rpc.sent).contains(&event.at)
+    })?;
+    let summary =
+        format!("outdated leaderCommit. Leader {leader} did not send its current commit index.");
+    let rule = "leaderCommit is the leader's commitIndex (Figure 2, AppendEntries RPC)";
+    let evidence = format!("server {leader} applied entry {}", apply.index);
+    let diagnosis = Diagnosis::new(summary, rule)
+        .with_evidence(Event::for_command(apply, evidence))
+        .help("set leaderCommit to commitIndex in every AppendEntries, even a heartbeat");
+    Some(diagnosis)
 }
 
 /// Finds a server that has a command and knows that it is committed, but never applies it.
