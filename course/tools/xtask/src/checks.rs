@@ -68,6 +68,11 @@ pub const FUNCTION_CHECKS: &[FunctionCheck] = &[
         autolab::check_gradescope,
         "Gradescope's scripts install the grader and grade each kind of upload.",
     ),
+    slow(
+        "autolab/gradescope-2d",
+        autolab::check_gradescope_2d,
+        "Gradescope's scripts grade part 2D, and give no points for skipped tests.",
+    ),
     quick(
         "hunt/replays",
         hunt::check_replays,

@@ -188,10 +188,7 @@ pub fn check_gradescope(context: &Context<'_>) -> Result<()> {
     let shell = &context.shell;
     use_mock_docker(context)?;
     context.run(cmd!(shell, "make handin"))?;
-    let time = context.settings.grading_time.as_ref();
-    let variable = time.map(|time| format!("GRADESCOPE=--time {time}"));
-    context.run(cmd!(shell, "make gradescope {variable...}"))?;
-    build_gradescope_image(context)?;
+    build_gradescope_image(context, "")?;
 
     let submission = shell.create_dir(context.scratch.join("submission"))?;
     let expect = |options: &str, points: f64, text: &str| {
@@ -226,13 +223,34 @@ pub fn check_gradescope(context: &Context<'_>) -> Result<()> {
     expect("", 0.0, "The submission is missing server.rs.")
 }
 
-/// Builds the image `gradescope`. Like Gradescope, it unpacks the zip in `source`, copies
-/// `run_autograder` next to that folder, and runs `setup.sh` once.
-fn build_gradescope_image(context: &Context<'_>) -> Result<()> {
+/// Grades part 2D, with and without the line that turns on its tests.
+pub fn check_gradescope_2d(context: &Context<'_>) -> Result<()> {
     let shell = &context.shell;
+    use_mock_docker(context)?;
+    context.run(cmd!(shell, "make handin LAB=2D"))?;
+    build_gradescope_image(context, "2D")?;
+
+    let submission = shell.create_dir(context.scratch.join("submission"))?;
+    context.run(cmd!(shell, "tar -xf lab2d-handin.tar -C {submission}"))?;
+    assert_gradescope_result(context, &submission, "", 35.0, "35 of 35 points")?;
+
+    let raft = submission.join("raft.rs");
+    let source = shell.read_file(&raft)?;
+    shell.write_file(&raft, source.replace("crate::enable_2d_tests!();", ""))?;
+    assert_gradescope_result(context, &submission, "", 0.0, "to opt in")
+}
+
+/// Builds the image `gradescope` for a part. Like Gradescope, it unpacks the zip in `source`, copies
+/// `run_autograder` next to that folder, and runs `setup.sh` once. An empty part means the default.
+fn build_gradescope_image(context: &Context<'_>, part: &str) -> Result<()> {
+    let shell = &context.shell;
+    let time = context.settings.grading_time.as_ref();
+    let variable = time.map(|time| format!("GRADESCOPE=--time {time}"));
+    context.run(cmd!(shell, "make gradescope LAB={part} {variable...}"))?;
+    let name = query_lab(context, "name", part)?;
     let folder = context.scratch.join("gradescope-image");
     let source = shell.create_dir(folder.join("source"))?;
-    context.run(cmd!(shell, "bsdtar -xf lab3-gradescope.zip -C {source}"))?;
+    context.run(cmd!(shell, "bsdtar -xf {name}-gradescope.zip -C {source}"))?;
     let mut dockerfile = "FROM debian:bookworm-slim\n".to_string();
     if let Some(image) = &context.settings.cache_image {
         dockerfile += &format!("COPY --from={image} /opt/lab3/cache /opt/lab3/cache/\n");
