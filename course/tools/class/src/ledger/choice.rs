@@ -116,6 +116,13 @@ impl UploadChooser<'_> {
         find_original(attempts, index, self.policy, self.lab)
     }
 
+    /// Returns whether the late policy accepts both the attempt at `index` and the upload that it
+    /// repeats, if any.
+    fn is_accepted(&self, attempts: &[Attempt], index: usize) -> bool {
+        let original = self.find_original(attempts, index);
+        !self.is_too_late(&attempts[index]) && !self.is_too_late(&attempts[original])
+    }
+
     /// Checks the instructor's choice of the attempt at `index`, and returns a question if the
     /// choice needs to be confirmed.
     ///
@@ -127,25 +134,25 @@ impl UploadChooser<'_> {
             return Ok(());
         };
         let line = describe_correction_line(verdict.line);
-        let is_rival = |other: &&Attempt| {
+        let mut rivals = indexes_where(attempts, |other| {
             let is_available =
                 other.is_undecided() || other.decision == Decision::OtherAccountAssigned;
-            other.upload_id != chosen.upload_id && is_available && !self.is_too_late(other)
-        };
+            other.upload_id != chosen.upload_id && is_available
+        });
+        rivals.retain(|&rival| self.is_accepted(attempts, rival));
         let is_new = |other: &&Attempt| {
             let is_assigned_later = other.assigned_on_line > Some(verdict.line)
                 && other.submission.account != chosen.submission.account;
             is_assigned_later
                 || is_new_since(attempts, other, verdict.file.written_after_run, self.lab)
         };
-        let mut rivals = attempts.iter().filter(is_rival);
-        if let Some(new) = rivals.clone().find(is_new) {
+        if let Some(new) = rivals.iter().map(|&rival| &attempts[rival]).find(is_new) {
             let problem = format!("{line} chose {}, but {} is new", chosen.file, new.file);
             return Err(Question::about_whether_to_grade(problem, &new.file));
         }
         self.check_is_available(attempts, index)?;
         check_author_is_known(chosen)?;
-        if self.is_too_late(chosen) && rivals.next().is_some() {
+        if self.is_too_late(chosen) && !rivals.is_empty() {
             let lateness = chosen.late_finding.lateness;
             let problem = format!("{line} chose {}, which is {lateness}", chosen.file);
             let question = Question::about_file(problem, &chosen.file, "no", "counts");
@@ -159,10 +166,7 @@ impl UploadChooser<'_> {
         let open = indexes_where(attempts, Attempt::is_undecided);
         self.check_ownership(attempts, &open)?;
         let mut accepted = open.clone();
-        accepted.retain(|&index| {
-            !self.is_too_late(&attempts[index])
-                && !self.is_too_late(&attempts[self.find_original(attempts, index)])
-        });
+        accepted.retain(|&index| self.is_accepted(attempts, index));
         self.check_uploads_of_other_accounts(attempts, accepted.is_empty())?;
         if accepted.is_empty() {
             return self.choose_for_feedback(attempts, &open);

@@ -64,6 +64,24 @@ fn an_upload_that_canvas_replaced_with_a_write_up_or_a_copy_still_counts() {
 }
 
 #[test]
+fn a_copy_of_an_upload_that_was_too_late_does_not_reopen_a_choice() {
+    let chosen = "bellanna_1_100_raft.rs";
+    let too_late = "bellanna_LATE_1_101_raft-1.rs";
+    let class = TestClass::new(TWO_STUDENT_ROSTER);
+    class.submit(chosen, 7);
+    let class = class.after_listing(&LATE_RULE_ARGS);
+    class.append_correction(&[("file", chosen), ("counts", "yes")]);
+    class.run(&[]).unwrap();
+    class.submit(too_late, 9);
+    class.append_correction(&[("file", too_late), ("days late", "5")]);
+    class.run(&[]).unwrap();
+
+    class.submit("bellanna_LATE_1_102_raft-2.rs", 9);
+    class.run(&[]).unwrap();
+    assert_eq!(class.points(), ["7", ""]);
+}
+
+#[test]
 fn a_late_write_up_in_moodle_does_not_make_the_code_late() {
     let folder = "Ben Cole_2_assignsubmission_file";
     for was_listed_before in [true, false] {
