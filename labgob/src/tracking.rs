@@ -126,6 +126,9 @@ struct Table {
     values: HashMap<u64, KnownValue, BuildHasherDefault<KeyHasher>>,
     /// A program has few distinct layouts, so each is stored once and never freed.
     layouts: HashMap<u64, &'static Layout, BuildHasherDefault<KeyHasher>>,
+    /// The value that was recorded last. It ends a stream, but that is not counted yet, because the
+    /// next value usually continues the stream.
+    latest_key: Option<u64>,
     entry_count: usize,
 }
 
@@ -143,34 +146,50 @@ impl Table {
             layout: layout.or_insert_with(|| Box::leak(Box::new(writer.layout.clone()))),
             fingerprint: writer.fingerprint,
         };
-        self.add_writer(key, writer).stream_ends += 1;
-        if let Some(previous_key) = previous_key {
-            self.add_writer(mix(previous_key, key), writer);
-            if let Some(previous) = self.values.get_mut(&previous_key) {
-                previous.stream_ends = previous.stream_ends.saturating_sub(1);
-            }
+        // A pair is always added together with its second value.
+        let is_known = previous_key.is_some_and(|first| !self.add_writer(mix(first, key), writer));
+        if !is_known {
+            self.add_writer(key, writer);
+        }
+        self.move_stream_end(previous_key, key);
+    }
+
+    /// Notes that the stream which ended with `previous_key`, or a new one, now ends with `key`.
+    fn move_stream_end(&mut self, previous_key: Option<u64>, key: u64) {
+        let latest_key = self.latest_key.replace(key);
+        if latest_key == previous_key {
+            return;
+        }
+        if let Some(latest) = latest_key.and_then(|key| self.values.get_mut(&key)) {
+            latest.stream_ends += 1;
+        }
+        if let Some(previous) = previous_key.and_then(|key| self.values.get_mut(&key)) {
+            previous.stream_ends = previous.stream_ends.saturating_sub(1);
         }
     }
 
-    fn add_writer(&mut self, key: u64, writer: Writer<'static>) -> &mut KnownValue {
+    /// Returns whether the writer was added. It is not if it is known, or if the list is full.
+    fn add_writer(&mut self, key: u64, writer: Writer<'static>) -> bool {
         let value = self.values.entry(key).or_default();
         let identity = |writer: &Writer<'_>| -> (*const Layout, Fingerprint) {
             (writer.layout, writer.fingerprint)
         };
         let mut known = value.writers.iter().map(identity);
-        if value.writers.len() <= MAX_WRITERS && !known.any(|known| known == identity(&writer)) {
-            value.writers.reserve_exact(1);
-            value.writers.push(writer);
-            self.entry_count += 1;
+        if value.writers.len() > MAX_WRITERS || known.any(|known| known == identity(&writer)) {
+            return false;
         }
-        value
+        value.writers.reserve_exact(1);
+        value.writers.push(writer);
+        self.entry_count += 1;
+        true
     }
 
     fn writers(&self, previous_key: Option<u64>, key: u64) -> &[Writer<'static>] {
         let in_same_stream = previous_key.and_then(|previous_key| {
             let previous = self.values.get(&previous_key)?;
             let pair = self.values.get(&mix(previous_key, key))?;
-            (previous.stream_ends == 0).then_some(pair)
+            let ends_a_stream = previous.stream_ends > 0 || self.latest_key == Some(previous_key);
+            (!ends_a_stream).then_some(pair)
         });
         let value = in_same_stream.or_else(|| self.values.get(&key));
         value.map_or(&[], |value| &value.writers)
@@ -180,13 +199,19 @@ impl Table {
 fn payload_key(payload: &[u8]) -> u64 {
     let (head, rest) = payload.split_at(payload.len().min(SAMPLED_BYTES));
     let tail = &rest[rest.len().saturating_sub(SAMPLED_BYTES)..];
-    let mut key = mix(1, payload.len() as u64);
-    for chunk in head.chunks(8).chain(tail.chunks(8)) {
-        let mut word = [0; 8];
-        word[..chunk.len()].copy_from_slice(chunk);
-        key = mix(key, u64::from_le_bytes(word));
+    let key = mix(1, payload.len() as u64);
+    mix_bytes(mix_bytes(key, head), tail)
+}
+
+fn mix_bytes(mut key: u64, mut bytes: &[u8]) -> u64 {
+    while let Some((word, rest)) = bytes.split_first_chunk() {
+        key = mix(key, u64::from_le_bytes(*word));
+        bytes = rest;
     }
-    key
+    let last_word = bytes
+        .iter()
+        .fold(0, |word, byte| word << 8 | u64::from(*byte));
+    mix(key, last_word)
 }
 
 fn layout_key(layout: &Layout) -> u64 {
