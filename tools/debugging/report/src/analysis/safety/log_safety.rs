@@ -540,7 +540,7 @@ fn diagnose_future_term(rpc: &RaftRpc, entry_term: u64) -> Option<Diagnosis> {
     let server = rpc.from;
     let request = rpc.kind.name();
     let summary = format!(
-        "impossible entry. Server {server} sent {request} with too new a term for an entry."
+        "impossible entry. Server {server} sent {request} with two terms that contradict each other."
     );
     let rule = "an entry has the term in which a leader received it (section 5.3)";
     let cause = format!(
@@ -551,6 +551,10 @@ fn diagnose_future_term(rpc: &RaftRpc, entry_term: u64) -> Option<Diagnosis> {
         .with_cause(rpc.request_event(cause))
         .help_if(
             rpc.kind == RpcKind::Vote,
+            "increment currentTerm before an election, and send it as the request's term",
+        )
+        .help_if(
+            rpc.kind == RpcKind::Vote && entry_term > 0,
             "lastLogTerm is the term of the last entry, not currentTerm",
         )
         .help_if(rpc.is_from_leader(), STOP_IN_NEW_TERM_HELP)

@@ -330,7 +330,7 @@ pub(super) fn find_leader_without_majority(analysis: &Analysis<'_>) -> Option<Di
     let leader = first_leader_facts(analysis)
         .filter(is_unelected)
         .min_by_key(|leader| leaders.election_relevance(leader.term))?;
-    let diagnosis = diagnose_snapshot_with_wrong_term(analysis, leader)
+    let diagnosis = diagnose_request_with_wrong_term(analysis, leader)
         .unwrap_or_else(|| diagnose_unelected_leader(analysis, leader));
     Some(diagnosis.with_relevance(leaders.election_relevance(leader.term)))
 }
@@ -394,33 +394,42 @@ fn diagnose_unelected_leader(analysis: &Analysis<'_>, leader: &Fact<'_>) -> Diag
         )
 }
 
-/// Returns a diagnosis if a server only seems to have led a term because it sent InstallSnapshot
-/// with the wrong term. That is the case if the request's term equals its `lastIncludedTerm`, and
-/// the server had already led a later term.
-fn diagnose_snapshot_with_wrong_term(
+/// Returns a diagnosis if a server only seems to have led a term because it put the wrong term in a
+/// request. That is the case if the server had already sent a request with a later term, and if it
+/// never campaigned in this term or took this term from its snapshot.
+fn diagnose_request_with_wrong_term(
     analysis: &Analysis<'_>,
     claim: &Fact<'_>,
 ) -> Option<Diagnosis> {
     let &Fact { server, term, .. } = claim;
     let request = claim.source?;
-    if request.kind != RpcKind::Snapshot || request.index_term != Some(term) {
+    let has_snapshot_term = request.kind == RpcKind::Snapshot && request.index_term == Some(term);
+    if !has_snapshot_term && vote_requests(analysis, claim).next().is_some() {
         return None;
     }
-    let earlier_append = analysis.complete_raft_rpcs()?.iter().rfind(|rpc| {
-        rpc.kind == RpcKind::Append && rpc.from == server && rpc.sent < request.sent
+    let earlier = analysis.complete_raft_rpcs()?.iter().rfind(|rpc| {
+        matches!(rpc.kind, RpcKind::Vote | RpcKind::Append)
+            && (rpc.from, rpc.sender_incarnation) == (server, request.sender_incarnation)
+            && rpc.sent < request.sent
     })?;
-    let leader_term = earlier_append.term.filter(|later| *later > term)?;
+    let later_term = earlier.term.filter(|later| *later > term)?;
+    let name = request.kind.name();
     let summary = format!(
-        "wrong term. Server {server} led term {leader_term}, but sent InstallSnapshot with term \
+        "wrong term. Server {server} had reached term {later_term}, but sent {name} with term \
          {term}."
     );
-    let cause =
-        format!("server {server} sent InstallSnapshot with term {term}, lastIncludedTerm {term}");
-    let diagnosis = Diagnosis::new(
-        summary,
-        "the term of a request is the leader's term (Figure 13)",
-    )
-    .with_cause(claim.source_event(cause))
-    .help("where you build InstallSnapshot, set its term to currentTerm, not to the snapshot's");
+    let rule = "the term of a request is the sender's currentTerm (Figures 2 and 13)";
+    let evidence = format!(
+        "server {server} sent {} with term {later_term}",
+        earlier.kind.name()
+    );
+    let mut cause = format!("server {server} sent {name} with term {term}");
+    if has_snapshot_term {
+        cause += &format!(", lastIncludedTerm {term}");
+    }
+    let diagnosis = Diagnosis::new(summary, rule)
+        .with_cause(claim.source_event(cause))
+        .with_evidence(earlier.request_event(evidence))
+        .help("where you build the request, set its term to currentTerm");
     Some(diagnosis)
 }

@@ -529,7 +529,8 @@ fn check_server_applies(analysis: &Analysis<'_>, server: usize) -> Option<Diagno
         )
         .help_if(
             !has_any_apply,
-            "send each committed entry on the apply channel, with `command_valid` set to true",
+            "send each committed entry on the apply channel, with its `command_index`, and with \
+             `command_valid` set to true",
         )
         .with_cause(cause)
         .note(format!("{symptom} by {}", format_time(analysis.end)));
