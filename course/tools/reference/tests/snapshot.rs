@@ -35,6 +35,7 @@ fn main() -> ExitCode {
 const TESTS: &[harness::Test] = &harness::tests! {
     stale_snapshots_are_ignored
     appends_that_overlap_the_snapshot_are_accepted
+    kill_during_a_step_stops_the_main_loop
     entries_and_snapshots_are_applied_in_order
     taking_a_snapshot_does_not_reapply_entries
     log_and_snapshot_are_consistent_after_any_crash
@@ -314,6 +315,19 @@ fn appends_that_overlap_the_snapshot_are_accepted() {
     server.expect_applied([Applied::Entry(2), Applied::Entry(3), Applied::Snapshot(20)]);
     server.expect_applied((21..=25).map(Applied::Entry));
     server.stop();
+}
+
+/// A step can consume the wake-up that `kill` sends. A main loop that then waited for its next
+/// deadline would stay for minutes, and fail this test as a leaked thread.
+fn kill_during_a_step_stops_the_main_loop() {
+    for round in 0..2000 {
+        let server = Follower::start(Persister::new());
+        // Vary the delay, so that some kills arrive during the first step.
+        for _ in 0..round % 100 * 20 {
+            std::hint::spin_loop();
+        }
+        server.stop();
+    }
 }
 
 fn entries_and_snapshots_are_applied_in_order() {
