@@ -370,8 +370,8 @@ fn escaped_process_does_not_hide_the_result() {
             "exec 3<&0
             setsid sh -c 'echo tick; touch {0}; yes tick & while echo tick >&3; do :; done' <&3 &
             until [ -e {0} ]; do :; done
-            {report_command}
             echo last
+            {report_command}
             exit",
             marker_file.display()
         ));
