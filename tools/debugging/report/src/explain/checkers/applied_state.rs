@@ -264,13 +264,21 @@ pub(super) fn find_unanswered_applied_request(
             let applies: Vec<&ServiceEvent> = analysis
                 .applied_logs()
                 .commands_applied_by(server)
-                .filter(|command| command.at >= arrived && commands.contains(&command.digest))
+                .filter(|command| commands.contains(&command.digest))
                 .collect();
-            let is_applied = |digest: &u64| applies.iter().any(|apply| apply.digest == *digest);
-            let applied = applies.first()?;
-            if !commands.iter().all(is_applied)
-                || !is_stuck_since(analysis, &operation.call, applied.at)
-            {
+            // An earlier attempt may have put the same command into the log. The handler waits
+            // for its own entry, so that must exist, and every copy must be applied.
+            let mut has_own_entry = false;
+            for &digest in &commands {
+                let send_times = analysis.send_times_of_copies(server, digest);
+                let apply_count = applies.iter().filter(|a| a.digest == digest).count();
+                if apply_count < send_times.len().max(1) {
+                    return None;
+                }
+                has_own_entry |= send_times.iter().any(|sent| *sent >= arrived);
+            }
+            let applied = applies.last().filter(|last| last.at >= arrived)?;
+            if !has_own_entry || !is_stuck_since(analysis, &operation.call, applied.at) {
                 return None;
             }
             let summary =

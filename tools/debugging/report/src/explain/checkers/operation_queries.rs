@@ -212,6 +212,21 @@ impl ServiceAnalysis<'_, '_> {
         selected
     }
 
+    /// Returns the time at which `leader` first sent each log entry that holds the command with
+    /// this digest. A clerk's retries put one command into several entries.
+    pub(super) fn send_times_of_copies(&self, leader: usize, digest: u64) -> Vec<Duration> {
+        let mut first_sent = BTreeMap::new();
+        for rpc in self.rpcs.iter().filter(|rpc| rpc.from == leader) {
+            for (offset, entry) in (1..).zip(rpc.entries.iter()) {
+                if entry.digest == Some(digest) {
+                    let index = rpc.index.map(|previous| previous + offset);
+                    first_sent.entry(index).or_insert(rpc.sent);
+                }
+            }
+        }
+        first_sent.into_values().collect()
+    }
+
     /// Whether the service on `server` has applied the last command that any server applied.
     pub(super) fn has_applied_all_commands(&self, server: usize) -> bool {
         let logs = self.applied_logs();
