@@ -220,7 +220,8 @@ fn pending_requests_event(analysis: &Analysis<'_>, since: Duration) -> Option<Ev
     let last = requests().next_back()?;
     let recent: Vec<&ClientRequest> = requests().filter(|r| r.sent >= since).collect();
     let who = &operation.call.who;
-    let description = if recent.len() >= MIN_REPETITIONS {
+    let is_retrying = recent.len() >= MIN_REPETITIONS;
+    let description = if is_retrying {
         let servers: BTreeSet<usize> = recent.iter().filter_map(|r| r.server).collect();
         format!(
             "{who} kept retrying; since {}, it sent {} requests to {} of the servers, and got {} \
@@ -240,7 +241,12 @@ fn pending_requests_event(analysis: &Analysis<'_>, since: Duration) -> Option<Ev
         format!("{who} sent its last request, to server {server}; {outcome}")
     };
     let anchor = Anchor::Focus(Focus::Operation(operation.id));
-    Some(Event::new(last.sent, anchor, description))
+    let described = if is_retrying { &recent[..] } else { &[last] };
+    let last_delivered = described.iter().rfind(|request| request.arrived.is_some());
+    Some(Event {
+        handled_rpc: last_delivered.map(|request| request.number),
+        ..Event::new(last.sent, anchor, description)
+    })
 }
 
 /// Returns events for the last requests and replies that `server` received.

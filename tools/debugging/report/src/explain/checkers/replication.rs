@@ -333,6 +333,8 @@ enum AppendPhase {
 struct LeaderProgress<'a> {
     /// A lower bound for the `matchIndex` of each follower.
     match_indexes: BTreeMap<usize, u64>,
+    /// The last reply before the streak that raised the index that a majority is known to have.
+    deciding_reply: Option<&'a RaftRpc>,
     /// The current streak of requests whose commit index was too low.
     lagging_requests: Vec<&'a RaftRpc>,
 }
@@ -362,10 +364,7 @@ pub(super) fn find_missing_commit(analysis: &Analysis<'_>) -> Option<Diagnosis> 
         };
         let progress = leaders.entry((rpc.from, term)).or_default();
         match phase {
-            AppendPhase::ReplyProcessed => {
-                let match_index = progress.match_indexes.entry(rpc.to).or_default();
-                *match_index = rpc.confirmed_index().unwrap_or(0).max(*match_index);
-            }
+            AppendPhase::ReplyProcessed => progress.track_reply(analysis, rpc),
             AppendPhase::RequestSent => {
                 if let Some(diagnosis) = progress.track_sent_commit_index(analysis, rpc) {
                     return Some(diagnosis);
@@ -377,6 +376,23 @@ pub(super) fn find_missing_commit(analysis: &Analysis<'_>) -> Option<Diagnosis> 
 }
 
 impl<'a> LeaderProgress<'a> {
+    fn track_reply(&mut self, analysis: &Analysis<'_>, rpc: &'a RaftRpc) {
+        let previous = self.majority_index(analysis);
+        let match_index = self.match_indexes.entry(rpc.to).or_default();
+        *match_index = rpc.confirmed_index().unwrap_or(0).max(*match_index);
+        if self.lagging_requests.is_empty() && self.majority_index(analysis) > previous {
+            self.deciding_reply = Some(rpc);
+        }
+    }
+
+    /// Returns the last index that a majority is known to have, counting the leader.
+    fn majority_index(&self, analysis: &Analysis<'_>) -> Option<u64> {
+        let mut descending: Vec<u64> = self.match_indexes.values().copied().collect();
+        descending.sort_unstable_by_key(|index| Reverse(*index));
+        let followers_needed = analysis.servers.count / 2;
+        descending.get(followers_needed.checked_sub(1)?).copied()
+    }
+
     /// Updates `lagging_requests` for a new request, and returns a diagnosis if the streak is now
     /// too long.
     fn track_sent_commit_index(
@@ -384,10 +400,7 @@ impl<'a> LeaderProgress<'a> {
         analysis: &Analysis<'_>,
         rpc: &'a RaftRpc,
     ) -> Option<Diagnosis> {
-        let mut descending: Vec<u64> = self.match_indexes.values().copied().collect();
-        descending.sort_unstable_by_key(|index| Reverse(*index));
-        let followers_needed = analysis.servers.count / 2;
-        let index = *descending.get(followers_needed.checked_sub(1)?)?;
+        let index = self.majority_index(analysis)?;
         // A leader may cap the commit index that it sends at the entries that the follower has.
         if rpc.last_index() < Some(index)
             || self.match_indexes.get(&rpc.to) < Some(&index)
@@ -422,11 +435,12 @@ impl<'a> LeaderProgress<'a> {
                     Leaders)";
         let replicas = format!(
             "counting the leader, {} of the {} servers had entry {index} over a second earlier",
-            followers_needed + 1,
+            analysis.servers.count / 2 + 1,
             analysis.servers.count
         );
         let diagnosis = Diagnosis::new(summary, rule)
             .with_cause(first.request_event(cause))
+            .with_context(self.deciding_reply.and_then(acknowledgment_event))
             .note(replicas)
             .help(
                 "update matchIndex and commitIndex after each successful reply, and count the \
@@ -434,6 +448,13 @@ impl<'a> LeaderProgress<'a> {
             );
         Some(diagnosis)
     }
+}
+
+/// Creates the event for a successful reply to AppendEntries that its leader failed to act on.
+fn acknowledgment_event(rpc: &RaftRpc) -> Option<Event> {
+    let index = rpc.confirmed_index()?;
+    let description = format!("server {} acknowledged the entries up to {index}", rpc.to);
+    Some(rpc.reply_event(description).with_caller_location())
 }
 
 /// Returns a diagnosis without a cause if the sender of `rpc` had applied an entry beyond the commit
