@@ -6,7 +6,7 @@
 //! can take as long as a hundred other instructions. This module replaces those `pause`
 //! instructions with a `nop` of the same length.
 
-use std::ffi::{c_int, c_void};
+use super::executable::{Executable, set_code_writable};
 use std::ops::Range;
 use std::ptr::{with_exposed_provenance, with_exposed_provenance_mut};
 
@@ -30,35 +30,8 @@ const PAGE_BYTES: usize = 4096;
 /// architectures, or if the kernel does not allow writable code.
 pub(crate) fn patch_executable() {
     if cfg!(target_arch = "x86_64") {
-        let mut code = 0..0;
-        // SAFETY: `find_code_segment` expects a pointer to a `Range<usize>`.
-        unsafe { libc::dl_iterate_phdr(Some(find_code_segment), (&raw mut code).cast()) };
-        patch_code_range(code);
+        patch_code_range(Executable::locate().code);
     }
-}
-
-/// A `dl_iterate_phdr` callback that stores the object's code addresses in the `Range<usize>` at
-/// `code`. It stops the iteration after the first object, which is the executable.
-unsafe extern "C" fn find_code_segment(
-    object: *mut libc::dl_phdr_info,
-    _size: libc::size_t,
-    code: *mut c_void,
-) -> c_int {
-    // SAFETY: libc passes a valid object.
-    let object = unsafe { &*object };
-    // SAFETY: libc passes on the pointer from `patch_executable`, which waits for this call.
-    let code = unsafe { &mut *code.cast::<Range<usize>>() };
-    // SAFETY: the object's program headers are in memory.
-    let headers =
-        unsafe { std::slice::from_raw_parts(object.dlpi_phdr, usize::from(object.dlpi_phnum)) };
-    let is_code = |header: &&libc::Elf64_Phdr| {
-        header.p_type == libc::PT_LOAD && header.p_flags & libc::PF_X != 0
-    };
-    if let Some(header) = headers.iter().find(is_code) {
-        let start = (object.dlpi_addr + header.p_vaddr) as usize;
-        *code = start..start + header.p_memsz as usize;
-    }
-    1
 }
 
 fn patch_code_range(code: Range<usize>) {
@@ -66,14 +39,8 @@ fn patch_code_range(code: Range<usize>) {
     // of the pages in between does not change.
     let pauses = find_spin_loop_pauses(&code);
     for group in pauses.chunk_by(|a, b| b / PAGE_BYTES <= a / PAGE_BYTES + 1) {
-        let first_page = group[0] / PAGE_BYTES * PAGE_BYTES;
-        let len = group[group.len() - 1] + 1 - first_page;
-        let protect = |extra_access| {
-            let protection = libc::PROT_READ | libc::PROT_EXEC | extra_access;
-            // SAFETY: the pages stay readable and executable throughout, for other threads too.
-            unsafe { libc::mprotect(first_page as *mut c_void, len, protection) == 0 }
-        };
-        if protect(libc::PROT_WRITE) {
+        let patched = group[0]..group[group.len() - 1] + 1;
+        if set_code_writable(patched.clone(), true) {
             for address in group {
                 // SAFETY: the page is now writable. Only one byte changes, so a thread that is
                 // executing this code sees either the whole old or the whole new instruction.
@@ -81,7 +48,7 @@ fn patch_code_range(code: Range<usize>) {
                     with_exposed_provenance_mut::<u8>(*address).write_volatile(NOP_FIRST_BYTE)
                 };
             }
-            protect(libc::PROT_NONE);
+            set_code_writable(patched, false);
         }
     }
 }

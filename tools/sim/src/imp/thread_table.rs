@@ -183,6 +183,7 @@ impl ThreadTable {
     /// Returns the ID of the thread that holds the lock that thread `id` is waiting for. Returns
     /// `None` if the thread is not waiting for a lock, or if the holder is unknown.
     pub(crate) fn lock_holder(&self, id: usize) -> Option<usize> {
+        self.awaited_lock(id)?;
         self.lock_holder_among(&self.threads_holding_locks(), id)
     }
 
@@ -241,11 +242,16 @@ impl ThreadTable {
             .collect()
     }
 
-    fn lock_holder_among(&self, candidates: &[&Thread], id: usize) -> Option<usize> {
+    /// Returns the address of the parking_lot lock or condition variable that thread `id` waits for.
+    fn awaited_lock(&self, id: usize) -> Option<usize> {
         let ThreadState::WaitingOnFutex(futex) = self.get(id).state else {
             return None;
         };
-        let lock = lock_owners::awaited_lock(self.get(id).thread, futex)?;
+        lock_owners::awaited_lock(self.get(id).thread, futex)
+    }
+
+    fn lock_holder_among(&self, candidates: &[&Thread], id: usize) -> Option<usize> {
+        let lock = self.awaited_lock(id)?;
         candidates
             .iter()
             .find(|candidate| lock_owners::holds_lock(candidate, lock))
@@ -357,13 +363,19 @@ impl ThreadTable {
     }
 
     /// Wakes up to `max_count` threads that are waiting on the futex at `address`, in FIFO order.
-    /// Returns the number of threads woken.
-    pub(crate) fn wake_futex(&mut self, address: usize, max_count: usize) -> usize {
+    /// Calls `on_wake` with the ID of each, and returns their number.
+    pub(crate) fn wake_futex(
+        &mut self,
+        address: usize,
+        max_count: usize,
+        on_wake: impl Fn(usize),
+    ) -> usize {
         let mut woken = 0;
         while woken < max_count
             && let Some(id) = self.futex_queues.first_waiter(address)
         {
             self.unpark(id, false);
+            on_wake(id);
             woken += 1;
         }
         woken

@@ -2,6 +2,7 @@
 
 use super::{progress, signal_backtraces};
 use crate::options::Frame;
+use crate::os::process_cpu_time;
 use std::ffi::c_int;
 use std::time::Duration;
 
@@ -53,16 +54,6 @@ impl Watchdog {
             progress::running_kernel_id(),
         ))
     }
-}
-
-fn process_cpu_time() -> Duration {
-    let mut time = libc::timespec {
-        tv_sec: 0,
-        tv_nsec: 0,
-    };
-    // SAFETY: the pointer is valid for writes.
-    unsafe { libc::clock_gettime(libc::CLOCK_PROCESS_CPUTIME_ID, &mut time) };
-    Duration::new(time.tv_sec.max(0) as u64, time.tv_nsec.max(0) as u32)
 }
 
 /// Returns whether another kernel thread in this process is running or waiting for a CPU, as

@@ -7,7 +7,7 @@ use crate::imp::stall::StallTrigger;
 use crate::imp::thread::{CapturedBacktrace, Thread, is_simulated, unsimulated};
 use crate::imp::thread_table::{LockWaitKey, ThreadEntry, ThreadState, ThreadTable};
 use crate::imp::trace::TraceWriter;
-use crate::imp::{progress, real_libc};
+use crate::imp::{progress, real_libc, segments};
 use crate::options::Hooks;
 use crate::rng::Rng;
 use crate::strategy::Strategy;
@@ -162,6 +162,7 @@ impl Simulation {
             .policy
             .choose_thread(self.threads.ready(), &mut self.scheduler_rng);
         let id = self.threads.set_running(index);
+        segments::with_recorder(|recorder| recorder.run(id));
         self.steps += 1;
         self.fingerprint = (self.fingerprint ^ self.clock.now() ^ ((id as u64) << 48))
             .wrapping_mul(0x0000_0100_0000_01b3)
