@@ -21,9 +21,12 @@ pub fn expose_true_state(shell: &Shell) -> Result<()> {
         ensure!(source.contains(old), "the model answer has no {old}");
         source = source.replace(old, new);
     }
-    shell.write_file(RAFT_PATH, source + include_str!("observable_state.txt"))?;
-    let util = shell.read_file(UTIL_PATH)?;
-    Ok(shell.write_file(UTIL_PATH, util + include_str!("observed_lock.txt"))?)
+    source += "crate::util::make_state_observable!();\n";
+    shell.write_file(RAFT_PATH, source)?;
+    let mut util = shell.read_file(UTIL_PATH)?;
+    util += include_str!("observed_lock.txt");
+    util += include_str!("observable_state.txt");
+    Ok(shell.write_file(UTIL_PATH, util)?)
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
