@@ -3,7 +3,7 @@
 use crate::analysis::diagnosis::DIAGNOSIS_PREFIX;
 use crate::analysis::event::{Event, format_seconds, wrap_line};
 use crate::analysis::inference::Analysis;
-use crate::event_history::EventHistory;
+use crate::event_history::{EventHistory, ExecutedCode, has_diagnosis};
 use crate::explain::client_requests::return_time;
 use record::Invocation;
 use std::collections::HashSet;
@@ -90,13 +90,34 @@ fn progress_advice(idle_time: Duration) -> String {
 }
 
 /// Inserts the diagnosis from `history` after the first line of a failure message. A message that
-/// already has a diagnosis is returned unchanged.
+/// already has a diagnosis keeps it. The functions that ran are added, if `history` has them.
 ///
 /// If `history` has no diagnosis, this inserts any hint that it has about where to look.
 pub fn with_diagnosis(message: &str, history: &EventHistory) -> String {
+    let message = with_explanation(message, history);
+    match &history.executed_code {
+        Some(ExecutedCode::OfDiagnosis(code)) => {
+            let code = format_executed_code(code);
+            let mut lines: Vec<&str> = message.splitn(3, '\n').collect();
+            lines.insert(lines.len().min(2), &code);
+            lines.join("\n")
+        }
+        Some(ExecutedCode::BeforeFailure(code)) => {
+            format!("{message}\n{}", format_executed_code(code))
+        }
+        None => message,
+    }
+}
+
+/// Indents a list of functions, and its continuation lines further.
+fn format_executed_code(code: &str) -> String {
+    wrap_line("    ", code).replacen("  ", "", 1)
+}
+
+fn with_explanation(message: &str, history: &EventHistory) -> String {
     let (first_line, rest) = message.split_at(message.find('\n').unwrap_or(message.len()));
     let explanation = match &history.diagnosis {
-        _ if rest.starts_with(&format!("\n{DIAGNOSIS_PREFIX}")) => return message.to_string(),
+        _ if has_diagnosis(message) => return message.to_string(),
         Some(diagnosis) => diagnosis.to_string(),
         None if history.suspects_service => SUSPECTED_SERVICE_HINT.to_string(),
         None => match &history.stuck_exchange {

@@ -69,6 +69,18 @@ fn assert_located(diagnosis: &str, event: &str, location: &str) {
     assert!(following_text.starts_with(location), "{diagnosis}");
 }
 
+/// Returns the functions that `text` lists after `label`, each with its place, in alphabetical order.
+fn listed_functions(text: &str, label: &str) -> Vec<String> {
+    let Some((_, rest)) = text.split_once(&format!("{label}: ")) else {
+        return Vec::new();
+    };
+    let (list, _) = rest.split_once(")\n").unwrap();
+    let list = format!("{list})");
+    let mut functions = Vec::from_iter(list.split(',').map(|item| item.trim().to_string()));
+    functions.sort();
+    functions
+}
+
 /// Replaces each number that directly follows `marker` with `#`.
 fn mask_digits_after(marker: &str, text: &str) -> String {
     let mut parts = text.split(marker);
@@ -144,6 +156,40 @@ fn diagnosis_shows_the_send_on_the_apply_channel_whichever_side_waited() {
 }
 
 #[test]
+fn panic_lists_the_code_that_led_to_it_and_no_other() {
+    let source = include_str!("sample/executed_code.rs");
+    let expected = ["apply", "commit", "run_applier"].map(|name| {
+        let definition = format!("fn {name}(");
+        let position = source
+            .lines()
+            .position(|line| line.starts_with(&definition));
+        format!("{name} (executed_code.rs:{})", position.unwrap() + 1)
+    });
+    let binary = SampleBinaryCopy::create();
+    // The seeds interleave the threads in different ways.
+    for seed in 1..=5 {
+        let mut command = binary.command();
+        command.args(["--exact", "panics_after_a_wakeup"]);
+        command.env("LAB_SIM", "1");
+        command.env("LAB_SEED", seed.to_string());
+        let text = capture_output(&mut command).text;
+        let listed = listed_functions(&text, "code that ran just before");
+        assert_eq!(listed, expected, "{text}");
+    }
+}
+
+#[test]
+fn no_code_is_listed_if_the_traced_replay_is_a_different_run() {
+    let binary = SampleBinaryCopy::create();
+    let mut command = binary.command();
+    command.args(["--exact", "panics_later_in_each_run"]);
+    command.env("LAB_SIM", "1").env("TMPDIR", binary.dir());
+    let output = capture_output(&mut command);
+    output.assert_failed_with(&["is missing"]);
+    assert!(!output.text.contains("code that ran"), "{}", output.text);
+}
+
+#[test]
 fn diagnosis_in_real_time_shows_no_call_sites() {
     let diagnosis = diagnosis_in(&run_sample("forgets_its_vote", &[]).text);
     assert!(!diagnosis.contains("persisted for the last"), "{diagnosis}");
@@ -174,5 +220,11 @@ fn report_and_grader_get_the_same_diagnosis_as_the_terminal() {
         left_threads: LeakPolicy::Ignore,
     };
     let failure = harness::run_test(graded_run, &mut |_| {}).unwrap_err();
-    assert_eq!(diagnosis_in(&failure.to_string()), in_terminal);
+    // A graded run is not replayed, so it cannot list the code that ran.
+    let (summary, list) = in_terminal.split_once("  code that ran").unwrap();
+    let (_, events) = list.split_once(")\n").unwrap();
+    assert_eq!(
+        diagnosis_in(&failure.to_string()),
+        format!("{summary}{events}")
+    );
 }

@@ -1,6 +1,7 @@
 //! Tracks the calls that test threads make directly into a server's code, such as `start()`.
 
 use crate::clock::elapsed;
+use crate::segments;
 use std::cell::Cell;
 use std::time::Duration;
 
@@ -23,6 +24,7 @@ pub(crate) struct ServerCall {
 pub fn on_server<T>(server: usize, f: impl FnOnce() -> T) -> T {
     let outer = CURRENT_SERVER.replace(Some(server));
     let began_at = elapsed();
+    segments::mark_boundary();
     let result = f();
     CURRENT_SERVER.set(outer);
     LAST_CALL.set(Some(ServerCall { server, began_at }));

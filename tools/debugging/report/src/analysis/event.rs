@@ -77,7 +77,7 @@ pub(crate) fn wrap_line(prefix: &str, text: &str) -> String {
     let indent = prefix.len();
     let mut wrapped = prefix.to_string();
     let mut column = indent;
-    for (position, word) in text.split(' ').enumerate() {
+    for (position, word) in split_at_line_breaks(text).iter().enumerate() {
         let length = word.chars().count();
         if position > 0 && column + 1 + length > MAX_LINE_WIDTH {
             wrapped.push('\n');
@@ -91,6 +91,15 @@ pub(crate) fn wrap_line(prefix: &str, text: &str) -> String {
         column += length;
     }
     wrapped
+}
+
+/// Splits `text` at the spaces where a line may end. A function stays with its place, as in
+/// "send (raft.rs:594)".
+fn split_at_line_breaks(text: &str) -> Vec<String> {
+    let words: Vec<&str> = text.split(' ').collect();
+    let is_place = |word: &str| word.starts_with('(') && word.contains(".rs:");
+    let groups = words.chunk_by(|_, next| is_place(next));
+    groups.map(|group| group.join(" ")).collect()
 }
 
 impl RaftRpc {

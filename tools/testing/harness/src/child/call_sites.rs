@@ -64,8 +64,7 @@ fn describe_backtrace(addresses: &[usize], max_callers: usize) -> Option<String>
     let status = ThreadStatus::from_frames(&frames, None)?;
     let mut lines = status
         .lines()
-        .filter(|line| source_files::is_code_under_test(&line.file))
-        .filter(|line| !line.file.starts_with("labgob/"));
+        .filter(|line| source_files::is_server_or_clerk_file(&line.file));
     let location = lines.next()?.describe();
     // The compiler merges identical closures, so the line of a calling closure may be wrong.
     let mut callers: Vec<String> = lines

@@ -1,0 +1,111 @@
+//! Adds to a failure the student's functions that ran in its events.
+
+use super::{EventHistory, ExecutedCode, has_diagnosis};
+use crate::analysis::diagnosis::Layer;
+use crate::analysis::event::{Anchor, Event};
+use record::{Focus, Rpc, Segments};
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+/// Lists the functions that ran in some segments of a simulation. It is given the numbers of the
+/// segments, and the folder to which the list is limited, or "".
+pub type FunctionLister<'a> = &'a dyn Fn(Vec<usize>, &str) -> Vec<String>;
+
+impl EventHistory {
+    /// Adds the functions that ran in the events that explain the failure with this `message`.
+    /// `failed_segment` is the segment of the simulation in which the failure happened.
+    ///
+    /// Call this after [`add_call_sites`](Self::add_call_sites).
+    pub fn add_executed_code(
+        &mut self,
+        message: &str,
+        failed_segment: usize,
+        list_functions: FunctionLister<'_>,
+    ) {
+        let segments = Segments::capture();
+        let describe = |label: &str, numbers: BTreeSet<usize>, folder: &str| {
+            let functions = list_functions(Vec::from_iter(numbers), folder);
+            (!functions.is_empty()).then(|| format!("{label}: {}", functions.join(", ")))
+        };
+        let describe_diagnosis = |events: Vec<&Event>, folder: &str| {
+            let numbers = events.iter().flat_map(|e| event_segments(&segments, e));
+            let line = describe(
+                "code that ran around these events",
+                numbers.collect(),
+                folder,
+            );
+            line.map(ExecutedCode::OfDiagnosis)
+        };
+
+        if has_diagnosis(message) {
+            // The test made the diagnosis, and may have supplied its events.
+            self.executed_code = describe_diagnosis(self.evidence.iter().collect(), "");
+        } else if let Some(diagnosis) = &self.diagnosis {
+            let events = diagnosis.events.iter().chain(&diagnosis.context);
+            let folder = diagnosis.layer.map_or("", source_folder);
+            self.executed_code = describe_diagnosis(events.collect(), folder);
+        } else if self.is_on_suspect_server {
+            let numbers = BTreeSet::from_iter(segments.leading_to(failed_segment));
+            let line = describe("code that ran just before", numbers, "");
+            self.executed_code = line.map(ExecutedCode::BeforeFailure);
+        } else if let Some(event) = self.main_event() {
+            let line = describe("code that ran", event_segments(&segments, event), "");
+            event.source_locations.splice(0..0, line);
+        }
+    }
+
+    /// Returns the event that says most about a failure without a diagnosis.
+    fn main_event(&mut self) -> Option<&mut Event> {
+        let is_command = |event: &&mut Event| matches!(event.anchor, Anchor::Focus(Focus::Mark(_)));
+        let last_command = self.events.iter_mut().rfind(is_command);
+        self.stuck_exchange.as_mut().or(last_command)
+    }
+}
+
+fn source_folder(layer: Layer) -> &'static str {
+    match layer {
+        Layer::Raft => "raft/",
+        Layer::Server | Layer::Clerk | Layer::Service => "kvraft/",
+        Layer::ReadPath => "",
+    }
+}
+
+/// Returns the segments whose code the event is about.
+fn event_segments(segments: &Segments, event: &Event) -> BTreeSet<usize> {
+    let mut numbers = BTreeSet::new();
+    let rpc_segment = |number: usize, stage: fn(&Rpc) -> Option<Duration>| {
+        let at = record::with_rpcs(|rpcs, _| rpcs.iter().nth(number).and_then(stage))?;
+        segments.ended_at(at)
+    };
+    if let Some(number) = event.handled_rpc
+        && let Some(arrival) = rpc_segment(number, Rpc::arrived)
+    {
+        numbers.extend(segments.continuing(arrival, rpc_segment(number, Rpc::answered)));
+        numbers.extend(segments.following_from(arrival));
+    }
+    match event.anchor {
+        Anchor::Rpc {
+            number,
+            is_reply: true,
+            ..
+        } => {
+            if event.is_about_caller
+                && let Some(delivery) = rpc_segment(number, Rpc::ended)
+            {
+                numbers.extend(segments.following_from(delivery));
+            }
+        }
+        Anchor::Rpc { .. } => {
+            if let Some(sending) = segments.ended_at(event.at) {
+                numbers.extend(segments.leading_to(sending));
+            }
+        }
+        _ => {
+            if let Some(number) = segments.ended_at(event.at) {
+                numbers.extend(segments.leading_to(number));
+                numbers.extend(segments.following_from(number));
+            }
+        }
+    }
+    numbers
+}

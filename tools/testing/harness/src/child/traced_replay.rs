@@ -1,0 +1,118 @@
+//! Finds out which of the student's lines ran in some segments of a failed simulation.
+//!
+//! Tracing is far too slow for a whole run, and only the failure shows which segments matter. The
+//! failed process therefore replays its run in a second process, which traces just those.
+
+use super::{ipc, source_files};
+use crate::protocol::{self, RunRequest};
+use serde::{Deserialize, Serialize};
+use std::io::{BufRead, BufReader, Write};
+use std::os::fd::OwnedFd;
+use std::os::unix::net::UnixStream;
+use std::path::Path;
+use std::process::{Command, Stdio};
+use std::time::Duration;
+
+/// A run that took more CPU time than this is not traced, because that would delay its failure
+/// message by as much again.
+const MAX_TRACED_RUN_CPU_TIME: Duration = Duration::from_secs(3);
+
+/// How long to wait for the replay. This matters only if it hangs.
+const REPLAY_TIMEOUT: Duration = Duration::from_secs(60);
+
+/// The point at which a run failed. A replay that fails elsewhere was a different run.
+#[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct FailurePoint {
+    pub(super) time: Duration,
+    pub(super) segment: usize,
+}
+
+#[derive(Serialize, Deserialize)]
+pub(super) struct TracedLine {
+    pub(super) segment: usize,
+    /// The argument for [`sim::symbolize_offset`].
+    pub(super) offset: usize,
+    pub(super) is_locked: bool,
+}
+
+/// The answer of the replay.
+#[derive(Serialize, Deserialize)]
+struct Trace {
+    failure: Option<FailurePoint>,
+    lines: Vec<TracedLine>,
+}
+
+/// Replays this process's run, and returns the lines that ran in `segments`, in order. Returns
+/// `None` if the run is not to be traced, or if the replay did not reach the same failure.
+pub(super) fn replay(segments: Vec<usize>, failure: FailurePoint) -> Option<Vec<TracedLine>> {
+    let mut request = ipc::request()?.clone();
+    let run = request.simulation.as_mut()?;
+    let is_debugged = run.stop.is_some();
+    let is_slow = sim::os::process_cpu_time() > MAX_TRACED_RUN_CPU_TIME;
+    if request.is_untrusted || is_debugged || is_slow || segments.is_empty() {
+        return None;
+    }
+    // The replay must not overwrite this run's file.
+    run.trace = None;
+    request.traced_segments = segments;
+    let trace = run_replay(&request).ok()??;
+    (trace.failure == Some(failure)).then_some(trace.lines)
+}
+
+fn run_replay(request: &RunRequest) -> std::io::Result<Option<Trace>> {
+    let (mut socket, replay_socket) = UnixStream::pair()?;
+    socket.set_read_timeout(Some(REPLAY_TIMEOUT))?;
+    socket.write_all(&protocol::encode_line(request)?)?;
+    // The replay inherits the variable that makes it act as a child.
+    let mut process = Command::new(std::env::current_exe()?)
+        .args(std::env::args_os().skip(1))
+        .stdin(OwnedFd::from(replay_socket))
+        .stdout(Stdio::null())
+        .stderr(Stdio::null())
+        .spawn()?;
+    // The other lines are the messages that any child sends.
+    let mut lines = BufReader::new(&socket).split(b'\n').map_while(Result::ok);
+    let trace = lines.find_map(|line| protocol::decode_line(&line));
+    process.kill()?;
+    process.wait()?;
+    Ok(trace)
+}
+
+/// Starts tracing if this process is such a replay. Call this on the simulation's first thread.
+pub(super) fn start_tracing_if_requested() {
+    if let Some(segments) = requested_segments() {
+        sim::trace_segments(segments, is_traced_file);
+    }
+}
+
+/// If this process is such a replay, sends the trace and exits. `failure` is `None` for a pass.
+pub(super) fn answer_if_requested(failure: Option<FailurePoint>) {
+    if requested_segments().is_none() {
+        return;
+    }
+    let mut lines = Vec::new();
+    for line in sim::take_traced_lines() {
+        lines.push(TracedLine {
+            segment: line.segment,
+            offset: line.offset,
+            is_locked: line.is_locked,
+        });
+    }
+    if let Ok(line) = protocol::encode_line(&Trace { failure, lines }) {
+        ipc::send_line_to_parent(&line);
+    }
+    std::process::exit(0)
+}
+
+fn requested_segments() -> Option<&'static [usize]> {
+    let segments = &ipc::request()?.traced_segments;
+    (!segments.is_empty()).then_some(segments)
+}
+
+fn is_traced_file(file: &Path) -> bool {
+    let relative = source_files::workspace_dir()
+        .and_then(|workspace| source_files::relative_to_workspace(workspace, file));
+    relative
+        .and_then(Path::to_str)
+        .is_some_and(source_files::is_server_or_clerk_file)
+}
