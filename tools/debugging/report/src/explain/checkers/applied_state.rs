@@ -270,12 +270,14 @@ pub(super) fn find_unanswered_applied_request(
             // for its own entry, so that must exist, and every copy must be applied.
             let mut has_own_entry = false;
             for &digest in &commands {
-                let send_times = analysis.send_times_of_copies(server, digest);
+                let copies = analysis.first_rpcs_of_copies(digest);
                 let apply_count = applies.iter().filter(|a| a.digest == digest).count();
-                if apply_count < send_times.len().max(1) {
+                if apply_count < copies.len() {
                     return None;
                 }
-                has_own_entry |= send_times.iter().any(|sent| *sent >= arrived);
+                has_own_entry |= copies
+                    .iter()
+                    .any(|rpc| rpc.from == server && rpc.sent >= arrived);
             }
             let applied = applies.last().filter(|last| last.at >= arrived)?;
             if !has_own_entry || !is_stuck_since(analysis, &operation.call, applied.at) {

@@ -212,19 +212,19 @@ impl ServiceAnalysis<'_, '_> {
         selected
     }
 
-    /// Returns the time at which `leader` first sent each log entry that holds the command with
-    /// this digest. A clerk's retries put one command into several entries.
-    pub(super) fn send_times_of_copies(&self, leader: usize, digest: u64) -> Vec<Duration> {
-        let mut first_sent = BTreeMap::new();
-        for rpc in self.rpcs.iter().filter(|rpc| rpc.from == leader) {
+    /// Returns the first RPC of each log entry that holds the command with this digest. A clerk's
+    /// retries put one command into several entries.
+    pub(super) fn first_rpcs_of_copies(&self, digest: u64) -> Vec<&RaftRpc> {
+        let mut first_rpcs = BTreeMap::new();
+        for rpc in &self.rpcs {
             for (offset, entry) in (1..).zip(rpc.entries.iter()) {
                 if entry.digest == Some(digest) {
                     let index = rpc.index.map(|previous| previous + offset);
-                    first_sent.entry(index).or_insert(rpc.sent);
+                    first_rpcs.entry((index, entry.term)).or_insert(rpc);
                 }
             }
         }
-        first_sent.into_values().collect()
+        first_rpcs.into_values().collect()
     }
 
     /// Whether the service on `server` has applied the last command that any server applied.
