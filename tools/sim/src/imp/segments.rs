@@ -138,7 +138,11 @@ pub fn record_segments() {
 /// being recorded, or if the thread is not simulated.
 #[inline]
 pub fn end_segment() -> Option<usize> {
-    with_recorder(|recorder| Some(recorder.split(current_in_any_mode()?.id)))?
+    if !IS_ENABLED.load(Ordering::Relaxed) {
+        return None;
+    }
+    let me = current_in_any_mode()?;
+    with_recorder(|recorder| recorder.split(me.id))
 }
 
 /// Returns the segments so far, indexed by their numbers. Call this inside [`unsimulated`](crate::unsimulated).

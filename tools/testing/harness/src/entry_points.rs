@@ -1,6 +1,6 @@
 //! The `main` functions of test binaries. Each one acts as either the parent or the child.
 
-use crate::protocol::{CHILD_ENV_VAR, USAGE_EXIT_CODE};
+use crate::protocol::{self, USAGE_EXIT_CODE};
 use crate::test::Test;
 use crate::{child, parent};
 use std::process::ExitCode;
@@ -42,5 +42,5 @@ pub fn run_with_time_limit(
 ///
 /// If so, [`run`] ignores the command line and runs the test that the parent process requests.
 pub fn is_child() -> bool {
-    std::env::var_os(CHILD_ENV_VAR).is_some()
+    protocol::was_started_as_child()
 }

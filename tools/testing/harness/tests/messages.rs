@@ -190,6 +190,13 @@ fn no_code_is_listed_if_the_traced_replay_is_a_different_run() {
 }
 
 #[test]
+fn slow_traced_replay_does_not_turn_a_failure_into_a_pass() {
+    let output = simulate(&SampleBinaryCopy::create(), "fails_late_and_replays_slowly");
+    // Only the recorded run has a diagnosis, and only that run waits for the traced one.
+    output.assert_failed_with(&["Why: double vote"]);
+}
+
+#[test]
 fn diagnosis_in_real_time_shows_no_call_sites() {
     let diagnosis = diagnosis_in(&run_sample("forgets_its_vote", &[]).text);
     assert!(!diagnosis.contains("persisted for the last"), "{diagnosis}");

@@ -88,6 +88,7 @@ fn a_brief_failure_has_the_same_first_line_but_no_backtrace_or_diagnosis() {
         assert!(brief.starts_with(first_line), "{brief}\n{full}");
         assert!(full.contains(detail), "{full}");
         assert!(!brief.contains(detail), "{brief}");
+        assert!(!full.contains("code that ran"), "a fork was traced: {full}");
     }
 }
 

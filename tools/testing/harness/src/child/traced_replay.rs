@@ -13,8 +13,8 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 use std::time::Duration;
 
-/// A run that took more CPU time than this is not traced, because that would delay its failure
-/// message by as much again.
+/// A run is not traced if its process has used more CPU time than this, because the replay would
+/// delay the failure message by about as much again.
 const MAX_TRACED_RUN_CPU_TIME: Duration = Duration::from_secs(3);
 
 /// How long to wait for the replay. This matters only if it hangs.
@@ -45,6 +45,10 @@ struct Trace {
 /// Replays this process's run, and returns the lines that ran in `segments`, in order. Returns
 /// `None` if the run is not to be traced, or if the replay did not reach the same failure.
 pub(super) fn replay(segments: Vec<usize>, failure: FailurePoint) -> Option<Vec<TracedLine>> {
+    // The command line of a fork is its parent's, which would start all the tests again.
+    if !protocol::was_started_as_child() {
+        return None;
+    }
     let mut request = ipc::request()?.clone();
     let run = request.simulation.as_mut()?;
     let is_debugged = run.stop.is_some();

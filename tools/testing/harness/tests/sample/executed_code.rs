@@ -1,10 +1,11 @@
 //! Samples for the list of the functions that ran before a failure.
 
-use crate::LONG_WAIT;
+use crate::{LONG_WAIT, PASSED_LINE, forgets_its_vote};
 use crossbeam_channel::{Receiver, Sender, bounded};
 use harness::record;
 use parking_lot::Mutex;
 use std::fs::File;
+use std::path::Path;
 use std::thread::sleep;
 use std::time::Duration;
 
@@ -29,6 +30,20 @@ pub fn panics_later_in_each_run() {
     let number = (1..100).find(|number| File::create_new(marker(number)).is_ok());
     sleep(number.unwrap_or_default() * TICK);
     panics_after_a_wakeup();
+}
+
+/// Fails in a check that follows the "Passed" line. Its traced replay takes longer than the
+/// simulator lets one thread block the others.
+pub fn fails_late_and_replays_slowly() {
+    let stdout = std::fs::read_link("/proc/self/fd/1").unwrap_or_default();
+    if stdout == Path::new("/dev/null") {
+        for _ in 0..13 {
+            harness::unsimulated(|| sleep(Duration::from_secs(1)));
+            sleep(TICK);
+        }
+    }
+    harness::mark_passed(PASSED_LINE);
+    forgets_its_vote();
 }
 
 fn run_ticker(committed: &Sender<u64>) {

@@ -6,7 +6,9 @@
 mod executed_code;
 
 use crossbeam_channel::{Sender, bounded};
-use executed_code::{panics_after_a_wakeup, panics_later_in_each_run};
+use executed_code::{
+    fails_late_and_replays_slowly, panics_after_a_wakeup, panics_later_in_each_run,
+};
 use harness::record::{self, Counterexample, OpKind};
 use harness::{Launcher, LeakPolicy, PassedLine, SimulatedRun, TestRun, TrustLevel};
 use labrpc::{ClientEnd, Network, Server, Service};
@@ -45,7 +47,7 @@ macro_rules! sample_tests {
     ($($test:ident)*) => { [$((stringify!($test), || run_sample($test))),*] };
 }
 
-const SAMPLE_TESTS: [harness::Test; 61] = sample_tests! {
+const SAMPLE_TESTS: [harness::Test; 62] = sample_tests! {
     passes panics panics_on_a_thread panics_in_a_go_statement dies_by_exit dies_by_abort hangs
     deadlocks leaves_a_go_statement leaves_a_thread_without_a_name leaves_threads_of_some_kinds
     leaves_a_thread_that_spins leaves_a_thread_that_panics leaves_a_thread_extra
@@ -60,7 +62,7 @@ const SAMPLE_TESTS: [harness::Test; 61] = sample_tests! {
     panics_on_a_thread_without_a_name overflows_in_a_handler forgets_its_vote
     leads_without_votes applies_out_of_order panics_with_a_long_value
     prints_its_addresses fails_only_if_graded recovers_from_being_stuck locks_in_a_cycle
-    panics_after_a_wakeup panics_later_in_each_run
+    panics_after_a_wakeup panics_later_in_each_run fails_late_and_replays_slowly
 };
 
 fn main() -> ExitCode {
