@@ -75,9 +75,9 @@ fn step_down_event(change: &RoleChange, old_term: u64, was_unconfirmed: bool) ->
         return Event::for_state(at, server, claim);
     }
     let description = if was_unconfirmed {
-        format!("server {server} was in term {term}")
+        format!("server {server} had seen term {term}")
     } else {
-        format!("server {server} stepped down as leader of term {old_term} (now in term {term})")
+        format!("server {server} stepped down as leader of term {old_term} (it saw term {term})")
     };
     Event::new(at, Anchor::Role(server), description)
 }

@@ -61,12 +61,11 @@ type Predicate = fn(&Claim<'_>) -> bool;
 /// The statements that can be checked. In a pattern, `@` stands for an event's time, and `$s`,
 /// `$t`, `$i` and `$n` for the fields of [`Claim`].
 const STATEMENTS: &[(&str, Predicate)] = &[
-    ("@ server $s was in term $t", was_in_term),
     (
         r"@ get_state\(\) on server $s returned term $t",
         was_in_term,
     ),
-    ("Server $s went (?:back )?from term $t to term $n", |c| {
+    ("Server $s went from term $t to term $n", |c| {
         c.went(|state| state.term == c.term, |state| state.term == c.number)
     }),
     ("@ server $s was a candidate in term $t", |c| {

@@ -25,6 +25,31 @@ impl Fact<'_> {
             None => Event::for_state(self.latest, self.server, description),
         }
     }
+
+    /// Creates an event that says how the server showed this fact's term. It does not say that the
+    /// server was in that term, because a faulty one may accept a request without adopting its term.
+    pub(crate) fn term_event(&self) -> Event {
+        let &Fact { server, term, .. } = self;
+        let Some(rpc) = self.source else {
+            return self.source_event(format!(
+                "get_state() on server {server} returned term {term}"
+            ));
+        };
+        let request = rpc.kind.name();
+        let from = rpc.from;
+        self.source_event(match self.role {
+            Role::Leader | Role::Candidate => {
+                format!("server {server} sent {request} in term {term}")
+            }
+            Role::Follower => {
+                format!("server {server} accepted {request} from server {from} in term {term}")
+            }
+            Role::NonLeader if self.is_persisted => {
+                format!("server {server} voted for server {from} in term {term}")
+            }
+            Role::NonLeader => format!("server {server} replied to {request} with term {term}"),
+        })
+    }
 }
 
 /// Finds a server that accepted a request from an older term, or that lost its term in a restart.
@@ -70,7 +95,7 @@ pub(super) fn find_term_regression(analysis: &Analysis<'_>) -> Option<Diagnosis>
     Some(diagnose_term_regression(analysis, newer, older, rpc).with_relevance(rate(newer, older)))
 }
 
-/// Explains that a server was in the term of `newer`, and later used the term of `older` in `rpc`.
+/// Explains that a server used the term of `newer`, and later that of `older` in `rpc`.
 fn diagnose_term_regression(
     analysis: &Analysis<'_>,
     newer: &Fact<'_>,
@@ -79,20 +104,13 @@ fn diagnose_term_regression(
 ) -> Diagnosis {
     let &Fact { server, term, .. } = older;
     let newer_term = newer.term;
-    let evidence = newer.source_event(format!("server {server} was in term {newer_term}"));
+    let evidence = newer.term_event();
     let request = rpc.kind.name();
-    let cause = older.source_event(if rpc.from == server {
-        format!("server {server} sent {request} in term {term}")
-    } else {
-        format!(
-            "server {server} accepted {request} from server {} in term {term}",
-            rpc.from
-        )
-    });
+    let cause = older.term_event();
     if newer.incarnation < older.incarnation {
         let summary = format!(
-            "term lost. Server {server} went back from term {newer_term} to \
-                               term {term} after a restart."
+            "term lost. Server {server} used term {newer_term} before a restart, and term {term} \
+             after it."
         );
         let rule = "a server persists currentTerm before it responds to an RPC (Figure 2, State)";
         return Diagnosis::new(summary, rule)

@@ -101,7 +101,7 @@ pub(super) fn find_accepted_stale_append(analysis: &Analysis<'_>) -> Option<Diag
         );
         let diagnosis = Diagnosis::new(summary, REJECT_STALE_TERM_RULE)
             .with_cause(rpc.reply_event(cause))
-            .with_evidence(newer.source_event(format!("server {to} was in term {}", newer.term)))
+            .with_evidence(newer.term_event())
             .help(
                 "if the request's term is older than currentTerm, reply false and change \
                    nothing",
@@ -153,10 +153,9 @@ pub(super) fn find_ignored_leader_term(analysis: &Analysis<'_>) -> Option<Diagno
             "server {to} answered {request} from leader {from} (term {term}) with term {}",
             rpc.reply_term?
         );
-        let later_term = format!("server {to} was in term {}", later.term);
         let diagnosis = Diagnosis::new(summary, rule)
             .with_cause(rpc.reply_event(cause))
-            .with_context(Some(later.source_event(later_term)))
+            .with_context(Some(later.term_event()))
             .help("compare the terms at the start of every handler, before anything else")
             .help("check that the handler cannot lower currentTerm");
         Some(diagnosis)
