@@ -134,9 +134,36 @@ struct Table {
 
 #[derive(Default)]
 struct KnownValue {
-    writers: Vec<Writer<'static>>,
+    writers: Writers,
     /// How many streams end with this value. Any other stream may have been appended to those.
     stream_ends: u64,
+}
+
+/// The writers of a value. Nearly all values have one, which needs no allocation.
+#[derive(Default)]
+enum Writers {
+    #[default]
+    None,
+    One(Writer<'static>),
+    Several(Vec<Writer<'static>>),
+}
+
+impl Writers {
+    fn as_slice(&self) -> &[Writer<'static>] {
+        match self {
+            Writers::None => &[],
+            Writers::One(writer) => std::slice::from_ref(writer),
+            Writers::Several(writers) => writers,
+        }
+    }
+
+    fn push(&mut self, writer: Writer<'static>) {
+        match self {
+            Writers::None => *self = Writers::One(writer),
+            Writers::One(first) => *self = Writers::Several(vec![*first, writer]),
+            Writers::Several(writers) => writers.push(writer),
+        }
+    }
 }
 
 impl Table {
@@ -174,11 +201,10 @@ impl Table {
         let identity = |writer: &Writer<'_>| -> (*const Layout, Fingerprint) {
             (writer.layout, writer.fingerprint)
         };
-        let mut known = value.writers.iter().map(identity);
-        if value.writers.len() > MAX_WRITERS || known.any(|known| known == identity(&writer)) {
+        let mut known = value.writers.as_slice().iter().map(identity);
+        if known.len() > MAX_WRITERS || known.any(|known| known == identity(&writer)) {
             return false;
         }
-        value.writers.reserve_exact(1);
         value.writers.push(writer);
         self.entry_count += 1;
         true
@@ -192,7 +218,7 @@ impl Table {
             (!ends_a_stream).then_some(pair)
         });
         let value = in_same_stream.or_else(|| self.values.get(&key));
-        value.map_or(&[], |value| &value.writers)
+        value.map_or(&[], |value| value.writers.as_slice())
     }
 }
 

@@ -18,13 +18,14 @@ pub(crate) fn client_endpoint_name(client: usize, server: usize) -> String {
 
 /// Returns the sender and the receiver of the requests that go through the named endpoint.
 pub(crate) fn parse_endpoint_name(name: &str) -> Option<(Endpoint, Endpoint)> {
-    let (from, rest) = name.split_once(" to ")?;
-    let sender = if from.starts_with("client ") {
-        Endpoint::Client
-    } else {
-        Endpoint::Server(from.parse().ok()?)
+    // Searching for a single character is much faster than searching for a string.
+    let client_name = name.strip_prefix("client ");
+    let (from, rest) = client_name.unwrap_or(name).split_once(' ')?;
+    let sender = match client_name {
+        Some(_) => Endpoint::Client,
+        None => Endpoint::Server(from.parse().ok()?),
     };
-    let to = rest.split(',').next()?;
+    let to = rest.strip_prefix("to ")?.split(',').next()?;
     Some((sender, Endpoint::Server(to.parse().ok()?)))
 }
 

@@ -1,8 +1,10 @@
 //! Makes labgob report a command, snapshot or persisted value that a server would decode as a
 //! different value than the one that was encoded.
+//!
+//! These callbacks run for every value, so they are in this optimized crate and not in the harness.
 
-/// Starts the checks. Call this before any server runs.
-pub(super) fn install() {
+/// Starts labgob's checks for type mismatches. Call this before any server runs.
+pub fn check_decoded_types() {
     let mut options = labgob::TrackingOptions::default();
     // The lab's own tools try to decode bytes whose type they do not know.
     options.is_checked =
