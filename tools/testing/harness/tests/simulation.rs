@@ -12,7 +12,9 @@
 mod support;
 
 use std::process::Command;
-use support::{EnvVars, RunOutput, SampleBinaryCopy, capture_output, sample_command};
+use support::{
+    EnvVars, RunOutput, SampleBinaryCopy, capture_output, sample_command, sorted_file_names,
+};
 
 /// Simulates one sample test with these environment variables.
 fn simulate(test: &str, env: &EnvVars<'_>) -> RunOutput {
@@ -88,8 +90,17 @@ fn a_brief_failure_has_the_same_first_line_but_no_backtrace_or_diagnosis() {
         assert!(brief.starts_with(first_line), "{brief}\n{full}");
         assert!(full.contains(detail), "{full}");
         assert!(!brief.contains(detail), "{brief}");
-        assert!(!full.contains("code that ran"), "a fork was traced: {full}");
     }
+}
+
+/// A traced replay would repeat the fork's command line, which is its parent's.
+#[test]
+fn a_failed_fork_does_not_start_its_parent_again() {
+    let temp_dir = tempfile::tempdir().unwrap();
+    let mut command = sample_command(&["compare-brief-failures", "panics_after_a_wakeup"]);
+    let output = capture_output(command.env("SAMPLE_STARTS", temp_dir.path()));
+    output.assert_passed_with(&["is missing"]);
+    assert_eq!(sorted_file_names(temp_dir.path()), ["first"]);
 }
 
 #[test]
@@ -168,7 +179,7 @@ fn lab_twice_keeps_both_traces_in_a_new_trace_folder() {
     ];
     simulate("passes", &env).assert_passed_with(&[]);
     assert_eq!(
-        support::sorted_file_names(&trace_dir),
+        sorted_file_names(&trace_dir),
         ["passes-1", "passes-1-again"]
     );
 }

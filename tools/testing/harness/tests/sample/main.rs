@@ -20,6 +20,7 @@ use std::fmt;
 use std::fs::File;
 use std::io::Write;
 use std::os::fd::AsFd;
+use std::path::PathBuf;
 use std::process::{Command, ExitCode, Stdio};
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, Barrier};
@@ -41,6 +42,10 @@ const LONG_WAIT: Duration = Duration::from_secs(600);
 /// The environment variable that sets each test's time limit in seconds. The default is the lab's
 /// usual limit, which a test that does not hang will not reach even on an overloaded machine.
 const TIME_LIMIT_ENV_VAR: &str = "SAMPLE_LIMIT";
+
+/// The environment variable that names a folder in which `compare-brief-failures` creates a file
+/// for its first start, and another for its second.
+const STARTS_ENV_VAR: &str = "SAMPLE_STARTS";
 
 /// Like `harness::tests!`, but wraps each function so that the test passes if the function returns.
 macro_rules! sample_tests {
@@ -107,6 +112,12 @@ fn print_forked_and_fresh_runs() {
 /// Simulates a test in two forks of this process, first with brief failures and then with full
 /// ones. Prints one line with the result of each.
 fn print_brief_and_full_failures(test: &str) {
+    if let Some(folder) = std::env::var_os(STARTS_ENV_VAR).map(PathBuf::from)
+        && File::create_new(folder.join("first")).is_err()
+    {
+        let _ = File::create(folder.join("second"));
+        return;
+    }
     harness::prepare_to_fork();
     for is_brief in [true, false] {
         harness::set_brief_failures(is_brief);
