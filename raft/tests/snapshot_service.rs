@@ -53,15 +53,20 @@ impl SnapshotServices {
         }
     }
 
-    /// Creates the service for a server that is about to start.
+    /// Creates the service for a server that is about to start. It restores the persisted snapshot
+    /// itself, because Raft does not have to deliver that one.
     pub fn start(
         &self,
         server: usize,
         incarnation: Incarnation,
         disk: Arc<Persister>,
     ) -> SnapshotService {
+        let checked = self.checker.start_service(server, &disk.read_snapshot());
+        if let Some(index) = checked.persisted_index() {
+            self.observer.on_restore(server, &incarnation, index);
+        }
         SnapshotService {
-            checked: self.checker.start_service(server, &disk.read_snapshot()),
+            checked,
             observer: self.observer.clone(),
             raft: Arc::default(),
             server,

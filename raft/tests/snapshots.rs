@@ -225,17 +225,28 @@ fn check_logs_are_trimmed(cfg: &Config) -> usize {
     }
 }
 
-/// Checks that `server` reaches `index` without the help of a new command.
+/// Checks that `server` reaches `index`, which both of the other servers have applied.
 ///
-/// A correct solution passes even if the leader changes, because both of the other servers know
-/// that the entry is committed.
+/// Either of them can bring it up to date without the help of a new command. If `server` becomes
+/// the leader itself, it gets a command, because it may commit entries from earlier terms only
+/// together with one from its own (Figure 8).
 #[track_caller]
 fn check_catches_up(cfg: &Config, server: usize, index: usize) {
     let _operation = harness::begin_operation(
         record::TEST_CLIENT_NAME,
         format!("server {server} to catch up"),
     );
-    if !poll_until(CATCH_UP_TIMEOUT, || cfg.has_applied(server, index)) {
+    let mut last_command_term = 0;
+    let has_caught_up = || {
+        if let Some((term, true)) = cfg.cluster.state(server)
+            && term > last_command_term
+        {
+            last_command_term = term;
+            cfg.start(server, random_command());
+        }
+        cfg.has_applied(server, index)
+    };
+    if !poll_until(CATCH_UP_TIMEOUT, has_caught_up) {
         record::focus_on_server(server);
         panic!(
             "server {server} did not catch up with the others\n  \
@@ -266,7 +277,7 @@ fn wait_for_leader(cfg: &Config) -> usize {
 }
 
 /// Returns whether `condition` became true within `timeout`.
-fn poll_until(timeout: Duration, condition: impl Fn() -> bool) -> bool {
+fn poll_until(timeout: Duration, mut condition: impl FnMut() -> bool) -> bool {
     let start_time = Instant::now();
     while !condition() {
         if start_time.elapsed() > timeout {

@@ -88,6 +88,15 @@ impl SnapshotChecker {
 }
 
 impl CheckedService {
+    /// Returns the index of the snapshot that the service can read from its persister at the start.
+    /// Returns `None` if there is no such snapshot, or if the service has received a message since.
+    pub fn persisted_index(&self) -> Option<usize> {
+        match self.position {
+            Position::Start(PersistedSnapshot::UpTo(index)) => Some(index),
+            _ => None,
+        }
+    }
+
     /// Checks a command from the apply channel. Returns the index of the service's state before the
     /// command, which is the snapshot's if the service had to read it from the persister.
     ///
