@@ -1,4 +1,4 @@
-//! Sends all of the service's operations through one RPC if `WIRE_FORMAT` is `one-service-rpc`.
+//! Sends all of the service's operations through one RPC if the wire format is `one-service-rpc`.
 
 use super::KVServer;
 use crate::common::{
@@ -9,8 +9,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use std::sync::{Arc, LazyLock};
 
-static IS_SELECTED: LazyLock<bool> =
-    LazyLock::new(|| std::env::var("WIRE_FORMAT").is_ok_and(|name| name == "one-service-rpc"));
+static IS_SELECTED: LazyLock<bool> = LazyLock::new(|| super::wire_format() == "one-service-rpc");
 
 #[derive(Clone, Serialize, Deserialize)]
 pub(crate) struct Order {

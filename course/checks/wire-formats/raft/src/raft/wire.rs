@@ -1,4 +1,4 @@
-//! Translates the reference solution's RPCs to the wire format that `WIRE_FORMAT` names.
+//! Translates the reference solution's RPCs to the wire format that `wire_format` returns.
 //!
 //! Every translation is lossless, so a solution behaves the same in each format. Only the lab's
 //! tools see a difference. The format is chosen at run time, so one build serves all of them.
@@ -17,8 +17,7 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use std::sync::{Arc, LazyLock};
 
-static FORMAT_NAME: LazyLock<String> =
-    LazyLock::new(|| std::env::var("WIRE_FORMAT").expect("WIRE_FORMAT must name a format"));
+static FORMAT_NAME: LazyLock<String> = LazyLock::new(super::wire_format);
 
 /// Calls a function that is generic over the [`Format`] with the selected format.
 macro_rules! with_format {
@@ -34,7 +33,7 @@ macro_rules! with_format {
             "option" => $function::<structs::Optional, $($($extra),*)?>($($argument),*),
             "enum-replies" => $function::<enums::EnumReplies, $($($extra),*)?>($($argument),*),
             "one-raft-rpc" => $function::<enums::OneMethod, $($($extra),*)?>($($argument),*),
-            other => panic!("WIRE_FORMAT={other} is not a format"),
+            other => panic!("{other} is not a wire format"),
         }
     };
 }
