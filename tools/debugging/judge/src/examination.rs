@@ -34,7 +34,10 @@ pub fn examine_recording(saves: &[Save]) -> Examination {
 /// rule.
 pub fn examine_and_count(saves: &[Save]) -> (Examination, RuleCounts) {
     Recording::with_server_data(|recording| {
-        let vote_format = recording.vote_reader.clone().map(VoteFormat::new);
+        let vote_format = recording
+            .vote_reader
+            .clone()
+            .map(|reader| VoteFormat::new(reader, recording.assumptions.clone()));
         let major_gaps = recording.gaps.iter().filter(|gap| !gap.is_minor);
         let gaps: Vec<String> = major_gaps.map(ToString::to_string).collect();
         let naming_problem = (!gaps.is_empty()).then(|| gaps.join("\n"));

@@ -1,6 +1,7 @@
 //! Reads and forges RequestVote RPCs, whose types only the solution knows.
 
 use crate::analysis::decode::VoteReader;
+use crate::analysis::decode::assumptions::{Assumption, Meaning, describe_assumptions};
 use crate::analysis::durability::VotePromise;
 use crate::analysis::raft_rpc::RpcKind;
 
@@ -9,6 +10,7 @@ pub struct VoteFormat {
     /// The names of the service and the method, such as "Raft.RequestVote".
     pub method: String,
     reader: VoteReader,
+    assumptions: Vec<Assumption>,
 }
 
 /// The state that a RequestVote reveals about its sender.
@@ -32,11 +34,34 @@ pub struct RivalRequest {
 }
 
 impl VoteFormat {
-    pub(crate) fn new(reader: VoteReader) -> VoteFormat {
+    pub(crate) fn new(reader: VoteReader, assumptions: Vec<Assumption>) -> VoteFormat {
         VoteFormat {
             method: reader.method().to_string(),
             reader,
+            assumptions,
         }
+    }
+
+    /// Names the meanings, if any, that were inferred from values and on which a [`VotePromise`]
+    /// rests.
+    pub fn describe_vote_assumptions(&self) -> Option<String> {
+        self.describe_assumptions(|one| one.kind == RpcKind::Vote && is_about_terms(one))
+    }
+
+    /// Like [`describe_vote_assumptions`](Self::describe_vote_assumptions), for a promised term.
+    pub fn describe_term_assumptions(&self) -> Option<String> {
+        self.describe_assumptions(is_about_terms)
+    }
+
+    /// Like [`describe_vote_assumptions`](Self::describe_vote_assumptions), for a promised entry.
+    /// Almost any field can bear on whether a server must still have an entry.
+    pub fn describe_entry_assumptions(&self) -> Option<String> {
+        self.describe_assumptions(|_| true)
+    }
+
+    fn describe_assumptions(&self, is_needed: fn(&Assumption) -> bool) -> Option<String> {
+        let needed = self.assumptions.iter().filter(|one| is_needed(one));
+        describe_assumptions(needed.collect())
     }
 
     /// Decodes a request that a server sent. Returns `None` unless it asks for a vote or a
@@ -63,4 +88,12 @@ impl VoteFormat {
             })
         })
     }
+}
+
+/// Whether `assumption` is needed to tell that a server accepted a request of some term.
+fn is_about_terms(assumption: &Assumption) -> bool {
+    matches!(
+        assumption.meaning,
+        Meaning::Kind | Meaning::Term | Meaning::Verdict(true)
+    )
 }

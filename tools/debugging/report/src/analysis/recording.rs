@@ -1,6 +1,7 @@
 //! A snapshot of the data that the `record` crate collected during a test.
 
 use super::client_request::ClientRequest;
+use super::decode::assumptions::{Assumption, Meaning};
 use super::decode::{DecodingGap, VoteReader, decode_rpcs};
 use super::incarnations::Incarnations;
 use super::raft_rpc::{RaftRpc, RpcKind};
@@ -27,6 +28,8 @@ pub struct Recording {
     pub(crate) can_prove_violations: bool,
     /// The parts of the solution's RPCs that could not be decoded.
     pub(crate) gaps: Vec<DecodingGap>,
+    /// The meanings that were inferred from the values in the solution's RPCs.
+    pub(crate) assumptions: Vec<Assumption>,
     /// Decodes RequestVote messages that are sent after the recording, if their format is known.
     #[allow(dead_code, reason = "only the `judge` crate reads it")]
     pub(crate) vote_reader: Option<VoteReader>,
@@ -75,6 +78,7 @@ impl Recording {
             can_prove_violations: recording.is_raft_complete
                 || (decoded.has_all_rpcs && decoded.are_kinds_named),
             gaps: decoded.gaps,
+            assumptions: decoded.assumptions,
             vote_reader: decoded.vote_reader,
             vote_layout: decoded.vote_layout,
             ..recording
@@ -119,6 +123,19 @@ impl Recording {
             is_raft_complete,
             ..Recording::default()
         }
+    }
+
+    /// Returns the recording as it would have been read without `assumption`.
+    pub(crate) fn without_assumption(&self, assumption: &Assumption) -> Recording {
+        let mut recording = self.clone();
+        for rpc in &mut recording.rpcs {
+            assumption.retract_from(rpc);
+        }
+        if matches!(assumption.meaning, Meaning::Kind | Meaning::Term) {
+            recording.is_complete = false;
+            recording.is_raft_complete = false;
+        }
+        recording
     }
 
     /// Returns the RPC with this number, unless it is not between servers or was too old to decode.

@@ -165,6 +165,27 @@ pub(crate) fn diagnose_failure(
     analysis: &Analysis<'_>,
     server_thread_failed: bool,
 ) -> Option<CheckerResult> {
+    let result = find_best_explanation(analysis, server_thread_failed)?;
+    let name = result.checker_name;
+    Some(result.with_assumptions(analysis, |analysis| run_checker(name, analysis)))
+}
+
+fn run_checker(name: &str, analysis: &Analysis<'_>) -> Option<CheckerResult> {
+    if let Some(checker) = KEY_VALUE_CHECKERS.iter().find(|one| one.name == name) {
+        return checker.run(&ServiceAnalysis::new(analysis));
+    }
+    let raft_checkers = [SAFETY_CHECKERS, HEURISTIC_CHECKERS, LIVENESS_CHECKERS];
+    let checker = raft_checkers
+        .into_iter()
+        .flatten()
+        .find(|one| one.name == name)?;
+    checker.run(&CheckerInput::new(analysis))
+}
+
+fn find_best_explanation(
+    analysis: &Analysis<'_>,
+    server_thread_failed: bool,
+) -> Option<CheckerResult> {
     let input = CheckerInput::new(analysis);
     let liveness_checkers = if server_thread_failed {
         &[]

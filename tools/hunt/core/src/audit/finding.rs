@@ -66,6 +66,14 @@ impl AuditFinding {
         self
     }
 
+    /// Adds the note that names the inferred meanings on which the finding rests, if there are any.
+    pub(super) fn assuming(self, note: Option<String>) -> AuditFinding {
+        match note {
+            Some(note) => self.note(note),
+            None => self,
+        }
+    }
+
     /// Fails the trial.
     pub(super) fn fail(self) -> ! {
         record::focus_on_server(self.server);

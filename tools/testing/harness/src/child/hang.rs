@@ -84,13 +84,11 @@ pub(super) fn analyze_hang() -> HangReport {
     }
 }
 
-/// Returns whether a thread has been waiting for a lock for at least `duration`. In real time, the
+/// Returns whether a server's lock has held up the test for at least `duration`. In real time, the
 /// only wait that is observed is that of the thread which polls `get_state`.
 pub(super) fn has_lock_wait_of(duration: Duration) -> bool {
     if sim::is_simulated() {
-        let threads = sim::blocked_threads();
-        let mut waiters = threads.iter().filter(|thread| thread.lock_holder.is_some());
-        return waiters.any(|thread| thread.waited >= duration);
+        return snapshot::has_stuck_server(duration);
     }
     record::unresponsive_server()
         .is_some_and(|(_, since)| record::elapsed().saturating_sub(since) >= duration)

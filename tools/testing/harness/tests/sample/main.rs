@@ -52,7 +52,7 @@ macro_rules! sample_tests {
     ($($test:ident)*) => { [$((stringify!($test), || run_sample($test))),*] };
 }
 
-const SAMPLE_TESTS: [harness::Test; 62] = sample_tests! {
+const SAMPLE_TESTS: [harness::Test; 63] = sample_tests! {
     passes panics panics_on_a_thread panics_in_a_go_statement dies_by_exit dies_by_abort hangs
     deadlocks leaves_a_go_statement leaves_a_thread_without_a_name leaves_threads_of_some_kinds
     leaves_a_thread_that_spins leaves_a_thread_that_panics leaves_a_thread_extra
@@ -67,6 +67,7 @@ const SAMPLE_TESTS: [harness::Test; 62] = sample_tests! {
     panics_on_a_thread_without_a_name overflows_in_a_handler forgets_its_vote
     leads_without_votes applies_out_of_order panics_with_a_long_value
     prints_its_addresses fails_only_if_graded recovers_from_being_stuck locks_in_a_cycle
+    keeps_idle_workers
     panics_after_a_wakeup panics_later_in_each_run fails_late_and_replays_slowly
 };
 
@@ -641,6 +642,22 @@ fn recovers_from_being_stuck() {
     holder.wait();
     // Give the parent real time in which to print the warning, even on a busy machine.
     harness::unsimulated(|| sleep(Duration::from_secs(2)));
+}
+
+/// Leaves a pool of workers idle for a long time. One holds the lock of their queue and waits for a
+/// job, and the others wait for that lock.
+fn keeps_idle_workers() {
+    let (job_sender, jobs) = bounded::<()>(0);
+    let jobs = Arc::new(Mutex::new(jobs));
+    for _ in 0..3 {
+        let jobs = jobs.clone();
+        labrpc::go("server 0: worker", move || {
+            let _ = jobs.lock().recv();
+        });
+    }
+    sleep(Duration::from_secs(12));
+    assert!(harness::diagnose_stuck_threads().is_none());
+    drop(job_sender);
 }
 
 /// Deadlocks while another thread keeps taking backtraces outside the simulation, as the recording

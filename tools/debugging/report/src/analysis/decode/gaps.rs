@@ -58,10 +58,7 @@ fn add_gaps_for_request_type(
     calls: &[&RaftRpc],
     gaps: &mut Vec<DecodingGap>,
 ) {
-    let method = match request_type.variant {
-        Some(variant) => format!("{}({variant})", request_type.method_name),
-        None => request_type.method_name.clone(),
-    };
+    let method = request_type.display_name();
     let any = |predicate: fn(&RaftRpc) -> bool| calls.iter().any(|rpc| predicate(rpc));
     let mut add = |problem: String, fix: Option<String>| {
         gaps.push(DecodingGap {

@@ -688,3 +688,76 @@ fn advice_does_not_ask_for_a_term_field_that_exists() {
     let advice = read.gaps.last().unwrap().to_string();
     assert!(advice.contains("was always 0"), "{advice}");
 }
+
+#[test]
+fn a_reply_that_only_confirms_delivery_is_no_consent() {
+    #[derive(Serialize, Deserialize)]
+    struct Term {
+        term: u64,
+    }
+    #[derive(Serialize, Deserialize)]
+    struct Delivered {
+        ok: bool,
+    }
+    fn with_reply<R>(rpc: &RaftRpc, reply: &R) -> EncodedRpc
+    where
+        R: Serialize + serde::de::DeserializeOwned,
+    {
+        let mut encoded = FORMATS[0].1(rpc);
+        encoded.outlines.reply = labgob::outline::<R>;
+        encoded.reply = labgob::encode(reply).unwrap();
+        if rpc.kind == RpcKind::Snapshot {
+            // This stands for the RPC that carries the real answers.
+            encoded.method = "Raft.Answer";
+        }
+        encoded
+    }
+    let formats: [(&str, WireFormat); 4] = [
+        ("nothing", |rpc| with_reply(rpc, &())),
+        ("true", |rpc| with_reply(rpc, &true)),
+        ("ok", |rpc| with_reply(rpc, &Delivered { ok: true })),
+        ("term", |rpc| with_reply(rpc, &Term { term: 2 })),
+    ];
+    let mut truth = recording_from_script(
+        "1 0>1 vote 2 0/0 yes; 5 2>1 vote 2 0/0 no; 6 1>0 snapshot 2 0/0 yes; \
+         10*9+10 0>1 append 2 0/0 yes",
+    );
+    let at = 9 * MILLISECOND;
+    let leader = ServerState {
+        term: 2,
+        is_leader: true,
+    };
+    truth.servers.record_state(at, at, 0, leader);
+    for (name, format) in formats {
+        let read = encode_and_decode(&truth, format);
+        let accepted = read.rpcs.iter().filter(|rpc| rpc.kind != RpcKind::Unknown);
+        assert_eq!(
+            accepted.filter(|rpc| rpc.is_accepted()).count(),
+            0,
+            "{name}"
+        );
+    }
+    // An empty reply says nothing even if all RPCs are known.
+    truth.rpcs.retain(|rpc| rpc.kind != RpcKind::Snapshot);
+    let read = encode_and_decode(&truth, formats[0].1);
+    assert!(read.rpcs.iter().all(|rpc| rpc.is_granted.is_none()));
+}
+
+#[test]
+fn a_diagnosis_names_only_the_inferred_meanings_that_it_needs() {
+    let truth = recording_from_script("1 0>1 vote 2 0/0 yes; 5 2>1 vote 2 0/0 yes; 6 state 2 2");
+    let diagnose = |renamed| {
+        FIELD_TO_RENAME.set(Some(renamed));
+        let read = encode_and_decode(&truth, FORMATS[0].1);
+        FIELD_TO_RENAME.set(None);
+        assert!(!read.assumptions.is_empty(), "{renamed}");
+        let check = |analysis: &Analysis<'_>| first_safety_violation(&CheckerInput::new(analysis));
+        let result = check(&Analysis::new(&read)).unwrap();
+        result.with_assumptions(&read, check).diagnosis.to_string()
+    };
+    let note = "\n  note: this assumes that in Raft.RequestVote, `thing` is term\n";
+    let text = diagnose("term");
+    assert!(text.contains(note), "{text}");
+    let text = diagnose("last_log_index");
+    assert!(!text.contains("assumes"), "{text}");
+}

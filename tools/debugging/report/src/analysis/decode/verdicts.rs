@@ -58,6 +58,19 @@ impl Form {
         self.has_other_integer
     }
 
+    /// Whether the reply has nothing but the receiver's term, if even that.
+    fn is_empty(&self) -> bool {
+        self.parts.is_empty() && !self.has_other_integer
+    }
+
+    /// Names the replies of this form, as in "the reply `Stored`".
+    pub(super) fn describe(&self) -> String {
+        match &self.parts[..] {
+            [] => "a reply that is not `None`".to_string(),
+            parts => format!("the reply `{}`", parts.join(", ").trim_start_matches(": ")),
+        }
+    }
+
     fn new(schema: &Schema, message: &Message, term_slots: &[usize]) -> Form {
         let mut form = Form {
             parts: Vec::new(),
@@ -155,11 +168,13 @@ type EvidenceByForm<'a> = BTreeMap<&'a Form, FormEvidence>;
 /// little evidence are left out.
 ///
 /// Each element of `calls` has the position of an RPC in `rpcs`, and the form of its reply.
+/// `has_unknown_rpcs` is whether the servers exchange RPCs whose purpose is unknown.
 pub(super) fn infer_verdicts(
     kind: RpcKind,
     calls: &[(usize, &Form)],
     observations: &Observations<'_>,
     rpcs: &[RaftRpc],
+    has_unknown_rpcs: bool,
 ) -> Vec<(Form, Verdict)> {
     let mut evidence = EvidenceByForm::new();
     let mut current = Vec::new();
@@ -194,6 +209,7 @@ pub(super) fn infer_verdicts(
         .max_by_key(|(_, counts)| counts.acceptance_score());
     let accepting = best
         .map(|(form, _)| *form)
+        .filter(|form| carries_verdict(form, &evidence, has_unknown_rpcs))
         .filter(|form| is_proven_to_accept(kind, form, &evidence));
     let mut verdicts = Vec::new();
     for (&form, counts) in &evidence {
@@ -231,6 +247,19 @@ pub(super) fn infer_verdicts(
         verdicts.push((form.clone(), verdict));
     }
     verdicts
+}
+
+/// Whether the receiver's verdict is in replies of this `form` at all. They might only confirm that
+/// the request arrived, while the verdict travels in an RPC of its own.
+fn carries_verdict(form: &Form, evidence: &EvidenceByForm<'_>, has_unknown_rpcs: bool) -> bool {
+    let mut others = evidence.iter().filter(|(other, _)| **other != form);
+    if has_unknown_rpcs {
+        // A stale request proves nothing here, because it may be dropped before it is examined.
+        evidence[form].rejection_score() == 0
+            && others.any(|(_, other)| other.must_reject_count > 0)
+    } else {
+        !form.is_empty() || others.next().is_some()
+    }
 }
 
 /// Whether the evidence proves that replies of this `form` accept the request.

@@ -83,8 +83,10 @@ fn check_logs_in_vote(
         return None;
     }
     let entry = required_entry(vote.to, vote.receiver_incarnation?, vote.answered?)?;
-    let is_behind_voter =
-        |rpc: &RaftRpc| (rpc.index_term, rpc.index) < (Some(entry.term), Some(entry.index));
+    let is_behind_voter = |rpc: &RaftRpc| {
+        let last_entry = rpc.index_term.zip(rpc.index);
+        last_entry.is_some_and(|last_entry| last_entry < (entry.term, entry.index))
+    };
     // A request with an older log may arrive after another one has already won the vote.
     let mut requests_to_voter = input.rpcs.iter().filter(|rpc| {
         rpc.kind == RpcKind::Vote && (rpc.from, rpc.to, rpc.term) == (vote.from, vote.to, vote.term)
