@@ -13,8 +13,15 @@ three_methods!(EnumReplies, ["RequestVote", "AppendEntries", "InstallSnapshot"],
 pub(crate) enum Outcome {
     Done(u64),
     Declined(u64),
-    Short { current: u64, length: usize },
-    Clash { current: u64, term: u64, first: usize },
+    Short {
+        current: u64,
+        length: usize,
+    },
+    Clash {
+        current: u64,
+        term: u64,
+        first: usize,
+    },
 }
 
 impl Default for Outcome {
