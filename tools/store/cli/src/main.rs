@@ -9,6 +9,7 @@
 mod backup;
 #[path = "../../../../kvraft/tests/clerk.rs"]
 mod clerk;
+mod locked_folder;
 mod network;
 mod serve;
 mod storm;
@@ -18,6 +19,7 @@ use anyhow::{Context, Result, bail, ensure};
 use clap::{Parser, value_parser};
 use harness::record;
 use lab::LabPart;
+use locked_folder::LockedFolder;
 use std::net::TcpListener;
 use std::ops::Range;
 use std::path::PathBuf;
@@ -157,7 +159,7 @@ fn run(options: &Options) -> Result<()> {
     } else {
         data_dir::check_owner(&config.folder, config.local_servers.clone(), server_count)?;
     }
-    let _lock = data_dir::lock(&config.folder)?;
+    let folder = LockedFolder::new(&config.folder)?;
     // Report a port in use once, before any server has started.
     for server in config.local_servers.clone() {
         listener::bind(&config.addresses[server])?;
@@ -168,7 +170,7 @@ fn run(options: &Options) -> Result<()> {
         ..Peers::default()
     });
     record::start_clock();
-    let (supervisor, notices) = Supervisor::new(config);
+    let (supervisor, notices) = Supervisor::new(config, folder);
     let result = match options.storm {
         Some(seconds) => {
             let ends = link::endpoints(&peers.links());

@@ -39,7 +39,7 @@ const RESTART_WATCH_TIME: Duration = Duration::from_secs(1);
 /// exited.
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
-/// Runs the cluster until the user quits.
+/// Runs the cluster until the user quits, or the data folder is gone.
 pub fn run(
     supervisor: &Arc<Supervisor>,
     notices: Receiver<Notice>,
@@ -95,6 +95,7 @@ pub fn run(
 fn start_servers(supervisor: &Arc<Supervisor>) -> Result<()> {
     let config = &supervisor.config;
     let local_servers = config.local_servers.clone();
+    let is_new = data_dir::is_empty(&config.folder);
     data_dir::prepare(
         &config.folder,
         local_servers.clone(),
@@ -103,6 +104,12 @@ fn start_servers(supervisor: &Arc<Supervisor>) -> Result<()> {
     data_dir::warn_if_code_changed(&config.folder, &config.server_binary)?;
     println!("Addresses: {}", config.addresses.join(", "));
     let folder = config.folder.display();
+    if is_new && local_servers.len() == supervisor.server_count() {
+        println!("Created a new, empty store in {folder}.");
+    } else if is_new {
+        let me = local_servers.start;
+        println!("Created server {me} of a new, empty store in {folder}.");
+    }
     println!("The data is in {folder}. Type help to list the commands.");
     for server in local_servers {
         supervisor.perform(&Action::Restart(server))?;
@@ -115,7 +122,7 @@ fn start_servers(supervisor: &Arc<Supervisor>) -> Result<()> {
 /// # Errors
 ///
 /// Fails if a server exits, unless it exited because its data files are unusable. Also fails if a
-/// majority of the local servers is no longer running.
+/// majority of the local servers is no longer running, or if the data folder is gone.
 fn wait_for_startup(
     supervisor: &Supervisor,
     deadline: Instant,
@@ -123,6 +130,7 @@ fn wait_for_startup(
 ) -> Result<bool> {
     loop {
         let is_ready = is_ready();
+        supervisor.folder.check()?;
         let local_servers = supervisor.config.local_servers.clone();
         let mut usable_servers = local_servers.len();
         for server in local_servers.clone() {
@@ -162,6 +170,7 @@ impl PromptSession<'_> {
         loop {
             console::show_prompt();
             let line = loop {
+                self.supervisor.folder.check()?;
                 self.client.check_alive()?;
                 if let Ok(line) = lines.recv_timeout(10 * POLL_INTERVAL) {
                     break line;
@@ -201,6 +210,7 @@ impl PromptSession<'_> {
         self.client.submit(operation);
         let deadline = Instant::now() + OPERATION_TIMEOUT;
         while !self.client.is_idle()? {
+            self.supervisor.folder.check()?;
             if Instant::now() >= deadline {
                 let seconds = OPERATION_TIMEOUT.as_secs();
                 println!("No answer after {seconds} s. The clerk keeps trying in the background.");
@@ -245,6 +255,7 @@ impl PromptSession<'_> {
             return Ok(());
         }
         for server in self.supervisor.config.local_servers.clone() {
+            self.supervisor.folder.check()?;
             self.perform(&Action::Restart(server));
             if !self.survives_restart(server)? {
                 println!(

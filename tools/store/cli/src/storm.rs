@@ -170,8 +170,9 @@ impl Storm<'_> {
         self.check_no_server_or_clerk_failed()
     }
 
-    /// Fails if a server has exited on its own, or if a clerk has panicked.
+    /// Fails if the data folder is gone, a server has exited on its own, or a clerk has panicked.
     fn check_no_server_or_clerk_failed(&self) -> Result<()> {
+        self.supervisor.folder.check()?;
         if let Some(exit) = self.supervisor.first_unexpected_exit() {
             bail!(failure::describe_exit(&self.supervisor.config, exit));
         }

@@ -1,5 +1,6 @@
 //! Starts, crashes, pauses and partitions the server processes, and collects their reports.
 
+use crate::locked_folder::LockedFolder;
 use crate::network::Network;
 use anyhow::{Context, Result, bail};
 use harness::record;
@@ -134,6 +135,7 @@ pub struct ServerView {
 /// The parent of the server processes, which exit when this process does.
 pub struct Supervisor {
     pub config: ClusterConfig,
+    pub folder: LockedFolder,
     /// The moment from which the servers' logs count their timestamps, as a duration since the Unix
     /// epoch.
     log_epoch: Duration,
@@ -168,7 +170,7 @@ struct ServerProcess {
 
 impl Supervisor {
     /// Creates a supervisor with no running servers, and the channel for its notices.
-    pub fn new(config: ClusterConfig) -> (Arc<Supervisor>, Receiver<Notice>) {
+    pub fn new(config: ClusterConfig, folder: LockedFolder) -> (Arc<Supervisor>, Receiver<Notice>) {
         let (notices, receiver) = channel();
         let now = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default();
         let cluster = Cluster {
@@ -178,6 +180,7 @@ impl Supervisor {
         };
         let supervisor = Supervisor {
             config,
+            folder,
             log_epoch: now.saturating_sub(record::elapsed()),
             notices,
             cluster: Mutex::new(cluster),
@@ -296,6 +299,7 @@ impl Supervisor {
     }
 
     fn spawn(self: &Arc<Supervisor>, server: usize) -> Result<ServerProcess> {
+        self.folder.check()?;
         let config = &self.config;
         let (socket, child_socket) = UnixStream::pair()?;
         let events = socket.try_clone()?;
@@ -306,6 +310,7 @@ impl Supervisor {
             .arg(&config.folder)
             .arg(config.snapshot_threshold.unwrap_or(0).to_string())
             .args(&config.addresses)
+            .env(control::FOLDER_ID_VARIABLE, self.folder.id())
             .stdin(OwnedFd::from(child_socket))
             // Ctrl-C should reach only the supervisor. The servers then see their sockets close.
             .process_group(0);

@@ -7,7 +7,7 @@
 use crate::peers::Peers;
 use crate::wal::{self, Contents};
 use crate::{data_dir, durable_file, link};
-use anyhow::{Context, Result, bail, ensure};
+use anyhow::{Context, Result, anyhow, bail, ensure};
 use labgob::Bytes;
 use labrpc::{ClientEnd, Service};
 use raft::{Persister, Raft};
@@ -89,6 +89,7 @@ pub fn take(peers: &Peers, file: &Path) -> Result<()> {
     loop {
         let mut evidence = String::new();
         let mut has_answer = false;
+        let mut has_timed_out = false;
         for (server, address) in peers.addresses.iter().enumerate() {
             match request_backup(peers, server) {
                 // A leader has voted for itself, so its state cannot be empty.
@@ -98,23 +99,30 @@ pub fn take(peers: &Peers, file: &Path) -> Result<()> {
                 ),
                 Ok(Some((state, snapshot))) => {
                     let backup = wal::encode_backup(peers.addresses.len(), &state, &snapshot);
-                    return durable_file::write(file, &backup);
+                    return durable_file::write_new(file, &backup).map_err(|error| {
+                        anyhow!("{error:#}\nNo backup was taken. Choose another place with BACKUP.")
+                    });
                 }
                 Ok(None) => {
                     has_answer = true;
                     evidence += &format!("{address} is not a leader with a majority.\n");
                 }
-                Err(error) => evidence += &format!("{address}: {error}\n"),
+                Err(error) => {
+                    has_timed_out |= error.kind() == ErrorKind::TimedOut;
+                    evidence += &format!("{address}: {error}\n");
+                }
             }
         }
-        if !has_answer {
+        // After a timeout, the answer of a slow name server may still arrive.
+        let is_late = Instant::now() >= deadline;
+        if !has_answer && (is_late || !has_timed_out) {
             bail!(
                 "cannot take a backup, because no server answers.\n{evidence}\
                  Start make serve, and give make backup the same DATA, PORT, SERVERS and PEERS."
             );
         }
         ensure!(
-            Instant::now() < deadline,
+            !is_late,
             "cannot take a backup, because the store has no leader.\n{evidence}\
              Start a majority of the servers, and check that they reach each other."
         );

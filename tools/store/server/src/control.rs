@@ -8,6 +8,10 @@ use serde::{Deserialize, Serialize};
 use std::io::{self, BufRead, BufReader, Read, Write};
 use std::time::Duration;
 
+/// The environment variable in which the supervisor passes the [ID](crate::pinned::PinnedPath::id)
+/// of the folder that it has locked. A server opens no other folder.
+pub const FOLDER_ID_VARIABLE: &str = "STORE_FOLDER_ID";
+
 /// The exit code of a server that cannot use its data. The other servers can run without it.
 pub const UNUSABLE_DATA_EXIT_CODE: i32 = 3;
 

@@ -11,8 +11,9 @@
 //! | `code` | A checksum of the server binary that created the data |
 //! | `lock` | Nothing. It is locked while servers use the folder. |
 
-use crate::durable_file;
+use crate::durable_file::{self, FolderEntry};
 use crate::membership::Members;
+use crate::pinned::PinnedPath;
 use crate::wal::{self, Contents, LOST_DATA_ADVICE, Wal};
 use anyhow::{Context, Result, bail, ensure};
 use raft::Persister;
@@ -44,12 +45,17 @@ fn seen_path(folder: &Path, server: usize) -> PathBuf {
     wal_path(folder, server).with_extension("seen")
 }
 
+/// Returns the path of the file that [`lock`] locks.
+pub fn lock_path(folder: &Path) -> PathBuf {
+    folder.join("lock")
+}
+
 /// Creates the folder, and locks it until this process and all its children have exited.
 pub fn lock(folder: &Path) -> Result<File> {
     let name = folder.display();
     durable_file::create_folder(folder).with_context(|| format!("cannot create {name}"))?;
     let file =
-        File::create(folder.join("lock")).with_context(|| format!("cannot write to {name}"))?;
+        File::create(lock_path(folder)).with_context(|| format!("cannot write to {name}"))?;
     match flock(&file, FlockOperation::NonBlockingLockExclusive) {
         Err(rustix::io::Errno::WOULDBLOCK) => bail!(
             "other servers are already using {name}.\n\
@@ -140,6 +146,12 @@ fn read_stages(folder: &Path) -> BTreeMap<usize, Stage> {
     servers.map(|server| (server, read_stage(server))).collect()
 }
 
+/// Whether the folder holds no data, so that [`prepare`] creates a new store in it.
+pub fn is_empty(folder: &Path) -> bool {
+    let stages = read_stages(folder);
+    stages.values().all(|stage| *stage == Stage::Empty)
+}
+
 /// Fails if `folder` holds data that is not that of the `local_servers`. Changes nothing.
 pub fn check_owner(folder: &Path, local_servers: Range<usize>, server_count: usize) -> Result<()> {
     let name = folder.display();
@@ -181,8 +193,7 @@ pub fn check_owner(folder: &Path, local_servers: Range<usize>, server_count: usi
 /// between leaves a folder that still counts as empty.
 pub fn prepare(folder: &Path, local_servers: Range<usize>, server_count: usize) -> Result<()> {
     check_owner(folder, local_servers.clone(), server_count)?;
-    let stages = read_stages(folder);
-    if stages.values().any(|stage| *stage != Stage::Empty) {
+    if !is_empty(folder) {
         return Ok(());
     }
     // The file exists only if the folder held other data before.
@@ -331,10 +342,22 @@ pub fn check_not_wiped(folder: &Path, server: usize) -> Result<()> {
 
 /// Opens a server's write-ahead log, and returns it with a persister that holds its contents.
 pub fn open_wal(folder: &Path, server: usize, server_count: usize) -> Result<(Persister, Wal)> {
-    check_not_wiped(folder, server)?;
-    check_log_is_listed(folder, server)?;
+    let name = folder.display();
+    let folder = PinnedPath::open(folder).with_context(|| format!("cannot open {name}"))?;
+    open_wal_in(folder, server, server_count)
+}
+
+/// Like [`open_wal`], but in a folder that is already open.
+pub fn open_wal_in(
+    folder: PinnedPath,
+    server: usize,
+    server_count: usize,
+) -> Result<(Persister, Wal)> {
+    check_not_wiped(folder.path(), server)?;
+    check_log_is_listed(folder.path(), server)?;
+    let path = wal_path(folder.path(), server);
     let owner = wal::owner_name(server, server_count);
-    wal::open(&wal_path(folder, server), &owner)
+    wal::open_entry(&FolderEntry::new(folder, path), &owner)
 }
 
 /// Fails if a server's write-ahead log is not the one that its list of members names.

@@ -38,7 +38,7 @@ const MAX_NETWORK_COMMAND_BYTES: usize = 1 << 20;
 
 /// Opens the listening socket for a server's address.
 pub fn bind(address: &str) -> anyhow::Result<TcpListener> {
-    match TcpListener::bind(bind_address(address)?) {
+    match TcpListener::bind(&bind_addresses(address)?[..]) {
         Err(error) if error.kind() == ErrorKind::AddrInUse => bail!(
             "cannot listen on {address}, because the port is already in use.\n\
              Stop the program that uses it, or choose other ports with PORT or PEERS."
@@ -51,25 +51,27 @@ pub fn bind(address: &str) -> anyhow::Result<TcpListener> {
     }
 }
 
-/// Returns the address to bind. An IP address or `localhost` is bound exactly. Any other name binds
-/// all interfaces, because a machine often resolves its own name to a loopback address.
-fn bind_address(address: &str) -> anyhow::Result<SocketAddr> {
+/// Returns the addresses to try to bind, in order. An IP address or `localhost` is bound exactly.
+/// Any other name binds all interfaces, because a machine often resolves its own name to a loopback
+/// address.
+fn bind_addresses(address: &str) -> anyhow::Result<Vec<SocketAddr>> {
     if let Ok(exact) = address.parse() {
-        return Ok(exact);
+        return Ok(vec![exact]);
     }
     let (host, port) = address
         .rsplit_once(':')
         .and_then(|(host, port)| Some((host, port.parse::<u16>().ok()?)))
         .with_context(|| format!("{address:?} is not an address. Write HOST:PORT."))?;
     // The name may not resolve yet. The server then waits until it can reach itself.
-    let resolved = address
-        .to_socket_addrs()
-        .ok()
-        .and_then(|mut all| all.next());
-    Ok(match resolved {
-        Some(loopback) if host == "localhost" => loopback,
-        Some(SocketAddr::V6(_)) => (Ipv6Addr::UNSPECIFIED, port).into(),
-        _ => (Ipv4Addr::UNSPECIFIED, port).into(),
+    let resolved: Vec<SocketAddr> = address.to_socket_addrs().into_iter().flatten().collect();
+    let all_ipv4 = (Ipv4Addr::UNSPECIFIED, port).into();
+    Ok(match resolved.first() {
+        Some(loopback) if host == "localhost" => vec![*loopback],
+        // An IPv6 socket accepts IPv4 too, but this machine may lack IPv6.
+        _ if resolved.iter().any(SocketAddr::is_ipv6) => {
+            vec![(Ipv6Addr::UNSPECIFIED, port).into(), all_ipv4]
+        }
+        _ => vec![all_ipv4],
     })
 }
 
@@ -222,7 +224,7 @@ mod tests {
     #[test]
     fn an_ip_address_is_bound_exactly() {
         for address in ["[::1]:7100", "127.0.0.1:7100"] {
-            assert_eq!(bind_address(address).unwrap().to_string(), address);
+            assert_eq!(bind_addresses(address).unwrap(), [address.parse().unwrap()]);
         }
     }
 }

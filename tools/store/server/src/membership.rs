@@ -17,7 +17,7 @@
 //! A member from an earlier release can have gaps in its list. It fills them only with the IDs of
 //! other members.
 
-use crate::durable_file;
+use crate::durable_file::{self, FolderEntry};
 use crate::wal::{History, LOST_DATA_ADVICE, Progress, Wal};
 use crate::witness::Witness;
 use anyhow::{Context, Error, Result, anyhow};
@@ -25,7 +25,7 @@ use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use std::collections::HashMap;
 use std::fs;
-use std::io::ErrorKind;
+use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -65,8 +65,13 @@ impl Members {
 
     /// Reads a stored list. Returns `None` if there is no such file.
     pub(crate) fn read(path: &Path) -> Result<Option<Members>> {
+        Members::decode(path, fs::read(path))
+    }
+
+    /// Interprets the result of reading the file at `path`.
+    fn decode(path: &Path, contents: io::Result<Vec<u8>>) -> Result<Option<Members>> {
         let name = path.display();
-        match fs::read(path) {
+        match contents {
             Ok(bytes) => serde_json::from_slice(&bytes).ok().with_context(|| {
                 format!("{name} is damaged.\nDelete it, and the server asks the others again.")
             }),
@@ -76,8 +81,11 @@ impl Members {
     }
 
     pub(crate) fn write(&self, path: &Path) -> Result<()> {
-        let json = serde_json::to_vec(self).expect("numbers can be encoded");
-        durable_file::write(path, &json)
+        durable_file::write(path, &self.encode())
+    }
+
+    fn encode(&self) -> Vec<u8> {
+        serde_json::to_vec(self).expect("numbers can be encoded")
     }
 
     pub(crate) fn data_id(&self, server: usize) -> Option<u64> {
@@ -149,7 +157,7 @@ enum RefusalReason {
 /// Tracks which cluster this server belongs to. It keeps the list of the members' data IDs in a
 /// file.
 pub struct Membership {
-    path: PathBuf,
+    entry: FolderEntry,
     history: Arc<History>,
     witness: Mutex<Witness>,
     state: Mutex<State>,
@@ -171,11 +179,13 @@ impl Membership {
     /// Fails if the server was told earlier that its data has gone back in time.
     pub fn load(path: PathBuf, wal: &Wal, server: usize, server_count: usize) -> Result<Self> {
         let alone = Members::new(server, server_count, wal.data_id(), None);
-        let members = Members::read(&path)?
+        let entry = wal.entry().with_path(&path);
+        let entry = entry.with_context(|| format!("cannot read {}", path.display()))?;
+        let members = Members::decode(&path, entry.read())?
             .filter(|stored| stored.server == server && stored.includes(&alone))
             .unwrap_or(alone);
         let history = wal.history();
-        let witness = Witness::open(path.with_extension("seen"), server_count)?;
+        let witness = Witness::open(entry.with_extension("seen"), server_count)?;
         if witness.seen()[server].is_some_and(|reported| history.has_lost(reported)) {
             return Err(gone_back_error(server, "Another server"));
         }
@@ -186,7 +196,7 @@ impl Membership {
             refused: HashMap::new(),
         };
         Ok(Membership {
-            path,
+            entry,
             history,
             witness: Mutex::new(witness),
             state: Mutex::new(state),
@@ -272,7 +282,7 @@ impl Membership {
             *ours = ours.or(data_id(server));
         }
         if merged != state.members {
-            merged.write(&self.path)?;
+            self.entry.write(&merged.encode())?;
             state.members = merged;
         }
         state.is_new = false;
@@ -428,6 +438,27 @@ mod tests {
         assert!(message.contains("server 0, which came back without its data"));
         assert!(matches!(check(&witness, &empty), RefusePeer(None)));
         connect(&witness, &original);
+    }
+
+    #[test]
+    fn a_server_writes_nothing_to_a_folder_that_took_the_place_of_its_own() {
+        let folder = tempfile::tempdir().unwrap();
+        let (_, mut wal) = data_dir::open_wal(folder.path(), 0, 1).unwrap();
+        let moved = tempfile::tempdir().unwrap();
+        fs::rename(&folder, &moved).unwrap();
+        fs::create_dir(&folder).unwrap();
+
+        let path = data_dir::members_path(folder.path(), 0);
+        let membership = Membership::load(path, &wal, 0, 2).unwrap();
+        let add = membership.add_members(&mut membership.state.lock(), |_| Some(7));
+        add.unwrap();
+        let mut witness = membership.witness.lock();
+        witness.keep_evidence(0, membership.progress()).unwrap();
+        assert!(wal.compact(b"state", b"").is_err());
+
+        assert_eq!(fs::read_dir(&folder).unwrap().count(), 0);
+        let stored = Members::read(&data_dir::members_path(moved.path(), 0)).unwrap();
+        assert_eq!(stored.unwrap().data_id(1), Some(7));
     }
 
     #[test]

@@ -8,24 +8,28 @@
 //! log was synced, which distinguishes a torn record from a damaged one.
 
 mod history;
+mod location;
 mod marker;
 mod record;
 mod title;
 
+use crate::control;
+use crate::durable_file::FolderEntry;
 use crate::rate_limit::RateLimit;
-use crate::{control, durable_file};
 use anyhow::{Context, Result, anyhow, bail, ensure};
 pub(crate) use history::{History, Progress};
 use history::{Incarnation, Position};
-use marker::SyncMarker;
+use location::LogLocation;
 pub(crate) use marker::marker_path;
+use marker::{MARKER_EXTENSION, SyncMarker};
 use raft::{Change, Persister};
 pub(crate) use record::RecordKind;
 use std::fs::{self, File};
 use std::io::{self, BufRead, BufReader, ErrorKind, Write};
 use std::os::unix::fs::FileExt;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::{Arc, Mutex};
+use std::thread;
 use title::TitleLine;
 
 /// How many zero bytes are appended whenever the file has to grow. Later records overwrite them,
@@ -123,9 +127,9 @@ pub(crate) fn create(path: &Path, owner: &str, data_id: u64, persister: &Persist
         data_id,
         ..TitleLine::new(owner)
     };
-    let state = persister.read_raft_state();
-    LogFile::create(path, &title, &state, &persister.read_snapshot())
-        .with_context(|| format!("cannot write {}", path.display()))?;
+    let describe_error = || format!("cannot write {}", path.display());
+    let entry = FolderEntry::from_path(path).with_context(describe_error)?;
+    LogFile::from_persister(&entry, &title, persister).with_context(describe_error)?;
     Ok(())
 }
 
@@ -134,8 +138,15 @@ pub(crate) fn create(path: &Path, owner: &str, data_id: u64, persister: &Persist
 ///
 /// Fails without changing the file if it is damaged.
 pub fn open(path: &Path, owner: &str) -> Result<(Persister, Wal)> {
-    let (mut title, persister, bytes) = match fs::read(path) {
-        Ok(bytes) => recover(path, owner, &bytes)?,
+    let entry = FolderEntry::from_path(path).with_context(|| describe_save_error(path))?;
+    open_entry(&entry, owner)
+}
+
+/// Like [`open`], but in a folder that is already open.
+pub(crate) fn open_entry(entry: &FolderEntry, owner: &str) -> Result<(Persister, Wal)> {
+    let path = entry.path();
+    let (mut title, persister, bytes) = match entry.read() {
+        Ok(bytes) => recover(entry, owner, &bytes)?,
         Err(error) if error.kind() == ErrorKind::NotFound => {
             (TitleLine::new(owner), Persister::new(), 0)
         }
@@ -146,14 +157,14 @@ pub fn open(path: &Path, owner: &str) -> Result<(Persister, Wal)> {
         id: rand::random(),
         start: Position { generation, bytes },
     });
-    let state = persister.read_raft_state();
-    let log = LogFile::create(path, &title, &state, &persister.read_snapshot())
-        .with_context(|| describe_save_error(path))?;
-    let marker_path = marker_path(path);
-    durable_file::write(&marker_path, &log.marker().encode())?;
-    let marker_file = File::options().write(true).open(&marker_path);
+    let describe_error = || describe_save_error(path);
+    let log = LogFile::from_persister(entry, &title, &persister).with_context(describe_error)?;
+    let location =
+        LogLocation::new(owner, entry.clone(), &log.file).with_context(describe_error)?;
+    let marker = entry.with_extension(MARKER_EXTENSION);
+    let marker_file = marker.write(&log.marker().encode())?;
     let wal = Wal {
-        path: path.to_path_buf(),
+        location: Arc::new(location),
         history: Arc::new(History {
             data_id: title.data_id,
             incarnations: title.incarnations,
@@ -161,7 +172,7 @@ pub fn open(path: &Path, owner: &str) -> Result<(Persister, Wal)> {
         }),
         was_empty: is_empty(&persister),
         log,
-        marker_file: marker_file.with_context(|| describe_save_error(&marker_path))?,
+        marker_file,
         marker_rate_limit: RateLimit::new(),
     };
     Ok((persister, wal))
@@ -172,8 +183,8 @@ pub fn open(path: &Path, owner: &str) -> Result<(Persister, Wal)> {
 ///
 /// If a crash left the last record incomplete, this drops that record, prints a note and keeps a
 /// copy of the file.
-fn recover(path: &Path, owner: &str, bytes: &[u8]) -> Result<(TitleLine, Persister, u64)> {
-    let name = path.display();
+fn recover(entry: &FolderEntry, owner: &str, bytes: &[u8]) -> Result<(TitleLine, Persister, u64)> {
+    let name = entry.path().display();
     let damaged = |evidence| anyhow!("{name} is damaged.\n{evidence}\n{LOST_DATA_ADVICE}");
     let (title, first_record) = TitleLine::parse(bytes)
         .context("Its first line is not that of a server's file in format 1, 2 or 3.")
@@ -184,15 +195,15 @@ fn recover(path: &Path, owner: &str, bytes: &[u8]) -> Result<(TitleLine, Persist
         title.owner.escape_debug()
     );
     let (persister, intact_bytes) = replay(bytes, first_record).map_err(damaged)?;
-    check_marker(path, &title, intact_bytes as u64).map_err(damaged)?;
+    check_marker(entry, &title, intact_bytes as u64).map_err(damaged)?;
     if bytes[intact_bytes..].iter().any(|byte| *byte != 0) {
-        let copy = path.with_extension(format!("torn-{}", title.generation));
-        durable_file::write(&copy, bytes)?;
+        let copy = entry.with_extension(&format!("torn-{}", title.generation));
+        copy.write(bytes)?;
         control::print_message(&format!(
             "Note: dropped an incomplete record at byte {intact_bytes} of {name}.\n\
              A crash or a full disk leaves such a record if it interrupts a save.\n\
              A copy of the file is in {}.",
-            copy.display()
+            copy.path().display()
         ));
     }
     Ok((title, persister, intact_bytes as u64))
@@ -247,10 +258,10 @@ fn replay(file: &[u8], first_record: usize) -> Result<(Persister, usize)> {
 /// Checks the log against its marker file, which records how much of the log was synced. Fails if
 /// synced data is missing, either because only `intact_bytes` are valid or because the log was
 /// replaced by an older copy.
-fn check_marker(path: &Path, title: &TitleLine, intact_bytes: u64) -> Result<()> {
+fn check_marker(entry: &FolderEntry, title: &TitleLine, intact_bytes: u64) -> Result<()> {
     // Ignore a marker with another data ID. If this file is the wrong one, the other servers reject
     // it.
-    let Some(marker) = SyncMarker::read(path).filter(|marker| marker.data_id == title.data_id)
+    let Some(marker) = SyncMarker::read(entry).filter(|marker| marker.data_id == title.data_id)
     else {
         return Ok(());
     };
@@ -276,7 +287,7 @@ fn describe_save_error(path: &Path) -> String {
 
 /// An open write-ahead log.
 pub struct Wal {
-    path: PathBuf,
+    location: Arc<LogLocation>,
     log: LogFile,
     marker_file: File,
     marker_rate_limit: RateLimit,
@@ -285,6 +296,21 @@ pub struct Wal {
 }
 
 impl Wal {
+    /// Starts a thread that ends this process if the log or its folder is deleted or moved.
+    pub fn start_watching(&self) {
+        let location = self.location.clone();
+        thread::spawn(move || location.watch_forever());
+    }
+
+    pub(crate) fn location(&self) -> &LogLocation {
+        &self.location
+    }
+
+    /// Returns the log's entry in the folder in which it was opened.
+    pub(crate) fn entry(&self) -> &FolderEntry {
+        &self.location.entry
+    }
+
     /// Returns the ID of this server's data. It is a random number that was chosen when the log was
     /// first created.
     pub(crate) fn data_id(&self) -> u64 {
@@ -309,8 +335,10 @@ impl Wal {
 
     /// Compacts the log, by replacing the file with one that holds only `state` and `snapshot`.
     pub(crate) fn compact(&mut self, state: &[u8], snapshot: &[u8]) -> Result<()> {
-        self.log = LogFile::create(&self.path, &self.log.title, state, snapshot)
-            .with_context(|| describe_save_error(&self.path))?;
+        let entry = self.entry();
+        let rename = |temporary: &_, file: &_| self.location.replace_file(temporary, file);
+        self.log = LogFile::create(entry, &self.log.title, state, snapshot, rename)
+            .with_context(|| describe_save_error(entry.path()))?;
         self.note_sync()
     }
 
@@ -318,7 +346,7 @@ impl Wal {
     pub(crate) fn append(&mut self, kind: RecordKind, state: &[u8], snapshot: &[u8]) -> Result<()> {
         self.log
             .write_record(kind, state, snapshot)
-            .with_context(|| describe_save_error(&self.path))?;
+            .with_context(|| describe_save_error(self.entry().path()))?;
         self.note_sync()
     }
 
@@ -329,7 +357,7 @@ impl Wal {
         }
         self.marker_file
             .write_all_at(&self.log.marker().encode(), 0)
-            .with_context(|| describe_save_error(&marker_path(&self.path)))
+            .with_context(|| describe_save_error(&marker_path(self.entry().path())))
     }
 }
 
@@ -345,30 +373,47 @@ struct LogFile {
 }
 
 impl LogFile {
-    /// Atomically replaces the log at `path` with a new file, whose only record holds `state` and
-    /// `snapshot`. The new file has the `previous` title with the next generation number.
+    /// Creates a log with the contents of `persister`, in place of any file that `entry` names.
+    fn from_persister(
+        entry: &FolderEntry,
+        previous: &TitleLine,
+        persister: &Persister,
+    ) -> Result<LogFile> {
+        let state = persister.read_raft_state();
+        let rename = |temporary: &FolderEntry, _: &File| Ok(temporary.rename_to(entry)?);
+        LogFile::create(entry, previous, &state, &persister.read_snapshot(), rename)
+    }
+
+    /// Atomically replaces the log `entry` with a new file, whose only record holds `state` and
+    /// `snapshot`. The new file has the `previous` title with the next generation number. It is
+    /// written under a temporary name, which `rename` has to change to that of `entry`.
     fn create(
-        path: &Path,
+        entry: &FolderEntry,
         previous: &TitleLine,
         state: &[u8],
         snapshot: &[u8],
-    ) -> io::Result<LogFile> {
-        let temporary = path.with_extension("new");
+        rename: impl FnOnce(&FolderEntry, &File) -> Result<()>,
+    ) -> Result<LogFile> {
+        let temporary = entry.with_extension("new");
         let mut log = LogFile {
             title: TitleLine {
                 generation: previous.generation + 1,
                 ..previous.clone()
             },
-            file: File::create(&temporary)?,
+            file: temporary.create()?,
             used_bytes: 0,
             allocated_bytes: 0,
         };
-        if let Err(error) = log.write_initial_contents(state, snapshot) {
+        let install = || {
+            log.write_initial_contents(state, snapshot)?;
+            rename(&temporary, &log.file)
+        };
+        if let Err(error) = install() {
             // If the disk is full, other servers may need the space.
-            let _ = fs::remove_file(&temporary);
+            temporary.remove();
             return Err(error);
         }
-        durable_file::rename(&temporary, path)?;
+        entry.sync_folder()?;
         Ok(log)
     }
 
@@ -411,6 +456,7 @@ impl LogFile {
 mod tests {
     use super::record::HEADER_BYTES;
     use super::*;
+    use std::path::PathBuf;
     use tempfile::TempDir;
 
     const TEST_OWNER: &str = "server 0 of 3";
@@ -465,7 +511,8 @@ mod tests {
 
         /// Returns Raft's state in `file`, without rewriting anything.
         fn recover(&self, file: &[u8]) -> Result<Vec<u8>> {
-            let (_, persister, _) = recover(&self.path, TEST_OWNER, file)?;
+            let entry = FolderEntry::from_path(&self.path)?;
+            let (_, persister, _) = recover(&entry, TEST_OWNER, file)?;
             Ok(persister.read_raft_state())
         }
 
@@ -602,6 +649,25 @@ mod tests {
                 }
             }
         }
+    }
+
+    #[test]
+    fn a_compaction_does_not_overwrite_a_file_that_took_the_place_of_the_log() {
+        let folder = tempfile::tempdir().unwrap();
+        let path = folder.path().join("server-0");
+        let (_, mut wal) = open(&path, TEST_OWNER).unwrap();
+        wal.compact(b"first", b"").unwrap();
+        wal.location.check().unwrap();
+
+        fs::remove_file(&path).unwrap();
+        assert!(wal.compact(b"second", b"").is_err());
+        assert!(!path.exists());
+        fs::write(&path, "another file").unwrap();
+        assert!(wal.compact(b"third", b"").is_err());
+        assert_eq!(fs::read(&path).unwrap(), b"another file");
+        assert!(!path.with_extension("new").exists());
+        let error = wal.location.check().unwrap_err().to_string();
+        assert!(error.contains("server-0 was deleted or moved"), "{error}");
     }
 
     #[test]

@@ -7,16 +7,15 @@
 //! The file `server-N.seen` holds one encoded [`Progress`] for each server, or zeros. Like the
 //! marker of the log, it is not synced. It can lag, but it is never ahead of what was reported.
 
-use crate::durable_file;
+use crate::durable_file::FolderEntry;
 use crate::rate_limit::RateLimit;
 use crate::wal::Progress;
-use anyhow::{Context, Result};
-use std::fs::{self, File};
+use anyhow::Result;
+use std::fs::File;
 use std::os::unix::fs::FileExt;
-use std::path::PathBuf;
 
 pub(crate) struct Witness {
-    path: PathBuf,
+    entry: FolderEntry,
     file: File,
     /// The latest progress of each server. This server's own place is used only by
     /// [`Witness::keep_evidence`].
@@ -27,16 +26,14 @@ pub(crate) struct Witness {
 
 impl Witness {
     /// Opens or creates the file. A record that is missing or damaged counts as nothing seen.
-    pub(crate) fn open(path: PathBuf, server_count: usize) -> Result<Witness> {
-        let stored = fs::read(&path).unwrap_or_default();
+    pub(crate) fn open(entry: FolderEntry, server_count: usize) -> Result<Witness> {
+        let stored = entry.read().unwrap_or_default();
         let records = stored.chunks(Progress::ENCODED_BYTES);
         let mut seen: Vec<Option<Progress>> = records.map(Progress::decode).collect();
         seen.resize(server_count, None);
-        durable_file::write(&path, &encode(&seen))?;
-        let file = File::options().write(true).open(&path);
         Ok(Witness {
-            file: file.with_context(|| format!("cannot write {}", path.display()))?,
-            path,
+            file: entry.write(&encode(&seen))?,
+            entry,
             seen,
             is_file_outdated: false,
             rate_limit: RateLimit::new(),
@@ -69,7 +66,8 @@ impl Witness {
     /// restart, when the server that told it may be down.
     pub(crate) fn keep_evidence(&mut self, me: usize, lost: Progress) -> Result<()> {
         self.seen[me] = Some(lost);
-        durable_file::write(&self.path, &encode(&self.seen))
+        self.entry.write(&encode(&self.seen))?;
+        Ok(())
     }
 }
 

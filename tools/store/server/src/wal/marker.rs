@@ -8,12 +8,14 @@
 //! cost of a save. It can lag after a power cut or under heavy load, but it is never ahead of the
 //! log.
 
-use std::fs;
+use crate::durable_file::FolderEntry;
 use std::path::{Path, PathBuf};
+
+pub(super) const MARKER_EXTENSION: &str = "started";
 
 /// Returns the path of the marker file, which records how much of the log at `wal_path` was synced.
 pub(crate) fn marker_path(wal_path: &Path) -> PathBuf {
-    wal_path.with_extension("started")
+    wal_path.with_extension(MARKER_EXTENSION)
 }
 
 /// A record of which log file was last synced, and up to which byte. It is stored as three
@@ -27,10 +29,10 @@ pub(super) struct SyncMarker {
 }
 
 impl SyncMarker {
-    /// Reads the marker file of the log at `wal_path`. Returns `None` if that file is missing or
-    /// invalid. A log in format 1 has an empty marker file, which counts as invalid.
-    pub(super) fn read(wal_path: &Path) -> Option<SyncMarker> {
-        let bytes = fs::read(marker_path(wal_path)).ok()?;
+    /// Reads the marker file of the log `wal`. Returns `None` if that file is missing or invalid.
+    /// A log in format 1 has an empty marker file, which counts as invalid.
+    pub(super) fn read(wal: &FolderEntry) -> Option<SyncMarker> {
+        let bytes = wal.with_extension(MARKER_EXTENSION).read().ok()?;
         let (fields, checksum) = bytes.split_last_chunk()?;
         let ([data_id, generation, synced_bytes], []) = fields.as_chunks() else {
             return None;
