@@ -1,4 +1,4 @@
-"""Runs target/debug/store for the tests, and provides a minimal Redis client.
+"""Runs `make serve` for the tests, and provides a minimal Redis client.
 
 The tests wait for conditions, with timeouts that only a hang can exceed, so that they pass on a
 busy machine.
@@ -16,12 +16,12 @@ import threading
 import time
 import unittest
 from collections.abc import Callable
-from pathlib import Path
 from typing import TypeVar
 
+import make
+from make import TIMEOUT_SECONDS
+
 HOST = "127.0.0.1"
-STORE_BINARY = "target/debug/store"
-TIMEOUT_SECONDS = 60
 
 T = TypeVar("T")
 
@@ -87,19 +87,19 @@ class Client:
 
 
 class Cluster:
-    """The program behind `make serve`, with its prompt."""
+    """A run of `make serve`, with its prompt."""
 
-    def __init__(self, folder, *options, port=None, environment=None):
+    def __init__(self, folder, *settings, port=None, environment=None):
         self.port = port or find_free_ports(5)
         self.folder = folder
         self.output = ""
         self.process = subprocess.Popen(
-            [STORE_BINARY, "--data", folder, "--port", str(self.port), *options],
+            ["make", "serve", f"DATA={folder}", f"PORT={self.port}", *settings],
             stdin=subprocess.PIPE,
             stdout=subprocess.PIPE,
             stderr=subprocess.STDOUT,
             text=True,
-            env=os.environ | (environment or {}),
+            env=make.ENVIRONMENT | (environment or {}),
         )
         self.collector = threading.Thread(target=self.collect_output, daemon=True)
         self.collector.start()
@@ -141,17 +141,25 @@ class Cluster:
     def wait_for_exit(self):
         code = self.process.wait(TIMEOUT_SECONDS)
         self.collector.join()
-        return code
+        return make.recipe_exit_code(code, self.output)
+
+    def send_signal(self, number: int) -> int | None:
+        """Sends a signal to the supervisor, and returns its ID. Returns None if it has exited."""
+        wait_until(
+            lambda: self.process.poll() is not None or make.find_supervisor(self.process.pid),
+            "make to start the store",
+        )
+        if supervisor := make.find_supervisor(self.process.pid):
+            with contextlib.suppress(ProcessLookupError):
+                os.kill(supervisor, number)
+        return supervisor
 
     def kill(self) -> None:
         """Kills the program and its servers, and waits until they have released the folder."""
-        if self.process.poll() is None:
-            self.process.send_signal(signal.SIGSTOP)
-            for children in Path(f"/proc/{self.process.pid}/task").glob("*/children"):
-                with contextlib.suppress(FileNotFoundError, ProcessLookupError):
-                    for child in children.read_text().split():
-                        os.kill(int(child), signal.SIGKILL)
-            self.process.kill()
+        if supervisor := self.send_signal(signal.SIGSTOP):
+            for process_id in [*make.list_children(supervisor), supervisor]:
+                with contextlib.suppress(ProcessLookupError):
+                    os.kill(process_id, signal.SIGKILL)
         self.process.wait()
         self.stop()
         with contextlib.suppress(FileNotFoundError), open(f"{self.folder}/lock") as lock:
@@ -165,7 +173,7 @@ class Cluster:
         try:
             return self.wait_for_exit()
         finally:
-            self.process.kill()
+            self.send_signal(signal.SIGKILL)
             with contextlib.suppress(BrokenPipeError):
                 self.process.stdin.close()
             self.process.stdout.close()
@@ -183,13 +191,13 @@ class StoreTest(unittest.TestCase):
         self.addCleanup(folder.cleanup)
         return folder.name
 
-    def launch(self, *options: str, folder: str | None = None, port: int | None = None) -> Cluster:
-        cluster = Cluster(folder or self.folder, *options, port=port, environment=self.environment)
+    def launch(self, *settings: str, folder: str | None = None, port: int | None = None) -> Cluster:
+        cluster = Cluster(folder or self.folder, *settings, port=port, environment=self.environment)
         self.addCleanup(cluster.stop)
         return cluster
 
-    def start(self, *options: str) -> Cluster:
-        cluster = self.launch(*options)
+    def start(self, *settings: str) -> Cluster:
+        cluster = self.launch(*settings)
         cluster.wait_until_ready()
         return cluster
 

@@ -1,18 +1,9 @@
 """Runs a cluster of three machines on loopback, and reads the files in their data folders."""
 import socket
 import struct
-import subprocess
 from pathlib import Path
 
-from cluster import (
-    HOST,
-    STORE_BINARY,
-    TIMEOUT_SECONDS,
-    Cluster,
-    StoreTest,
-    find_free_ports,
-    wait_until,
-)
+from cluster import HOST, Cluster, StoreTest, find_free_ports, wait_until
 
 # The size of one server's record in the file server-N.seen.
 SEEN_RECORD_BYTES = 36
@@ -55,18 +46,6 @@ def is_port_free(port: int) -> bool:
     return True
 
 
-def run_store(*options: str) -> subprocess.CompletedProcess[str]:
-    """Runs a command that ends by itself, such as a backup. All its output is in `stdout`."""
-    return subprocess.run(
-        [STORE_BINARY, *options],
-        stdout=subprocess.PIPE,
-        stderr=subprocess.STDOUT,
-        text=True,
-        timeout=TIMEOUT_SECONDS,
-        check=False,
-    )
-
-
 class MachineTest(StoreTest):
     """A test in which each server has a data folder and a `make serve` of its own."""
 
@@ -81,14 +60,14 @@ class MachineTest(StoreTest):
             Path(folder, "secret").write_bytes(b"s" * 32)
         return folders
 
-    def machine_options(self, me: int) -> list[str]:
+    def machine_settings(self, me: int) -> list[str]:
         peers = ",".join(f"{HOST}:{self.port + server}" for server in range(3))
-        return ["--peers", peers, "--me", str(me)]
+        return [f"PEERS={peers}", f"ME={me}"]
 
     def launch_machine(self, me: int, folder: str) -> Cluster:
         # A killed server can release its folder before its port.
         wait_until(lambda: is_port_free(self.port + me), f"the port of server {me}")
-        return self.launch(*self.machine_options(me), folder=folder, port=self.port)
+        return self.launch(*self.machine_settings(me), folder=folder, port=self.port)
 
     def start_machines(self, folders: list[str], first: int = 0) -> list[Cluster]:
         """Starts a server for each folder, and waits until all know each other."""

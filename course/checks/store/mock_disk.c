@@ -12,6 +12,7 @@
  *
  * The path of each file or folder that gets an fsync is appended to the file `fsyncs` there. */
 #define _GNU_SOURCE
+#include <errno.h>
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -30,6 +31,11 @@ struct pending_write {
 /* The latest write to each file descriptor. A server syncs each record before it writes the next,
  * and each write to a marker replaces the previous one. */
 static struct pending_write pending[MAX_FILES];
+
+/* make and cargo load this library too, and need the real disk. */
+static int is_store(void) {
+    return strncmp(program_invocation_short_name, "store", strlen("store")) == 0;
+}
 
 static FILE *open_in_folder(const char *name, const char *mode) {
     char path[PATH_MAX];
@@ -54,12 +60,14 @@ static void write_range(int fd, size_t start, size_t end) {
 }
 
 ssize_t pwrite64(int fd, const void *bytes, size_t size, off64_t offset) {
+    if (!is_store()) return syscall(SYS_pwrite64, fd, bytes, size, offset);
     free(pending[fd].bytes);
     pending[fd] = (struct pending_write){memcpy(malloc(size), bytes, size), size, offset};
     return size;
 }
 
 int fdatasync(int fd) {
+    if (!is_store()) return syscall(SYS_fdatasync, fd);
     size_t size = pending[fd].size;
     if (read_setting("lies")) return 0;
     write_range(fd, 0, size / 2);
@@ -70,6 +78,7 @@ int fdatasync(int fd) {
 }
 
 int fsync(int fd) {
+    if (!is_store()) return syscall(SYS_fsync, fd);
     char link[64];
     char path[PATH_MAX] = "";
     snprintf(link, sizeof link, "/proc/self/fd/%d", fd);

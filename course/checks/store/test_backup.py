@@ -1,13 +1,15 @@
 """Tests backups, restores and old copies. Run it with `course/check store/backup`."""
 import contextlib
 import itertools
+import os
 import shutil
 import threading
 import unittest
 from pathlib import Path
 
+import make
 from cluster import Client, Cluster, wait_until
-from machines import MachineTest, read_files, run_store
+from machines import MachineTest, read_files
 
 
 class BackupTests(MachineTest):
@@ -15,23 +17,24 @@ class BackupTests(MachineTest):
         super().setUp()
         self.file = f"{self.new_folder()}/store.backup"
 
-    def assert_runs(self, code: int, pattern: str, *options: str) -> None:
-        result = run_store(*options)
+    def assert_runs(self, code: int, pattern: str, target: str, *settings: str) -> None:
+        result = make.run("make", target, *settings)
         self.assertRegex(result.stdout, pattern)
-        self.assertEqual(result.returncode, code)
+        self.assertEqual(make.recipe_exit_code(result.returncode, result.stdout), code)
 
     def back_up(self, cluster: Cluster, file: str) -> None:
-        options = ["--data", cluster.folder, "--port", str(cluster.port)]
-        self.assert_runs(0, "^Wrote", "--backup", file, *options)
+        settings = [f"DATA={cluster.folder}", f"PORT={cluster.port}"]
+        self.assert_runs(0, "^Wrote", "backup", f"BACKUP={file}", *settings)
 
-    def restore_and_start(self, file: str, *options: str) -> Cluster:
+    def restore_and_start(self, file: str, *settings: str) -> Cluster:
         self.folder = self.new_folder()
-        self.assert_runs(0, "as a new cluster.\nTo start", "--restore", file, "--data", self.folder)
-        return self.start(*options)
+        places = [f"BACKUP={file}", f"DATA={self.folder}"]
+        self.assert_runs(0, "as a new cluster.\nTo start", "restore", *places)
+        return self.start(*settings)
 
     def test_a_backup_under_load_has_every_earlier_write_once(self) -> None:
-        options = ["--lab", "3B", "--snapshot-bytes", "1000"]
-        cluster = self.start(*options)
+        settings = ["LAB=3B", "SNAPSHOT_BYTES=1000"]
+        cluster = self.start(*settings)
         acknowledged: list[int] = []
 
         def append_numbers() -> None:
@@ -51,7 +54,7 @@ class BackupTests(MachineTest):
         cluster.stop()
         writer.join()
         for file, count in counts.items():
-            restored = self.restore_and_start(file, *options)
+            restored = self.restore_and_start(file, *settings)
             numbers = self.connect(restored.port).call_until_available("GET", "x").split()
             self.assertEqual(numbers, [str(number) for number in range(len(numbers))])
             self.assertGreaterEqual(len(numbers), count)
@@ -75,8 +78,8 @@ class BackupTests(MachineTest):
         self.back_up(machines[0], self.file)
         folders = self.new_machines()
         for me, folder in enumerate(folders):
-            options = ["--restore", self.file, "--data", folder, *self.machine_options(me)]
-            self.assert_runs(0, "same file on every machine", *options)
+            settings = [f"BACKUP={self.file}", f"DATA={folder}", *self.machine_settings(me)]
+            self.assert_runs(0, "same file on every machine", "restore", *settings)
 
         machines[2].stop()
         early = self.launch_machine(2, folders[2])
@@ -114,6 +117,35 @@ class BackupTests(MachineTest):
         cluster.restart(0)
         cluster.type("get x", '^"new"$')
 
+    def test_a_backup_needs_no_code_that_compiles(self) -> None:
+        workspace = self.new_folder()
+        ignore = shutil.ignore_patterns(".git", "course", "store-data*", "target", "*.backup")
+        shutil.copytree(".", workspace, ignore=ignore, dirs_exist_ok=True)
+        Path(workspace, "raft/src/raft.rs").write_text("an unfinished edit")
+        Path(workspace, "target/debug").mkdir(parents=True)
+        Path(workspace, "target/debug/store").symlink_to(Path("target/debug/store").resolve())
+        # DATA and BACKUP have their default values.
+        self.folder = f"{workspace}/store-data"
+        cluster = self.start()
+        cluster.type("put x kept", "^OK$")
+        result = make.run("make", "backup", f"PORT={cluster.port}", directory=workspace)
+        self.assertEqual(result.returncode, 0, result.stdout)
+        self.restore_and_start(f"{workspace}/store.backup").type("get x", '^"kept"$')
+
+    def test_a_backup_onto_a_full_disk_leaves_no_file_and_keeps_the_others(self) -> None:
+        cluster = self.start("SERVERS=1")
+        disk = os.path.dirname(self.file)
+        script = f"""
+            mount -t tmpfs -o size=64k tmpfs {disk}
+            echo mine > {self.file}.new
+            ! make backup BACKUP={self.file} DATA={self.folder} PORT={cluster.port} SERVERS=1
+            grep -r '' {disk}
+            ls {disk} | wc -l
+        """
+        output = make.run("unshare", "--map-root-user", "--mount", "sh", "-ec", script).stdout
+        self.assertRegex(output, f"^cannot write {self.file}: No space left.*\nNo backup was taken")
+        self.assertRegex(output, f"\n{self.file}.new:mine\n1\n$")
+
     def test_a_mistake_is_named_and_changes_nothing(self) -> None:
         cluster = self.start()
         cluster.type("put x kept", "^OK$")
@@ -124,23 +156,23 @@ class BackupTests(MachineTest):
         damaged = Path(f"{self.file}-damaged")
         damaged.write_bytes(backup.replace(b"kept", b"kapt"))
         new = self.new_folder() + "/new"
-        here = ["--data", self.folder, "--port", str(cluster.port)]
-        for pattern, options in [
-            ("already exists", ["--backup", self.file, *here]),
-            ("no server answers", ["--backup", new, *here]),
-            ("no store has run in", ["--backup", new, "--data", new]),
-            ("does not overwrite", ["--restore", self.file, *here]),
-            ("Set SERVERS=3", ["--restore", self.file, "--data", new, "--servers", "5"]),
-            ("it is damaged", ["--restore", str(damaged), "--data", new]),
-            ("neither a backup nor", ["--restore", f"{self.folder}/secret", "--data", new]),
-            ("is a folder", ["--restore", self.folder, "--data", new]),
+        here = [f"DATA={self.folder}", f"PORT={cluster.port}"]
+        for pattern, arguments in [
+            ("already exists", ["backup", f"BACKUP={self.file}", *here]),
+            ("no server answers", ["backup", f"BACKUP={new}", *here]),
+            ("no store has run in", ["backup", f"BACKUP={new}", f"DATA={new}"]),
+            ("does not overwrite", ["restore", f"BACKUP={self.file}", *here]),
+            ("Set SERVERS=3", ["restore", f"BACKUP={self.file}", f"DATA={new}", "SERVERS=5"]),
+            ("it is damaged", ["restore", f"BACKUP={damaged}", f"DATA={new}"]),
+            ("neither a backup nor", ["restore", f"BACKUP={self.folder}/secret", f"DATA={new}"]),
+            ("is a folder", ["restore", f"BACKUP={self.folder}", f"DATA={new}"]),
         ]:
-            self.assert_runs(1, pattern, *options)
+            self.assert_runs(1, pattern, *arguments)
             self.assertFalse(Path(new).exists())
         self.assertTrue(read_files(self.folder) == before)
         self.assertTrue(Path(self.file).read_bytes() == backup)
         survivor = f"{self.folder}/server-{cluster.last_leader()}"
-        self.assert_runs(0, "writes may be missing", "--restore", survivor, "--data", new)
+        self.assert_runs(0, "writes may be missing", "restore", f"BACKUP={survivor}", f"DATA={new}")
         self.launch(folder=new).type("get x", '^"kept"$')
 
 

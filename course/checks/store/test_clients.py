@@ -16,7 +16,7 @@ class ClientTests(unittest.TestCase):
         cls.addClassCleanup(folder.cleanup)
         # Clients see no difference between one server and three. With one, a busy machine cannot
         # cause an election, during which commands might be rejected.
-        cluster = Cluster(folder.name, "--servers", "1")
+        cluster = Cluster(folder.name, "SERVERS=1")
         cls.addClassCleanup(cluster.stop)
         cluster.wait_until_ready()
         cls.port = cluster.port

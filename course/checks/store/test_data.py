@@ -1,22 +1,26 @@
 """Tests damaged, foreign and old data folders. Run it with `course/check store/data`."""
+import gzip
 import shutil
 import tarfile
 import unittest
 from collections.abc import Mapping
 from pathlib import Path
 
+import make
 from cluster import wait_until
 from machines import MachineTest, is_synced, knows_all_members, read_files
 
 STORED = Path(__file__).parents[2] / "promises" / "stored"
 
 GREETING = {"greeting": "hello,world"}
+NUMBERED = {f"key-{number}": f"value-{number}" for number in range(50)}
 
 # All keys and values in the stored folder of each release.
 STORED_VALUES = {
     "5a1d6b8": GREETING,
     "1b70bc3c": GREETING,
-    "2466f7ce": GREETING | {f"key-{number}": f"value-{number}" for number in range(50)},
+    "2466f7ce": GREETING | NUMBERED,
+    "c48ba3b0": GREETING | NUMBERED,
 }
 
 
@@ -141,9 +145,16 @@ class DataTests(MachineTest):
             self.folder = self.unpack(release)
             # The first run converts the files, and the second one reads the result.
             for _ in range(2):
-                cluster = self.start("--lab", "3B")
+                cluster = self.start("LAB=3B")
                 self.assert_all_servers_have(values, cluster.port)
                 cluster.stop()
+
+    def test_the_backup_of_a_release_is_restored_whole(self) -> None:
+        backup = Path(self.new_folder(), "store.backup")
+        backup.write_bytes(gzip.decompress((STORED / "store-backup-c48ba3b0.gz").read_bytes()))
+        result = make.run("make", "restore", f"BACKUP={backup}", f"DATA={self.folder}")
+        self.assertEqual(result.returncode, 0, result.stdout)
+        self.assert_all_servers_have(STORED_VALUES["c48ba3b0"], self.start("LAB=3B").port)
 
     def test_the_machines_of_an_earlier_release_keep_their_cluster(self) -> None:
         for release, values in STORED_VALUES.items():

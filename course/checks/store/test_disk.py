@@ -75,9 +75,9 @@ class DiskTests(StoreTest):
         return values.count(None)
 
     def test_a_power_cut_loses_no_acknowledged_write(self) -> None:
-        for options in [(), ("--lab", "3B", "--snapshot-bytes", "1000")]:
+        for settings in [(), ("LAB=3B", "SNAPSHOT_BYTES=1000")]:
             self.folder = self.new_folder()
-            cluster = self.start(*options)
+            cluster = self.start(*settings)
             for cut in range(3):
                 self.set_disk("sync_ms", 15)
                 keys = self.cut_power_during_writes(cluster, f"cut-{cut}")
@@ -92,7 +92,7 @@ class DiskTests(StoreTest):
         self.assertEqual(self.restart_and_count_lost(cluster, keys), len(keys))
 
     def test_a_torn_record_is_reported_and_kept(self) -> None:
-        cluster = self.start("--servers", "1")
+        cluster = self.start("SERVERS=1")
         log = Path(self.folder, "server-0")
         self.set_disk("sync_ms", 600_000)
         cluster.type("put torn " + "v" * 1000)
@@ -125,7 +125,7 @@ class DiskTests(StoreTest):
     def test_the_parents_of_new_folders_are_synced(self) -> None:
         parent = os.path.realpath(self.folder)
         self.folder = f"{parent}/new/data"
-        self.start("--servers", "1")
+        self.start("SERVERS=1")
         synced = set((self.disk / "fsyncs").read_text().splitlines())
         self.assertLessEqual({parent, f"{parent}/new", self.folder}, synced)
 

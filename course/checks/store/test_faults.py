@@ -8,15 +8,8 @@ import subprocess
 import time
 import unittest
 
-from cluster import (
-    HOST,
-    STORE_BINARY,
-    Client,
-    StoreTest,
-    encode,
-    find_free_ports,
-    wait_until,
-)
+import make
+from cluster import HOST, Client, StoreTest, encode, find_free_ports, wait_until
 
 
 class FaultTests(StoreTest):
@@ -92,19 +85,19 @@ class FaultTests(StoreTest):
 
     def test_a_port_in_use_is_named(self):
         port = find_free_ports(3)
-        for options in [(), ("--storm", "1")]:
+        for command in [("serve", f"DATA={self.folder}"), ("storm", "SECONDS=1")]:
             with socket.create_server((HOST, port + 1)):
-                cluster = self.launch(*options, port=port)
-                self.assertEqual(cluster.wait_for_exit(), 1)
-            self.assertIn(f"{port + 1}, because the port is already in use", cluster.output)
+                result = make.run("make", *command, f"PORT={port}")
+            self.assertEqual(make.recipe_exit_code(result.returncode, result.stdout), 1)
+            self.assertIn(f"{port + 1}, because the port is already in use", result.stdout)
 
     def test_the_store_answers_while_the_prompt_is_suspended(self) -> None:
         cluster = self.start()
         leader = cluster.last_leader()
         leader_process = self.connect(cluster.port + leader).info("process_id")
         client = self.connect(cluster.port + (leader + 1) % 3)
-        cluster.process.send_signal(signal.SIGSTOP)
-        self.addCleanup(cluster.process.send_signal, signal.SIGCONT)
+        cluster.send_signal(signal.SIGSTOP)
+        self.addCleanup(cluster.send_signal, signal.SIGCONT)
         # A server reports a changed status every 20 ms, and its socket holds about 280 reports.
         for _ in range(350):
             self.assertEqual(client.call_until_available("SET", "x", "1"), "+OK")
@@ -113,7 +106,7 @@ class FaultTests(StoreTest):
         # The first command can start before its server has noticed that the leader is gone.
         for _ in range(2):
             self.assertEqual(client.call_until_available("GET", "x"), "1")
-        cluster.process.send_signal(signal.SIGCONT)
+        cluster.send_signal(signal.SIGCONT)
         wait_until(lambda: cluster.last_leader() != leader, "the report of the election")
 
     def test_each_command_is_confirmed(self) -> None:
@@ -135,9 +128,9 @@ class FaultTests(StoreTest):
         keyboard, terminal = pty.openpty()
         self.addCleanup(os.close, keyboard)
         self.addCleanup(os.close, terminal)
-        port = str(find_free_ports(1))
-        command = [STORE_BINARY, "--data", self.folder, "--port", port, "--servers", "1"]
-        process = subprocess.Popen(command, stdin=terminal, stdout=terminal)
+        port = find_free_ports(1)
+        command = ["make", "serve", f"DATA={self.folder}", f"PORT={port}", "SERVERS=1"]
+        process = subprocess.Popen(command, stdin=terminal, stdout=terminal, env=make.ENVIRONMENT)
         self.addCleanup(process.wait)
         self.addCleanup(os.write, keyboard, b"quit\n")
         screen = bytearray()
@@ -153,7 +146,7 @@ class FaultTests(StoreTest):
 
     def test_the_cluster_size_cannot_change(self):
         self.start().stop()
-        cluster = self.launch("--servers", "5")
+        cluster = self.launch("SERVERS=5")
         self.assertEqual(cluster.wait_for_exit(), 1)
         self.assertIn("the data of 3 servers, but this cluster has 5", cluster.output)
         self.assertNotIn("server-3", os.listdir(self.folder))

@@ -17,8 +17,9 @@ from dataclasses import dataclass, field
 from itertools import count, permutations
 from pathlib import Path
 
+import make
 from cluster import Client, Cluster, wait_until
-from machines import MachineTest, is_synced, read_files, run_store, seen_position, synced_position
+from machines import MachineTest, is_synced, read_files, seen_position, synced_position
 
 # Together these have every action, and a loss that must be reported.
 DEFAULT_SEEDS = "0,2,118"
@@ -160,8 +161,8 @@ class Sequence(MachineTest):
     def take_backup(self, me: int) -> None:
         file = f"{self.new_folder()}/store.backup"
         if len(self.members()) > 1 and not self.lost:
-            options = ["--data", self.disks[me].folder, *self.machine_options(me)]
-            result = run_store("--backup", file, *options)
+            settings = [f"DATA={self.disks[me].folder}", *self.machine_settings(me)]
+            result = make.run("make", "backup", f"BACKUP={file}", *settings)
             self.assertEqual(result.returncode, 0, result.stdout)
             self.backup = (file, set(self.acknowledged))
 
@@ -175,7 +176,8 @@ class Sequence(MachineTest):
         file, writes = self.backup
         folders = self.new_machines()
         for machine, folder in enumerate(folders):
-            result = run_store("--restore", file, "--data", folder, *self.machine_options(machine))
+            settings = [f"DATA={folder}", *self.machine_settings(machine)]
+            result = make.run("make", "restore", f"BACKUP={file}", *settings)
             self.assertEqual(result.returncode, 0, result.stdout)
         self.begin_cluster(folders, writes)
 
