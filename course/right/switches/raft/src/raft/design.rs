@@ -211,7 +211,8 @@ impl Design {
     /// Sets each switch at random. The choices that cost the most CPU time are the least likely.
     pub fn random() -> Design {
         let heartbeat_ms = pick(&[40, 50, 75, 100, 125, 150]);
-        let min_timeout_ms = (heartbeat_ms * random_range(2..=5)).max(150);
+        // The manual warns that shorter timeouts are too unstable for `test_figure8_unreliable_2c`.
+        let min_timeout_ms = (heartbeat_ms * random_range(3..=5)).max(300);
         Design {
             wire_format: pick(&[
                 "figure-2",
