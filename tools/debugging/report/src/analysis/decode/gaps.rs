@@ -76,7 +76,8 @@ fn add_gaps_for_request_type(
             let fix = format!(
                 "If it is one of the paper's RPCs, give it a method named RequestVote, PreVote, \
                  AppendEntries or InstallSnapshot, and use Figure 2's names for {} and for the \
-                 fields of its reply",
+                 fields of its reply. Otherwise, the checks that need to see every vote and entry \
+                 stay off",
                 format_integer_field_names(request_type)
             );
             return add(format!("The purpose of {method} is unknown"), Some(fix));
@@ -211,8 +212,10 @@ fn add_reply_gaps(method: &str, flag_name: &str, calls: &[&RaftRpc], gaps: &mut 
 /// Lists the integer fields of a request, as in "`era`, `who`".
 fn format_integer_field_names(request_type: &RequestType) -> String {
     let schema = &request_type.schema;
-    let quote = |slot| format!("`{}`", schema.slot(slot).path);
-    let fields: Vec<String> = schema.integer_slots().map(quote).collect();
+    let paths = schema.integer_slots().map(|slot| &schema.slot(slot).path);
+    // A request that is a bare integer has no field.
+    let names = paths.filter(|path| !path.is_empty());
+    let fields: Vec<String> = names.map(|name| format!("`{name}`")).collect();
     if fields.is_empty() {
         "its fields".to_string()
     } else {

@@ -483,6 +483,9 @@ fn check_commit_index_was_sent(analysis: &Analysis<'_>, rpc: &RaftRpc) -> Option
 
 /// Finds a server that has a command and knows that it is committed, but never applies it.
 pub(super) fn find_missing_apply(analysis: &Analysis<'_>) -> Option<Diagnosis> {
+    if !analysis.indexes_match_tests() {
+        return None;
+    }
     (0..analysis.servers.count).find_map(|server| check_server_applies(analysis, server))
 }
 
@@ -497,8 +500,12 @@ fn check_server_applies(analysis: &Analysis<'_>, server: usize) -> Option<Diagno
             .filter(|event| event.is_applied() && event.server == server)
     };
     let recent_applies = applies().filter(|apply| apply.at >= start_time);
+    let saves = &analysis.servers.snapshot_saves;
+    let may_have_snapshot = saves.dropped() > 0 || saves.iter().any(|save| save.server == server);
     let last_applied = match recent_applies.map(|apply| apply.index).max() {
         Some(index) => index,
+        // A restarted server continues after its snapshot, whose index is not recorded.
+        None if may_have_snapshot => return None,
         None if commands.dropped() == 0 => 0,
         // In a long test, this server's applies may have been dropped from the recording.
         None => return None,
