@@ -3,12 +3,14 @@
 //! by their contents.
 //!
 //! Several types may have produced the same bytes. A value is rejected only if none of them agrees
-//! with the reader, so confusing two values can hide a mismatch but cannot invent one.
+//! with the reader, so confusing two values can hide a mismatch but cannot invent one. A value's
+//! neighbors in a stream are no evidence, because streams may be cut and joined anywhere.
 
-use crate::writer::{Fingerprint, Layout, Name, Writer, mix};
+use crate::writer::{Layout, Name, Writer, mix};
 use std::collections::HashMap;
 use std::hash::{BuildHasherDefault, Hasher};
 use std::panic::Location;
+use std::ptr;
 use std::sync::{Mutex, OnceLock, PoisonError};
 
 /// The number of table entries at which tracking ends, which bounds the memory that it uses.
@@ -28,7 +30,7 @@ static TABLE: Mutex<Option<Table>> = Mutex::new(None);
 #[non_exhaustive]
 pub struct TrackingOptions {
     /// Whether to check the values that the code at this location decodes. By default, all are
-    /// checked.
+    /// checked. A value is also checked if the location is unknown, as in `.map(labgob::decode)`.
     pub is_checked: fn(&Location<'_>) -> bool,
     /// Runs the bookkeeping. The test harness uses this to keep it out of a simulation.
     pub run: fn(&mut dyn FnMut()),
@@ -61,60 +63,63 @@ pub(crate) fn is_tracking() -> bool {
     OPTIONS.get().is_some()
 }
 
-/// The place of an encoder or decoder in its stream, which is identified by the previous value.
-///
-/// Short values often have the same bytes, as the term `1u64` and the vote `-1i64` do. The previous
-/// value tells them apart.
-#[derive(Default)]
-pub(crate) struct StreamPosition {
-    previous_key: Option<u64>,
+/// Records that `writer` encoded `payload`.
+#[inline(never)]
+pub(crate) fn record_writer(payload: &[u8], writer: Writer<'_>) {
+    let Some(options) = OPTIONS.get() else {
+        return;
+    };
+    let key = payload_key(payload);
+    (options.run)(&mut || {
+        let mut guard = TABLE.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some(table) = &mut *guard {
+            table.record(key, writer);
+            // Forgetting only some values could leave a wrong writer as the only known one.
+            if table.entry_count > MAX_ENTRIES {
+                *guard = None;
+            }
+        }
+    });
 }
 
-impl StreamPosition {
-    /// Records that `payload` was encoded here, and moves past it.
-    #[inline(never)]
-    pub(crate) fn record(&mut self, payload: &[u8], writer: Writer<'_>) {
-        let Some(options) = OPTIONS.get() else {
-            return;
-        };
-        let key = payload_key(payload);
-        let previous_key = self.previous_key.replace(key);
-        (options.run)(&mut || {
-            let mut guard = TABLE.lock().unwrap_or_else(PoisonError::into_inner);
-            if let Some(table) = &mut *guard {
-                table.record(previous_key, key, writer);
-                // Forgetting only some values could leave a wrong writer as the only known one.
-                if table.entry_count > MAX_ENTRIES {
-                    *guard = None;
-                }
-            }
-        });
+/// Returns the writers that may have encoded `payload`, or none if it is not to be checked.
+#[inline(never)]
+#[track_caller]
+pub(crate) fn find_writers(payload: &[u8]) -> Vec<Writer<'static>> {
+    let Some(options) = OPTIONS.get() else {
+        return Vec::new();
+    };
+    let caller = Location::caller();
+    if !(options.is_checked)(caller) && !is_unknown_caller(caller) {
+        return Vec::new();
     }
-
-    /// Returns the writers that may have encoded `payload` here, and moves past it.
-    #[inline(never)]
-    #[track_caller]
-    pub(crate) fn find_writers(&mut self, payload: &[u8]) -> Vec<Writer<'static>> {
-        let Some(options) = OPTIONS.get() else {
-            return Vec::new();
-        };
-        let key = payload_key(payload);
-        let previous_key = self.previous_key.replace(key);
-        if !(options.is_checked)(Location::caller()) {
-            return Vec::new();
+    let key = payload_key(payload);
+    // Allocate outside `run`, because the caller frees the vector outside it.
+    let mut writers = Vec::with_capacity(MAX_WRITERS);
+    (options.run)(&mut || {
+        if let Some(table) = &*TABLE.lock().unwrap_or_else(PoisonError::into_inner)
+            && let Some(known) = table.values.get(&key)
+            && known.as_slice().len() <= MAX_WRITERS
+        {
+            writers.extend_from_slice(known.as_slice());
         }
-        // Allocate outside `run`, because the caller frees the vector outside it.
-        let mut writers = Vec::with_capacity(MAX_WRITERS);
-        (options.run)(&mut || {
-            if let Some(table) = &*TABLE.lock().unwrap_or_else(PoisonError::into_inner) {
-                let known = table.writers(previous_key, key);
-                if known.len() <= MAX_WRITERS {
-                    writers.extend_from_slice(known);
-                }
-            }
-        });
-        writers
+    });
+    writers
+}
+
+/// Returns whether `caller` only stands in for code that passed a function of this crate as a
+/// value. Rust then reports a location in std, or in this crate if it was a function pointer.
+fn is_unknown_caller(caller: &Location<'_>) -> bool {
+    #[track_caller]
+    fn caller_file() -> &'static str {
+        Location::caller().file()
     }
+    fn call_as_value(function: impl FnOnce() -> &'static str) -> &'static str {
+        function()
+    }
+    let std_file = call_as_value(caller_file);
+    let own_folder = file!().trim_end_matches("tracking.rs");
+    caller.file() == std_file || caller.file().strip_prefix(own_folder) == Some("decoder.rs")
 }
 
 /// The most writers that a value is compared with. A value that has more is not checked.
@@ -122,21 +127,11 @@ const MAX_WRITERS: usize = 8;
 
 #[derive(Default)]
 struct Table {
-    /// The values, each under its own key and under the key of it and its predecessor.
-    values: HashMap<u64, KnownValue, BuildHasherDefault<KeyHasher>>,
-    /// A program has few distinct layouts, so each is stored once and never freed.
+    /// The writers of each value, by its [`payload_key`].
+    values: HashMap<u64, Writers, BuildHasherDefault<KeyHasher>>,
+    /// Many values have the same layout, so each is stored once and never freed.
     layouts: HashMap<u64, &'static Layout, BuildHasherDefault<KeyHasher>>,
-    /// The value that was recorded last. It ends a stream, but that is not counted yet, because the
-    /// next value usually continues the stream.
-    latest_key: Option<u64>,
     entry_count: usize,
-}
-
-#[derive(Default)]
-struct KnownValue {
-    writers: Writers,
-    /// How many streams end with this value. Any other stream may have been appended to those.
-    stream_ends: u64,
 }
 
 /// The writers of a value. Nearly all values have one, which needs no allocation.
@@ -167,58 +162,24 @@ impl Writers {
 }
 
 impl Table {
-    fn record(&mut self, previous_key: Option<u64>, key: u64, writer: Writer<'_>) {
-        let layout = self.layouts.entry(layout_key(writer.layout));
-        let writer = Writer {
-            layout: layout.or_insert_with(|| Box::leak(Box::new(writer.layout.clone()))),
-            fingerprint: writer.fingerprint,
-        };
-        // A pair is always added together with its second value.
-        let is_known = previous_key.is_some_and(|first| !self.add_writer(mix(first, key), writer));
-        if !is_known {
-            self.add_writer(key, writer);
-        }
-        self.move_stream_end(previous_key, key);
-    }
-
-    /// Notes that the stream which ended with `previous_key`, or a new one, now ends with `key`.
-    fn move_stream_end(&mut self, previous_key: Option<u64>, key: u64) {
-        let latest_key = self.latest_key.replace(key);
-        if latest_key == previous_key {
+    /// Adds a writer of the value with this key, unless it is known or the value has too many.
+    fn record(&mut self, key: u64, writer: Writer<'_>) {
+        let writers = self.values.entry(key).or_default();
+        if writers.as_slice().len() > MAX_WRITERS {
             return;
         }
-        if let Some(latest) = latest_key.and_then(|key| self.values.get_mut(&key)) {
-            latest.stream_ends += 1;
+        let layout = self.layouts.entry(layout_key(writer.layout));
+        let layout = *layout.or_insert_with(|| Box::leak(Box::new(writer.layout.clone())));
+        let fingerprint = writer.fingerprint;
+        let is_same =
+            |known: &Writer<'_>| ptr::eq(known.layout, layout) && known.fingerprint == fingerprint;
+        if !writers.as_slice().iter().any(is_same) {
+            writers.push(Writer {
+                layout,
+                fingerprint,
+            });
+            self.entry_count += 1;
         }
-        if let Some(previous) = previous_key.and_then(|key| self.values.get_mut(&key)) {
-            previous.stream_ends = previous.stream_ends.saturating_sub(1);
-        }
-    }
-
-    /// Returns whether the writer was added. It is not if it is known, or if the list is full.
-    fn add_writer(&mut self, key: u64, writer: Writer<'static>) -> bool {
-        let value = self.values.entry(key).or_default();
-        let identity = |writer: &Writer<'_>| -> (*const Layout, Fingerprint) {
-            (writer.layout, writer.fingerprint)
-        };
-        let mut known = value.writers.as_slice().iter().map(identity);
-        if known.len() > MAX_WRITERS || known.any(|known| known == identity(&writer)) {
-            return false;
-        }
-        value.writers.push(writer);
-        self.entry_count += 1;
-        true
-    }
-
-    fn writers(&self, previous_key: Option<u64>, key: u64) -> &[Writer<'static>] {
-        let in_same_stream = previous_key.and_then(|previous_key| {
-            let previous = self.values.get(&previous_key)?;
-            let pair = self.values.get(&mix(previous_key, key))?;
-            let ends_a_stream = previous.stream_ends > 0 || self.latest_key == Some(previous_key);
-            (!ends_a_stream).then_some(pair)
-        });
-        let value = in_same_stream.or_else(|| self.values.get(&key));
-        value.map_or(&[], |value| value.writers.as_slice())
     }
 }
 
@@ -241,13 +202,22 @@ fn mix_bytes(mut key: u64, mut bytes: &[u8]) -> u64 {
 }
 
 fn layout_key(layout: &Layout) -> u64 {
-    let add = |key, text: &str| mix(mix(key, text.as_ptr().addr() as u64), text.len() as u64);
-    let mut key = add(1, layout.type_name);
+    let type_name = layout.type_name;
+    let mut key = mix(
+        mix(1, type_name.as_ptr().addr() as u64),
+        type_name.len() as u64,
+    );
     for name in &layout.names {
-        key = match *name {
-            Name::Field { owner, name } => add(add(key, owner), name),
-            Name::Variant { index, name } => add(mix(key, index.into()), name),
+        let (name, place) = match *name {
+            Name::Field { span, name, .. } => {
+                (name, u64::from(span.start) << 32 | u64::from(span.end))
+            }
+            Name::Variant { offset, name, .. } => (name, !u64::from(offset)),
         };
+        key = mix(
+            mix(key, name.as_ptr().addr() as u64 ^ (name.len() as u64) << 48),
+            place,
+        );
     }
     key
 }

@@ -5,8 +5,10 @@
 //! [`Fingerprint`] of what it took the bytes for. The fingerprint leaves out whatever does not
 //! change a value, such as the width of an integer, or whether fields are grouped in a struct or a
 //! tuple. Names are compared separately, because a name may differ as long as it does not move.
+//! Two names are compared only if both sides use them for the very same bytes.
 
 use crate::aliases::IsNameOfVariant;
+use std::panic::Location;
 use std::ptr;
 
 /// The largest unsigned integer that bincode encodes as a single byte.
@@ -85,16 +87,40 @@ pub(crate) fn mix(hash: u64, word: u64) -> u64 {
     (hash.rotate_left(29) ^ word).wrapping_mul(0x9e37_79b9_7f4a_7c15)
 }
 
-/// A field or variant that occurs in an encoded value.
+/// Identifies the declaration of a struct or a variant. A name is not enough, because a variant
+/// may be named like a struct, or like a variant of another enum.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Declaration(u32);
+
+impl Declaration {
+    /// `derive` is the location of the type's `Serialize` implementation.
+    #[inline]
+    pub(crate) fn new(name: &'static str, derive: &Location<'_>) -> Declaration {
+        let position = u64::from(derive.line()) << 32 | u64::from(derive.column());
+        let hash = mix(mix(0, name.as_ptr().addr() as u64), position);
+        Declaration((hash >> 32) as u32)
+    }
+}
+
+/// The offsets at which a struct starts and ends in an encoded value.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Span {
+    pub(crate) start: u32,
+    pub(crate) end: u32,
+}
+
+/// A field or variant that occurs in an encoded value, and the place where it first occurs.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Name {
-    /// `owner` is the name of the struct, or of the variant, that has the field.
+    /// `owner` and `span` belong to the struct, or the variant, that has the field.
     Field {
-        owner: &'static str,
+        owner: Declaration,
+        span: Span,
         name: &'static str,
     },
     Variant {
-        index: u32,
+        declaration: Declaration,
+        offset: u32,
         name: &'static str,
     },
 }
@@ -103,25 +129,42 @@ pub(crate) enum Name {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Layout {
     pub(crate) type_name: &'static str,
-    /// Each name once, in the order of encoding. Names are told apart by their addresses, which is
-    /// fast. At worst, a name is listed twice.
+    /// Each name once, in the order of encoding. At worst, a name is listed twice.
     pub(crate) names: Vec<Name>,
 }
 
 impl Layout {
-    pub(crate) fn has_fields_of(&self, wanted: &'static str) -> bool {
+    pub(crate) fn has_fields_of(&self, wanted: Declaration) -> bool {
         // The elements of a collection repeat the most recent names.
         let mut names = self.names.iter().rev();
-        names.any(|name| matches!(name, Name::Field { owner, .. } if ptr::eq(*owner, wanted)))
+        names.any(|name| matches!(*name, Name::Field { owner, .. } if owner == wanted))
     }
 
-    pub(crate) fn add_field(&mut self, owner: &'static str, name: &'static str) {
-        self.push(Name::Field { owner, name });
+    /// Adds a field. Its span stays empty until [`Layout::set_span`] is called.
+    pub(crate) fn add_field(&mut self, owner: Declaration, name: &'static str) {
+        let span = Span::default();
+        self.push(Name::Field { owner, span, name });
     }
 
-    pub(crate) fn add_variant(&mut self, index: u32, name: &'static str) {
-        if !self.variants_at(index).any(|known| ptr::eq(known, name)) {
-            self.push(Name::Variant { index, name });
+    pub(crate) fn set_span(&mut self, wanted: Declaration, new_span: Span) {
+        for name in &mut self.names {
+            if let Name::Field { owner, span, .. } = name
+                && *owner == wanted
+            {
+                *span = new_span;
+            }
+        }
+    }
+
+    pub(crate) fn add_variant(&mut self, new: Declaration, offset: u32, name: &'static str) {
+        let is_same =
+            |name: &Name| matches!(*name, Name::Variant { declaration, .. } if declaration == new);
+        if !self.names.iter().any(is_same) {
+            self.push(Name::Variant {
+                declaration: new,
+                offset,
+                name,
+            });
         }
     }
 
@@ -132,23 +175,33 @@ impl Layout {
         self.names.push(name);
     }
 
-    /// Returns the names of the variants that were written with this index, in any enum.
-    pub(crate) fn variants_at(&self, wanted: u32) -> impl Iterator<Item = &'static str> {
-        self.names.iter().filter_map(move |name| match *name {
-            Name::Variant { index, name } if index == wanted => Some(name),
+    /// Returns the name of the variant that was written at this offset, if it first occurs there.
+    fn variant_at(&self, wanted: u32) -> Option<&'static str> {
+        self.names.iter().find_map(|name| match *name {
+            Name::Variant { offset, name, .. } if offset == wanted => Some(name),
             _ => None,
         })
     }
 
-    /// Returns the field names of each struct.
-    fn structs(&self) -> Vec<Vec<&'static str>> {
-        let mut owners: Vec<&'static str> = Vec::new();
+    /// Returns whether some struct first occurs in exactly these bytes.
+    fn has_struct_at(&self, wanted: Span) -> bool {
+        let mut names = self.names.iter();
+        names.any(|name| matches!(*name, Name::Field { span, .. } if span == wanted))
+    }
+
+    /// Returns the field names of each struct that first occurs in exactly these bytes. There are
+    /// several if one struct has another as its only field.
+    fn structs_at(&self, wanted: Span) -> Vec<Vec<&'static str>> {
+        let mut owners: Vec<Declaration> = Vec::new();
         let mut structs: Vec<Vec<&'static str>> = Vec::new();
         for entry in &self.names {
-            let Name::Field { owner, name } = *entry else {
+            let Name::Field { owner, span, name } = *entry else {
                 continue;
             };
-            match owners.iter().position(|known| ptr::eq(*known, owner)) {
+            if span != wanted {
+                continue;
+            }
+            match owners.iter().position(|known| *known == owner) {
                 Some(position) => structs[position].push(name),
                 None => {
                     owners.push(owner);
@@ -173,6 +226,7 @@ pub(crate) struct ReadStruct {
     /// The names of its fields, which serde lists together with their aliases.
     pub(crate) names: &'static [&'static str],
     pub(crate) field_count: usize,
+    pub(crate) span: Span,
 }
 
 impl ReadStruct {
@@ -192,8 +246,8 @@ impl ReadStruct {
 /// Compares a value with its [`Writer`] while it is being decoded.
 pub(crate) struct Comparison<'a> {
     writer: Writer<'a>,
-    /// The structs that have been read, or `None` if both sides have the same type and therefore
-    /// the same fields.
+    /// The structs that have been read in the place of one of the writer's, or `None` if both sides
+    /// have the same type and therefore the same fields.
     structs: Option<Vec<ReadStruct>>,
     /// A variant that was written at a position where the reader has a different one.
     moved_variant: Option<&'static str>,
@@ -213,25 +267,27 @@ impl<'a> Comparison<'a> {
 
     pub(crate) fn add_struct(&mut self, read: ReadStruct) {
         if let Some(structs) = &mut self.structs
-            && !structs.iter().any(|known| ptr::eq(known.names, read.names))
+            && self.writer.layout.has_struct_at(read.span)
         {
             structs.push(read);
         }
     }
 
-    /// Checks that the reader does not use the writer's name of the variant `index` for a different
-    /// variant. `names` are the reader's.
-    pub(crate) fn add_variant(&mut self, index: u32, names: &[&str], is_name: IsNameOfVariant) {
-        let mut moved = None;
-        for written in self.writer.layout.variants_at(index) {
-            if is_name(written, index) {
-                return;
-            }
-            if names.contains(&written) {
-                moved = Some(written);
-            }
+    /// Checks that the reader does not use the writer's name of the variant at `offset` for a
+    /// different variant. `index` was read there, and `names` are the reader's.
+    pub(crate) fn add_variant(
+        &mut self,
+        offset: u32,
+        index: u32,
+        names: &[&str],
+        is_name: IsNameOfVariant,
+    ) {
+        if let Some(written) = self.writer.layout.variant_at(offset)
+            && names.contains(&written)
+            && !is_name(written, index)
+        {
+            self.moved_variant.get_or_insert(written);
         }
-        self.moved_variant = self.moved_variant.or(moved);
     }
 
     pub(crate) fn writer_type(&self) -> &'static str {
@@ -278,12 +334,17 @@ impl<'a> Comparison<'a> {
         None
     }
 
-    /// Finds a struct of the writer whose fields the reader has only in a different order.
+    /// Finds a struct of the writer whose bytes were read as the same fields in a different order.
     fn find_reordered_fields(&self) -> Option<Vec<&'static str>> {
-        let read = self.structs.as_ref().filter(|read| !read.is_empty())?;
-        self.writer.layout.structs().into_iter().find(|written| {
-            let orders = || read.iter().filter_map(|own| own.has_same_order(written));
-            orders().next().is_some() && orders().all(|is_same| !is_same)
-        })
+        for read in self.structs.as_ref()? {
+            let mut written = self.writer.layout.structs_at(read.span);
+            let order = |fields: &Vec<&str>| read.has_same_order(fields);
+            if let Some(moved) = written.iter().position(|fields| order(fields).is_some())
+                && written.iter().all(|fields| order(fields) != Some(true))
+            {
+                return Some(written.swap_remove(moved));
+            }
+        }
+        None
     }
 }

@@ -18,7 +18,10 @@ use std::fmt::Debug;
 use std::sync::Arc;
 
 fn track_types() {
-    labgob::track_types(labgob::TrackingOptions::default());
+    let mut options = labgob::TrackingOptions::default();
+    // Like the harness, check only the calls in certain files.
+    options.is_checked = |caller| caller.file() == file!();
+    labgob::track_types(options);
 }
 
 #[track_caller]
@@ -117,6 +120,76 @@ fn compatible_types_keep_working() {
 }
 
 #[test]
+fn a_name_is_compared_only_with_the_name_of_the_same_bytes() {
+    #[derive(Serialize, Deserialize, Debug, PartialEq)]
+    enum Op {
+        Noop,
+    }
+    #[derive(Serialize)]
+    enum EntryRef<'a> {
+        Cmd(&'a Op),
+    }
+    #[derive(Deserialize, Debug, PartialEq)]
+    enum Entry {
+        Command(Op),
+        Noop,
+    }
+    assert_reads_as(EntryRef::Cmd(&Op::Noop), Entry::Command(Op::Noop));
+
+    let state = || State { term: 3, vote: 6 };
+    let reordered = Reordered { vote: 5, term: 2 };
+    assert_reads_as((reordered, state()), ((5_u64, 2_u64), state()));
+
+    // Both structs start at the same byte.
+    #[derive(Serialize)]
+    struct Outer {
+        vote: (u64, u64),
+        term: u64,
+    }
+    assert_reads_as(
+        Outer {
+            vote: (3, 6),
+            term: 1,
+        },
+        (state(), 1_u64),
+    );
+}
+
+#[test]
+fn a_move_is_noticed_among_types_with_similar_names() {
+    mod writer {
+        #[derive(serde::Serialize)]
+        pub struct Put {
+            pub term: u64,
+            pub vote: u64,
+        }
+        #[derive(serde::Serialize)]
+        pub enum Op {
+            Get,
+            Put { id: u64, args: Put },
+        }
+    }
+    #[derive(Deserialize, Debug)]
+    #[expect(dead_code, reason = "decoding it fails")]
+    enum Op {
+        Get,
+        Put { id: u64, args: Reordered },
+    }
+    #[derive(Deserialize, Debug)]
+    enum Swapped {
+        Put,
+        Get,
+    }
+    let args = writer::Put { term: 1, vote: 2 };
+    assert_mismatch::<_, Vec<Op>>(vec![writer::Op::Put { id: 1, args }], "same order");
+    assert_mismatch::<_, (Op, Swapped)>((writer::Op::Get, AliasedOp::Get), "same order");
+
+    // Each order occurs on both sides, but not in the same place.
+    let both = (State { term: 1, vote: 2 }, Reordered { vote: 3, term: 4 });
+    assert_mismatch::<_, (Reordered, State)>(both, "same order");
+}
+
+#[test]
 fn a_decoder_reads_from_whatever_the_persister_returns() {
     fn read_generically<R: std::io::Read>(reader: R) -> u64 {
         LabDecoder::<R>::new(reader).decode_next().unwrap()
@@ -172,31 +245,35 @@ fn a_tracked_command_is_checked_wherever_its_bytes_go() {
 }
 
 #[test]
-fn a_tracked_stream_tells_equal_bytes_apart_by_their_place() {
+fn decode_is_checked_when_it_is_passed_as_a_value() {
+    track_types();
+    let bytes = encode(&70_001_i64).unwrap();
+    let pointer: fn(&[u8]) -> Result<u64, labgob::Error> = decode;
+    let mapped = Some(&bytes[..]).map(decode::<u64>).unwrap();
+    let in_stream = Some(&mut LabDecoder::new(&bytes))
+        .map(LabDecoder::decode_next)
+        .unwrap();
+    for result in [pointer(&bytes), mapped, in_stream] {
+        assert_eq!(result.unwrap_err().kind(), ErrorKind::Mismatch);
+    }
+}
+
+#[test]
+fn a_tracked_stream_is_checked_but_may_be_cut_and_continued() {
     track_types();
     let mut state = Vec::new();
     let mut encoder = LabEncoder::new(&mut state);
-    // These two values have the same bytes.
-    encoder.encode(&77_u64).unwrap();
+    encoder.encode("a header").unwrap();
     encoder.encode(&-39_i64).unwrap();
-    encoder.encode("the log").unwrap();
-    let state = Bytes::from(state);
+    let read_number = |state: &[u8]| {
+        let mut decoder = LabDecoder::new(state);
+        decoder.decode_next::<String>().unwrap();
+        decoder.decode_next::<u64>()
+    };
+    assert_eq!(read_number(&state).unwrap_err().kind(), ErrorKind::Mismatch);
 
-    let mut decoder = LabDecoder::new(&state);
-    assert_eq!(decoder.decode_next::<u64>().unwrap(), 77);
-    assert_eq!(
-        decoder.decode_next::<u64>().unwrap_err().kind(),
-        ErrorKind::Mismatch
-    );
-    assert_eq!(decoder.decode_next::<String>().unwrap(), "the log");
-
-    // A reader may start in the middle of a stream, and streams may be joined.
-    assert_eq!(
-        LabDecoder::new(&state[2..]).decode_next::<i64>().unwrap(),
-        -39
-    );
-    let joined = encode(&77_u64).unwrap().repeat(2);
-    let mut decoder = LabDecoder::new(Bytes::from(joined));
-    assert_eq!(decoder.decode_next::<(u64,)>().unwrap(), (77,));
-    assert_eq!(decoder.decode_next::<u64>().unwrap(), 77);
+    // The new number has the same bytes as the one that it replaces.
+    state.truncate(state.len() - 2);
+    LabEncoder::new(&mut state).encode(&77_u64).unwrap();
+    assert_eq!(read_number(&state).unwrap(), 77);
 }
