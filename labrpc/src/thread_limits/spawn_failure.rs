@@ -18,7 +18,7 @@ pub const OTHERS_HAVE_THREADS_CODE: i32 = 75;
 const THREAD_ALLOWANCE_TOLERANCE: usize = 10;
 
 /// A generous estimate of the stack size of a new thread. If starting a thread fails while less
-/// address space than this is left, the error message blames the memory limit.
+/// memory than this is left, the error message blames the memory limit.
 const LARGE_STACK_BYTES: usize = 8 << 20;
 
 /// The maximum number of threads that the system's limits left for this process when its test
@@ -56,7 +56,14 @@ pub(crate) fn explain_spawn_failure() -> String {
     let Some(threads) = process_thread_count() else {
         return "The number of threads and their limit are only available on Linux.".to_string();
     };
-    let limit = ResourceLimits::read().describe_exceeded_limit();
+    let limits = ResourceLimits::read();
+    if let Some(limit) = limits.describe_exceeded_memory_limit() {
+        return format!(
+            "This process has {threads} threads; {limit}, which leaves no room for another \
+             thread's stack."
+        );
+    }
+    let limit = limits.describe_thread_limit();
     let mut message = format!("This process has {threads} threads; {limit}.");
     let allowance = INITIAL_THREAD_ALLOWANCE.load(Ordering::Relaxed);
     if threads.saturating_add(THREAD_ALLOWANCE_TOLERANCE) < allowance {
@@ -75,11 +82,34 @@ fn process_thread_count() -> Option<usize> {
         .ok()
 }
 
+/// A limit on this process's memory, which includes the stacks of its threads.
+struct MemoryLimit {
+    /// What is limited, and the option of `ulimit` that sets the limit.
+    name: &'static str,
+    used_bytes: usize,
+    max_bytes: usize,
+}
+
+impl MemoryLimit {
+    /// Returns `None` if the limit is unlimited or unknown.
+    fn read(name: &'static str, status_label: &str, limits_label: &str) -> Option<MemoryLimit> {
+        let used_kib: usize = read_proc_field("/proc/self/status", status_label)?
+            .parse()
+            .ok()?;
+        let max_bytes = read_proc_field("/proc/self/limits", limits_label)?
+            .parse()
+            .ok()?;
+        Some(MemoryLimit {
+            name,
+            used_bytes: used_kib << 10,
+            max_bytes,
+        })
+    }
+}
+
 /// The limits that can prevent this process from starting a thread.
 struct ResourceLimits {
-    used_address_bytes: Option<usize>,
-    /// The value of `ulimit -v`, or `None` if it is unlimited or unknown.
-    max_address_bytes: Option<usize>,
+    memory: Vec<MemoryLimit>,
     /// The value of `ulimit -u` as text, because it may be "unlimited" or "unknown".
     max_user_threads: String,
     /// The cgroup's thread limit, or `None` unless it is lower than the per-user limit
@@ -89,10 +119,10 @@ struct ResourceLimits {
 
 impl ResourceLimits {
     fn read() -> ResourceLimits {
-        let used_address_kib: Option<usize> =
-            read_proc_field("/proc/self/status", "VmSize:").and_then(|kib| kib.parse().ok());
-        let max_address_bytes = read_proc_field("/proc/self/limits", "Max address space")
-            .and_then(|bytes| bytes.parse().ok());
+        let memory = [
+            MemoryLimit::read("address space (ulimit -v)", "VmSize:", "Max address space"),
+            MemoryLimit::read("memory (ulimit -d)", "VmData:", "Max data size"),
+        ];
         let max_user_threads = read_proc_field("/proc/self/limits", "Max processes")
             .unwrap_or_else(|| "unknown".to_string());
         // The per-user limit does not apply to root.
@@ -105,25 +135,28 @@ impl ResourceLimits {
             .map(|limit| limit.most)
             .filter(|limit| *limit < effective_user_limit);
         ResourceLimits {
-            used_address_bytes: used_address_kib.map(|kib| kib << 10),
-            max_address_bytes,
+            memory: memory.into_iter().flatten().collect(),
             max_user_threads,
             max_cgroup_threads,
         }
     }
 
-    /// Describes the limit that most likely caused a spawn failure.
-    fn describe_exceeded_limit(&self) -> String {
-        if let (Some(used), Some(max)) = (self.used_address_bytes, self.max_address_bytes)
-            && used + LARGE_STACK_BYTES > max
-        {
-            format!(
-                "it uses {} KiB of its {} KiB of address space (ulimit -v), which leaves no room \
-                 for another thread's stack",
-                used >> 10,
-                max >> 10
-            )
-        } else if let Some(max) = self.max_cgroup_threads {
+    /// Describes the memory limit that leaves no room for another stack, if there is one.
+    fn describe_exceeded_memory_limit(&self) -> Option<String> {
+        let is_exceeded =
+            |limit: &&MemoryLimit| limit.used_bytes + LARGE_STACK_BYTES > limit.max_bytes;
+        let limit = self.memory.iter().find(is_exceeded)?;
+        Some(format!(
+            "it uses {} KiB of its {} KiB of {}",
+            limit.used_bytes >> 10,
+            limit.max_bytes >> 10,
+            limit.name
+        ))
+    }
+
+    /// Describes the lowest limit on the number of threads.
+    fn describe_thread_limit(&self) -> String {
+        if let Some(max) = self.max_cgroup_threads {
             format!(
                 "the limit for all processes and threads in this container or service is {max} \
                  (the cgroup's pids.max, set by `docker run --pids-limit` or systemd's TasksMax=)"
@@ -149,29 +182,37 @@ fn read_proc_field(path: &str, label: &str) -> Option<String> {
 mod tests {
     use super::*;
 
-    #[test]
-    fn the_memory_limit_is_blamed_only_if_address_space_is_exhausted() {
-        let describe = |used_address_bytes, max_address_bytes, max_cgroup_threads| {
-            let limits = ResourceLimits {
-                used_address_bytes,
-                max_address_bytes,
-                max_user_threads: "100".to_string(),
-                max_cgroup_threads,
-            };
-            limits.describe_exceeded_limit()
+    fn limits(used_kib: usize, max_cgroup_threads: Option<u64>) -> ResourceLimits {
+        let memory = MemoryLimit {
+            name: "memory",
+            used_bytes: used_kib << 10,
+            max_bytes: 2_000_000 << 10,
         };
-        let message = describe(Some(1_999_780 << 10), Some(2_000_000 << 10), Some(50));
-        assert!(message.contains("1999780 KiB of its 2000000 KiB of address space (ulimit -v)"));
-        for (used, max) in [
-            (Some(90 << 20), Some(2_000_000 << 10)),
-            (Some(90 << 20), None),
-            (None, None),
-        ] {
-            assert_eq!(
-                describe(used, max, None),
-                "the limit for all of this user's processes and threads is 100 (ulimit -u)"
-            );
-            assert!(describe(used, max, Some(50)).contains("is 50 (the cgroup's pids.max"));
+        ResourceLimits {
+            memory: vec![memory],
+            max_user_threads: "100".to_string(),
+            max_cgroup_threads,
         }
+    }
+
+    #[test]
+    fn a_memory_limit_is_blamed_only_if_it_is_exhausted() {
+        assert_eq!(
+            limits(1_999_780, None)
+                .describe_exceeded_memory_limit()
+                .unwrap(),
+            "it uses 1999780 KiB of its 2000000 KiB of memory"
+        );
+        assert_eq!(limits(90_000, None).describe_exceeded_memory_limit(), None);
+    }
+
+    #[test]
+    fn the_lowest_thread_limit_is_named() {
+        assert_eq!(
+            limits(0, None).describe_thread_limit(),
+            "the limit for all of this user's processes and threads is 100 (ulimit -u)"
+        );
+        let message = limits(0, Some(50)).describe_thread_limit();
+        assert!(message.contains("is 50 (the cgroup's pids.max"));
     }
 }
