@@ -25,6 +25,7 @@ mod options;
 mod pause_monitor;
 mod plan;
 mod procfs;
+mod reached_limit;
 mod reaper;
 mod release;
 mod report;

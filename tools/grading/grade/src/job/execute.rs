@@ -7,6 +7,7 @@ use crate::hidden_tests::{HiddenFeedback, is_hidden_test};
 use crate::options::{Clock, Options};
 use crate::pause_monitor::PauseMonitor;
 use crate::plan::{Inconclusive, NextAction, PlannedRun, RunPurpose, RunResult, next_action};
+use crate::reached_limit::ReachedLimit;
 use crate::report::reproduce;
 use crate::results::{PassedRun, Reason};
 use crate::runner::{TestOutput, TestRunner};
@@ -288,9 +289,12 @@ impl GradingJob {
         output: &str,
     ) -> RunResult {
         print_line(&format!("FAILED with seed {seed}"));
-        let mut reason = explain_failure(&self.options, test, failure, output);
+        let machine_cause = runner.describe_machine_cause(failure, output, Clock::Simulated);
+        let limit =
+            ReachedLimit::find(failure, output, &self.options).filter(|_| machine_cause.is_none());
+        let mut reason = explain_failure(&self.options, test, failure, output, limit);
         print_text(&quote_failure(&reason.output));
-        if let Some(cause) = runner.describe_machine_cause(failure, output, Clock::Simulated) {
+        if let Some(cause) = machine_cause {
             return RunResult::Inconclusive(Inconclusive::PossibleMachineFailure {
                 failure: reason,
                 cause,
@@ -311,7 +315,8 @@ impl GradingJob {
     }
 }
 
-/// Runs `test` once in real time. A failure is inconclusive if the machine may have caused it.
+/// Runs `test` once in real time. A failure is inconclusive if the machine may have caused it,
+/// which includes a machine so fast that the test reaches a limit.
 fn run_in_real_time(
     runner: &TestRunner<'_>,
     test: &GradedTest,
@@ -338,11 +343,17 @@ fn run_in_real_time(
         }
         Err(failure) => failure,
     };
-    let machine_problem = runner
-        .describe_machine_cause(&failure, &output, Clock::Real)
+    let machine_cause = runner.describe_machine_cause(&failure, &output, Clock::Real);
+    let limit =
+        ReachedLimit::find(&failure, &output, runner.options).filter(|_| machine_cause.is_none());
+    let limit_cause = limit
+        .filter(|_| CAN_SIMULATE)
+        .map(|limit| format!("it was at {limit}"));
+    let machine_problem = machine_cause
+        .or(limit_cause)
         .or(pause)
         .or_else(|| monitor.describe_contention());
-    let reason = explain_failure(runner.options, test, &failure, &output);
+    let reason = explain_failure(runner.options, test, &failure, &output, limit);
     print_line("FAILED");
     print_text(&quote_failure(&reason.output));
     Ok(match machine_problem {
@@ -365,11 +376,14 @@ fn explain_failure(
     test: &GradedTest,
     failure: &TestFailure,
     test_output: &str,
+    limit: Option<ReachedLimit>,
 ) -> Reason {
-    if may_show_messages(options, test) {
-        failure_reason_with_test_output(failure, test_output)
-    } else {
-        Reason::from(WITHHELD_DETAILS_MESSAGE)
+    if !may_show_messages(options, test) {
+        return Reason::from(WITHHELD_DETAILS_MESSAGE);
+    }
+    match limit {
+        Some(limit) => failure_reason_with_test_output(&limit.explain(failure), test_output),
+        None => failure_reason_with_test_output(failure, test_output),
     }
 }
 
