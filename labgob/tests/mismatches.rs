@@ -249,10 +249,8 @@ fn decode_is_checked_when_it_is_passed_as_a_value() {
     track_types();
     let bytes = encode(&70_001_i64).unwrap();
     let pointer: fn(&[u8]) -> Result<u64, labgob::Error> = decode;
-    let mapped = Some(&bytes[..]).map(decode::<u64>).unwrap();
-    let in_stream = Some(&mut LabDecoder::new(&bytes))
-        .map(LabDecoder::decode_next)
-        .unwrap();
+    let [mapped] = [&bytes[..]].map(decode::<u64>);
+    let [in_stream] = [&mut LabDecoder::new(&bytes)].map(LabDecoder::decode_next);
     for result in [pointer(&bytes), mapped, in_stream] {
         assert_eq!(result.unwrap_err().kind(), ErrorKind::Mismatch);
     }
