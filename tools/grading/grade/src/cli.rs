@@ -4,6 +4,7 @@ use crate::console::print_error;
 use crate::job::GradingJob;
 use crate::options::Options;
 use crate::reaper;
+use crate::report::gradescope::GradescopeOptions;
 use crate::sandbox::{self, SandboxPolicy};
 use anyhow::{Context, Result, ensure};
 use clap::{Parser, Subcommand};
@@ -37,9 +38,8 @@ enum GradeCommand {
         /// The submission: an archive such as lab3-handin.tar, or a folder that contains the
         /// archive or the source files.
         archive: PathBuf,
-        /// Also write the scores to this file, in the format of Gradescope's results.json.
-        #[arg(long, value_name = "FILE")]
-        gradescope: Option<PathBuf>,
+        #[command(flatten)]
+        gradescope: GradescopeOptions,
         #[command(flatten)]
         options: Options,
     },
@@ -98,20 +98,20 @@ pub fn main() -> ExitCode {
 
 fn grade_submission(
     submission: &Path,
-    gradescope_file: Option<PathBuf>,
+    gradescope: GradescopeOptions,
     options: Options,
     started: Instant,
 ) -> Result<()> {
     forbid_memory_inspection();
     reaper::become_subreaper();
     exit_if_options_invalid(&options);
-    let job = GradingJob::new(options, gradescope_file, started)?;
+    let job = GradingJob::new(options, gradescope, started)?;
     Arc::new(job).grade_and_exit(submission)
 }
 
 fn prepare_cache(options: Options, started: Instant) -> Result<()> {
     exit_if_options_invalid(&options);
-    let job = GradingJob::new(options, None, started)?;
+    let job = GradingJob::new(options, GradescopeOptions::default(), started)?;
     Arc::new(job).prepare_cache()
 }
 

@@ -1,20 +1,22 @@
-//! Detects whether a test that ran in real time had to compete for the CPU.
+//! Detects whether a test that ran in real time had to compete for the CPU or for memory.
 //!
-//! On a busy machine, a correct solution can fail because its heartbeats are late. There are two
+//! On a busy machine, a correct solution can fail because its heartbeats are late. There are three
 //! sources of contention:
 //!
 //! - Other programs use the CPU. This includes time that a hypervisor steals from a virtual
 //!   machine.
 //! - The container has a CPU quota. Once that is used up, all its threads wait for the next period.
+//! - The container or the machine is short of memory, so threads wait for their pages.
 
+use crate::memory_pressure::MemoryStalls;
 use crate::procfs::ProcessStat;
 use std::time::{Duration, Instant};
 
 /// How much competition for the CPU there must be before the grader suspects the machine of causing
 /// a failed test. Running two graders on one small machine is enough to exceed it.
 ///
-/// The threshold applies to two fractions: the share of the CPU time that other programs used, and
-/// the share of the elapsed time during which a CPU quota throttled the grader.
+/// The threshold applies to the share of the CPU time that other programs used. It also applies to
+/// the shares of the elapsed time during which a CPU quota or a lack of memory stalled the grader.
 const SIGNIFICANT_CONTENTION_FRACTION: f64 = 0.25;
 
 /// Measures CPU contention from the moment when it is started.
@@ -22,6 +24,7 @@ pub struct ContentionMonitor {
     started: Instant,
     ticks_at_start: Option<CpuTicks>,
     throttled_at_start: Duration,
+    memory_stalls_at_start: MemoryStalls,
 }
 
 impl ContentionMonitor {
@@ -30,6 +33,7 @@ impl ContentionMonitor {
             started: Instant::now(),
             ticks_at_start: CpuTicks::read(),
             throttled_at_start: total_throttled_time(),
+            memory_stalls_at_start: MemoryStalls::read(),
         }
     }
 
@@ -47,11 +51,26 @@ impl ContentionMonitor {
             return Some(format!("other programs used {percent}% of the CPU"));
         }
         let throttled = total_throttled_time().saturating_sub(self.throttled_at_start);
-        let percent = throttled_percent_if_significant(throttled, self.started.elapsed())?;
-        Some(format!(
-            "the container was throttled for {percent}% of the time"
-        ))
+        let waited_for_memory = MemoryStalls::read().since(&self.memory_stalls_at_start);
+        describe_stalls(throttled, waited_for_memory, self.started.elapsed())
     }
+}
+
+/// Describes the CPU quota or the lack of memory, if either took a significant part of `elapsed`.
+fn describe_stalls(
+    throttled: Duration,
+    waited_for_memory: Duration,
+    elapsed: Duration,
+) -> Option<String> {
+    if let Some(percent) = stalled_percent_if_significant(throttled, elapsed) {
+        return Some(format!(
+            "the container was throttled for {percent}% of the time"
+        ));
+    }
+    let percent = stalled_percent_if_significant(waited_for_memory, elapsed)?;
+    Some(format!(
+        "programs waited for memory for {percent}% of the time"
+    ))
 }
 
 /// CPU time since boot, in the kernel's clock ticks. It is summed over the cores that this process
@@ -126,10 +145,10 @@ fn other_programs_cpu_percent_if_significant(start: CpuTicks, end: CpuTicks) -> 
         .then_some((100.0 * fraction) as u32)
 }
 
-/// Returns `throttled` as a percentage of `elapsed`, or `None` if it is below
+/// Returns `stalled` as a percentage of `elapsed`, or `None` if it is below
 /// [`SIGNIFICANT_CONTENTION_FRACTION`].
-fn throttled_percent_if_significant(throttled: Duration, elapsed: Duration) -> Option<u32> {
-    let fraction = throttled.as_secs_f64() / elapsed.as_secs_f64();
+fn stalled_percent_if_significant(stalled: Duration, elapsed: Duration) -> Option<u32> {
+    let fraction = stalled.as_secs_f64() / elapsed.as_secs_f64();
     // The kernel sums the throttled time over all cores, so the fraction can exceed 1.
     (fraction >= SIGNIFICANT_CONTENTION_FRACTION).then_some((100.0 * fraction.min(1.0)) as u32)
 }
@@ -183,16 +202,28 @@ mod tests {
     }
 
     #[test]
-    fn throttling_counts_from_a_quarter_of_the_time() {
-        let percent = |throttled, elapsed| {
-            throttled_percent_if_significant(
-                Duration::from_secs(throttled),
-                Duration::from_secs(elapsed),
-            )
-        };
-        assert_eq!(percent(3, 10), Some(30));
-        assert_eq!(percent(15, 10), Some(100));
-        assert_eq!(percent(2, 10), None);
-        assert_eq!(percent(0, 0), None);
+    fn throttling_and_memory_pressure_count_from_a_quarter_of_the_time() {
+        for (seconds, expected) in [
+            (
+                [3, 0, 10],
+                Some("the container was throttled for 30% of the time"),
+            ),
+            (
+                [15, 0, 10],
+                Some("the container was throttled for 100% of the time"),
+            ),
+            (
+                [2, 3, 10],
+                Some("programs waited for memory for 30% of the time"),
+            ),
+            ([2, 2, 10], None),
+            ([0, 0, 0], None),
+        ] {
+            let [throttled, waited, elapsed] = seconds.map(Duration::from_secs);
+            assert_eq!(
+                describe_stalls(throttled, waited, elapsed).as_deref(),
+                expected
+            );
+        }
     }
 }

@@ -2,11 +2,14 @@
 //!
 //! They are the functions called `test_NAME_PART` in the `.rs` files of one folder. Each file
 //! becomes a module of the lab's test binary, so it can use the same helpers as the lab's tests.
+//!
+//! Only the files and the tests that a part needs are checked and compiled, so a test that is still
+//! being written for a later part cannot stop the grading of this one.
 
 use anyhow::{Context, Result, bail, ensure};
 use clap::ValueEnum;
 use handin::write_atomically;
-use lab::{DEFAULT_TIME_LIMIT, GradedTest, Lab, LabPart};
+use lab::{DEFAULT_TIME_LIMIT, GradedTest, LabPart};
 use std::fs;
 use std::path::{Path, PathBuf};
 
@@ -50,6 +53,8 @@ pub enum HiddenFeedback {
     Result,
     /// Also its output, its failure message and the diagnosis.
     Full,
+    /// Like `result`, but Gradescope shows nothing until the due date.
+    AfterDueDate,
 }
 
 /// A folder of hidden tests.
@@ -65,11 +70,17 @@ struct TestModule {
     name: String,
     source: String,
     tests: &'static [GradedTest],
+    /// Why the file cannot be used. It has no `tests` then.
+    error: Option<String>,
 }
 
 /// Returns whether `test` is one of the instructor's hidden tests.
 pub fn is_hidden_test(test: &GradedTest) -> bool {
-    test.problem.starts_with(PROBLEM_PREFIX)
+    is_hidden_problem(test.problem)
+}
+
+pub(crate) fn is_hidden_problem(name: &str) -> bool {
+    name.starts_with(PROBLEM_PREFIX)
 }
 
 impl HiddenTests {
@@ -84,23 +95,11 @@ impl HiddenTests {
             if let Some(name) = file_name.strip_suffix(".rs")
                 && !name.starts_with('.')
             {
-                let module = TestModule::read(name, &folder.join(&file_name));
-                modules.push(module.context(file_name)?);
+                let bytes = fs::read(folder.join(&file_name)).context(file_name.clone())?;
+                modules.push(TestModule::new(name, &bytes));
             }
         }
         modules.sort_by(|a, b| a.name.cmp(&b.name));
-
-        let mut problems = Vec::new();
-        for test in modules.iter().flat_map(|module| module.tests) {
-            let problem = (test.part.lab(), test.problem);
-            ensure!(
-                !problems.contains(&problem),
-                "two tests are called {:?}. Rename {}.",
-                test.problem,
-                test.function
-            );
-            problems.push(problem);
-        }
         Ok(HiddenTests { folder, modules })
     }
 
@@ -117,7 +116,23 @@ impl HiddenTests {
         tests.filter(is_in_part).collect()
     }
 
-    /// Fails if the folder has no test for `part`, or if a handout of `workspace` could include it.
+    /// Returns the files that have tests for `part`, and the files that those mention.
+    fn modules_for(&self, part: LabPart) -> Vec<&TestModule> {
+        let mut needed = Vec::from_iter(self.modules.iter().filter(|one| one.may_test(part)));
+        let mut index = 0;
+        while let Some(&user) = needed.get(index) {
+            for module in &self.modules {
+                if user.imports(module) && needed.iter().all(|one| one.name != module.name) {
+                    needed.push(module);
+                }
+            }
+            index += 1;
+        }
+        needed
+    }
+
+    /// Fails if the tests for `part` are missing or invalid, or if a handout of `workspace` could
+    /// include them.
     pub(crate) fn validate(&self, part: LabPart, workspace: &Path) -> Result<()> {
         let folder = self.folder.display();
         let workspace = workspace.canonicalize()?;
@@ -127,29 +142,45 @@ impl HiddenTests {
                 "--hidden {folder}: students receive the files in {dir}. Move the folder out of it."
             );
         }
+        for TestModule { name, error, .. } in self.modules_for(part) {
+            if let Some(error) = error {
+                bail!("--hidden {folder}: {name}.rs: {error}");
+            }
+        }
+        let mut problems = Vec::new();
+        for test in self.tests(part) {
+            ensure!(
+                !problems.contains(&test.problem),
+                "--hidden {folder}: two tests are called {:?}. Rename {}.",
+                test.problem,
+                test.function
+            );
+            problems.push(test.problem);
+        }
         ensure!(
-            !self.tests(part).is_empty(),
+            !problems.is_empty(),
             "--hidden {folder}: this folder has no test for Lab {part}. Its .rs files need \
              functions such as `pub fn test_two_leaders_2a()`, whose names end with their part."
         );
         Ok(())
     }
 
-    /// Changes the test `target` of `lab` in the `workspace` copy, so that it has the hidden tests
-    /// instead of the lab's own. Returns the folder with their source files.
-    pub(crate) fn install(&self, lab: Lab, target: &str, workspace: &Path) -> Result<PathBuf> {
-        let tests_dir = workspace.join(lab.package()).join("tests");
+    /// Changes the test `target` in the `workspace` copy, so that it has the hidden tests for
+    /// `part` instead of the lab's own. Returns the folder with their source files.
+    pub(crate) fn install(&self, part: LabPart, target: &str, workspace: &Path) -> Result<PathBuf> {
+        let tests_dir = workspace.join(part.lab().package()).join("tests");
         let hidden_dir = tests_dir.join("hidden");
         let mut declarations = String::new();
         let mut entries = String::new();
-        for module in &self.modules {
-            if module.tests.iter().any(|test| test.part.lab() != lab) {
-                continue;
-            }
+        for module in self.modules_for(part) {
             let name = &module.name;
-            write_atomically(&hidden_dir.join(format!("{name}.rs")), &module.source)?;
+            write_atomically(
+                &hidden_dir.join(format!("{name}.rs")),
+                module.source_for(part),
+            )?;
             declarations += &format!("pub mod r#{name};\n");
-            for GradedTest { function, .. } in module.tests {
+            let is_in_part = |test: &&GradedTest| part.includes(test.lab_part());
+            for GradedTest { function, .. } in module.tests.iter().filter(is_in_part) {
                 entries += &format!("({function:?}, r#{name}::{function}), ");
             }
         }
@@ -172,39 +203,94 @@ impl HiddenTests {
 }
 
 impl TestModule {
-    fn read(name: &str, path: &Path) -> Result<TestModule> {
-        ensure!(
-            name.starts_with(|c: char| c.is_ascii_alphabetic()) && is_plain_identifier(name),
-            "its name must start with a letter, and have only letters, digits and underscores"
-        );
-        let source = fs::read_to_string(path).context("cannot read it as UTF-8")?;
-        let tokens = rules::tokens_without_docs_and_formatting(&source)
-            .context("it has a syntax error, such as an unclosed bracket or string")?;
-        let mut tests: Vec<GradedTest> = Vec::new();
-        for (index, function) in tokens.iter().enumerate() {
-            let before = &tokens[..index];
-            if !function.starts_with("test_") || before.last().is_none_or(|word| word != "fn") {
-                continue;
-            }
-            ensure!(
-                index >= 2 && before[index - 2] == "pub",
-                "write `pub fn {function}`, so that the grader can call it"
-            );
-            let test = describe_test(function)?;
-            ensure!(
-                tests
-                    .iter()
-                    .all(|other| other.part.lab() == test.part.lab()),
-                "it has tests for both labs. Give each lab a file of its own."
-            );
-            tests.push(test);
-        }
-        Ok(TestModule {
+    fn new(name: &str, bytes: &[u8]) -> TestModule {
+        let (tests, error) = match find_tests(name, bytes) {
+            Ok(tests) => (tests, None),
+            Err(error) => (Vec::new(), Some(format!("{error:#}"))),
+        };
+        TestModule {
             name: name.to_string(),
-            source,
+            source: String::from_utf8_lossy(bytes).into_owned(),
             tests: tests.leak(),
-        })
+            error,
+        }
     }
+
+    fn words(&self) -> impl Iterator<Item = &str> {
+        let words = self
+            .source
+            .split(|c: char| !c.is_alphanumeric() && c != '_');
+        words.filter(|word| !word.is_empty())
+    }
+
+    /// Returns whether the file has a test for `part`. An invalid file is assumed to, unless all
+    /// the tests that it names are for other parts.
+    fn may_test(&self, part: LabPart) -> bool {
+        if self.error.is_none() {
+            return self.tests.iter().any(|test| part.includes(test.lab_part()));
+        }
+        let mut functions = self.words().filter(|word| word.starts_with("test_"));
+        functions.any(|name| split_test_name(name).is_none_or(|(_, own)| part.includes(own)))
+    }
+
+    /// Returns whether the file may use `other`. It can reach it only through their parent module.
+    fn imports(&self, other: &TestModule) -> bool {
+        let names_parent = self.words().any(|word| word == "super" || word == "hidden");
+        names_parent && self.words().any(|word| word == other.name)
+    }
+
+    /// Returns the source code, in which the tests for other parts are not compiled. Every line
+    /// keeps its number.
+    fn source_for(&self, part: LabPart) -> String {
+        let mut source = self.source.clone();
+        for test in self.tests {
+            let name = test.function;
+            let is_used = self.source.matches(&format!("{name}(")).count() > 1;
+            if !part.includes(test.lab_part()) && !is_used {
+                let declaration = format!("pub fn {name}(");
+                source = source.replace(&declaration, &format!("#[cfg(any())] {declaration}"));
+            }
+        }
+        source
+    }
+}
+
+/// Returns the tests in the file whose name without `.rs` is `name`.
+fn find_tests(name: &str, bytes: &[u8]) -> Result<Vec<GradedTest>> {
+    ensure!(
+        name.starts_with(|c: char| c.is_ascii_alphabetic()) && is_plain_identifier(name),
+        "its name must start with a letter, and have only letters, digits and underscores"
+    );
+    let source = std::str::from_utf8(bytes).context("cannot read it as UTF-8")?;
+    let tokens = rules::tokens_without_docs_and_formatting(source)
+        .context("it has a syntax error, such as an unclosed bracket or string")?;
+    let mut tests: Vec<GradedTest> = Vec::new();
+    for (index, function) in tokens.iter().enumerate() {
+        let before = &tokens[..index];
+        if !function.starts_with("test_") || before.last().is_none_or(|word| word != "fn") {
+            continue;
+        }
+        ensure!(
+            index >= 2 && before[index - 2] == "pub",
+            "write `pub fn {function}`, so that the grader can call it"
+        );
+        let test = describe_test(function)?;
+        ensure!(
+            tests
+                .iter()
+                .all(|other| other.part.lab() == test.part.lab()),
+            "it has tests for both labs. Give each lab a file of its own."
+        );
+        tests.push(test);
+    }
+    Ok(tests)
+}
+
+/// Splits a name such as `test_two_leaders_2a` into `two_leaders` and its part.
+fn split_test_name(function: &str) -> Option<(&str, LabPart)> {
+    let name = function.strip_prefix("test_")?;
+    let split = |&(suffix, part): &(&str, LabPart)| Some((name.strip_suffix(suffix)?, part));
+    PART_SUFFIXES.iter().find_map(split)
 }
 
 fn is_plain_identifier(name: &str) -> bool {
@@ -217,10 +303,7 @@ fn describe_test(function: &str) -> Result<GradedTest> {
         is_plain_identifier(function),
         "rename {function}, because Autolab allows only ASCII letters in a problem's name"
     );
-    let split = |&(suffix, part): &(&str, LabPart)| {
-        Some((function.strip_prefix("test_")?.strip_suffix(suffix)?, part))
-    };
-    let Some((name, part)) = PART_SUFFIXES.iter().find_map(split) else {
+    let Some((name, part)) = split_test_name(function) else {
         bail!("the name {function} must end with its part: _2a, _2b, _2c, _2d, _3a or _3b");
     };
     ensure!(
@@ -280,7 +363,7 @@ mod tests {
             ("a.rs", "pub fn test_a() {}", "must end with its part"),
             ("a.rs", "pub fn test_basic_3a() {}", "has that name"),
             ("a.rs", "pub fn test_a_2a() {", "syntax error"),
-            ("a b.rs", "", "a b.rs: its name must"),
+            ("a b.rs", "pub fn test_a_2a() {}", "a b.rs: its name must"),
             (
                 "a.rs",
                 "pub fn test_a_2a() {} pub fn test_b_3a() {}",
@@ -288,9 +371,37 @@ mod tests {
             ),
             ("a.rs", "pub fn test_a_2a() {} pub fn test_a_2b() {}", "two"),
         ] {
-            let error = format!("{:#}", read(&[(name, source)]).unwrap_err());
-            assert!(error.contains(message), "{error}");
+            let hidden = read(&[(name, source)]).unwrap();
+            let is_service = source.contains("basic_3a");
+            let part = if is_service {
+                LabPart::Lab3
+            } else {
+                LabPart::Lab2
+            };
+            let error = hidden.validate(part, Path::new(".")).unwrap_err();
+            assert!(error.to_string().contains(message), "{error}");
         }
+    }
+
+    #[test]
+    fn a_part_needs_only_its_own_tests_and_the_files_that_they_use() {
+        let elections = "use super::common;\npub fn test_a_2a() {}\npub fn test_b_2b() { x() }";
+        let files = [
+            ("common.rs", "pub use crate::hidden::waits::*;"),
+            ("elections.rs", elections),
+            ("logs.rs", "pub fn test_c_2b() { fill_the_log() }"),
+            ("unclosed.rs", "pub fn test_d_2c() {"),
+            ("unused.rs", "fn helper() {"),
+            ("waits.rs", ""),
+        ];
+        let hidden = read(&files).unwrap();
+        hidden.validate(LabPart::Lab2A, Path::new(".")).unwrap();
+        assert!(hidden.validate(LabPart::Lab2C, Path::new(".")).is_err());
+        let modules = hidden.modules_for(LabPart::Lab2A);
+        let names = Vec::from_iter(modules.iter().map(|module| &module.name));
+        assert_eq!(names, ["elections", "common", "waits"]);
+        let expected = elections.replace("pub fn test_b", "#[cfg(any())] pub fn test_b");
+        assert_eq!(modules[0].source_for(LabPart::Lab2A), expected);
     }
 
     #[test]

@@ -14,7 +14,8 @@ use crate::hunt_stage;
 use crate::options::Options;
 use crate::plan::{self, PlannedRun, RunPurpose};
 use crate::reaper;
-use crate::report::{gradescope, reproduce, table};
+use crate::report::gradescope::{self, GradescopeOptions};
+use crate::report::{reproduce, table};
 use crate::results::{GradingResult, HuntResult, Reason};
 use crate::runner::{TestRunner, part_uses_snapshots};
 use crate::sandbox;
@@ -32,7 +33,7 @@ use parking_lot::Mutex;
 use signal_hook::iterator::Signals;
 use std::io::{IsTerminal, stdout};
 use std::panic::{AssertUnwindSafe, catch_unwind};
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::Arc;
 use std::thread;
 use std::time::{Duration, Instant};
@@ -55,8 +56,7 @@ const NOBODY_UID: u32 = 65534;
 /// The state of one run of `grade handin` or `grade prepare`.
 pub struct GradingJob {
     options: Options,
-    /// Where to write the results for Gradescope, if anywhere.
-    gradescope_file: Option<PathBuf>,
+    gradescope: GradescopeOptions,
     /// The source of the termination signals that this process receives, such as `SIGINT`.
     signals: Mutex<Signals>,
     work_dir: WorkDir,
@@ -74,7 +74,7 @@ impl GradingJob {
     /// Plans the test runs and creates the work directory.
     pub fn new(
         options: Options,
-        gradescope_file: Option<PathBuf>,
+        gradescope: GradescopeOptions,
         started: Instant,
     ) -> Result<GradingJob> {
         let mut tests = options.selected_tests()?;
@@ -92,7 +92,7 @@ impl GradingJob {
         let deadline = started + options.deadline();
         Ok(GradingJob {
             options,
-            gradescope_file,
+            gradescope,
             signals: Mutex::new(signals),
             work_dir,
             test_user,
@@ -391,8 +391,9 @@ impl GradingJob {
         self.work_dir.remove_if_temporary();
 
         let result = scoreboard.into_result(self.options.hunt_points);
-        if let Some(path) = &self.gradescope_file
-            && let Err(error) = gradescope::write_results_file(path, &result, &self.options)
+        if let Some(path) = &self.gradescope.results_file
+            && let Err(error) =
+                gradescope::write_results_file(path, &result, &self.options, &self.gradescope)
         {
             self.exit_without_score(&anyhow!("cannot write {}: {error}", path.display()));
         }

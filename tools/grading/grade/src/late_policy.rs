@@ -1,4 +1,4 @@
-//! The late policy that `grade folder --late-rule` applies and that Autolab assessments start with.
+//! The late policy that `grade folder --late-rule` applies and that the autograders start with.
 
 /// The default percentage of its points that a submission loses for each day that it is late.
 pub const LATE_PENALTY_PERCENT_PER_DAY: f64 = 10.0;

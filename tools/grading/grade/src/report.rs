@@ -2,6 +2,7 @@
 //! reproducing a failure.
 
 pub mod gradescope;
+mod gradescope_metadata;
 pub mod reproduce;
 pub mod table;
 #[cfg(test)]

@@ -19,7 +19,7 @@ const EARLIER_STARTERS_DIR: &str = "earlier";
 /// change.
 const UNCHANGED_STARTER_MESSAGE: &str = "This is the unchanged starter code.";
 
-/// Returns whether a submission was rejected by [`detect_handed_out_code`].
+/// Returns whether a submission was rejected because it has only code that the course handed out.
 pub fn is_handed_out_code(reason: &Reason) -> bool {
     [UNCHANGED_STARTER_MESSAGE, provided_raft::NO_POINTS_MESSAGE]
         .iter()

@@ -18,6 +18,7 @@ const REGULAR_FILE_MODE: u32 = 0o644;
 /// and `run_autograder`, the grader's options, and the Makefile and `autograde.tar` that an Autolab
 /// job also gets.
 pub fn write_autograder_zip(options: &Options) -> Result<()> {
+    let autograde_tar = job::build_autograde_tar(&options.grading)?;
     let write_error = || format!("cannot write {}", options.out.display());
     let mut zip = ZipWriter::new(File::create(&options.out).with_context(write_error)?);
     let mut add_file = |name: &str, contents: &[u8], mode: u32| {
@@ -32,15 +33,15 @@ pub fn write_autograder_zip(options: &Options) -> Result<()> {
         let contents = read_bytes(&workspace.join(GRADESCOPE_SCRIPTS_DIR).join(script))?;
         add_file(script, &contents, EXECUTABLE_FILE_MODE)?;
     }
-    add_file("options", options.job_args().as_bytes(), REGULAR_FILE_MODE)?;
+    add_file(
+        "options",
+        options.gradescope_job_args().as_bytes(),
+        REGULAR_FILE_MODE,
+    )?;
     // `run_autograder` reads the timeout from the Makefile and subtracts its own margin.
     let makefile = job::render_makefile(options, options.job_timeout_secs())?;
     add_file("autograde-Makefile", makefile.as_bytes(), REGULAR_FILE_MODE)?;
-    add_file(
-        "autograde.tar",
-        &job::build_autograde_tar(&options.grading)?,
-        REGULAR_FILE_MODE,
-    )?;
+    add_file("autograde.tar", &autograde_tar, REGULAR_FILE_MODE)?;
 
     zip.finish().with_context(write_error)?;
     Ok(())

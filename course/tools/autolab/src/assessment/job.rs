@@ -40,7 +40,7 @@ pub fn render_makefile(options: &Options, deadline_secs: u64) -> Result<String> 
 }
 
 /// Returns the contents of `autograde.tar`, which holds the workspace without the files that
-/// students submit.
+/// students submit. Fails if the hidden tests do not compile.
 ///
 /// The same workspace always produces the same bytes, so a Docker image that was built from one
 /// archive remains valid for archives that are generated later.
@@ -49,8 +49,9 @@ pub fn build_autograde_tar(grading: &grade::Options) -> Result<Vec<u8>> {
         .prefix("assessment-")
         .tempdir()
         .context("cannot create a temporary directory; set TMPDIR to a writable directory")?;
-    let staging = temp_dir.path();
-    install_interrupt_cleanup(staging.to_path_buf())?;
+    install_interrupt_cleanup(temp_dir.path().to_path_buf())?;
+    grade::check_hidden_tests_compile(grading, &temp_dir.path().join("check"))?;
+    let staging = &temp_dir.path().join("lab");
     workspace::copy(&grading.workspace, staging)?;
     vendor_dependencies(staging)?;
     stub_out_non_linux_dependencies(staging)

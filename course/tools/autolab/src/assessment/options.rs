@@ -3,7 +3,7 @@
 use crate::rust_version::RustVersion;
 use anyhow::{Context, Result, ensure};
 use clap::{CommandFactory, FromArgMatches, Parser};
-use grade::{Clock, LATE_PENALTY_PERCENT_PER_DAY, MAX_LATE_DAYS};
+use grade::{Clock, HiddenFeedback, LATE_PENALTY_PERCENT_PER_DAY, MAX_LATE_DAYS};
 use jiff::tz::TimeZone;
 use std::path::PathBuf;
 
@@ -63,14 +63,14 @@ pub struct Options {
     /// version]
     #[arg(long, value_name = "VERSION")]
     rust_version: Option<RustVersion>,
-    /// The percentage of its points that a submission loses on Autolab for each day late
-    #[arg(long, value_name = "PERCENT", default_value_t = LATE_PENALTY_PERCENT_PER_DAY)]
-    #[arg(value_parser = grade::parse_percentage, conflicts_with = "gradescope")]
-    pub late_percent: f64,
-    /// For how many days after the due date Autolab accepts submissions
-    #[arg(long, value_name = "DAYS", default_value_t = MAX_LATE_DAYS)]
-    #[arg(value_parser = clap::value_parser!(u32).range(..=365), conflicts_with = "gradescope")]
-    pub late_days: u32,
+    /// The percentage of its points that a submission loses for each day late [default: 10, but on
+    /// Gradescope only with --late-days]
+    #[arg(long, value_name = "PERCENT", value_parser = grade::parse_percentage)]
+    late_percent: Option<f64>,
+    /// For how many days after the due date submissions are accepted [default: 3, but on Gradescope
+    /// only with --late-percent]
+    #[arg(long, value_name = "DAYS", value_parser = clap::value_parser!(u32).range(..=365))]
+    late_days: Option<u32>,
     /// Write the zip for Gradescope instead of the tar for Autolab
     #[arg(long)]
     pub gradescope: bool,
@@ -117,6 +117,24 @@ impl Options {
         }
     }
 
+    pub fn late_percent(&self) -> f64 {
+        self.late_percent.unwrap_or(LATE_PENALTY_PERCENT_PER_DAY)
+    }
+
+    pub fn late_days(&self) -> u32 {
+        self.late_days.unwrap_or(MAX_LATE_DAYS)
+    }
+
+    /// Returns the grader's arguments in a job on Gradescope, which has no late penalty of its own.
+    pub fn gradescope_job_args(&self) -> String {
+        let mut args = self.job_args();
+        if self.late_percent.is_some() || self.late_days.is_some() {
+            args += &format!(" --late-percent={}", self.late_percent());
+            args += &format!(" --late-days={}", self.late_days());
+        }
+        args
+    }
+
     /// Returns the course's time zone.
     pub fn time_zone(&self) -> Result<TimeZone> {
         match &self.zone {
@@ -152,6 +170,11 @@ impl Options {
         self.time_zone()?;
         self.rust_version()?;
         validate_forwarded_args(&self.job_args())?;
+        ensure!(
+            self.gradescope || self.grading.hidden_feedback() != HiddenFeedback::AfterDueDate,
+            "--hidden-feedback after-due-date: Autolab shows every score at once. Leave out \
+             --hidden, and grade with it after the deadline, as course/docs/hidden-tests.md says."
+        );
         self.validate_job_timeout()
     }
 
@@ -299,6 +322,17 @@ mod tests {
         ] {
             parse_test_command_line(args).validate().unwrap();
         }
+    }
+
+    #[test]
+    fn gradescope_gets_a_late_policy_only_on_request() {
+        let args = |args| parse_test_command_line(args).gradescope_job_args();
+        assert!(!args("--gradescope").contains("--late"));
+        let with_policy = args("--gradescope --late-percent 20");
+        assert!(
+            with_policy.ends_with(" --late-percent=20 --late-days=3"),
+            "{with_policy}"
+        );
     }
 
     #[test]

@@ -32,7 +32,7 @@ pub fn render_yaml(
     let writeup = options.writeup_file_name();
     let problems = render_problem_list(options)?;
     let timeout = options.job_timeout_secs();
-    let late_percent = options.late_percent;
+    let late_percent = options.late_percent();
 
     let start = now
         .start_of_day()
@@ -42,7 +42,7 @@ pub fn render_yaml(
         .and_then(|day| day.with().time(time(23, 59, 59, 0)).build())
         .context("cannot compute the due date")?;
     let end = due
-        .checked_add(i64::from(options.late_days).days())
+        .checked_add(i64::from(options.late_days()).days())
         .context("cannot compute the end date")?;
     let start = format_date(&start);
     let due = format_date(&due);

@@ -105,9 +105,9 @@ impl Builder<'_> {
         binaries.tests.set_extension("lab");
         fs::rename(&hidden_binary, &binaries.tests).context("cannot rename the test binary")?;
 
-        let lab = self.options.part.lab();
+        let part = self.options.lab_part();
         let workspace = self.work_dir.workspace_dir();
-        let sources_dir = hidden.install(lab, GRADED_TEST_TARGET, &workspace)?;
+        let sources_dir = hidden.install(part, GRADED_TEST_TARGET, &workspace)?;
         let deadline = Instant::now() + time_left;
         let result = self.run_within_build_limit(self.submission_build_command()?, deadline);
         fs::remove_dir_all(sources_dir).context("cannot remove the hidden tests")?;

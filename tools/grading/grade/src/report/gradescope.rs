@@ -1,27 +1,84 @@
 //! Writes Gradescope's `results.json`. On Gradescope, students see only this file and none of the
 //! grader's other output.
 
-use super::table::format_score_table;
+use super::gradescope_metadata::Metadata;
+use super::table::{format_score_table, format_score_table_without_total};
+use crate::hidden_tests::{HiddenFeedback, is_hidden_problem};
+use crate::late_policy::{LATE_PENALTY_PERCENT_PER_DAY, MAX_LATE_DAYS, parse_percentage};
 use crate::options::Options;
 use crate::results::{GradingResult, points_to_json};
 use crate::sanitize::{quote_output, truncate_output};
-use serde_json::{Value, json};
-use std::path::Path;
-use std::{fs, io};
+use anyhow::Result;
+use clap::Args;
+use serde_json::json;
+use std::fs;
+use std::path::{Path, PathBuf};
+
+/// The options of `grade handin` for a job on Gradescope.
+#[derive(Args, Default)]
+pub struct GradescopeOptions {
+    /// Also write the scores to this file, in the format of Gradescope's results.json.
+    #[arg(long = "gradescope", id = "gradescope", value_name = "FILE")]
+    pub results_file: Option<PathBuf>,
+    /// On Gradescope, deduct this percentage for each day late. Default: 10 with --late-days.
+    #[arg(long, value_name = "PERCENT", value_parser = parse_percentage, requires = "gradescope")]
+    late_percent: Option<f64>,
+    /// On Gradescope, give no points after this many days late. Default: 3 with --late-percent.
+    #[arg(long, value_name = "DAYS", requires = "gradescope")]
+    late_days: Option<u32>,
+}
+
+/// How a result becomes Gradescope's score and feedback.
+pub(super) struct Presentation {
+    /// How many Gradescope points one of the lab's points is worth.
+    pub scale: f64,
+    pub late_penalty: Option<LatePenalty>,
+    /// Whether students see the hidden tests' results only after the due date.
+    pub delays_hidden_results: bool,
+}
+
+#[derive(Debug, PartialEq)]
+pub(super) struct LatePenalty {
+    pub days: u32,
+    pub percent: f64,
+}
+
+impl GradescopeOptions {
+    /// Returns `None` if there is no late policy, or if the submission is on time.
+    fn late_penalty(&self, metadata: &Metadata) -> Result<Option<LatePenalty>> {
+        if self.late_percent.is_none() && self.late_days.is_none() {
+            return Ok(None);
+        }
+        let days = metadata.days_late()?;
+        let percent_per_day = self.late_percent.unwrap_or(LATE_PENALTY_PERCENT_PER_DAY);
+        let percent = if days > self.late_days.unwrap_or(MAX_LATE_DAYS) {
+            100.0
+        } else {
+            (percent_per_day * f64::from(days)).min(100.0)
+        };
+        Ok((days > 0).then_some(LatePenalty { days, percent }))
+    }
+}
 
 /// Writes `result` to `path`, with the points scaled to the assignment's total on Gradescope.
 pub fn write_results_file(
     path: &Path,
     result: &GradingResult,
     options: &Options,
-) -> io::Result<()> {
-    let scale = gradescope_points_per_lab_point(path, result, options);
-    fs::write(path, format_results_json(result, scale))
+    gradescope: &GradescopeOptions,
+) -> Result<()> {
+    let metadata = Metadata::read(path);
+    let presentation = Presentation {
+        scale: gradescope_points_per_lab_point(&metadata, result, options),
+        late_penalty: gradescope.late_penalty(&metadata)?,
+        delays_hidden_results: options.hidden_feedback() == HiddenFeedback::AfterDueDate,
+    };
+    Ok(fs::write(path, format_results_json(result, &presentation))?)
 }
 
 /// Returns how many Gradescope points one of the lab's points is worth.
 fn gradescope_points_per_lab_point(
-    results_file: &Path,
+    metadata: &Metadata,
     result: &GradingResult,
     options: &Options,
 ) -> f64 {
@@ -31,25 +88,17 @@ fn gradescope_points_per_lab_point(
     // them to be extra credit, so nothing is scaled.
     let gradescope_total = options
         .gradescope_points
-        .or_else(|| read_assignment_total(results_file).filter(|total| *total != max_points));
+        .or_else(|| metadata.total_points().filter(|total| *total != max_points));
     match gradescope_total {
         Some(total) if total > 0.0 && regular_points > 0.0 => total / regular_points,
         _ => 1.0,
     }
 }
 
-/// Reads the assignment's total points from Gradescope's metadata. In a Gradescope job, the results
-/// file is `<root>/results/results.json` and the metadata is `<root>/submission_metadata.json`.
-fn read_assignment_total(results_file: &Path) -> Option<f64> {
-    let root = results_file.parent()?.parent()?;
-    let text = fs::read_to_string(root.join("submission_metadata.json")).ok()?;
-    let metadata: Value = serde_json::from_str(&text).ok()?;
-    let total = metadata["assignment"]["total_points"].as_str()?;
-    total.parse().ok()
-}
-
-/// Returns the contents of `results.json`, with all points multiplied by `scale`.
-pub(super) fn format_results_json(result: &GradingResult, scale: f64) -> String {
+/// Returns the contents of `results.json`.
+pub(super) fn format_results_json(result: &GradingResult, presentation: &Presentation) -> String {
+    let scale = presentation.scale;
+    let is_delayed = |name: &str| presentation.delays_hidden_results && is_hidden_problem(name);
     let scaled = |points: f64| points_to_json((points * scale * 100.0).round() / 100.0);
     let status = |has_passed| if has_passed { "passed" } else { "failed" };
 
@@ -70,7 +119,7 @@ pub(super) fn format_results_json(result: &GradingResult, scale: f64) -> String 
             "max_score": scaled(test.worth),
             "status": status(test.has_passed),
             "output": output,
-            "visibility": "visible",
+            "visibility": if is_delayed(&test.name) { "after_due_date" } else { "visible" },
         }));
     }
     if let Some(hunt) = result.completed_hunt() {
@@ -84,19 +133,60 @@ pub(super) fn format_results_json(result: &GradingResult, scale: f64) -> String 
 
     let mut output = match &result.build {
         Some(failure) => quote_output(&failure.output),
+        None if presentation.delays_hidden_results => {
+            let mut shown = result.clone();
+            shown.tests.retain(|test| !is_delayed(&test.name));
+            format_score_table_without_total(&shown)
+                + "The hidden tests and the total are shown after the due date.\n"
+        }
         None => format_score_table(result),
     };
     if scale != 1.0 {
         let points = scaled(1.0);
         output += &format!("Each of these points is worth {points} points on Gradescope.\n");
     }
+    let mut points = result.total_points();
+    if let Some(LatePenalty { days, percent }) = presentation.late_penalty {
+        points *= 1.0 - percent / 100.0;
+        let unit = if days == 1 { "day" } else { "days" };
+        let percent = points_to_json(percent);
+        output += &format!("This submission is {days} {unit} late, which costs {percent}%.\n");
+    }
     let results = json!({
         // Gradescope needs an explicit total, because the hunt's entry has no score.
-        "score": scaled(result.total_points()),
+        "score": scaled(points),
         "output": output,
         // The default format is HTML, which would hide any text between `<` and `>`.
         "output_format": "text",
         "tests": tests,
     });
     format!("{results:#}\n")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn either_late_option_turns_the_penalty_on() {
+        let two_days_late = Metadata(json!({
+            "created_at": "2026-12-03T10:00:00Z",
+            "assignment": {"due_date": "2026-12-01T23:59:00Z"},
+        }));
+        for (late_percent, late_days, percent) in [
+            (None, None, None),
+            (Some(20.0), None, Some(40.0)),
+            (Some(60.0), None, Some(100.0)),
+            (None, Some(2), Some(20.0)),
+            (None, Some(1), Some(100.0)),
+        ] {
+            let options = GradescopeOptions {
+                results_file: None,
+                late_percent,
+                late_days,
+            };
+            let expected = percent.map(|percent| LatePenalty { days: 2, percent });
+            assert_eq!(options.late_penalty(&two_days_late).unwrap(), expected);
+        }
+    }
 }

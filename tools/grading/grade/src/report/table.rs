@@ -80,8 +80,8 @@ impl TableRow {
     }
 }
 
-/// Returns a table with a row for each test and for the hunt, followed by the total score.
-pub fn format_score_table(result: &GradingResult) -> String {
+/// Returns a table with a row for each test and for the hunt.
+pub fn format_score_table_without_total(result: &GradingResult) -> String {
     let mut text = TableRow::header().render();
     for test in &result.tests {
         text += &TableRow::from_test(test).render();
@@ -98,6 +98,12 @@ pub fn format_score_table(result: &GradingResult) -> String {
             gate.name
         );
     }
+    text
+}
+
+/// Returns a table with a row for each test and for the hunt, followed by the total score.
+pub fn format_score_table(result: &GradingResult) -> String {
+    let mut text = format_score_table_without_total(result);
     // Scripts parse this line.
     text += &format!(
         "{} of {} points\n",

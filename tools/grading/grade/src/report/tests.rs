@@ -1,6 +1,6 @@
 //! Tests that go from a scoreboard to each output format.
 
-use super::gradescope::format_results_json;
+use super::gradescope::{LatePenalty, Presentation, format_results_json};
 use super::reproduce::{failed_seed_instructions, hunt_failure_instructions};
 use super::table::format_score_table;
 use crate::hunt_stage::summarize_search;
@@ -102,7 +102,37 @@ fn autolab_feedback(result: &GradingResult) -> Value {
 }
 
 fn gradescope_results(result: &GradingResult, scale: f64) -> Value {
-    serde_json::from_str(&format_results_json(result, scale)).unwrap()
+    let presentation = Presentation {
+        scale,
+        late_penalty: None,
+        delays_hidden_results: false,
+    };
+    serde_json::from_str(&format_results_json(result, &presentation)).unwrap()
+}
+
+#[test]
+fn gradescope_deducts_for_lateness_and_can_delay_hidden_results() {
+    let mut result = sample_result();
+    result.tests[0].name = "hidden secret".to_string();
+    let presentation = Presentation {
+        scale: 2.0,
+        late_penalty: Some(LatePenalty {
+            days: 1,
+            percent: 50.0,
+        }),
+        delays_hidden_results: true,
+    };
+    let json: Value = serde_json::from_str(&format_results_json(&result, &presentation)).unwrap();
+    assert_eq!(json["score"].as_f64(), Some(result.total_points()));
+    assert_eq!(json["tests"][0]["visibility"], "after_due_date");
+    assert_eq!(json["tests"][1]["visibility"], "visible");
+    let output = json["output"].as_str().unwrap();
+    assert!(output.contains("1 day late, which costs 50%"), "{output}");
+    let total = format!(" of {} points", result.max_points());
+    assert!(
+        !output.contains("secret") && !output.contains(&total),
+        "{output}"
+    );
 }
 
 #[test]

@@ -1,0 +1,37 @@
+//! Compiles the hidden tests without a submission, so that the instructor sees an error first.
+
+use crate::build::GRADED_TEST_TARGET;
+use crate::options::Options;
+use crate::starter::{STARTER_DIR, read_starter};
+use crate::workspace;
+use anyhow::{Context, Result, ensure};
+use std::path::Path;
+use std::process::{Command, Stdio};
+
+/// Fails if the hidden tests that `options` select do not compile with the starter code, which has
+/// the interface that all submissions share. It works in the empty folder `scratch_dir`.
+pub fn check_hidden_tests_compile(options: &Options, scratch_dir: &Path) -> Result<()> {
+    let Some(hidden) = options.hidden_tests() else {
+        return Ok(());
+    };
+    let part = options.lab_part();
+    workspace::copy(&options.workspace, scratch_dir)?;
+    workspace::write_empty_student_files(scratch_dir)?;
+    read_starter(part.lab(), scratch_dir)?
+        .with_context(|| format!("the workspace lacks {STARTER_DIR} (check --workspace)"))?
+        .write_to(scratch_dir)?;
+    hidden.install(part, GRADED_TEST_TARGET, scratch_dir)?;
+    let status = Command::new(std::env::var_os("CARGO").unwrap_or("cargo".into()))
+        .args(["check", "--quiet", "--package", part.lab().package()])
+        .args(["--test", GRADED_TEST_TARGET, "--target-dir", "target"])
+        .env("RUSTFLAGS", "--cap-lints=allow")
+        .current_dir(scratch_dir)
+        .stdin(Stdio::null())
+        .status()
+        .context("cannot start cargo")?;
+    ensure!(
+        status.success(),
+        "--hidden: the tests for Lab {part} do not compile with the starter code (see above)"
+    );
+    Ok(())
+}

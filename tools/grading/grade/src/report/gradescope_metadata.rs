@@ -1,0 +1,111 @@
+//! Reads what Gradescope tells a job about its assignment and its submission.
+
+use anyhow::{Context, Result};
+use serde_json::Value;
+use std::fs;
+use std::path::Path;
+
+const SECONDS_PER_DAY: i64 = 24 * 60 * 60;
+
+/// The contents of `submission_metadata.json`, which are empty outside a Gradescope job.
+pub struct Metadata(pub Value);
+
+impl Metadata {
+    /// Reads the metadata of the job that writes `results_file`. That file is
+    /// `<root>/results/results.json`, and the metadata is `<root>/submission_metadata.json`.
+    pub fn read(results_file: &Path) -> Metadata {
+        let read = || {
+            let root = results_file.parent()?.parent()?;
+            serde_json::from_slice(&fs::read(root.join("submission_metadata.json")).ok()?).ok()
+        };
+        Metadata(read().unwrap_or_default())
+    }
+
+    pub fn total_points(&self) -> Option<f64> {
+        self.0["assignment"]["total_points"].as_str()?.parse().ok()
+    }
+
+    /// Returns the days or parts of a day since the due date's minute ended. A student with an
+    /// extension has another due date, and a group gets the latest of its members'.
+    pub fn days_late(&self) -> Result<u32> {
+        let read_time = |value: &Value| parse_unix_seconds(value.as_str()?);
+        let due_time = |owner: &Value| read_time(&owner["assignment"]["due_date"]);
+        let users = self.0["users"].as_array().into_iter().flatten();
+        let due = users.filter_map(due_time).max().or(due_time(&self.0));
+        let (due, submitted) = due
+            .zip(read_time(&self.0["created_at"]))
+            .context("submission_metadata.json lacks the due date or the submission's time")?;
+        let last_second_on_time = due - due.rem_euclid(60) + 59;
+        let seconds_late = (submitted - last_second_on_time).max(0);
+        Ok(u32::try_from(
+            (seconds_late + SECONDS_PER_DAY - 1) / SECONDS_PER_DAY,
+        )?)
+    }
+}
+
+/// Parses a time such as `2026-12-01T23:59:00.000000-08:00`. A crate for dates would be built in
+/// every autograder's image, and in every student's first `make grade`.
+fn parse_unix_seconds(text: &str) -> Option<i64> {
+    let text = text.replace('Z', "+00:00");
+    let (local, offset) = text.split_at_checked(text.len().checked_sub("+00:00".len())?)?;
+    let [year, month, day, hour, minute, second] = parse_numbers(local.split('.').next()?)?;
+    let [offset_hours, offset_minutes] = parse_numbers(offset.strip_prefix(['+', '-'])?)?;
+    let sign = if offset.starts_with('-') { -1 } else { 1 };
+    let minutes = hour * 60 + minute - sign * (offset_hours * 60 + offset_minutes);
+    let days = day_number(year, month, day) - day_number(1970, 1, 1);
+    Some(days * SECONDS_PER_DAY + minutes * 60 + second)
+}
+
+fn parse_numbers<const N: usize>(text: &str) -> Option<[i64; N]> {
+    let parse = |word: &str| word.parse::<u16>().ok().map(i64::from);
+    let numbers: Option<Vec<i64>> = text.split(['-', 'T', ':']).map(parse).collect();
+    numbers?.try_into().ok()
+}
+
+/// Numbers the days consecutively. Its years start in March, so that a leap day comes last.
+fn day_number(year: i64, month: i64, day: i64) -> i64 {
+    let year = year - i64::from(month < 3);
+    let leap_days = year / 4 - year / 100 + year / 400;
+    let months_since_march = (month + 9) % 12;
+    // Every five months from March on have 153 days.
+    year * 365 + leap_days + (months_since_march * 153 + 2) / 5 + day
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use serde_json::json;
+
+    #[test]
+    fn times_agree_with_the_date_command() {
+        for (text, seconds) in [
+            ("2026-12-01T23:59:00.000000-08:00", Some(1_796_198_340)),
+            ("2028-02-29T12:00:00Z", Some(1_835_438_400)),
+            ("2028-03-01T05:30:01.5+05:30", Some(1_835_481_601)),
+            ("2026-12-01T23:59:00", None),
+            ("", None),
+        ] {
+            assert_eq!(parse_unix_seconds(text), seconds, "{text}");
+        }
+    }
+
+    #[test]
+    fn days_late_count_from_the_end_of_the_students_own_due_minute() {
+        let due_on = |day| json!({"due_date": format!("2026-12-0{day}T23:59:00.000000-08:00")});
+        for (time, users, days) in [
+            ("01T23:59:59", json!([{}]), 0),
+            ("02T00:00:00", json!([{}]), 1),
+            ("02T23:59:59", json!([{}]), 1),
+            ("04T00:00:00", json!([{}]), 3),
+            ("04T00:00:00", json!([{}, {"assignment": due_on(3)}]), 1),
+        ] {
+            let metadata = Metadata(json!({
+                "created_at": format!("2026-12-{time}.5-08:00"),
+                "assignment": due_on(1),
+                "users": users,
+            }));
+            assert_eq!(metadata.days_late().unwrap(), days, "{time}");
+        }
+        assert!(Metadata(Value::Null).days_late().is_err());
+    }
+}
