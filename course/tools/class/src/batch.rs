@@ -3,7 +3,9 @@
 
 use crate::cli::Arguments;
 use crate::configuration::Configuration;
+use crate::grading::given_grades::{ClassRules, GivenGrades};
 use crate::grading::grades::{Grade, GradingScheme, Status};
+use crate::grading::review::Reviewer;
 use crate::grading::shutdown::Shutdown;
 use crate::grading::similarity::describe_resemblance;
 use crate::grading::test_runs::StoredTestResults;
@@ -13,7 +15,8 @@ use crate::import::grade_book::GradeBook;
 use crate::import::matching::Class;
 use crate::import::roster::Roster;
 use crate::intake::{CollectedUploads, IntakeOptions};
-use crate::ledger::attempt_rule::TestPoints;
+use crate::ledger::attempt::Decision;
+use crate::ledger::attempt_rule::{AttemptRule, TestPoints, TestSummary};
 use crate::ledger::corrections::{ClassData, CorrectionSemantics, Corrections};
 use crate::ledger::corrections_table::{CORRECTIONS_FILE, CorrectionsTable};
 use crate::ledger::journal::Journal;
@@ -31,6 +34,7 @@ use crate::results::grade_history::GradeHistory;
 use crate::results::kept_uploads;
 use crate::results::legacy_folder::LegacyLedger;
 use crate::results::output::OutputWriter;
+use crate::results::report::format_doubts;
 use crate::rounds::TestRounds;
 use crate::tables::writer::{spreadsheet_table, to_aligned_text, to_csv};
 use anyhow::{Result, bail, ensure};
@@ -147,20 +151,11 @@ pub fn run(
     let first_seed = configuration.first_seed();
     let first_seed = first_seed.unwrap_or_else(|| derive_first_seed(&solutions));
     let setup = &configuration.setup;
-    setup.save(results, &configuration.grader_args, first_seed)?;
+    setup.save(results, &settings.grader.to_words(), first_seed)?;
     let stored = match stored {
         Some(stored) => stored,
         None => run.open_stored_results(results, first_seed)?,
     };
-    if let Some(previous) = &setup.previous_conditions
-        && *previous != stored.conditions
-    {
-        console.print_line(format!(
-            "The stored test results do not apply, because the options changed from `{previous}` \
-             to `{}`.",
-            stored.conditions
-        ))?;
-    }
     for solution in regraded.iter().filter_map(|&i| solutions[i].as_ref()) {
         stored.discard(solution)?;
     }
@@ -205,15 +200,18 @@ impl ClassRun<'_> {
         journal: &mut Journal,
     ) -> Result<Ledger> {
         let find_points =
-            |solution: &Solution| Some(stored?.read(solution)?.scores?.total_points());
-        let options = ChoiceOptions {
+            |solution: &Solution| Some(TestSummary::new(&stored?.read(solution)?.scores?));
+        let mut options = ChoiceOptions {
             lab: self.lab(),
             rule: self.configuration.settings.attempt,
             points: TestPoints {
                 max: self.scheme.points_with_extra_credit,
                 find: &find_points,
             },
+            earlier_choices: &[],
         };
+        let earlier_choices = self.find_earlier_choices(options, journal)?;
+        options.earlier_choices = &earlier_choices;
         let table = &self.corrections;
         let has_legacy_lines = journal.lines.values().any(|line| line.is_legacy);
         let mut build = |semantics| -> Result<Ledger> {
@@ -237,6 +235,38 @@ impl ClassRun<'_> {
             ledger.notices.push(notice);
         }
         Ok(ledger)
+    }
+
+    /// Returns the uploads that would count if the class had not been given more time. Only a rule
+    /// that lets a later upload lower a grade needs them.
+    fn find_earlier_choices(
+        &self,
+        options: ChoiceOptions<'_>,
+        journal: &mut Journal,
+    ) -> Result<Vec<usize>> {
+        let mut all_limits = journal.earlier_time_limits.clone();
+        all_limits.retain(|limits| self.data.policy.time_limits().allows_more_than(*limits));
+        if all_limits.is_empty() || matches!(options.rule, None | Some(AttemptRule::Best)) {
+            return Ok(Vec::new());
+        }
+        let semantics = CorrectionSemantics::Current;
+        let corrections = Corrections::resolve(&self.corrections, self.data, journal, semantics)?;
+        let mut uploads = Vec::new();
+        for limits in all_limits {
+            let data = ClassData {
+                policy: &self.data.policy.with_time_limits(limits),
+                ..*self.data
+            };
+            let ledger = Ledger::build(&data, &corrections, self.grade_book, options, journal);
+            for record in &ledger.records {
+                let graded = record.graded_attempt();
+                if graded.is_some_and(|attempt| attempt.decision == Decision::Counts) {
+                    let attempts = graded.into_iter().chain(record.attempt_to_test());
+                    uploads.extend(attempts.map(|attempt| attempt.upload_id));
+                }
+            }
+        }
+        Ok(uploads)
     }
 
     fn write_ledger(&self, results: &ResultsFolder, ledger: &Ledger) -> Result<()> {
@@ -263,6 +293,15 @@ impl ClassRun<'_> {
         let mut rounds = TestRounds::new(self.arguments, grader, stored, self.lab());
         let mut resemblances: HashMap<Solution, Option<String>> = HashMap::new();
         let mut is_first_round = true;
+        let mut given = GivenGrades {
+            students: results.read_given_grades()?,
+            rules: ClassRules {
+                revision: journal.rules_revision,
+                max_points: self.scheme.points_with_extra_credit,
+            },
+            lab: self.lab(),
+        };
+        results.save_given_grades(&given)?;
         results.remove(MOODLE_FEEDBACK_FILE)?;
         loop {
             let ledger = self.build_ledger(Some(stored), journal)?;
@@ -280,6 +319,14 @@ impl ClassRun<'_> {
                 ledger: &ledger,
                 grade_book: self.grade_book,
                 autolab: AutolabImport::new(self.data, autolab_export, options)?,
+                reviewer: Reviewer {
+                    lab: self.lab(),
+                    policy: self.data.policy,
+                    scheme: self.scheme,
+                    stored,
+                    grade_book: self.grade_book,
+                    given: &given,
+                },
                 scheme: self.scheme,
                 policy: self.data.policy,
                 assignment: format!("Lab {}", options.lab_part()),
@@ -304,13 +351,24 @@ impl ClassRun<'_> {
                 continue;
             }
 
+            let grades = output.grades();
             if let Some(autolab) = &output.autolab {
-                let rows = autolab.rows(&ledger, &output.grades());
+                let rows = autolab.rows(&ledger, &grades);
                 let names = autolab.find_students_without_submission(&rows);
                 journal.imported_without_submission.extend(names);
                 results.save_journal(journal)?;
             }
-            return print_final_report(self.arguments, &output, stored, history, console);
+            let scores = output.scores_to_import(&grades);
+            let outcome = print_final_report(self, &output, stored, history, console);
+            if self.arguments.share.is_none() {
+                for ((record, grade), score) in ledger.records.iter().zip(&grades).zip(scores) {
+                    if let Some(points) = grade.points.filter(|_| grade.doubt.is_none()) {
+                        given.add(record, points, score);
+                    }
+                }
+                results.save_given_grades(&given)?;
+            }
+            return outcome;
         }
     }
 }
@@ -441,7 +499,7 @@ fn complete_grader_args(
         Some(cache) => cache.clone(),
         None => options.workspace.canonicalize()?.join("target/grade-cache"),
     };
-    let mut args = configuration.grader_args.clone();
+    let mut args = configuration.settings.grader.to_words();
     args.extend(["--first-seed".into(), first_seed.to_string().into()]);
     args.extend(["--cache".into(), cache.into()]);
     args.extend(["--rubric".into(), results.path.join(RUBRIC_FILE).into()]);
@@ -452,12 +510,17 @@ fn complete_grader_args(
 /// Prints the class report and the grades that changed since the last run. Fails if the grader
 /// failed on a submission, or if the instructor still has to answer a question.
 fn print_final_report(
-    arguments: &Arguments,
+    run: &ClassRun<'_>,
     output: &OutputWriter<'_>,
     stored: &StoredTestResults,
     history: Option<&GradeHistory>,
     console: &mut Console<'_>,
 ) -> Result<()> {
+    let ClassRun {
+        arguments,
+        corrections,
+        ..
+    } = run;
     let results = &output.results.path;
     let grades = output.grades();
     console.print(&format!("\n{}\n", output.write_tables()?.to_text()))?;
@@ -472,7 +535,7 @@ fn print_final_report(
     lines.extend(output.describe_grade_book());
     lines.extend(output.describe_autolab_import());
     if arguments.share.is_none() {
-        lines.extend(output.write_next_import()?);
+        lines.extend(write_import_file(output, &grades, history)?);
         lines.extend(output.write_moodle_feedback()?);
         lines.extend(output.describe_outdated_results(&stored.version));
         if let Some(history) = history {
@@ -485,8 +548,15 @@ fn print_final_report(
         GradeHistory::save(results, &grades)?;
     }
     console.print(&view::format_questions(output.ledger))?;
-    let edits = output.results.list_discarded_edits();
-    console.print(&view::format_notices(output.ledger, edits))?;
+    console.print_lines(&format_doubts(&grades, output.ledger))?;
+    let doubt_count = grades.iter().filter(|grade| grade.is_questioned()).count();
+    let mut notices = output.results.list_discarded_edits();
+    if doubt_count > 0 && corrections.column("confirmed").is_none() {
+        notices.push(format!(
+            "{CORRECTIONS_FILE}: add the column \"confirmed\" to its header."
+        ));
+    }
+    console.print(&view::format_notices(output.ledger, notices))?;
 
     let has_failed = |grade: &&Grade| grade.status == Status::GraderFailed;
     let failure_count = grades.iter().filter(has_failed).count();
@@ -494,11 +564,54 @@ fn print_final_report(
         failure_count == 0,
         "The grader failed on {failure_count} of the submissions. Fix the cause, and run it again."
     );
-    let question_count = output.ledger.questions().len();
+    let question_count = output.ledger.questions().len() + doubt_count;
     ensure!(
         question_count == 0,
         "The grades are incomplete. Corrections needed in {}: {question_count}",
         results.join(CORRECTIONS_FILE).display()
     );
+    ensure!(
+        !output
+            .autolab
+            .as_ref()
+            .is_some_and(AutolabImport::lacks_problems),
+        "The grades cannot be imported, because the assessment lacks problems. See above."
+    );
     Ok(())
+}
+
+/// Replaces the file to import, and returns the lines that tell the instructor about it.
+fn write_import_file(
+    output: &OutputWriter<'_>,
+    grades: &[Grade],
+    history: Option<&GradeHistory>,
+) -> Result<Vec<String>> {
+    let Some(file) = output.build_import_file(grades)? else {
+        return Ok(Vec::new());
+    };
+    let count = file.students.len();
+    let mut lines = vec![match file.write(output.results)? {
+        Some(path) => format!("To import: {} (students: {count})", path.display()),
+        None => "Nothing new to import.".to_string(),
+    }];
+    // If a grade changes back, a grade book from before the last import seems to have it already.
+    let scores = output.scores_to_import(grades);
+    let mut names = Vec::new();
+    for (student, grade) in grades.iter().enumerate() {
+        if scores[student].is_some()
+            && !grade.is_questioned()
+            && !file.students.contains(&student)
+            && history.is_some_and(|history| history.has_other_grade(grade))
+        {
+            names.push(grade.student.clone());
+        }
+    }
+    if !names.is_empty() {
+        let names = names.join("; ");
+        lines.push(format!(
+            "  The roster already has these changed grades: {names}"
+        ));
+        lines.push("  If it is older than your last import, download it and run again.".into());
+    }
+    Ok(lines)
 }

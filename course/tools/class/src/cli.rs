@@ -1,11 +1,14 @@
 //! The command line of `grade folder`.
 
+use crate::grader_args::GraderArgs;
 use crate::ledger::attempt_rule::AttemptRule;
 use crate::model::lateness::parse_deadline;
-use clap::{Parser, ValueEnum};
+use clap::Parser;
+use clap::builder::PossibleValuesParser;
 use jiff::tz::TimeZone;
 use std::ffi::OsString;
 use std::path::PathBuf;
+use std::sync::LazyLock;
 
 /// Grades a whole class. An interrupted run resumes when you repeat the command.
 #[derive(Parser)]
@@ -81,29 +84,41 @@ pub struct Arguments {
     /// one earns more.
     #[arg(long, value_name = "RULE", value_enum)]
     pub attempt: Option<AttemptRule>,
-    /// Reset a remembered setting to its default. Can be repeated.
-    #[arg(long, value_name = "SETTING", value_enum)]
-    pub forget: Vec<SettingName>,
+    /// Reset a remembered setting, such as late-rule or hidden, to its default. Can be repeated.
+    #[arg(long, value_name = "SETTING", value_parser = setting_names())]
+    #[arg(hide_possible_values = true)]
+    pub forget: Vec<String>,
     /// The options of `grade handin`, which apply to every submission.
     #[arg(last = true)]
     pub options: Vec<OsString>,
 }
 
-/// A setting that `--forget` can reset.
-#[derive(Clone, Copy, PartialEq, ValueEnum)]
-pub enum SettingName {
-    Roster,
-    Column,
-    FullMarks,
-    OutOf,
-    Due,
-    TimeZone,
-    LateRule,
-    LatePercent,
-    LateDays,
-    GraceMinutes,
-    Attempt,
-    Part,
+impl Arguments {
+    /// Returns whether `--forget` names this `setting`.
+    pub fn forgets(&self, setting: &str) -> bool {
+        self.forget.iter().any(|name| name == setting)
+    }
+}
+
+/// The options before `--` that a results folder remembers.
+const SETTING_NAMES: [&str; 11] = [
+    "roster",
+    "column",
+    "full-marks",
+    "out-of",
+    "due",
+    "time-zone",
+    "late-rule",
+    "late-percent",
+    "late-days",
+    "grace-minutes",
+    "attempt",
+];
+
+fn setting_names() -> PossibleValuesParser {
+    static GRADER_OPTION_NAMES: LazyLock<Vec<String>> = LazyLock::new(GraderArgs::names);
+    let grader_options = GRADER_OPTION_NAMES.iter().map(String::as_str);
+    PossibleValuesParser::new(SETTING_NAMES.into_iter().chain(grader_options))
 }
 
 /// The part of the class that one machine grades.

@@ -1,6 +1,7 @@
 //! The options for one run, from the command line and from the results folder.
 
-use crate::cli::{Arguments, SettingName};
+use crate::cli::Arguments;
+use crate::grader_args::{GraderArgs, parse_options};
 use crate::ledger::attempt_rule::AttemptRule;
 use crate::ledger::journal::Journal;
 use crate::results::console::{Console, format_changes};
@@ -8,18 +9,14 @@ use crate::results::folder::ResultsFolder;
 use crate::results::legacy_folder;
 use crate::results::test_setup::TestSetup;
 use crate::settings::Settings;
-use anyhow::{Result, ensure};
-use clap::Parser;
+use anyhow::{Result, anyhow, ensure};
 use grade::{Options, Rubric};
 use std::ffi::OsString;
-use std::iter;
 
 /// The options for one run of `grade folder`, including those that the results folder remembers.
 pub struct Configuration {
     pub settings: Settings,
-    /// The command-line arguments after `--`, which are passed to the grader of each submission.
-    pub grader_args: Vec<OsString>,
-    /// The parsed form of `grader_args`, with the rubric of `setup`.
+    /// The parsed form of the settings after `--`, with the rubric of `setup`.
     pub options: Options,
     pub setup: TestSetup,
 }
@@ -33,52 +30,55 @@ impl Configuration {
         console: &mut Console<'_>,
     ) -> Result<Configuration> {
         let mut previous = None;
-        let mut grader_args = arguments.options.clone();
         let mut setup = TestSetup::new();
         if let Some(results) = results {
             setup = TestSetup::read(results)?;
             previous = results.read_settings()?;
-            if grader_args.is_empty() {
-                grader_args = results.read_grader_args()?.unwrap_or_default();
-            }
         }
         let mut remembered = previous.clone().unwrap_or_default();
-        // Those releases always graded the latest attempt, and their grades must stay.
-        if results.is_some_and(ResultsFolder::has_grades_without_rubric) {
-            remembered.attempt.get_or_insert(AttemptRule::Latest);
+        if let Some(results) = results {
+            remembered.grader = recall_grader_args(results, &remembered, arguments, journal)?;
+            if let Some(previous) = &mut previous {
+                previous.grader = remembered.grader.clone();
+            }
+            // Those releases always graded the latest attempt, and their grades must stay.
+            if results.has_grades_without_rubric() {
+                remembered.attempt.get_or_insert(AttemptRule::Latest);
+            }
+        }
+        if arguments.forgets("first-seed") {
+            setup.first_seed = None;
+        }
+        // The class keeps the seed of its first grading, so any other seed lasts for one run.
+        if let Some(seed) = setup.first_seed
+            && remembered.grader.get("first-seed") != Some(&seed.to_string())
+        {
+            remembered.grader.forget("first-seed");
         }
         let settings = remembered.with_arguments(arguments)?;
         if arguments.retest {
             setup.rubric = Rubric::current();
         }
-        let options = Options::parse_from(iter::once(&OsString::new()).chain(&grader_args));
-        let options = options.with_rubric(setup.rubric.clone());
-        options.validate()?;
-        options.validate_platform()?;
 
-        let mut lines = Vec::new();
-        let args: Vec<_> = grader_args.iter().map(|a| a.to_string_lossy()).collect();
-        let description = format!("{} -- {}", settings.describe(), args.join(" "));
-        let description = description.trim_end_matches("-- ").trim();
+        let description = settings.describe();
         if !description.is_empty() {
-            lines.push(format!("Settings: {description}"));
+            console.print_line(format!("Settings: {description}"))?;
         }
-        if let Some(previous) = &previous {
-            lines.extend(format_changes("settings", settings.changes_since(previous)));
-        }
+        let options = validate_grader_args(&settings.grader, &setup.rubric)
+            .map_err(|error| mention_remembered_options(error, &settings.grader, arguments))?;
         if let Some(results) = results {
             legacy_folder::check_legacy_options_are_repeated(results, &settings, arguments)?;
-            let stored_args = results.read_grader_args().unwrap_or_default();
-            check_same_lab_part(arguments, &options, stored_args.as_deref(), journal)?;
-            if arguments.list && stored_args.unwrap_or_default() != grader_args {
-                let text = "--list does not keep the settings after `--`. Repeat them to grade.";
-                lines.push(text.to_string());
+            check_same_lab_part(results, arguments, &options)?;
+        }
+        if let Some(previous) = &previous {
+            let changes = settings.changes_since(previous);
+            console.print_lines(&format_changes("settings", changes))?;
+            if results.is_some_and(ResultsFolder::has_graded) {
+                record_changed_rules(previous, &settings, arguments, journal)?;
             }
         }
-        console.print_lines(&lines)?;
         Ok(Configuration {
             settings,
-            grader_args,
             options,
             setup,
         })
@@ -86,46 +86,105 @@ impl Configuration {
 
     /// Returns the first seed, unless it has yet to be derived from the class's solutions.
     pub fn first_seed(&self) -> Option<u64> {
-        let is_seed_arg = |arg: &OsString| arg.to_string_lossy().starts_with("--first-seed");
-        if self.grader_args.iter().any(is_seed_arg) {
-            Some(self.options.first_seed)
-        } else {
-            self.setup.first_seed
+        match self.settings.grader.get("first-seed") {
+            Some(_) => Some(self.options.first_seed),
+            None => self.setup.first_seed,
         }
     }
 }
 
-/// Fails if the results folder was already used for another part of the lab, because that part's
-/// corrections and deadline would be applied to this one.
-///
-/// `stored_args` are the grader's arguments from the last run that graded submissions.
-fn check_same_lab_part(
+/// Returns the options after `--` that the results folder remembers. Releases up to c48ba3b0 did
+/// not keep them with the other `settings`.
+fn recall_grader_args(
+    results: &ResultsFolder,
+    settings: &Settings,
     arguments: &Arguments,
-    options: &Options,
-    stored_args: Option<&[OsString]>,
+    journal: &mut Journal,
+) -> Result<GraderArgs> {
+    if results.has_grader_args_in_settings() {
+        return Ok(settings.grader.clone());
+    }
+    let words = match (results.read_grader_args(), journal.listed_part.take()) {
+        (Ok(Some(words)), _) => words,
+        (Ok(None), Some(part)) => vec![OsString::from("--part"), part.into()],
+        (Err(error), _) if arguments.options.is_empty() => return Err(error),
+        _ => Vec::new(),
+    };
+    GraderArgs::parse(&words)
+}
+
+fn validate_grader_args(args: &GraderArgs, rubric: &Rubric) -> Result<Options> {
+    let options = parse_options(&args.to_words())?.with_rubric(rubric.clone());
+    options.validate()?;
+    options.validate_platform()?;
+    Ok(options)
+}
+
+/// Adds to an `error` about the options after `--` that some of them were not typed in this run.
+fn mention_remembered_options(
+    error: anyhow::Error,
+    args: &GraderArgs,
+    arguments: &Arguments,
+) -> anyhow::Error {
+    let typed = GraderArgs::parse(&arguments.options).unwrap_or_default();
+    let message = format!("{error:#}");
+    let is_cause = |name: &&str| {
+        typed.iter().all(|(other, _)| other != *name) && message.contains(&format!("--{name}"))
+    };
+    let Some(name) = args.iter().map(|(name, _)| name).find(is_cause) else {
+        return error;
+    };
+    let first_line = message.lines().next().unwrap_or_default();
+    anyhow!(
+        "{}. The results folder remembers --{name}. To reset it, pass --forget {name}.",
+        first_line.trim_end_matches('.')
+    )
+}
+
+/// Records in the `journal` how the rules changed after the class was graded.
+fn record_changed_rules(
+    previous: &Settings,
+    settings: &Settings,
+    arguments: &Arguments,
     journal: &mut Journal,
 ) -> Result<()> {
-    let part = options.lab_part().to_string();
-    let names_part = |arg: &OsString| arg.to_string_lossy().starts_with("--part");
-    let is_part_given = arguments.options.iter().any(names_part);
-    if let Some(args) = stored_args {
-        let stored = Options::try_parse_from(iter::once(&OsString::new()).chain(args));
-        let graded_part = stored.map_or(options.lab_part(), |stored| stored.lab_part());
-        ensure!(
-            graded_part == options.lab_part() || arguments.forget.contains(&SettingName::Part),
-            "The results folder belongs to Lab {graded_part}, but this run is for Lab {part}. Name \
-             a new folder with --out. If {graded_part} was a mistake, pass --forget part, which \
-             keeps the corrections and the deadline."
-        );
-    } else if let Some(listed_part) = &journal.listed_part {
-        ensure!(
-            is_part_given || arguments.list || *listed_part == part,
-            "The submissions were listed for Lab {listed_part}, but this run would grade Lab \
-             {part}. Add `-- --part {listed_part}`."
-        );
+    let policy = settings.late_policy()?;
+    // An invalid stored deadline or zone is being replaced in this run.
+    let old_policy = previous.late_policy().or_else(|_| settings.late_policy())?;
+    let old_limits = old_policy.time_limits();
+    if policy.time_limits().allows_more_than(old_limits) {
+        journal.earlier_time_limits.insert(old_limits);
     }
-    if arguments.list && is_part_given {
-        journal.listed_part = Some(part);
+    if arguments.retest
+        || settings.attempt != previous.attempt
+        || policy.is_stricter_than(&old_policy)
+        || !settings.grader.has_same_values(&previous.grader)
+    {
+        journal.rules_revision += 1;
     }
+    Ok(())
+}
+
+/// Fails if the results folder has graded another part of the lab, because that part's corrections
+/// and deadline would be applied to this one.
+fn check_same_lab_part(
+    results: &ResultsFolder,
+    arguments: &Arguments,
+    options: &Options,
+) -> Result<()> {
+    let Ok(Some(words)) = results.read_grader_args() else {
+        return Ok(());
+    };
+    let part = options.lab_part();
+    let graded_part = match GraderArgs::parse(&words)?.get("part") {
+        Some(name) => name.parse().unwrap_or(part),
+        None => parse_options(&[])?.lab_part(),
+    };
+    ensure!(
+        graded_part == part || arguments.forgets("part"),
+        "The results folder belongs to Lab {graded_part}, but this run is for Lab {part}. Name a \
+         new folder with --out. If {graded_part} was a mistake, pass --forget part, which keeps \
+         the corrections and the deadline."
+    );
     Ok(())
 }

@@ -1,9 +1,11 @@
-//! Runs the tests, stores their results, and computes grades from them.
+//! Runs the tests, stores their results, and computes and reviews the grades.
 
 pub mod failure_summary;
+pub mod given_grades;
 pub mod grader_process;
 pub mod grades;
 pub mod legacy_results;
+pub mod review;
 pub mod shutdown;
 pub mod similarity;
 pub mod test_results;

@@ -6,8 +6,8 @@
 //! 2. [`model`] describes an upload.
 //! 3. [`import`] finds every upload in a course system's export. It never chooses among them.
 //! 4. [`ledger`] records who made each upload, how late it is, and whether it counts.
-//! 5. [`cli`] and [`settings`] hold the instructor's options.
-//! 6. [`grading`] runs the tests, stores their results, and computes the grades.
+//! 5. [`grader_args`], [`cli`] and [`settings`] hold the instructor's options.
+//! 6. [`grading`] runs the tests, stores their results, and computes and reviews the grades.
 //! 7. [`results`] writes the tables, the feedback and the report.
 //! 8. [`intake`], [`configuration`], [`rounds`] and [`batch`] connect the layers into a run.
 //!
@@ -27,6 +27,7 @@
 mod batch;
 mod cli;
 mod configuration;
+mod grader_args;
 mod grading;
 mod import;
 mod intake;
@@ -77,6 +78,9 @@ fn grade_class(arguments: &cli::Arguments, shutdown: &Shutdown) -> Result<()> {
 }
 
 fn report_error(error: &anyhow::Error) -> ExitCode {
+    if let Some(usage) = error.downcast_ref::<clap::Error>() {
+        usage.exit();
+    }
     let message = grade::replace_control_chars(&format!("{error:#}"));
     // If the reader is gone, the exit code still reports the failure.
     let _ = writeln!(io::stderr(), "{message}");

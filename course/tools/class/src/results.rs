@@ -6,7 +6,7 @@ pub mod edits;
 pub mod feedback;
 pub mod folder;
 pub mod grade_history;
-pub mod import_files;
+pub mod import_file;
 pub mod kept_uploads;
 pub mod legacy_folder;
 pub mod output;

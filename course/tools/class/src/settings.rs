@@ -1,6 +1,8 @@
-//! The settings that turn test results into grades. The results folder remembers them.
+//! The settings before and after `--`. The results folder remembers each one until the instructor
+//! gives it another value or resets it.
 
-use crate::cli::{Arguments, SettingName};
+use crate::cli::Arguments;
+use crate::grader_args::GraderArgs;
 use crate::ledger::attempt_rule::AttemptRule;
 use crate::model::lateness::{LatePolicy, parse_deadline};
 use anyhow::{Context, Result, ensure};
@@ -8,6 +10,7 @@ use grade::{LATE_PENALTY_PERCENT_PER_DAY, MAX_LATE_DAYS};
 use jiff::SignedDuration;
 use jiff::tz::TimeZone;
 use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{self, PathBuf};
 
 /// The command-line options that the results folder remembers, so that later runs need not repeat
@@ -26,14 +29,17 @@ pub struct Settings {
     pub late_days: Option<u32>,
     pub grace_minutes: Option<u16>,
     pub attempt: Option<AttemptRule>,
+    /// The options after `--`.
+    pub grader: GraderArgs,
 }
 
 impl Settings {
     /// Returns these settings, overridden by the options on the command line.
     pub fn with_arguments(mut self, arguments: &Arguments) -> Result<Settings> {
         for name in &arguments.forget {
-            self.forget(*name);
+            self.forget(name);
         }
+        self.grader.update(&GraderArgs::parse(&arguments.options)?);
         if let Some(roster) = &arguments.roster {
             self.roster = Some(path::absolute(roster)?);
         }
@@ -64,26 +70,27 @@ impl Settings {
         Ok(self)
     }
 
-    fn forget(&mut self, name: SettingName) {
+    fn forget(&mut self, name: &str) {
         match name {
-            SettingName::Roster => {
+            "roster" => {
                 self.roster = None;
                 self.column = None;
                 self.full_marks = None;
                 self.out_of = None;
             }
-            SettingName::Column => self.column = None,
-            SettingName::FullMarks => self.full_marks = None,
-            SettingName::OutOf => self.out_of = None,
-            SettingName::Due => self.due = None,
-            SettingName::TimeZone => self.time_zone = None,
-            SettingName::LateRule => self.late_rule = false,
-            SettingName::LatePercent => self.late_percent = None,
-            SettingName::LateDays => self.late_days = None,
-            SettingName::GraceMinutes => self.grace_minutes = None,
-            SettingName::Attempt => self.attempt = None,
-            // The part is among the options after `--`.
-            SettingName::Part => {}
+            "column" => self.column = None,
+            "full-marks" => self.full_marks = None,
+            "out-of" => self.out_of = None,
+            "due" => self.due = None,
+            "time-zone" => self.time_zone = None,
+            "late-rule" => self.late_rule = false,
+            "late-percent" => self.late_percent = None,
+            "late-days" => self.late_days = None,
+            "grace-minutes" => self.grace_minutes = None,
+            "attempt" => self.attempt = None,
+            // This only allows the run to name another part.
+            "part" => {}
+            _ => self.grader.forget(name),
         }
     }
 
@@ -121,20 +128,43 @@ impl Settings {
                 None => {}
             }
         }
+        let grader_words = self.grader.to_words();
+        if !grader_words.is_empty() {
+            options.push("--".to_string());
+        }
+        options.extend(grader_words.iter().map(|word| word.display().to_string()));
         options.join(" ")
     }
 
     /// Returns one line for each setting that differs from `previous`.
     pub fn changes_since(&self, previous: &Settings) -> Vec<String> {
-        let show = |value: Option<String>| value.unwrap_or_else(|| "not set".to_string());
-        let pairs = self
-            .option_values()
-            .into_iter()
-            .zip(previous.option_values());
-        pairs
-            .filter(|(new, old)| new != old)
-            .map(|((option, new), (_, old))| format!("{option}: {} -> {}", show(old), show(new)))
-            .collect()
+        let old = previous.values_by_option();
+        let new = self.values_by_option();
+        let options: BTreeSet<&String> = old.keys().chain(new.keys()).collect();
+        let mut lines = Vec::new();
+        for option in options {
+            let [old, new] = [&old, &new].map(|all| all.get(option).map_or("not set", |v| v));
+            if old != new {
+                lines.push(format!("{option}: {old} -> {new}"));
+            }
+        }
+        lines
+    }
+
+    /// Returns the value of each option that is set, both before and after `--`.
+    fn values_by_option(&self) -> BTreeMap<String, String> {
+        let mut values = BTreeMap::new();
+        for (option, value) in self.option_values() {
+            values.extend(value.map(|value| (option.to_string(), value)));
+        }
+        for (name, value) in self.grader.iter() {
+            let value = value.unwrap_or("on");
+            values
+                .entry(format!("--{name}"))
+                .and_modify(|earlier| *earlier += &format!(",{value}"))
+                .or_insert(value.to_string());
+        }
+        values
     }
 
     fn option_values(&self) -> [(&'static str, Option<String>); 11] {

@@ -19,6 +19,8 @@ pub const BUILD_STAGE: &str = "the build";
 pub struct GradingScheme {
     /// The points for all tests, including extra credit.
     pub points_with_extra_credit: f64,
+    /// The name and the points of each test.
+    tests: Vec<(&'static str, f64)>,
     /// The points for a perfect score without extra credit.
     pub full_marks: f64,
     /// The factor that converts points to the grade book's scale.
@@ -36,8 +38,9 @@ impl GradingScheme {
         settings: &Settings,
         grade_book: Option<&GradeBook<'_>>,
     ) -> Result<GradingScheme> {
-        let points_with_extra_credit: f64 =
-            options.selected_tests()?.iter().map(|test| test.1).sum();
+        let tests = options.selected_tests()?.into_iter();
+        let tests: Vec<_> = tests.map(|(test, points)| (test.problem, points)).collect();
+        let points_with_extra_credit: f64 = tests.iter().map(|(_, points)| points).sum();
         let full_marks = options.max_regular_points()?;
         let scale = match (settings.full_marks, settings.out_of) {
             (Some(max_grade), _) => max_grade / full_marks,
@@ -54,6 +57,7 @@ impl GradingScheme {
         let chosen_maximum = settings.full_marks.or(settings.out_of);
         Ok(GradingScheme {
             points_with_extra_credit,
+            tests,
             full_marks,
             scale,
             max_accepted_grade,
@@ -101,6 +105,22 @@ impl GradingScheme {
         text + "."
     }
 
+    pub fn test_names(&self) -> impl Iterator<Item = &'static str> {
+        self.tests.iter().map(|(name, _)| *name)
+    }
+
+    /// Returns the points for passing the tests with these `names`.
+    pub fn points_for_tests(&self, names: &[String]) -> f64 {
+        let is_named = |(name, _): &&(&str, f64)| names.iter().any(|other| other == name);
+        let tests = self.tests.iter().filter(is_named);
+        tests.map(|(_, points)| points).sum()
+    }
+
+    /// Converts a grade in the grade book's scale to points.
+    pub fn to_points(&self, grade: f64) -> f64 {
+        grade / self.scale
+    }
+
     fn to_grade(&self, points: f64) -> f64 {
         let grade = (points * self.scale * 100.0).round() / 100.0;
         self.max_accepted_grade
@@ -138,6 +158,16 @@ pub struct Grade {
     pub reason: String,
     /// The steps by which the grade was calculated, one per line of the student's feedback.
     pub calculation_steps: Vec<String>,
+    pub doubt: Option<Doubt>,
+}
+
+/// Evidence that a grade may be too low.
+#[derive(Clone, Debug)]
+pub struct Doubt {
+    /// A phrase such as "5 points, but an earlier run gave 10".
+    pub text: String,
+    /// Whether the instructor has to resolve it before the grade is imported.
+    pub is_question: bool,
 }
 
 impl Grade {
@@ -189,6 +219,22 @@ impl Grade {
         notes.extend(grade.summarize_failures());
         grade.reason = notes.join("; ");
         grade
+    }
+
+    /// Takes the grade back until the instructor has resolved the `doubt`.
+    pub fn withhold(&mut self, doubt: &str) {
+        self.status = Status::NeedsCorrection;
+        self.points = None;
+        self.scaled_grade = None;
+        self.calculation_steps.clear();
+        let mut notes = vec![format!("needs a correction: {doubt}")];
+        notes.extend(self.summarize_failures());
+        self.reason = notes.join("; ");
+    }
+
+    /// Returns whether a doubt keeps the grade from being imported.
+    pub fn is_questioned(&self) -> bool {
+        self.doubt.as_ref().is_some_and(|doubt| doubt.is_question)
     }
 
     /// Applies the late penalty, any manual adjustment and the scaling to the test points. It
@@ -323,9 +369,6 @@ fn describe_graded_submission(record: &StudentRecord, policy: &LatePolicy) -> Op
     let is_listed = |attempt: &&Attempt| attempt.submission.identity.fingerprint.is_some();
     let count = record.attempts.iter().filter(is_listed).count();
     let has = |decision| record.attempts.iter().any(|a| a.decision == decision);
-    let is_late = |attempt: &Attempt| attempt.late_finding.lateness.is_late();
-    let is_best = record.rule == Some(AttemptRule::Best)
-        || record.rule == Some(AttemptRule::OnTime) && record.graded_attempt().is_some_and(is_late);
     if count < 2 {
         None
     } else if has(Decision::OtherAccountAssigned)
@@ -338,7 +381,7 @@ fn describe_graded_submission(record: &StudentRecord, policy: &LatePolicy) -> Op
         .and_then(|a| a.submission.commit.as_ref())
     {
         Some(format!("commit {}", commit.hash))
-    } else if has(Decision::Counts) && is_best {
+    } else if has(Decision::Counts) && record.is_chosen_by_points {
         Some(format!("the best of {count} submissions"))
     } else if has(Decision::Counts) && record.rule == Some(AttemptRule::OnTime) {
         Some("the last submission before the deadline".to_string())

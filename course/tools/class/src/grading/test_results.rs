@@ -130,7 +130,9 @@ impl TestPlan {
             return None;
         }
         let first = runs.first()?;
-        if runs.len() == 1 && first.policy == self.policy && !self.is_secret(first) {
+        // If the build failed, the only run can lack the hidden tests, which earn credit too.
+        let is_complete = self.stages.iter().all(|stage| first.find(stage).is_some());
+        if runs.len() == 1 && is_complete && first.policy == self.policy && !self.is_secret(first) {
             return Some(TestResults {
                 versions: vec![first.version.clone()],
                 ..TestResults::from_output(first.output.clone())

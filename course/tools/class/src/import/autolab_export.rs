@@ -58,6 +58,12 @@ impl<'a> AutolabGradeExport<'a> {
         normalize_name(self.cell(student, self.total_column)) == "zeroed"
     }
 
+    /// Returns the student's score for a `problem`, if the export has one.
+    pub fn score(&self, student: usize, problem: &str) -> Option<f64> {
+        let is_problem = |name: &String| name.trim().eq_ignore_ascii_case(problem);
+        parse_number(self.cell(student, self.header.iter().position(is_problem)?))
+    }
+
     /// Returns the sum of the student's scores, and the total after Autolab's penalties and tweaks.
     pub fn points_before_and_after_penalty(&self, student: usize) -> Option<(f64, f64)> {
         let columns = (self.total_column + 1..).take(self.problems()?.len());

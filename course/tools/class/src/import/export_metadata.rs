@@ -2,7 +2,7 @@
 
 use crate::model::identifier::{Author, Identifier, Kind};
 use crate::model::lateness::parse_time;
-use crate::model::submission::{GRADESCOPE_METADATA_FILE, file_name};
+use crate::model::submission::{ExportedScore, GRADESCOPE_METADATA_FILE, file_name};
 use anyhow::{Context, Result};
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
@@ -23,9 +23,9 @@ const SUBMITTY_CHECKOUT_MARKER: &str = ".submit.VCS_CHECKOUT";
 pub struct SubmissionMetadata {
     pub authors: Vec<Author>,
     pub time: Option<Timestamp>,
-    /// The times of the same authors' other submissions. Gradescope lists those submissions, but
-    /// does not export their files.
-    pub unexported_submission_times: Vec<Timestamp>,
+    pub score: Option<ExportedScore>,
+    /// The same authors' other submissions, which Gradescope lists but does not export.
+    pub history: Vec<SubmissionMetadata>,
 }
 
 /// Reads the authors and times of submissions from Gradescope's metadata file in `folder`, and from
@@ -97,23 +97,32 @@ fn parse_gradescope_metadata(
     for (key, entry) in documents.iter().filter_map(Yaml::as_hash).flatten() {
         let submitters = entry[":submitters"].as_vec().into_iter().flatten();
         let authors = submitters.filter_map(parse_gradescope_submitter).collect();
-        let read_time = |entry: &Yaml| parse_time(entry[":created_at"].as_str()?, zone);
-        let time = read_time(entry);
-        let history = entry[":history"].as_vec().into_iter().flatten();
-        let mut unexported_submission_times: Vec<Timestamp> =
-            history.filter_map(read_time).collect();
-        unexported_submission_times.retain(|other| Some(*other) != time);
-        let key = key.as_str().unwrap_or_default();
-        metadata.insert(
-            key.to_string(),
-            SubmissionMetadata {
-                authors,
-                time,
-                unexported_submission_times,
-            },
-        );
+        let read = |entry: &Yaml| SubmissionMetadata {
+            time: (entry[":created_at"].as_str()).and_then(|text| parse_time(text, zone)),
+            score: parse_gradescope_score(entry),
+            ..SubmissionMetadata::default()
+        };
+        let mut active = read(entry);
+        active.authors = authors;
+        let history = entry[":history"].as_vec().into_iter().flatten().map(read);
+        active.history = history.filter(|other| other.time != active.time).collect();
+        metadata.insert(key.as_str().unwrap_or_default().to_string(), active);
     }
     Ok(metadata)
+}
+
+fn parse_gradescope_score(submission: &Yaml) -> Option<ExportedScore> {
+    if let Some(tests) = submission[":results"]["tests"].as_vec() {
+        let has_passed = |test: &&Yaml| test["status"].as_str() == Some("passed");
+        let passed = tests.iter().filter(has_passed);
+        let names = passed.filter_map(|test| test["name"].as_str());
+        return Some(ExportedScore::PassedTests(
+            names.map(String::from).collect(),
+        ));
+    }
+    let score = &submission[":score"];
+    let total = score.as_f64().or(score.as_i64().map(|total| total as f64));
+    total.map(ExportedScore::Total)
 }
 
 fn parse_gradescope_submitter(submitter: &Yaml) -> Option<Author> {

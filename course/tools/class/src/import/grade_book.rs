@@ -196,15 +196,6 @@ impl<'a> GradeBook<'a> {
         columns
     }
 
-    /// Returns the header of the column that receives the grades. `title` is the name that a new
-    /// column would get.
-    pub fn column_name(&self, title: &str) -> String {
-        match self.column {
-            Some(column) => cell(header(self.roster), column).to_string(),
-            None => self.new_header(title),
-        }
-    }
-
     /// Returns a phrase that tells the instructor which column receives the grades. `title` is the
     /// name that a new column would get.
     pub fn describe_column(&self, title: &str) -> String {

@@ -5,6 +5,7 @@ use crate::ledger::attempt::Attempt;
 use crate::model::lateness::{LatePolicy, Lateness};
 use clap::ValueEnum;
 use grade::lab::Lab;
+use grade::{GradingResult, TestScore, is_handed_out_code};
 use handin::Solution;
 use serde::{Deserialize, Serialize};
 use std::fmt;
@@ -18,7 +19,8 @@ const MAX_ROUNDING_ERROR: f64 = 1e-6;
 pub enum AttemptRule {
     /// The newest one.
     Latest,
-    /// The last one before the deadline, or the best one if all are late.
+    /// The last one before the deadline. The best one counts instead if all are late, or if that
+    /// one compiles but fails the part's first test.
     OnTime,
     /// The one with the most points after the late penalty.
     Best,
@@ -34,13 +36,39 @@ impl fmt::Display for AttemptRule {
     }
 }
 
+/// What the tests showed about one solution.
+#[derive(Clone, Copy, Default)]
+pub struct TestSummary {
+    pub points: f64,
+    /// Each part's first test needs the feature that the part adds. The starter code and the code
+    /// for an earlier part therefore fail it, even if they pass other tests.
+    pub passes_first_test: bool,
+    /// Whether it is the student's own code, but does not compile or contains forbidden code.
+    pub is_broken: bool,
+}
+
+impl TestSummary {
+    pub fn new(result: &GradingResult) -> TestSummary {
+        // The results of early releases have only the scores.
+        let passes = |test: &TestScore| test.has_passed || test.score > Some(0.0);
+        TestSummary {
+            points: result.total_points(),
+            is_broken: result
+                .build
+                .as_ref()
+                .is_some_and(|reason| !is_handed_out_code(reason)),
+            passes_first_test: result.build.is_none() && result.tests.first().is_some_and(passes),
+        }
+    }
+}
+
 /// What the stored test results say about solutions.
 #[derive(Clone, Copy)]
 pub struct TestPoints<'a> {
     /// The most points that the tests can give.
     pub max: f64,
-    /// Returns the points of a solution, or `None` if it has not been tested.
-    pub find: &'a dyn Fn(&Solution) -> Option<f64>,
+    /// Returns the results of a solution, or `None` if it has not been tested.
+    pub find: &'a dyn Fn(&Solution) -> Option<TestSummary>,
 }
 
 /// Compares one student's attempts by their points after the late penalty. If it is unknown how
@@ -55,8 +83,11 @@ pub struct Comparison<'a> {
 impl Comparison<'_> {
     /// Returns the points of the attempt at `index`, or `None` if it has not been tested.
     pub fn points(&self, index: usize) -> Option<f64> {
-        let test_points = (self.points.find)(self.attempts[index].solution(self.lab)?)?;
-        Some(test_points * self.kept_fraction(index))
+        Some(self.results(index)?.points * self.kept_fraction(index))
+    }
+
+    pub fn results(&self, index: usize) -> Option<TestSummary> {
+        (self.points.find)(self.attempts[index].solution(self.lab)?)
     }
 
     /// Returns whether the attempt at `index` would earn more than `points` if it passed all tests.

@@ -20,6 +20,8 @@ pub struct UploadChooser<'a> {
     /// The index of the attempt that the instructor chose to grade, if any.
     pub instructors_choice: Option<usize>,
     pub account_override: Option<AccountOverride>,
+    /// The uploads that would count if the class had not been given more time.
+    pub earlier_choices: &'a [usize],
 }
 
 /// The indexes of the attempts that matter to a student's grade.
@@ -29,13 +31,15 @@ pub struct Choice {
     pub graded: Option<usize>,
     /// An attempt that has to be tested before the choice is final.
     pub untested: Option<usize>,
+    /// Whether `graded` was chosen because it has the most points.
+    pub is_by_points: bool,
 }
 
 impl Choice {
     fn settled(index: usize) -> Choice {
         Choice {
             graded: Some(index),
-            untested: None,
+            ..Choice::default()
         }
     }
 }
@@ -65,6 +69,8 @@ impl UploadChooser<'_> {
             }
             None => self.apply_rule(attempts)?,
         };
+        #[cfg(test)]
+        let choice = sabotage::apply(choice, attempts);
         for index in indexes_where(attempts, Attempt::is_undecided) {
             let attempt = &attempts[index];
             let is_repeat_of = |graded: usize| {
@@ -182,20 +188,76 @@ impl UploadChooser<'_> {
             None => self.choose_latest_unless_worse(attempts, &accepted)?,
             Some(AttemptRule::Latest) => Choice::settled(self.find_latest(attempts, &accepted)?),
             Some(AttemptRule::OnTime) if !on_time.is_empty() => {
-                let index = self.find_latest(attempts, &on_time)?;
-                if accepted.len() > 1 {
-                    self.check_lateness_is_known(&attempts[index])?;
-                }
-                Choice::settled(index)
+                self.choose_on_time(attempts, &accepted, &on_time)?
             }
             Some(AttemptRule::OnTime | AttemptRule::Best) => {
                 self.choose_best(attempts, &accepted)?
             }
         };
+        let choice = self.keep_better_earlier_choice(attempts, &accepted, choice)?;
         if let (Some(index), None) = (choice.graded, choice.untested) {
             self.check_was_meant_to_be_graded(&attempts[index], accepted.len() > 1)?;
         }
         Ok(choice)
+    }
+
+    /// Chooses the last of the uploads that are `on_time`. If that is not yet an attempt at this
+    /// part, chooses the best upload instead.
+    fn choose_on_time(
+        &self,
+        attempts: &[Attempt],
+        accepted: &[usize],
+        on_time: &[usize],
+    ) -> Result<Choice, Question> {
+        let last = self.find_latest(attempts, on_time)?;
+        if accepted.len() > 1 {
+            self.check_lateness_is_known(&attempts[last])?;
+        }
+        let mut rivals = accepted.to_vec();
+        // Uploads that no run has seen are left to the review of the grade.
+        rivals.retain(|&index| {
+            index == last || attempts[index].submission.identity.fingerprint.is_some()
+        });
+        if rivals.len() == 1 {
+            return Ok(Choice::settled(last));
+        }
+        let comparison = self.compare(attempts);
+        if let Some(untested) = comparison.find_untested(&[last]) {
+            return Ok(Choice {
+                untested: Some(untested),
+                ..Choice::settled(last)
+            });
+        }
+        match comparison.results(last) {
+            Some(results) if results.passes_first_test || results.is_broken => {
+                Ok(Choice::settled(last))
+            }
+            _ => self.choose_best(attempts, &rivals),
+        }
+    }
+
+    /// Returns `choice`, unless an upload that counted before the class got more time earns more.
+    fn keep_better_earlier_choice(
+        &self,
+        attempts: &[Attempt],
+        accepted: &[usize],
+        choice: Choice,
+    ) -> Result<Choice, Question> {
+        let (Some(graded), None) = (choice.graded, choice.untested) else {
+            return Ok(choice);
+        };
+        let mut rivals = vec![graded];
+        for &index in accepted {
+            if self.earlier_choices.contains(&attempts[index].upload_id) {
+                rivals.push(self.find_original(attempts, index));
+            }
+        }
+        rivals.sort();
+        rivals.dedup();
+        if rivals.len() == 1 {
+            return Ok(choice);
+        }
+        self.choose_best(attempts, &rivals)
     }
 
     /// Chooses among `open` uploads that are all too late. The student earns nothing, but still
@@ -224,7 +286,7 @@ impl UploadChooser<'_> {
     }
 
     /// Chooses the latest attempt, but asks for a rule if an earlier one earns more. Uploads that
-    /// no run has ever seen cannot be compared, so they raise no question.
+    /// no run has ever seen cannot be compared, so they are left to the review of the grade.
     fn choose_latest_unless_worse(
         &self,
         attempts: &[Attempt],
@@ -273,6 +335,7 @@ impl UploadChooser<'_> {
             return Ok(Choice {
                 graded: best.or(Some(untested)),
                 untested: Some(untested),
+                is_by_points: true,
             });
         }
         // If such an upload is not missing, the grader will report why it cannot be read.
@@ -282,7 +345,10 @@ impl UploadChooser<'_> {
             None => self.find_latest(attempts, accepted)?,
         };
         self.check_is_available(attempts, index)?;
-        Ok(Choice::settled(index))
+        Ok(Choice {
+            is_by_points: true,
+            ..Choice::settled(index)
+        })
     }
 
     fn compare<'s>(&'s self, attempts: &'s [Attempt]) -> Comparison<'s> {
@@ -436,4 +502,26 @@ fn check_author_is_known(attempt: &Attempt) -> Result<(), Question> {
         attempt.file, attempt.possible_author_names
     );
     Err(Question::about_owner(problem, &attempt.file))
+}
+
+/// Makes the choice wrong on purpose, so that tests can see whether the review of grades notices.
+#[cfg(test)]
+pub mod sabotage {
+    use super::{Attempt, Choice, indexes_where};
+    use std::cell::Cell;
+
+    thread_local! {
+        /// If this is set, it selects one of each student's downloaded uploads to be graded.
+        pub static POSITION: Cell<Option<usize>> = const { Cell::new(None) };
+    }
+
+    pub(super) fn apply(choice: Choice, attempts: &[Attempt]) -> Choice {
+        let open = indexes_where(attempts, |one| {
+            one.is_undecided() && !one.submission.is_missing()
+        });
+        match POSITION.get() {
+            Some(position) if !open.is_empty() => Choice::settled(open[position % open.len()]),
+            _ => choice,
+        }
+    }
 }

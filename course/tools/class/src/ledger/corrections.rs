@@ -44,6 +44,10 @@ pub struct StudentCorrections {
     pub adjustment: Option<Corrected<f64>>,
     /// When the line with the adjustment was written.
     pub adjustment_record: CorrectionLineRecord,
+    /// The points that the instructor has checked, so that they raise no doubt.
+    pub confirmed: Option<Corrected<f64>>,
+    /// When the line that confirms the points was written.
+    pub confirmed_record: CorrectionLineRecord,
     pub comment: Option<Corrected<String>>,
 }
 
@@ -121,6 +125,7 @@ pub struct Corrections {
 }
 
 /// The students, their uploads and the late policy, before any corrections are applied.
+#[derive(Clone, Copy)]
 pub struct ClassData<'a> {
     pub class: &'a Class<'a>,
     pub submissions: &'a [Submission],
@@ -208,8 +213,10 @@ impl Corrections {
         let students = students.or(cells.students.as_ref());
         let students = students.cloned().unwrap_or_default();
         let new = &cells.student_corrections;
-        let changes_grade =
-            new.extension.is_some() || new.excused.is_some() || new.adjustment.is_some();
+        let changes_grade = new.extension.is_some()
+            || new.excused.is_some()
+            || new.adjustment.is_some()
+            || new.confirmed.is_some();
         let needs_student = changes_grade || cells.file.is_none() && cells.days_late.is_some();
         ensure!(
             !needs_student || !students.is_empty(),
@@ -273,6 +280,11 @@ impl Corrections {
                     Some(_) => new.adjustment_record,
                     None => old.adjustment_record,
                 },
+                confirmed_record: match new.confirmed {
+                    Some(_) => new.confirmed_record,
+                    None => old.confirmed_record,
+                },
+                confirmed: new.confirmed.or(old.confirmed),
                 extension: self.merge_cell("extension", old.extension, new.extension),
                 excused: self.merge_cell("excused", old.excused, new.excused),
                 adjustment: self.merge_cell("adjustment", old.adjustment, new.adjustment),
@@ -391,8 +403,10 @@ impl ParsedLine {
     ) -> Result<ParsedLine> {
         line.check_cells_have_headers()?;
         let find_students = |text: &str| find_students(text, data.class, journal);
-        let adjustment_key = line.adjustment_key.as_ref();
-        let adjustment_record = adjustment_key.and_then(|key| journal.lines.get(key));
+        let find_record = |key: &Option<String>| {
+            let record = key.as_ref().and_then(|key| journal.lines.get(key));
+            record.cloned().unwrap_or_default()
+        };
         let parse_points =
             |text: &str| parse_number(text).context("expected a number of points, such as -2.5");
         Ok(ParsedLine {
@@ -407,7 +421,9 @@ impl ParsedLine {
                 })?,
                 excused: parse_corrected(line, "excused", parse_yes_or_no)?,
                 adjustment: parse_corrected(line, "adjustment", parse_points)?,
-                adjustment_record: adjustment_record.cloned().unwrap_or_default(),
+                adjustment_record: find_record(&line.adjustment_key),
+                confirmed: parse_corrected(line, "confirmed", parse_points)?,
+                confirmed_record: find_record(&line.confirmed_key),
                 comment: parse_corrected(line, "comment", |text| Ok(text.to_string()))?,
             },
         })

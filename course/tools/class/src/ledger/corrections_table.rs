@@ -17,7 +17,7 @@ pub const NO_STUDENT: &str = "nobody";
 pub const GROUP_SEPARATOR: &str = " + ";
 
 /// The columns of a new file. Scripts append lines to it, so new columns go at the end.
-const COLUMN_NAMES: [&str; 10] = [
+const COLUMN_NAMES: [&str; 11] = [
     "student",
     "file",
     "days late",
@@ -28,6 +28,7 @@ const COLUMN_NAMES: [&str; 10] = [
     "counts",
     "owner",
     "notes",
+    "confirmed",
 ];
 
 /// The columns whose cells say something about an upload. Together, those cells identify a line in
@@ -36,6 +37,9 @@ const UPLOAD_COLUMNS: [&str; 5] = ["student", "file", "days late", "counts", "ow
 
 /// The columns that identify an adjustment in the journal.
 const ADJUSTMENT_COLUMNS: [&str; 3] = ["student", "owner", "adjustment"];
+
+/// The columns that identify a confirmed grade in the journal.
+const CONFIRMED_COLUMNS: [&str; 2] = ["student", "confirmed"];
 
 /// The corrections file as the instructor saved it.
 pub struct CorrectionsTable {
@@ -184,15 +188,18 @@ impl CorrectionsTable {
             if line.get("adjustment").is_some() {
                 line.adjustment_key = Some(to_unique_key(line.join_cells(&ADJUSTMENT_COLUMNS)));
             }
+            if line.get("confirmed").is_some() {
+                line.confirmed_key = Some(to_unique_key(line.join_cells(&CONFIRMED_COLUMNS)));
+            }
             lines.push(line);
         }
         lines
     }
 
-    /// Returns every [`Line::key`] and [`Line::adjustment_key`].
+    /// Returns every [`Line::key`], [`Line::adjustment_key`] and [`Line::confirmed_key`].
     pub fn keys(&self) -> Vec<String> {
         let lines = self.lines().into_iter();
-        let keys = lines.flat_map(|line| [line.key, line.adjustment_key]);
+        let keys = lines.flat_map(|line| [line.key, line.adjustment_key, line.confirmed_key]);
         keys.flatten().collect()
     }
 
@@ -203,6 +210,7 @@ impl CorrectionsTable {
             number,
             key: None,
             adjustment_key: None,
+            confirmed_key: None,
         }
     }
 }
@@ -226,6 +234,8 @@ pub struct Line<'a> {
     pub key: Option<String>,
     /// Like `key`, but for the line's adjustment. It is `None` if there is no adjustment.
     pub adjustment_key: Option<String>,
+    /// Like `key`, but for the points that the line confirms, if any.
+    pub confirmed_key: Option<String>,
 }
 
 impl Line<'_> {

@@ -7,7 +7,7 @@
 use crate::import::moodle;
 use crate::import::roster::Roster;
 use crate::model::identifier::{Author, Identifier, normalize_id, normalize_name};
-use crate::model::lateness::LatenessFinding;
+use crate::model::lateness::{LatenessFinding, TimeLimits};
 use crate::model::lms::{self, COURSE_SYSTEMS};
 use crate::model::submission::{
     Submission, SubmissionTime, UploadIdentity, file_name, relative_path,
@@ -26,15 +26,18 @@ pub const JOURNAL_FILE: &str = "journal.json";
 pub struct Journal {
     /// The number of the current run. In the stored file, it is the number of the last run.
     pub run: u32,
-    /// The part of the lab, such as "2A", that the instructor last named with `--part` while using
-    /// `--list`.
+    /// The `--part` of the last run with `--list`, as releases up to c48ba3b0 stored it.
     pub listed_part: Option<String>,
+    /// How often the instructor has changed a setting that can lower grades.
+    pub rules_revision: u32,
+    /// The limits with which the class was graded before it got more time.
+    pub earlier_time_limits: BTreeSet<TimeLimits>,
     /// The highest serial number that any upload has been given.
     last_serial: u32,
     uploads: Vec<UploadRecord>,
     /// The names of the placeholders for missing uploads that a later download made obsolete.
     pub obsolete_placeholders: BTreeSet<String>,
-    /// When each line of `corrections.csv` that is about an upload or has an adjustment first
+    /// When each line of `corrections.csv` that is about an upload or the points first
     /// appeared. The keys are derived from the lines' contents.
     pub lines: BTreeMap<String, CorrectionLineRecord>,
     /// The time of each student's last upload according to the roster, by the student's name.

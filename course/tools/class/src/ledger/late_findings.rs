@@ -10,8 +10,9 @@ use crate::ledger::journal::{CorrectionLineRecord, Journal, RosterTimeRecord};
 use crate::ledger::roster_uploads::OUTDATED_ROSTER_MESSAGE;
 use crate::model::lateness::{Lateness, LatenessFinding, days_late, format_time};
 use crate::model::lms;
+use crate::model::submission::{Submission, SubmissionTime};
 use grade::lab::Lab;
-use jiff::ZonedDateTime;
+use jiff::{Span, ZonedDateTime};
 
 /// Works out the lateness of one student's uploads.
 pub struct LatenessFinder<'a> {
@@ -176,17 +177,7 @@ impl LatenessFinder<'_> {
         if let Some(time) = submission.time
             && let Some(deadline) = &self.data.policy.deadline
         {
-            let days = self.data.policy.days_late(time.timestamp, deadline);
-            if days > 0
-                && submission
-                    .commit
-                    .as_ref()
-                    .is_some_and(|c| c.is_shallow_boundary)
-            {
-                let source = "the clone is shallow, so the solution may be older than this commit";
-                return LatenessFinding::new(Lateness::Unknown, source);
-            }
-            return LatenessFinding::new(Lateness::Days(days), time.source);
+            return self.compare_with_deadline(submission, time, deadline);
         }
         let status = self.read_moodle_status(attempts, index, is_newest, journal);
         let mark = submission.late_mark.clone();
@@ -210,6 +201,38 @@ impl LatenessFinder<'_> {
             };
             LatenessFinding::new(Lateness::Unknown, source)
         })
+    }
+
+    /// Returns how late an `upload` with this `time` is. The solution in a commit can be older than
+    /// the commit.
+    fn compare_with_deadline(
+        &self,
+        upload: &Submission,
+        time: SubmissionTime,
+        deadline: &ZonedDateTime,
+    ) -> LatenessFinding {
+        let policy = self.data.policy;
+        let days = policy.days_late(time.timestamp, deadline);
+        if let Some(commit) = upload.commit.as_ref().filter(|_| days > 0) {
+            if commit.is_shallow_boundary {
+                let source = "the clone is shallow, so the solution may be older than this commit";
+                return LatenessFinding::new(Lateness::Unknown, source);
+            }
+            let author_days = policy.days_late(commit.author_time, deadline);
+            if author_days < days && !policy.is_too_late(Lateness::Days(author_days)) {
+                let lateness = match author_days {
+                    0 => Lateness::Unknown,
+                    _ => Lateness::LateByUnknownDays,
+                };
+                let source = format!(
+                    "it was committed {}, and rebased or amended {}",
+                    Lateness::Days(author_days),
+                    Lateness::Days(days)
+                );
+                return LatenessFinding::new(lateness, source);
+            }
+        }
+        LatenessFinding::new(Lateness::Days(days), time.source)
     }
 
     /// Returns the lateness that Moodle's worksheet implies for an attempt. The worksheet describes
@@ -273,7 +296,7 @@ impl LatenessFinder<'_> {
         }
         // If the instructor set the days late, ignore the upload's time, which may be wrong.
         let is_corrected = attempt.corrected_days_late.is_some();
-        let time = attempt.submission.timestamp().filter(|_| !is_corrected);
+        let time = attempt.submission.time.filter(|_| !is_corrected);
         let (extra_days, length) = match &extension.value {
             Extension::Days(1) => (Some(1), "of 1 day".to_string()),
             Extension::Days(days) => (Some(*days), format!("of {days} days")),
@@ -282,15 +305,19 @@ impl LatenessFinder<'_> {
                 format!("to {}", format_time(until)),
             ),
         };
-        let commit = attempt.submission.commit.as_ref();
-        let is_upper_bound =
-            !is_corrected && commit.is_some_and(|commit| commit.is_shallow_boundary);
-        attempt.late_finding.lateness = match (&extension.value, time, before, extra_days) {
-            (Extension::Until(until), Some(time), ..) => {
-                match self.data.policy.days_late(time, until) {
-                    1.. if is_upper_bound => Lateness::Unknown,
-                    days => Lateness::Days(days),
-                }
+        // A commit's two times can fall on different days, so the deadline itself has to move.
+        let extended_deadline = match (&extension.value, &self.data.policy.deadline) {
+            (Extension::Until(until), _) => Some(until.clone()),
+            (Extension::Days(days), Some(deadline)) if attempt.submission.commit.is_some() => {
+                let span = Span::new().try_days(*days);
+                span.and_then(|span| deadline.checked_add(span)).ok()
+            }
+            (Extension::Days(_), _) => None,
+        };
+        attempt.late_finding.lateness = match (&extended_deadline, time, before, extra_days) {
+            (Some(deadline), Some(time), ..) => {
+                let finding = self.compare_with_deadline(&attempt.submission, time, deadline);
+                finding.lateness
             }
             (_, _, Lateness::Days(days), Some(extra)) => Lateness::Days(days.saturating_sub(extra)),
             (_, _, Lateness::Days(_), None) => {

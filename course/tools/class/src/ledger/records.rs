@@ -47,6 +47,8 @@ pub struct ChoiceOptions<'a> {
     pub lab: Lab,
     pub rule: Option<AttemptRule>,
     pub points: TestPoints<'a>,
+    /// The uploads that would count if the class had not been given more time.
+    pub earlier_choices: &'a [usize],
 }
 
 /// The ledger's entries for one student.
@@ -61,6 +63,8 @@ pub struct StudentRecord {
     untested_index: Option<usize>,
     /// The rule by which the attempt was chosen, if the instructor gave one.
     pub rule: Option<AttemptRule>,
+    /// Whether the graded attempt was chosen because it has the most points.
+    pub is_chosen_by_points: bool,
     /// The line of `corrections.csv` in which the instructor chose the attempt to grade, if any.
     pub instructors_choice_line: Option<usize>,
     /// If the student is excused, where that is recorded, such as "the grade book".
@@ -217,7 +221,12 @@ impl LedgerBuilder<'_> {
             _ => None,
         };
         let mut attempts = self.collect_attempts(student);
-        let ChoiceOptions { lab, rule, points } = self.options;
+        let ChoiceOptions {
+            lab,
+            rule,
+            points,
+            earlier_choices,
+        } = self.options;
         rule_out_uploads_without_solution(&mut attempts, lab);
         let account_override = self.apply_account_override(student, &mut attempts);
         let instructors_choice = find_instructors_choice(&mut attempts, account_override);
@@ -243,6 +252,7 @@ impl LedgerBuilder<'_> {
             points,
             instructors_choice,
             account_override,
+            earlier_choices,
         };
         let extension_question =
             check_autolab_has_no_extension(self.data, student, &corrections, &attempts);
@@ -269,6 +279,7 @@ impl LedgerBuilder<'_> {
             attempts,
             graded_index: choice.graded,
             untested_index: choice.untested,
+            is_chosen_by_points: choice.is_by_points,
             rule,
             question: question.filter(|_| excused_by.is_none()),
             excused_by,

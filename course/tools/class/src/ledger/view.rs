@@ -101,13 +101,9 @@ fn describe_decision(record: &StudentRecord, attempt: &Attempt) -> (&'static str
         Decision::Counts if record.is_comparing_attempts() => {
             ("yes", "unless another attempt earns more")
         }
-        Decision::Counts => match record.rule {
-            None | Some(AttemptRule::Latest) => ("yes", "newest accepted"),
-            Some(AttemptRule::OnTime) if !attempt.late_finding.lateness.is_late() => {
-                ("yes", "last on time")
-            }
-            Some(AttemptRule::OnTime | AttemptRule::Best) => ("yes", "most points"),
-        },
+        Decision::Counts if record.is_chosen_by_points => ("yes", "most points"),
+        Decision::Counts if record.rule == Some(AttemptRule::OnTime) => ("yes", "last on time"),
+        Decision::Counts => ("yes", "newest accepted"),
         Decision::NoSolution => ("no", "no solution"),
         Decision::Superseded => ("no", "superseded"),
         Decision::SameSolution => ("no", "same solution as before"),
@@ -144,6 +140,9 @@ fn describe_corrections(record: &StudentRecord) -> String {
             points.value,
             points.source()
         ));
+    }
+    if let Some(points) = &record.corrections.confirmed {
+        notes.push(format!("confirmed {} ({})", points.value, points.source()));
     }
     if let Some(comment) = &record.corrections.comment {
         notes.push(format!(

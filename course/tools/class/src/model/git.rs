@@ -40,6 +40,8 @@ pub struct Commit {
     pub hash: String,
     /// When it was committed, according to the committer's machine.
     pub time: Timestamp,
+    /// When it was first committed. Rebasing or amending a commit changes only `time`.
+    pub author_time: Timestamp,
     /// The author's name and email address.
     pub author: String,
     /// Which commits are ancestors of this one. Element `i` describes commit `i` in the result of
@@ -58,7 +60,7 @@ impl Commit {
     pub fn list(clone: &Path) -> Option<Vec<Commit>> {
         let git_dir = clone.join(".git").canonicalize().ok()?;
         let head = resolve_head(&git_dir)?;
-        let format = "--format=%H%x09%ct%x09%P%x09%an <%ae>";
+        let format = "--format=%H%x09%ct%x09%at%x09%P%x09%an <%ae>";
         let mut args = vec!["log", "--topo-order", "--reverse", "--parents", format];
         args.extend([head.as_str(), "--"]);
         let included = SOLUTION_FILE_PATTERNS.map(|pattern| format!(":(icase){pattern}"));
@@ -67,8 +69,8 @@ impl Commit {
         let shallow = fs::read_to_string(git_dir.join("shallow")).unwrap_or_default();
         let mut commits: Vec<Commit> = Vec::new();
         for line in String::from_utf8_lossy(&output).lines() {
-            let fields: Vec<&str> = line.splitn(4, '\t').collect();
-            let [hash, seconds, parents, author] = fields[..] else {
+            let fields: Vec<&str> = line.splitn(5, '\t').collect();
+            let [hash, seconds, author_seconds, parents, author] = fields[..] else {
                 return None;
             };
             let mut ancestor_flags = vec![false; commits.len()];
@@ -82,6 +84,7 @@ impl Commit {
                 git_dir: git_dir.clone(),
                 hash: hash.to_string(),
                 time: Timestamp::from_second(seconds.parse().ok()?).ok()?,
+                author_time: Timestamp::from_second(author_seconds.parse().ok()?).ok()?,
                 author: author.to_string(),
                 ancestor_flags,
                 is_shallow_boundary: shallow.contains(hash),

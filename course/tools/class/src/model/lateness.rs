@@ -67,6 +67,25 @@ impl LatenessFinding {
     }
 }
 
+/// The parts of a [`LatePolicy`] that decide which uploads are on time, and which are accepted.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct TimeLimits {
+    deadline_unix_seconds: Option<i64>,
+    grace_minutes: i64,
+    /// `None` if an upload is accepted however late it is.
+    max_days: Option<u32>,
+}
+
+impl TimeLimits {
+    /// Returns whether any of these limits is later than that of `other`.
+    pub fn allows_more_than(self, other: TimeLimits) -> bool {
+        let deadlines = self.deadline_unix_seconds.zip(other.deadline_unix_seconds);
+        deadlines.is_some_and(|(own, other)| own > other)
+            || self.grace_minutes > other.grace_minutes
+            || self.max_days.unwrap_or(u32::MAX) > other.max_days.unwrap_or(u32::MAX)
+    }
+}
+
 /// The course's deadline, and whether missing it costs points.
 pub struct LatePolicy {
     pub zone: TimeZone,
@@ -82,6 +101,36 @@ pub struct LatePolicy {
 }
 
 impl LatePolicy {
+    pub fn time_limits(&self) -> TimeLimits {
+        let deadline = self.deadline.as_ref();
+        TimeLimits {
+            deadline_unix_seconds: deadline.map(|time| time.timestamp().as_second()),
+            grace_minutes: self.grace.as_mins(),
+            max_days: self.has_late_penalty.then_some(self.max_days),
+        }
+    }
+
+    /// Returns this policy with other `limits`.
+    pub fn with_time_limits(&self, limits: TimeLimits) -> LatePolicy {
+        let seconds = limits.deadline_unix_seconds;
+        let deadline = seconds.and_then(|seconds| Timestamp::from_second(seconds).ok());
+        LatePolicy {
+            zone: self.zone.clone(),
+            deadline: deadline.map(|time| time.to_zoned_datetime(self.zone.clone())),
+            has_late_penalty: limits.max_days.is_some(),
+            percent_per_day: self.percent_per_day,
+            max_days: limits.max_days.unwrap_or(self.max_days),
+            grace: SignedDuration::from_mins(limits.grace_minutes),
+        }
+    }
+
+    /// Returns whether some upload may lose more points under this policy than under `other`.
+    pub fn is_stricter_than(&self, other: &LatePolicy) -> bool {
+        other.time_limits().allows_more_than(self.time_limits())
+            || self.deadline.is_some() != other.deadline.is_some()
+            || self.percent_per_day > other.percent_per_day
+    }
+
     /// Returns how many days `time` is after `deadline`, allowing for the grace period.
     pub fn days_late(&self, time: Timestamp, deadline: &ZonedDateTime) -> u32 {
         days_late(time.checked_sub(self.grace).unwrap_or(time), deadline)

@@ -54,7 +54,18 @@ pub struct Submission {
     /// If this is a placeholder for an upload that only the roster mentions, the index of the
     /// student who made it.
     pub placeholder_for_student: Option<usize>,
+    /// The score that the course system's autograder gave, if the export's metadata has it.
+    pub exported_score: Option<ExportedScore>,
     pub identity: UploadIdentity,
+}
+
+/// An autograder's result for an upload.
+#[derive(Clone, Debug)]
+pub enum ExportedScore {
+    /// The names of the tests that passed.
+    PassedTests(Vec<String>),
+    /// Only the total is known, in the course system's scale.
+    Total(f64),
 }
 
 /// What an upload contains.
@@ -126,6 +137,7 @@ impl Submission {
             kept_contents: Contents::Unknown,
             attachments: Vec::new(),
             placeholder_for_student: None,
+            exported_score: None,
             identity: UploadIdentity::default(),
         }
     }

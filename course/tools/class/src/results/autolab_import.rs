@@ -15,7 +15,7 @@ use crate::ledger::corrections::ClassData;
 use crate::ledger::records::{Ledger, StudentRecord};
 use crate::ledger::view::abbreviate_names;
 use crate::model::lateness::Lateness;
-use crate::tables::reader::{Row, Table};
+use crate::tables::reader::{Row, Table, parse_number};
 use crate::tables::writer::{escape_formula, to_csv};
 use anyhow::Result;
 use grade::Options;
@@ -136,10 +136,39 @@ impl<'a> AutolabImport<'a> {
     /// Returns each student's row of the file, or `None` if there is nothing that Autolab could
     /// import for the student.
     pub fn rows(&self, ledger: &Ledger, grades: &[Grade]) -> Vec<Option<Row>> {
-        if !self.problems.missing_from_assessment().is_empty() {
+        if self.lacks_problems() {
             return vec![None; grades.len()];
         }
         self.build_table(ledger, grades).rows
+    }
+
+    /// Returns whether the assessment has no problem for some graded test.
+    pub fn lacks_problems(&self) -> bool {
+        !self.problems.missing_from_assessment().is_empty()
+    }
+
+    /// Returns whether the grade export shows that importing a student's `row` changes nothing.
+    pub fn is_in_export(&self, student: usize, record: &StudentRecord, row: &Row) -> bool {
+        let Some(export) = self.export else {
+            return false;
+        };
+        // If the export is older than an upload, its scores belong to another submission.
+        let is_current = record.attempts.first().is_some_and(|newest| {
+            let time = export.submission_time(student);
+            time.is_ok_and(|time| newest.submission.timestamp() == Some(time))
+        });
+        let is_same_score = |(problem, cell): (&String, &String)| match parse_number(cell) {
+            Some(new) => export.score(student, problem) == Some(new),
+            None => true,
+        };
+        let has_same_type = match row.get(1 + self.problems.all.len()).map(String::as_str) {
+            Some("excused") => export.is_excused(student),
+            Some(_) => !export.is_zeroed(student),
+            None => true,
+        };
+        (is_current || record.attempts.is_empty())
+            && has_same_type
+            && self.problems.all.iter().zip(&row[1..]).all(is_same_score)
     }
 
     /// Returns the names of the students for whom importing the `rows` creates a submission.
@@ -161,7 +190,8 @@ impl<'a> AutolabImport<'a> {
             return vec![
                 "There is no file for Autolab, because its grade export lacks graded tests.".into(),
                 format!("  Missing problems: {}", abbreviate_names(&missing)),
-                "  Grade with the assessment's --part, --tests and --extra.".into(),
+                "  Add problems with these names in Autolab, and export the grades again.".into(),
+                "  Or grade with the assessment's --part, --tests, --extra and --hidden.".into(),
             ];
         }
         let sheet = self.build_table(ledger, grades);

@@ -1,5 +1,6 @@
 //! The results folder, which holds the settings, the corrections and the stored test results.
 
+use crate::grading::given_grades::{GivenGrade, GivenGrades};
 use crate::ledger::corrections_table::{CORRECTIONS_FILE, CorrectionsTable};
 use crate::ledger::journal::{JOURNAL_FILE, Journal};
 use crate::results::edits;
@@ -7,6 +8,8 @@ use crate::results::grade_history::{GradeHistory, HISTORY_FILE};
 use crate::settings::Settings;
 use anyhow::{Context, Result, bail, ensure};
 use handin::{Solution, write_atomically};
+use serde_json::Value;
+use std::collections::BTreeMap;
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 use std::{fs, io};
@@ -32,8 +35,14 @@ pub const LEGACY_RESULTS_FILE: &str = "earlier-results.json";
 /// The folder with the solution of every upload that a run has seen.
 pub const KEPT_UPLOADS_DIR: &str = "kept-uploads";
 
-/// The folder with the files to import into the course system.
+/// The folder with the file to import into the course system.
 pub const IMPORTS_DIR: &str = "imports";
+
+/// The folder with the files that earlier runs wrote to [`IMPORTS_DIR`].
+pub const REPLACED_IMPORTS_DIR: &str = "replaced-imports";
+
+/// The file with the last grade that each student was given.
+const GIVEN_GRADES_FILE: &str = "given-grades.json";
 
 /// The file in which earlier releases stored each `--is FILE=STUDENT` option. These now go into
 /// `corrections.csv`.
@@ -52,19 +61,30 @@ pub struct ResultsFolder {
 impl ResultsFolder {
     /// Returns whether the folder was last graded by a release that did not store its settings.
     pub fn has_grades_without_settings(&self) -> bool {
-        self.file_starts_with(OPTIONS_FILE, "[") && !self.path.join(TEST_RUNS_DIR).exists()
+        self.has_graded() && !self.path.join(TEST_RUNS_DIR).exists()
     }
 
     /// Returns whether this folder was used by an earlier release, and has no journal yet.
     pub fn is_legacy_without_journal(&self) -> bool {
-        let is_used =
-            self.file_starts_with(OPTIONS_FILE, "[") || self.path.join(SETTINGS_FILE).exists();
+        let is_used = self.has_graded() || self.path.join(SETTINGS_FILE).exists();
         is_used && !self.path.join(JOURNAL_FILE).exists()
     }
 
     /// Returns whether the folder was last graded by a release up to 2466f7ce.
     pub fn has_grades_without_rubric(&self) -> bool {
-        self.file_starts_with(OPTIONS_FILE, "[") && !self.path.join(RUBRIC_FILE).exists()
+        self.has_graded() && !self.path.join(RUBRIC_FILE).exists()
+    }
+
+    /// Returns whether a run without `--list` has used the folder.
+    pub fn has_graded(&self) -> bool {
+        self.file_starts_with(OPTIONS_FILE, "[")
+    }
+
+    /// Returns whether the stored settings include the options after `--`, as they do in releases
+    /// after c48ba3b0.
+    pub fn has_grader_args_in_settings(&self) -> bool {
+        let bytes = fs::read(self.path.join(SETTINGS_FILE)).unwrap_or_default();
+        serde_json::from_slice::<Value>(&bytes).is_ok_and(|json| json.get("grader").is_some())
     }
 
     pub fn read_journal(&self) -> Result<Journal> {
@@ -106,7 +126,7 @@ impl ResultsFolder {
 
     /// Returns the options after `--` of the last run that graded anything.
     pub fn read_grader_args(&self) -> Result<Option<Vec<OsString>>> {
-        if !self.file_starts_with(OPTIONS_FILE, "[") {
+        if !self.has_graded() {
             return Ok(None);
         }
         let text = fs::read_to_string(self.path.join(OPTIONS_FILE))?;
@@ -125,6 +145,30 @@ impl ResultsFolder {
         }
     }
 
+    /// Returns the last grade that each student was given. If an earlier release graded the class,
+    /// those grades come from its tables, so this must be called before they are replaced.
+    pub fn read_given_grades(&self) -> Result<BTreeMap<String, GivenGrade>> {
+        if let Some(bytes) = self.read(GIVEN_GRADES_FILE)? {
+            return serde_json::from_slice(&bytes).with_context(|| {
+                let path = self.path.join(GIVEN_GRADES_FILE);
+                format!("{} is damaged. Restore it, or delete it", path.display())
+            });
+        }
+        let points = GradeHistory::from_score_table(&self.path.join(SCORES_FILE));
+        let scaled = GradeHistory::read(&self.path);
+        let mut given = BTreeMap::new();
+        for (student, points) in points.into_iter().flat_map(|history| history.grades) {
+            let scaled_grade = scaled.as_ref().and_then(|one| one.grades.get(&student));
+            let grade = GivenGrade::unreviewed(points, scaled_grade.copied());
+            given.insert(student, grade);
+        }
+        Ok(given)
+    }
+
+    pub fn save_given_grades(&self, given: &GivenGrades) -> Result<()> {
+        self.write_state(GIVEN_GRADES_FILE, serde_json::to_string(&given.students)?)
+    }
+
     pub fn read_corrections(&self) -> Result<CorrectionsTable> {
         let bytes = self.read(CORRECTIONS_FILE)?.unwrap_or_default();
         let path = self.path.join(CORRECTIONS_FILE);
@@ -134,7 +178,7 @@ impl ResultsFolder {
     /// Returns the `FILE=STUDENT` assignments that an earlier release stored for `--is`. It skips
     /// those whose file is no longer in the `submissions` folder.
     pub fn read_legacy_assignments(&self, submissions: &Path) -> Result<Vec<String>> {
-        if !self.file_starts_with(OPTIONS_FILE, "[") {
+        if !self.has_graded() {
             return Ok(Vec::new());
         }
         let bytes = self.read(LEGACY_ASSIGNMENTS_FILE)?.unwrap_or_default();
@@ -150,7 +194,7 @@ impl ResultsFolder {
     /// stored `--is` assignments, so the caller must have added those to `table`.
     pub fn save_corrections(&self, table: &CorrectionsTable) -> Result<()> {
         self.write_state(CORRECTIONS_FILE, table.to_csv()?)?;
-        if self.file_starts_with(OPTIONS_FILE, "[") {
+        if self.has_graded() {
             self.remove(LEGACY_ASSIGNMENTS_FILE)?;
         }
         Ok(())
@@ -182,11 +226,13 @@ impl ResultsFolder {
                 TEST_RUNS_DIR,
                 KEPT_UPLOADS_DIR,
                 IMPORTS_DIR,
+                REPLACED_IMPORTS_DIR,
+                GIVEN_GRADES_FILE,
                 RUBRIC_FILE,
             ];
             replaced.extend(names.map(String::from));
         }
-        if !self.file_starts_with(OPTIONS_FILE, "[") {
+        if !self.has_graded() {
             replaced.extend([SOURCES_DIR, OPTIONS_FILE].map(String::from));
             // The first release wrote only scores.csv and the students' feedback.
             if !self.file_starts_with(SCORES_FILE, "hand-in,") {

@@ -13,7 +13,7 @@ pub const HISTORY_FILE: &str = "last-grades.json";
 
 /// The grades of the last complete run.
 pub struct GradeHistory {
-    grades: BTreeMap<String, f64>,
+    pub grades: BTreeMap<String, f64>,
     /// Whether the values are grades on the grade book's scale. It is false for the results of
     /// earlier releases, which stored only unscaled points.
     is_scaled: bool,
@@ -46,6 +46,12 @@ impl GradeHistory {
     pub fn save(results: &Path, grades: &[Grade]) -> Result<()> {
         let json = serde_json::to_string_pretty(&grades_by_student(grades, true))?;
         handin::write_atomically(&results.join(HISTORY_FILE), json)
+    }
+
+    /// Returns whether the last run gave the student a different grade.
+    pub fn has_other_grade(&self, grade: &Grade) -> bool {
+        let old = self.grades.get(&grade.student).copied();
+        self.is_scaled && old.is_some() && old != grade.scaled_grade
     }
 
     /// Returns one line for each student whose grade is now different.

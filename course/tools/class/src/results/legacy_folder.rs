@@ -1,7 +1,7 @@
 //! Supports results folders from earlier releases, which did not store their settings or a journal.
 //! This module infers the missing information from the tables in such a folder.
 
-use crate::cli::{Arguments, SettingName};
+use crate::cli::Arguments;
 use crate::ledger::journal::{Journal, RosterTimeRecord};
 use crate::model::submission::{Submission, read_solution, relative_path};
 use crate::results::folder::{GRADE_BOOK_FILE, LEDGER_FILE, ResultsFolder, SCORES_FILE};
@@ -38,16 +38,15 @@ pub fn check_legacy_options_are_repeated(
     }
     let scores = read_rows(results, SCORES_FILE);
     let grade_book = read_rows(results, GRADE_BOOK_FILE);
-    let is_forgotten = |name| arguments.forget.contains(&name);
     let mut needs = Vec::new();
     let mut reasons = scores.iter().filter_map(|row| row.last());
     if reasons.any(|reason| reason.contains(LATE_PENALTY_PHRASE))
         && !settings.late_rule
-        && !is_forgotten(SettingName::LateRule)
+        && !arguments.forgets("late-rule")
     {
         needs.push("--late-rule and any --due (or --forget late-rule)");
     }
-    let uses_grade_book = !grade_book.is_empty() && !is_forgotten(SettingName::Roster);
+    let uses_grade_book = !grade_book.is_empty() && !arguments.forgets("roster");
     if uses_grade_book && settings.roster.is_none() {
         needs.push("--roster and any --column (or --forget roster)");
     }
@@ -59,7 +58,7 @@ pub fn check_legacy_options_are_repeated(
     if uses_grade_book
         && !points.all(is_in_grade_book)
         && settings.out_of.or(settings.full_marks).is_none()
-        && !is_forgotten(SettingName::OutOf)
+        && !arguments.forgets("out-of")
     {
         needs.push("--out-of (or --forget out-of)");
     }

@@ -1,6 +1,7 @@
 //! Keeps the tables, the report and the feedback in the results folder up to date.
 
 use crate::grading::grades::{Grade, GradingScheme};
+use crate::grading::review::Reviewer;
 use crate::grading::test_results::{TestResults, TestVersion};
 use crate::import::grade_book::{ExistingGrade, GradeBook};
 use crate::ledger::records::Ledger;
@@ -12,9 +13,10 @@ use crate::results::folder::{
     AUTOLAB_FILE, GRADE_BOOK_FILE, MOODLE_FEEDBACK_FILE, REPORT_FILE, ResultsFolder, SCORES_FILE,
     WORKBOOK_FILE, feedback_file_name,
 };
-use crate::results::import_files::Import;
+use crate::results::import_file::ImportFile;
 use crate::results::report::{Report, ReportInput};
 use crate::results::score_export;
+use crate::tables::reader::{Row, parse_number};
 use anyhow::Result;
 use handin::Solution;
 use jiff::ZonedDateTime;
@@ -27,6 +29,7 @@ pub struct OutputWriter<'a> {
     pub grade_book: Option<&'a GradeBook<'a>>,
     /// `None` if the class does not use Autolab.
     pub autolab: Option<AutolabImport<'a>>,
+    pub reviewer: Reviewer<'a>,
     pub scheme: &'a GradingScheme,
     pub policy: &'a LatePolicy,
     /// The assignment's name, such as "Lab 3A".
@@ -42,7 +45,10 @@ pub struct OutputWriter<'a> {
 impl OutputWriter<'_> {
     pub fn grade(&self, student: usize) -> Grade {
         let results = self.test_results[student].as_ref();
-        Grade::compute(&self.ledger.records[student], results, self.scheme)
+        let record = &self.ledger.records[student];
+        let mut grade = Grade::compute(record, results, self.scheme);
+        self.reviewer.review(student, record, &mut grade);
+        grade
     }
 
     /// Returns the part of a student's feedback that is about the tests.
@@ -146,44 +152,52 @@ impl OutputWriter<'_> {
         ]
     }
 
-    /// Writes the rows that changed to the next file to import. Returns a line for the instructor.
-    pub fn write_next_import(&self) -> Result<Option<String>> {
-        let grades = self.grades();
-        let names = self.ledger.records.iter().map(|one| one.name.as_str());
+    /// Returns the grades that are not in doubt and differ from the grade book's. Returns `None` if
+    /// there is no course system to import them into.
+    pub fn build_import_file(&self, grades: &[Grade]) -> Result<Option<ImportFile>> {
+        let mut students = Vec::from_iter(0..grades.len());
+        students.retain(|&student| !grades[student].is_questioned());
         if let Some(autolab) = &self.autolab {
-            let rows = autolab.rows(self.ledger, &grades);
-            let values = rows.iter().map(|row| Some(row.as_ref()?.join(",")));
-            let import = Import {
-                file_name: AUTOLAB_FILE,
-                destination: "Autolab".to_string(),
-                values: names
-                    .zip(values)
-                    .map(|(name, v)| Some((name, v?)))
-                    .collect(),
-            };
-            return import.write_changes(self.results, |is_changed| {
-                let changed = rows.into_iter().zip(is_changed).filter(|(_, flag)| **flag);
-                autolab_import::rows_to_csv(changed.filter_map(|(row, _)| row))
+            let rows = autolab.rows(self.ledger, grades);
+            students.retain(|&student| {
+                let record = &self.ledger.records[student];
+                let row = rows[student].as_ref();
+                row.is_some_and(|row| !autolab.is_in_export(student, record, row))
             });
+            let rows = students.iter().filter_map(|&student| rows[student].clone());
+            return Ok(Some(ImportFile {
+                name: AUTOLAB_FILE,
+                csv: autolab_import::rows_to_csv(rows)?,
+                students,
+            }));
         }
         let Some(book) = self.grade_book else {
             return Ok(None);
         };
-        let values = grades.iter().map(|one| Some(one.scaled_grade?.to_string()));
-        let import = Import {
-            file_name: GRADE_BOOK_FILE,
-            destination: book.column_name(&self.assignment),
-            values: names
-                .zip(values)
-                .map(|(name, v)| Some((name, v?)))
-                .collect(),
+        students.retain(|&student| {
+            let grade = grades[student].scaled_grade.map(ExistingGrade::Number);
+            grade.is_some_and(|grade| grade != book.existing_grade(student))
+        });
+        let mut values = vec![None; grades.len()];
+        for &student in &students {
+            values[student] = grades[student].scaled_grade;
+        }
+        Ok(Some(ImportFile {
+            name: GRADE_BOOK_FILE,
+            csv: book.to_partial_csv(&self.assignment, self.scheme.new_column_maximum, &values)?,
+            students,
+        }))
+    }
+
+    /// Returns the score that the course system has for each student once `grades` are imported.
+    /// For Autolab, that is the sum before its late penalty.
+    pub fn scores_to_import(&self, grades: &[Grade]) -> Vec<Option<f64>> {
+        let Some(autolab) = &self.autolab else {
+            return grades.iter().map(|grade| grade.scaled_grade).collect();
         };
-        import.write_changes(self.results, |is_changed| {
-            let flagged = grades.iter().zip(is_changed);
-            let changed = flagged.map(|(grade, flag)| grade.scaled_grade.filter(|_| *flag));
-            let maximum = self.scheme.new_column_maximum;
-            book.to_partial_csv(&self.assignment, maximum, &Vec::from_iter(changed))
-        })
+        let sum = |row: Row| row.iter().filter_map(|cell| parse_number(cell)).sum();
+        let rows = autolab.rows(self.ledger, grades);
+        rows.into_iter().map(|row| row.map(sum)).collect()
     }
 
     /// Returns a sentence that tells the instructor which file and column to import into the course

@@ -5,7 +5,7 @@ use crate::grading::failure_summary::{FailureCause, find_diagnosis};
 use crate::grading::grades::{BUILD_STAGE, Grade, GradingScheme, Status, round};
 use crate::ledger::attempt::Decision;
 use crate::ledger::corrections_table::CORRECTIONS_FILE;
-use crate::ledger::records::Ledger;
+use crate::ledger::records::{Ledger, StudentRecord};
 use crate::ledger::view::abbreviate_names;
 use crate::model::lateness::{LatePolicy, Lateness};
 use crate::results::folder::feedback_file_name;
@@ -95,6 +95,7 @@ impl Report {
         let summary = summarize(&points, grades.len(), scheme);
         let mut sections = vec![
             open_questions(ledger),
+            doubtful_grades(grades, ledger),
             ignored_edits_section(input),
             needs_review_section(grades, input.resemblances),
             overview_section(input, &summary),
@@ -208,6 +209,54 @@ fn open_questions(ledger: &Ledger) -> Section {
         is_urgent: true,
         is_html_only: true,
     }
+}
+
+fn doubtful_grades(grades: &[Grade], ledger: &Ledger) -> Section {
+    let rows = grades.iter().filter_map(|grade| {
+        let name = Cell::StudentLink(grade.student.clone());
+        Some(vec![name, Cell::Text(grade.doubt.clone()?.text)])
+    });
+    Section {
+        title: "Doubtful grades",
+        introduction: explain_how_to_resolve_doubts(grades, ledger).join(" "),
+        columns: &["student", "why"],
+        rows: rows.collect(),
+        is_urgent: true,
+        is_html_only: true,
+    }
+}
+
+/// Returns the lines that list the doubtful grades for the instructor, if there are any.
+pub fn format_doubts(grades: &[Grade], ledger: &Ledger) -> Vec<String> {
+    let describe = |grade: &Grade| {
+        Some(format!(
+            "  {}: {}",
+            grade.student,
+            grade.doubt.as_ref()?.text
+        ))
+    };
+    let mut lines: Vec<String> = grades.iter().filter_map(describe).collect();
+    if !lines.is_empty() {
+        let heading = "These grades are doubtful:";
+        lines.splice(0..0, [String::new(), heading.to_string()]);
+        lines.extend(explain_how_to_resolve_doubts(grades, ledger));
+    }
+    lines
+}
+
+fn explain_how_to_resolve_doubts(grades: &[Grade], ledger: &Ledger) -> Vec<String> {
+    let mut lines = vec![format!(
+        "If the points are right, add a line to {CORRECTIONS_FILE} with the student under \
+         \"student\" and"
+    )];
+    lines.push("the points under \"confirmed\". If not, add the correction that applies.".into());
+    let may_need_rule = |(grade, record): (&Grade, &StudentRecord)| {
+        grade.doubt.is_some() && record.rule.is_none() && record.attempts.len() > 1
+    };
+    if grades.iter().zip(&ledger.records).any(may_need_rule) {
+        lines.push("If earlier uploads never count, pass --attempt latest.".into());
+    }
+    lines
 }
 
 fn ignored_edits_section(input: &ReportInput<'_>) -> Section {

@@ -1,5 +1,6 @@
 //! What a results folder fixes when it first grades: the rubric and the first seed.
 
+use crate::grader_args::parse_options;
 use crate::grading::test_results::{Stage, TestPlan, TestVersion};
 use crate::grading::test_runs::{
     DOUBTFUL_LOG_EXTENSION, LEGACY_LOG_EXTENSION, LegacyResults, StoredTestResults,
@@ -12,21 +13,18 @@ use crate::results::folder::{
     feedback_file_name,
 };
 use anyhow::{Context, Result};
-use clap::Parser;
 use grade::{GradingResult, Options, Rubric};
 use handin::write_atomically;
 use serde::de::DeserializeOwned;
 use std::ffi::OsString;
+use std::fs;
 use std::path::PathBuf;
-use std::{fs, iter};
 
 /// How a results folder tests its class.
 pub struct TestSetup {
     pub rubric: Rubric,
     /// `None` until the first run that grades.
     pub first_seed: Option<u64>,
-    /// The conditions of the last run that graded.
-    pub previous_conditions: Option<String>,
     legacy: Option<LegacyResults>,
     /// The graders' outputs that an early release kept only in the feedback, and where to store each.
     unstored_logs: Vec<(PathBuf, String)>,
@@ -38,7 +36,6 @@ impl TestSetup {
         TestSetup {
             rubric: Rubric::current(),
             first_seed: None,
-            previous_conditions: None,
             legacy: None,
             unstored_logs: Vec::new(),
         }
@@ -51,19 +48,16 @@ impl TestSetup {
         let options_text = results.read(OPTIONS_FILE)?.unwrap_or_default();
         let options_text = String::from_utf8_lossy(&options_text);
         let stored_args = results.read_grader_args().unwrap_or_default();
-        let parse = |args: Vec<OsString>| {
-            Options::try_parse_from(iter::once(OsString::new()).chain(args)).ok()
-        };
-        let stored_options = stored_args.and_then(parse);
+        let stored_options = stored_args.and_then(|args| parse_options(&args).ok());
         setup.first_seed = options_text.lines().last().and_then(|s| s.parse().ok());
         setup.legacy = read_json(results, LEGACY_RESULTS_FILE)?;
 
-        if let Some((options, first_seed)) = stored_options.zip(setup.first_seed) {
+        if let Some((options, first_seed)) = stored_options.zip(setup.first_seed)
+            && rubric.is_none()
+            && setup.legacy.is_none()
+        {
             let conditions = describe_conditions(&options, first_seed);
-            if rubric.is_none() && setup.legacy.is_none() {
-                setup.adopt_legacy_results(results, &options, &options_text, &conditions)?;
-            }
-            setup.previous_conditions = Some(conditions);
+            setup.adopt_legacy_results(results, &options, &options_text, &conditions)?;
         }
         if let Some(rubric) = rubric {
             setup.rubric = rubric;
@@ -116,7 +110,8 @@ impl TestSetup {
         Ok(())
     }
 
-    /// Saves the setup, together with the grader's `args` and the first seed.
+    /// Saves the setup, together with the grader's `args`. The class keeps `first_seed` unless it
+    /// already has one.
     pub fn save(&self, results: &ResultsFolder, args: &[OsString], first_seed: u64) -> Result<()> {
         for (path, log) in &self.unstored_logs {
             write_atomically(path, log)?;
@@ -126,6 +121,7 @@ impl TestSetup {
             results.write_state(LEGACY_RESULTS_FILE, serde_json::to_string(legacy)?)?;
         }
         results.write_state(RUBRIC_FILE, serde_json::to_string(&self.rubric)?)?;
+        let first_seed = self.first_seed.unwrap_or(first_seed);
         results.write_state(OPTIONS_FILE, format!("{args:?}\n{first_seed}\n"))?;
         Ok(fs::create_dir_all(results.path.join(TEST_RUNS_DIR))?)
     }

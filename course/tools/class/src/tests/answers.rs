@@ -253,18 +253,8 @@ fn a_results_folder_belongs_to_one_part() {
         let args = format!("--out @results {args}");
         class.run_exactly(&args.split_whitespace().collect::<Vec<_>>())
     };
-    assert_contains(&run("").unwrap_err(), "listed for Lab 2A");
-    class.run(&[]).unwrap();
+    assert_contains(&run("").unwrap(), " -- --part 2A\n");
     assert_contains(&run("-- --part 2B").unwrap_err(), "belongs to Lab 2A");
-    assert_contains(
-        &run("--list -- --part 2A --broken 10").unwrap(),
-        "does not keep",
-    );
-    assert!(
-        !run("--list -- --part 2A")
-            .unwrap()
-            .contains("does not keep")
-    );
     run("--forget part -- --part 2B").unwrap();
     run("").unwrap();
 }

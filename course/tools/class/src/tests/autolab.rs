@@ -74,7 +74,7 @@ fn write_corrections(class: &TestClass, lines: &str) {
         class.run(&["--list"]).unwrap();
     }
     class.write_corrections(format!(
-        "student,adjustment,excused,extension,days late\n{lines}"
+        "student,adjustment,excused,extension,days late,confirmed\n{lines}"
     ));
 }
 
@@ -99,7 +99,7 @@ fn autolabs_totals_equal_the_grades_and_the_penalty_applies_once() {
         "h/raft.rs",
         &[(PROBLEMS[0], 5.0), (PROBLEMS[1], 5.0)],
     );
-    write_corrections(&class, "c,1\nd,-7.5\nf,2\nh,,,,2\n");
+    write_corrections(&class, "c,1\nd,-7.5\ne,,,,,0\nf,2\nh,,,,2\n");
     let output = class.run(&LATE_RULE_ARGS).unwrap();
     assert_eq!(class.points(), ["10", "9", "9", "2.5", "0", "2", "", "8"]);
     let file = class.read_result("autolab.csv");
@@ -195,7 +195,10 @@ fn the_grade_export_decides_which_problems_there_are() {
         "roster.csv",
         export_header(&PROBLEMS[..1]) + ",a@x.edu,,,a,Doe,A,1\n",
     );
-    assert_contains(&class.run(&[]).unwrap(), "Missing problems: 02 election");
+    let (output, result) = class.run_capturing_output(&class.add_usual_args(&[]));
+    assert_contains(&output, "Missing problems: 02 election");
+    assert_contains(&result.unwrap_err(), "cannot be imported");
+    assert!(class.imports().is_empty());
     assert!(!class.path("results/autolab.csv").exists());
 }
 
@@ -213,7 +216,7 @@ fn the_time_belongs_to_the_highest_version() {
     assert!(!class.path("results/autolab.csv").exists());
 
     class.write_corrections("file,days late\na@x.edu_9_raft.rs,0\n");
-    let output = class.run(&[]).unwrap();
+    let output = class.run(&["--attempt", "latest"]).unwrap();
     autolab.import(&class.read_result("autolab.csv"));
     assert_eq!(class.points(), ["5"]);
     assert_eq!(autolab.totals(), ["5"]);
@@ -325,7 +328,26 @@ fn a_score_that_shows_an_extension_is_not_overwritten() {
     write_corrections(&class, "a,,,5\n");
     class.run(&[]).unwrap();
     assert_eq!(class.points(), ["10", "8"]);
-    assert_eq!(class.read_result("imports/2-autolab.csv"), "a@x.edu,5,5\n");
+    assert!(class.imports().is_empty(), "Autolab has these scores");
+}
+
+#[test]
+fn the_file_to_import_restores_a_score_that_a_new_upload_replaced() {
+    let export = |hours: i64, score| {
+        let time = export_time(-hours * HOUR);
+        export_header(&PROBLEMS) + &format!("{time},a@x.edu,0,{score},{score},a,Doe,A,1\n")
+    };
+    let class = TestClass::new(&export(2, 5));
+    submit(&class, "a", 1, [5.0, 5.0]);
+    class.run(&["--attempt", "best"]).unwrap();
+    assert!(class.imports().is_empty());
+    submit(&class, "a", 2, [0.0, 0.0]);
+    // At first, the export still describes the previous upload.
+    for roster in [export(2, 5), export(1, 0)] {
+        class.write("roster.csv", roster);
+        class.run(&[]).unwrap();
+        assert_eq!(class.read_result("imports/1-autolab.csv"), "a@x.edu,5,5\n");
+    }
 }
 
 #[test]

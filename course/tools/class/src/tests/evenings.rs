@@ -6,8 +6,8 @@
 //! questions, every grade must be the true one.
 //!
 //! The settled grades must then survive a rerun after an update of the lab, another student's
-//! upload, a repeated upload and a write-up. Importing the numbered files in order must give the
-//! same grades.
+//! upload, a repeated upload and a write-up. The file to import must have the same grades. If the
+//! choice of attempts is broken on purpose, every grade that it lowers must be doubted.
 //!
 //! `EVENINGS=10000` plays more of them, and `FIRST_EVENING=SEED` sets the first seed.
 
@@ -18,6 +18,7 @@ mod world;
 use super::TestClass;
 use crate::grading::test_results::Stage;
 use crate::ledger::attempt_rule::AttemptRule;
+use crate::ledger::choice::sabotage;
 use crate::model::lms::COURSE_SYSTEMS;
 use crate::results::folder::ResultsFolder;
 use crate::results::test_setup::TestSetup;
@@ -26,7 +27,7 @@ use downloads::Downloader;
 use grade::Options;
 use grade::lab::Lab;
 use handin::Solution;
-use instructor::Instructor;
+use instructor::{Instructor, find_doubted_points};
 use rand::rngs::SmallRng;
 use rand::seq::IndexedRandom;
 use rand::{RngExt, SeedableRng};
@@ -57,6 +58,10 @@ struct OutcomeCounts {
     questions: usize,
     /// The grades that were checked to stay the same after the evening was settled.
     unchanged_grades: usize,
+    /// The grades that were withheld for doubts. They are among the `questions`.
+    doubts: usize,
+    /// The grades that a broken choice of attempts lowered, and that were withheld.
+    caught_mistakes: usize,
 }
 
 /// One simulated grading session, in which an instructor downloads, corrects and grades a class.
@@ -161,7 +166,9 @@ impl GradingSession<'_> {
         });
         assert!(is_settled, "the answers did not settle the questions");
 
-        session.check_update_changes_nothing();
+        let grades = session.class.points();
+        session.check_broken_choices_are_doubted();
+        session.check_update_changes_nothing(grades);
         let complete_until = if omission < 2 {
             first_time
         } else {
@@ -172,14 +179,44 @@ impl GradingSession<'_> {
         session.check_imports();
     }
 
+    /// Grades each student's uploads in turn, whatever the rules say. The grades of earlier runs
+    /// and the confirmations are put aside, so that only the uploads can reveal the mistake.
+    fn check_broken_choices_are_doubted(&mut self) {
+        let names = ["corrections.csv", "journal.json", "given-grades.json"];
+        let saved = names.map(|name| self.class.read_result(name));
+        for position in 0..2 {
+            self.class.write("results/given-grades.json", "{}");
+            let mut lines = Vec::from_iter(saved[0].lines());
+            lines.retain(|line| !line.ends_with('"'));
+            self.class.write_corrections(lines.join("\n"));
+            sabotage::POSITION.set(Some(position + self.seed as usize));
+            let (output, _) = self.run(&[]);
+            sabotage::POSITION.set(None);
+            let mut all_points = self.class.points().into_iter();
+            for team in &self.teams {
+                let is_too_low = |points: &str| {
+                    let points = points.parse().ok();
+                    points.is_some() && points < team.true_grade()
+                };
+                for member in &team.members {
+                    assert!(!is_too_low(&all_points.next().unwrap()), "{member:?}");
+                    let is_caught = find_doubted_points(&output, member).is_some_and(is_too_low);
+                    self.counts.caught_mistakes += usize::from(is_caught);
+                }
+            }
+        }
+        for (name, text) in names.iter().zip(saved) {
+            self.class.write(&format!("results/{name}"), text);
+        }
+    }
+
     /// Runs again with other tests, another release and an option that affects no student.
-    fn check_update_changes_nothing(&mut self) {
-        let before = self.class.points();
+    fn check_update_changes_nothing(&mut self, before: Vec<String>) {
         self.class.write("raft/tests/test_test.rs", "// changed");
         self.class.write(".release", "newer");
         self.grader_args.extend(["--broken".into(), "50".into()]);
-        let (output, has_succeeded) = self.run(&[]);
-        assert!(has_succeeded && !output.contains("To import: "));
+        let (_, has_succeeded) = self.run(&[]);
+        assert!(has_succeeded);
         assert_eq!(self.class.points(), before);
         self.counts.unchanged_grades += before.len();
     }
@@ -232,10 +269,9 @@ impl GradingSession<'_> {
         }
     }
 
-    /// Checks that importing the numbered files in order gives each student the current grade, and
-    /// that no file repeats a grade.
+    /// Checks that the only file to import has exactly the current grades.
     fn check_imports(&self) {
-        // The problems of the invented Autolab assessment are not those of the lab.
+        // Autolab's file has scores for problems instead, which the tests in `autolab` cover.
         if fs::read_to_string(self.class.path("roster.csv"))
             .unwrap()
             .starts_with("Submission")
@@ -244,20 +280,17 @@ impl GradingSession<'_> {
         }
         let people: Vec<&Person> = self.teams.iter().flat_map(|team| &team.members).collect();
         let mut grade_book = BTreeMap::new();
-        let names = (1..).map(|number| format!("imports/{number}-grades.csv"));
-        for name in names.take_while(|name| self.class.path("results").join(name).exists()) {
-            for row in self.class.rows(&name) {
-                let person = people
-                    .iter()
-                    .find(|one| row.contains(&one.email()))
-                    .unwrap();
-                let grade = row[grade_column(&row)].clone();
-                assert!(!grade.is_empty());
-                assert_ne!(grade_book.insert(person.id, grade.clone()), Some(grade));
-            }
+        let imports = self.class.imports();
+        assert!(imports.len() <= 1);
+        for row in imports
+            .iter()
+            .flat_map(|name| self.class.rows(&format!("imports/{name}")))
+        {
+            let person = people.iter().find(|one| row.contains(&one.email()));
+            grade_book.insert(person.unwrap().id, row[grade_column(&row)].clone());
         }
         for (person, points) in people.iter().zip(self.class.points()) {
-            assert!(points.is_empty() || grade_book[&person.id] == points);
+            assert_eq!(grade_book.remove(&person.id).unwrap_or_default(), points);
         }
     }
 
@@ -334,6 +367,13 @@ impl GradingSession<'_> {
                 if score_row.last().unwrap().starts_with("needs a correction") {
                     assert_eq!(points, "", "{member:?} has a question and a grade");
                     self.counts.questions += 1;
+                    if let Some(doubted) = find_doubted_points(&output, member) {
+                        assert_eq!(doubted.parse().ok(), team.true_grade(), "{member:?}");
+                        // The review must accept a correct choice among downloaded uploads.
+                        let reason = score_row.last().unwrap();
+                        assert!(!reason.contains(" earns "), "{reason}");
+                        self.counts.doubts += 1;
+                    }
                     has_questions = true;
                 } else {
                     let truth = team.true_grade().map(|grade| grade.to_string());
@@ -367,6 +407,9 @@ fn every_run_ends_with_the_true_grades_or_with_a_question() {
     println!("{count} evenings: {counts:?}");
     // A program that always asked would never be wrong.
     if count >= DEFAULT_SESSION_COUNT {
-        assert!(counts.questions * 4 < counts.grades, "{counts:?}");
+        let other_questions = counts.questions - counts.doubts;
+        assert!(other_questions * 4 < counts.grades, "{counts:?}");
+        assert!(counts.doubts * 10 < counts.grades, "{counts:?}");
+        assert!(counts.caught_mistakes > 0, "{counts:?}");
     }
 }

@@ -215,19 +215,40 @@ fn a_groups_feedback_does_not_reveal_one_members_grade() {
 }
 
 #[test]
-fn each_file_to_import_has_only_the_grades_that_changed() {
-    let class = TestClass::new(
-        "Student,ID,Section,Midterm (55),Lab 2A (77)\nPoints Possible,,,100,10\n\
-         anna,1,A,61,\nben,2,A,70,\ncara,3,A,80,\n",
-    );
+fn the_only_file_to_import_has_the_grades_that_the_grade_book_lacks() {
+    let roster = |annas, bens| {
+        format!(
+            "Student,ID,Section,Midterm (55),Lab 2A (77)\nPoints Possible,,,100,10\n\
+             anna,1,A,,{annas}\nben,2,A,,{bens}\ncara,3,A,80,\n"
+        )
+    };
+    let class = TestClass::new(&roster("", ""));
     class.submit("anna/raft.rs", 10);
     class.submit("ben/raft.rs", 2);
-    class.run(&["--column", "Lab 2A"]).unwrap();
-    class.append_correction(&[("student", "ben"), ("adjustment", "3")]);
-    assert_contains(&class.run(&[]).unwrap(), "2-grades.csv (students: 1)");
-    assert_contains(&class.run(&[]).unwrap(), "Nothing new to import");
-    for (name, rows) in [("1", "anna,1,A,10\nben,2,A,2\n"), ("2", "ben,2,A,5\n")] {
-        let file = class.read_result(&format!("imports/{name}-grades.csv"));
+    class.run(&["--column", "Midterm"]).unwrap();
+    let assert_imports = |name: &str, rows: &str| {
+        let output = class.run(&["--column", "Lab 2A"]).unwrap();
+        assert_contains(&output, &format!("{name} (students: "));
+        assert_eq!(class.imports(), [name]);
+        let file = class.read_result(&format!("imports/{name}"));
         assert_eq!(file, format!("Student,ID,Section,Lab 2A (77)\n{rows}"));
+    };
+    for _ in 0..2 {
+        assert_imports("2-grades.csv", "anna,1,A,10\nben,2,A,2\n");
     }
+    assert_contains(
+        &class.read_result("replaced-imports/1-grades.csv"),
+        "Midterm",
+    );
+
+    class.write("roster.csv", roster("EX", "2"));
+    assert_contains(&class.run(&[]).unwrap(), "Nothing new to import");
+    assert!(class.imports().is_empty());
+    class.append_correction(&[("student", "ben"), ("adjustment", "3")]);
+    assert_imports("3-grades.csv", "ben,2,A,5\n");
+    class.append_correction(&[("student", "ben"), ("adjustment", "0")]);
+    assert_contains(
+        &class.run(&[]).unwrap(),
+        "already has these changed grades: ben",
+    );
 }

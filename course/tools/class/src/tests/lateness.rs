@@ -13,6 +13,7 @@ fn each_late_day_costs_a_tenth_and_the_fourth_costs_everything() {
         class.submit_to_blackboard("abell", &format!("2026-12-0{day}-23-59-59"), 10);
         class.run(&LATE_RULE_ARGS[..2]).unwrap();
         assert_eq!(class.points(), ["10", ""]);
+        class.confirm("abell", "0");
         class.run(&LATE_RULE_ARGS).unwrap();
         assert_eq!(class.points(), [points, ""]);
     }
@@ -156,6 +157,7 @@ fn the_instructor_sets_the_percentage_the_last_day_and_a_grace_period() {
     ] {
         let class = TestClass::new(TWO_STUDENT_ROSTER);
         class.submit_to_blackboard("abell", &format!("2026-12-{time}"), 10);
+        class.write_corrections("student,confirmed\nabell,0\n");
         class
             .run(&[&LATE_RULE_ARGS[..2], &policy].concat())
             .unwrap();

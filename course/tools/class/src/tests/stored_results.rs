@@ -63,6 +63,7 @@ fn new_points_are_applied_without_testing_again() {
         submit_outcomes(&class, student, &[]);
         class.write(&format!("{student}.log"), feedback + "\n{\"scores\":{}}\n");
     }
+    class.write_corrections("student,confirmed\ncara,0\n");
     grade(&class, "", "--part 2A");
     assert_eq!(class.points(), ["5", "0", "0"]);
     grade(
@@ -89,7 +90,10 @@ fn other_conditions_test_again_with_the_same_first_seed() {
         .unwrap()
         .to_string();
     submit_outcomes(&class, "ben", &outcomes_of_2a([true, true]));
-    assert_contains(&grade(&class, "", "--part 2A --runs 2"), "do not apply");
+    assert_contains(
+        &grade(&class, "", "--part 2A --runs 2"),
+        "--runs: not set -> 2",
+    );
     let runs = grader_runs(&class);
     assert_eq!(runs.len(), 3);
     assert_contains(&runs[2], &format!("--first-seed {first_seed} "));
@@ -195,8 +199,57 @@ fn a_stored_bug_of_the_hunt_and_a_stored_failure_of_a_gate_cost_what_the_policy_
         ("--extra gate", "0"),
     ] {
         let args = format!("--part 2C --tests persist1,late_votes {policy}");
-        grade(&class, "", &args);
+        grade(&class, "--forget hunt", &args);
         assert_eq!(class.points(), [points], "{policy}");
     }
     assert_eq!(grader_runs(&class).len(), 1);
+}
+
+#[test]
+fn a_hidden_test_counts_in_the_credit_for_code_that_does_not_compile() {
+    let class = TestClass::new("");
+    submit_outcomes(&class, "anna", &[]);
+    let broken = json!({"Build": {"raft.rs": {"passed": false, "hint": "It does not compile"}}});
+    let scores = json!({"scores": {"one": 2.5, "two": 2.5}});
+    class.write("anna.log", format!("{broken}\n{scores}\n"));
+    class.write("hidden/mine.rs", "pub fn test_secret_2a() {}");
+    grade(&class, "", "--part 2A --hidden @hidden --broken 50");
+    assert_eq!(class.points(), ["7.5"]);
+}
+
+#[test]
+fn options_after_the_dashes_are_remembered_until_they_are_replaced_or_reset() {
+    let class = TestClass::new("");
+    submit_outcomes(&class, "anna", &outcomes_of_2a([true, true]));
+    class.write("hidden/mine.rs", "pub fn test_secret_2a() {}");
+    let first = "--part 2A --hidden @hidden --hidden-points=1 --broken 10 --runs 2";
+    grade(&class, "--list", first);
+    assert_contains(&grade(&class, "", "--part 2A"), "No settings changed");
+    assert_contains(&class.read_result("anna.txt"), "Tests: 10 of 11 points");
+
+    let output = grade(&class, "--forget hidden", "--broken-of-full-marks 20");
+    for change in ["--broken: 10 -> not set", "--hidden-points: 1 -> not set"] {
+        assert_contains(&output, change);
+    }
+    assert_contains(&class.read_result("anna.txt"), "Tests: 10 of 10 points");
+    let error = class.run_exactly(&["--out", "@results", "--", "--time", "simulated"]);
+    assert_contains(&error.unwrap_err(), "pass --forget runs");
+}
+
+#[test]
+fn another_first_seed_lasts_for_one_run() {
+    let class = TestClass::new("");
+    submit_outcomes(&class, "anna", &outcomes_of_2a([true, true]));
+    grade(&class, "", "--part 2A --first-seed 5");
+    assert_contains(&grade(&class, "", ""), "No settings changed");
+    assert_contains(&grade(&class, "", "--first-seed 6"), "--first-seed: 5 -> 6");
+    assert_contains(&grade(&class, "", ""), "--first-seed: 6 -> not set");
+    assert_eq!(
+        grader_runs(&class).len(),
+        2,
+        "the first results apply again"
+    );
+
+    grade(&class, "--forget first-seed", "--first-seed 6");
+    assert_contains(&grade(&class, "", ""), "No settings changed");
 }

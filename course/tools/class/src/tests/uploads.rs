@@ -291,3 +291,21 @@ fn the_zip_file_of_the_export_is_not_a_submission() {
     fs::remove_file(class.path("handins/b@x.edu_2_a.tar")).unwrap();
     assert_contains(&class.run(&[]).unwrap_err(), "all.zip is in the way");
 }
+
+#[test]
+fn a_rebased_commit_is_late_only_if_the_instructor_says_so() {
+    let class = TestClass::new(TWO_STUDENT_ROSTER);
+    let commits = [
+        ("Anna", ON_TIME_UNIX_SECONDS - DAY, RAFT_PATH, "/"),
+        ("Anna", ON_TIME_UNIX_SECONDS, RAFT_PATH, "/////"),
+    ];
+    create_git_history(&class.path("handins/abell"), &commits);
+    git(&class, "handins/abell", "reset -q");
+    git(&class, "handins/abell", "rebase -q --force-rebase HEAD~1");
+    let args = [&LATE_RULE_ARGS[..], &["--attempt", "on-time"]].concat();
+    let question = "it was committed on time, and rebased or amended 9 days late";
+    assert_contains(&class.run_expecting_question(&args), question);
+    class.append_correction(&[("student", "abell"), ("days late", "0")]);
+    class.run(&[]).unwrap();
+    assert_eq!(class.points(), ["5", ""]);
+}

@@ -3,6 +3,7 @@
 use super::world::{DAY, DEADLINE_UNIX_SECONDS, HOUR, Person, Team, Upload, UploadKind};
 use crate::model::lms::{self, CourseSystem};
 use crate::tests::{TestClass, create_git_history, pack_raft_source};
+use grade::lab::Part;
 use jiff::Timestamp;
 use rand::RngExt;
 use rand::rngs::SmallRng;
@@ -188,8 +189,13 @@ impl Downloader {
     }
 
     pub fn fetch_roster(&self, class: &TestClass, teams: &mut [Team], now: i64) {
+        let problems = Vec::from_iter(Part::Lab2B.tests().iter().map(|test| test.problem));
+        let autolab_header = format!(
+            "Submission Time,Email,Total,{},First name,Last name\n",
+            problems.join(",")
+        );
         let mut roster = match self.system.name {
-            "Autolab" => "Submission Time,Email,Total,one,First name,Last name\n",
+            "Autolab" => &autolab_header,
             "Moodle" => "Identifier,Full name,Email address,Status,Grade,Maximum grade,Modified\n",
             _ => "Name,ID,Login,Email,Group\n",
         }
@@ -219,7 +225,8 @@ impl Downloader {
         match self.system.name {
             "Autolab" => {
                 let time = time("%Y-%m-%d %H:%M:%S +0000").unwrap_or_default();
-                format!("{time},{email},0.0,,{first},{last}\n")
+                let scores = ",".repeat(Part::Lab2B.tests().len());
+                format!("{time},{email},0.0{scores},{first},{last}\n")
             }
             "Moodle" => {
                 let status = last_upload.map_or("No submission".to_string(), moodle_status);

@@ -23,8 +23,16 @@ pub struct Instructor {
 pub fn find_question<'a>(output: &'a str, person: &Person) -> Option<&'a str> {
     let (_, questions) = output.rsplit_once("until you add a correction:")?;
     let start = format!("  {}: ", person.name());
-    let mut lines = questions.lines().skip_while(|l| !l.starts_with(&start));
+    let section = questions.split("\n\n").next()?;
+    let mut lines = section.lines().skip_while(|l| !l.starts_with(&start));
     lines.nth(1)
+}
+
+/// Returns the points that a run withheld from a student because it doubts them, if it did.
+pub fn find_doubted_points<'a>(output: &'a str, person: &Person) -> Option<&'a str> {
+    let (_, doubts) = output.split_once("These grades are doubtful:")?;
+    let (_, doubt) = doubts.split_once(&format!("  {}: ", person.name()))?;
+    doubt.split(' ').next()
 }
 
 impl Instructor {
@@ -150,6 +158,12 @@ impl Instructor {
             }
         }
         for team in teams {
+            for person in &team.members {
+                if let Some(points) = find_doubted_points(output, person) {
+                    class.confirm(&person.name(), points);
+                    has_answered = true;
+                }
+            }
             let mut members = team.members.iter();
             let Some(fix) = members.find_map(|person| find_question(output, person)) else {
                 continue;

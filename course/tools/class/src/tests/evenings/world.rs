@@ -183,8 +183,18 @@ impl Team {
         self.chosen.or(match self.policy.rule {
             None | Some(AttemptRule::Latest) => newest_first.clone().next(),
             Some(AttemptRule::OnTime) => {
-                let mut on_time = newest_first.filter(|&i| self.days_late(i) == 0);
-                on_time.next().or(best)
+                let mut on_time = newest_first.clone().filter(|&i| self.days_late(i) == 0);
+                let Some(last) = on_time.next() else {
+                    return self.chosen.or(best);
+                };
+                // The first test is worth 4 points.
+                if self.uploads[last].points >= 4 {
+                    Some(last)
+                } else {
+                    let seen = newest_first
+                        .filter(|&i| i == last || self.uploads[i].downloaded_as.is_some());
+                    seen.max_by_key(|&i| self.hundredths(i))
+                }
             }
             Some(AttemptRule::Best) => best,
         })

@@ -1,0 +1,196 @@
+//! A grade that other evidence contradicts is withheld until a rule or a correction explains it.
+
+use super::{LATE_RULE_ARGS, TWO_STUDENT_ROSTER, TestClass, assert_contains};
+use serde_json::json;
+use std::fs;
+
+const ON_TIME: &str = "2026-12-01-20-00-00";
+
+fn autolab_class(version: u32, points: usize, exported_score: u32) -> TestClass {
+    let class = TestClass::new(&format!(
+        "Submission Time,Email,Total,01 initial election,02 election after network failure,\
+         First name,Last name\n2026-12-01 10:00:00 UTC,a@x.edu,0,{exported_score},0,Anna,Bell\n"
+    ));
+    class.submit(&format!("a@x.edu_{version}_raft.rs"), points);
+    class
+}
+
+#[test]
+fn a_version_that_the_download_lacks_matters_unless_the_grade_is_the_highest_possible() {
+    autolab_class(2, 10, 0).run(&[]).unwrap();
+    let class = autolab_class(2, 4, 0);
+    let doubt = "Anna Bell: 4 points, but a@x.edu before version 2 is missing, and could earn 10";
+    assert_contains(&class.run_expecting_question(&[]), doubt);
+    assert_contains(&class.read_result("report.html"), "Doubtful grades");
+    assert_eq!(class.points(), [""]);
+    class.run(&["--attempt", "latest"]).unwrap();
+    assert_eq!(class.points(), ["4"]);
+}
+
+#[test]
+fn a_higher_score_in_autolab_needs_a_confirmation_of_the_same_points() {
+    let class = autolab_class(1, 4, 5);
+    let doubt = "4 points, but Autolab's scores give 5";
+    assert_contains(&class.run_expecting_question(&[]), doubt);
+    class.confirm("Anna Bell", "3");
+    class.run_expecting_question(&[]);
+    class.confirm("Anna Bell", "4");
+    class.run(&[]).unwrap();
+    assert_eq!(class.points(), ["4"]);
+}
+
+#[test]
+fn gradescopes_scores_show_whether_an_upload_may_earn_more() {
+    let passes_both = "':results': {tests: [{name: 01 initial election, status: passed}, \
+                       {name: 02 election after network failure, status: passed}]}";
+    for (active, earlier, doubt) in [
+        ("':score': 5.0", "':score': 5.0", None),
+        ("':score': 5.0", "':score': 10", Some("could earn 10")),
+        (
+            passes_both,
+            "':score': 0",
+            Some("Gradescope's scores give 10"),
+        ),
+    ] {
+        let class = TestClass::new(TWO_STUDENT_ROSTER);
+        class.submit("submission_1/raft.rs", 5);
+        let metadata = format!(
+            "submission_1: {{':submitters': [{{':name': Anna Bell}}], {active}, \
+             ':created_at': 2026-12-01 10:00:00 Z, \
+             ':history': [{{':created_at': 2026-12-01 09:00:00 Z, {earlier}}}]}}"
+        );
+        class.write("handins/submission_metadata.yml", metadata);
+        match doubt {
+            Some(doubt) => assert_contains(&class.run_expecting_question(&[]), doubt),
+            None => assert!(!class.run(&[]).unwrap().contains("doubtful")),
+        }
+    }
+}
+
+#[test]
+fn a_higher_grade_in_the_grade_book_is_replaced_only_if_an_earlier_run_gave_it() {
+    let class = TestClass::new("Name,Lab\nanna,9\nben,\n");
+    class.submit("anna/raft.rs", 7);
+    class.submit("ben/raft.rs", 8);
+    let output = class.run_expecting_question(&["--column", "Lab"]);
+    assert_contains(&output, "anna: 7 points, but the grade book has 9");
+    assert_eq!(
+        class.read_result("imports/1-grades.csv"),
+        "Name,Lab\nben,8\n"
+    );
+
+    class.write("roster.csv", "Name,Lab\nanna,9\nben,8\n");
+    class.append_correction(&[("student", "anna"), ("adjustment", "2")]);
+    class.append_correction(&[("student", "ben"), ("adjustment", "-2")]);
+    for _ in 0..2 {
+        class.run(&[]).unwrap();
+        assert_eq!(class.points(), ["9", "6"]);
+    }
+}
+
+#[test]
+fn a_drop_that_nothing_explains_stays_a_question() {
+    let class = TestClass::new("");
+    class.submit_script("anna/raft.rs", "points=$(cat \"$class/points\")");
+    class.write("points", "10");
+    class.run(&[]).unwrap();
+    class.write("points", "5");
+    for args in [&["--again", "anna"][..], &[]] {
+        let output = class.run_expecting_question(args);
+        assert_contains(&output, "anna: 5 points, but an earlier run gave 10");
+    }
+}
+
+#[test]
+fn a_confirmed_zero_does_not_cover_a_later_upload() {
+    let class = TestClass::new(TWO_STUDENT_ROSTER);
+    class.submit("abell.tar", 0);
+    assert_contains(&class.run_expecting_question(&[]), "no solution was found");
+    class.confirm("abell", "0");
+    class.run(&[]).unwrap();
+    assert_eq!(class.points(), ["0", ""]);
+    class.submit_to_blackboard("abell", "2026-12-09-20-00-00", 7);
+    let output = class.run_expecting_question(&LATE_RULE_ARGS);
+    assert_contains(&output, "would earn 7 if it were not 8 days late");
+}
+
+#[test]
+fn a_doubtful_grade_of_an_earlier_release_stays_and_is_listed() {
+    let class = autolab_class(2, 4, 0);
+    class.run(&["--attempt", "latest"]).unwrap();
+    fs::remove_file(class.path("results/given-grades.json")).unwrap();
+    let output = class.run(&["--forget", "attempt"]).unwrap();
+    assert_contains(&output, "Anna Bell: 4 points, but ");
+    assert_eq!(class.points(), ["4"]);
+}
+
+#[test]
+fn an_upload_that_fails_the_first_test_is_not_an_on_time_attempt() {
+    let class = TestClass::new(TWO_STUDENT_ROSTER);
+    let earlier_part = r#"echo '{"scores":{"first":0,"second":5}}'; exit"#;
+    class.submit_to_blackboard("abell", ON_TIME, 0);
+    class.submit_script(
+        &format!("Lab_abell_attempt_{ON_TIME}_raft.rs"),
+        earlier_part,
+    );
+    class.submit_to_blackboard("bcole", ON_TIME, 5);
+    for login in ["abell", "bcole"] {
+        class.submit_to_blackboard(login, "2026-12-02-20-00-00", 10);
+    }
+    let args = [&LATE_RULE_ARGS[..], &["--attempt", "on-time"]].concat();
+    class.run(&args).unwrap();
+    assert_eq!(class.points(), ["9", "5"]);
+}
+
+#[test]
+fn more_time_for_the_class_never_lowers_a_grade() {
+    for (rule, more_time, bens) in [
+        ("on-time", ["--due", "2026-12-02"], "8"),
+        ("on-time", ["--grace-minutes", "1440"], "8"),
+        ("latest", ["--late-days", "1"], "7.2"),
+    ] {
+        let class = TestClass::new(TWO_STUDENT_ROSTER);
+        for (login, first, second) in [("abell", 9, 3), ("bcole", 2, 8)] {
+            class.submit_to_blackboard(login, ON_TIME, first);
+            class.submit_to_blackboard(login, "2026-12-02-20-00-00", second);
+        }
+        let args = [&LATE_RULE_ARGS[..], &["--attempt", rule, "--late-days=0"]].concat();
+        class.run(&args).unwrap();
+        assert_eq!(class.points(), ["9", "2"]);
+        for args in [&more_time[..], &[]] {
+            class.run(args).unwrap();
+            assert_eq!(class.points(), ["9", bens], "{more_time:?}");
+        }
+    }
+}
+
+#[test]
+fn an_extension_that_would_lower_a_grade_is_a_question() {
+    let class = TestClass::new(TWO_STUDENT_ROSTER);
+    class.submit_to_blackboard("abell", ON_TIME, 9);
+    class.submit_to_blackboard("abell", "2026-12-02-20-00-00", 3);
+    let args = [&LATE_RULE_ARGS[..], &["--attempt", "on-time"]].concat();
+    class.run(&args).unwrap();
+    class.append_correction(&[("student", "abell"), ("extension", "1")]);
+    class.append_correction(&[("student", "abell"), ("adjustment", "-1")]);
+    let output = class.run_expecting_question(&["--late-percent", "20"]);
+    assert_contains(&output, "2 points, but an earlier run gave 9");
+}
+
+#[test]
+fn starter_code_does_not_replace_on_time_work_and_broken_code_does_so_only_with_a_question() {
+    for (reason, points) in [
+        ("This is the unchanged starter code.", "9"),
+        ("It does not compile", ""),
+    ] {
+        let class = TestClass::new(TWO_STUDENT_ROSTER);
+        class.submit_to_blackboard("abell", "2026-12-01-08-00-00", 9);
+        class.submit_to_blackboard("abell", ON_TIME, 0);
+        let build = json!({"Build": {"raft.rs": {"passed": false, "hint": reason}}});
+        let script = format!("echo '{build}'; echo '{}'; exit", json!({"scores": {}}));
+        class.submit_script(&format!("Lab_abell_attempt_{ON_TIME}_raft.rs"), &script);
+        let args = [&LATE_RULE_ARGS[..], &["--attempt", "on-time"]].concat();
+        assert_eq!(class.run(&args).is_ok(), !points.is_empty());
+        assert_eq!(class.points(), [points, ""]);
+    }
+}
