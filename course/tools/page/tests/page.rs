@@ -52,6 +52,7 @@ const SIMULATED: &[(&str, &str)] = if harness::CAN_SIMULATE {
 fn run_sample_and_read_report(sample: &str, environment: &[(&str, &str)]) -> String {
     let output = Command::new(env!("CARGO_BIN_EXE_page-samples"))
         .args(["--exact", sample])
+        .env_remove("RUST_BACKTRACE")
         .envs(environment.iter().copied())
         .output()
         .unwrap();

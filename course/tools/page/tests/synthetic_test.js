@@ -59,7 +59,7 @@ function testEventHistoryText() {
   const lines = eventButtons().map((button) => button.textContent);
   check(
     "omitted events are counted",
-    byId("event-history").innerText.includes("3 earlier events left out"),
+    byId("event-history").innerText.includes("3 events left out"),
   );
   check("times have four decimals", lines[0].startsWith("0.1000 s"));
   check(

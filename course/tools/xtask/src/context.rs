@@ -18,11 +18,12 @@ use xshell::{Cmd, Shell};
 const COMMAND_TIMEOUT: Duration = Duration::from_secs(2 * 60 * 60);
 
 /// The caller's variables that would change what a check observes, besides the `LAB_` variables.
-const HIDDEN_VARIABLES: [&str; 6] = [
+const HIDDEN_VARIABLES: [&str; 7] = [
     "CARGO_TARGET_DIR",
     "MAKEFLAGS",
     "MAKELEVEL",
     "MFLAGS",
+    "RUST_BACKTRACE",
     "RUST_LOG",
     "WIRE_FORMAT",
 ];

@@ -9,3 +9,4 @@ pub(crate) mod checkers;
 pub(crate) mod client_requests;
 pub(crate) mod handling;
 mod service_analysis;
+mod unrelated;

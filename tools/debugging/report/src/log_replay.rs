@@ -27,7 +27,7 @@ use crate::analysis::server_events::{ServerEvent, ServerEventKind};
 use entry_table::{EntryId, EntryTable};
 pub(crate) use progress::ProgressChange;
 use progress::ProgressTracker;
-use record::{CommandStage, SnapshotSave};
+use record::{ClusterEvents, CommandStage, SnapshotSave};
 pub(crate) use saved_snapshots::EncodedCommands;
 use saved_snapshots::{is_from_leader, possible_snapshot_rpcs};
 use serde_json::{Value, json};
@@ -131,14 +131,14 @@ fn replay_events<'a>(
         .peekable();
     for event in analysis.server_events() {
         while let Some(save) = saves.next_if(|save| save.at < event.at) {
-            replay.apply_snapshot_save(save, commands);
+            replay.apply_snapshot_save(save, cluster, commands);
         }
         replay.change_log(event.at, event.server, |replay, log| {
             replay.apply_event(log, event);
         });
     }
     for save in saves {
-        replay.apply_snapshot_save(save, commands);
+        replay.apply_snapshot_save(save, cluster, commands);
     }
     replay
 }
@@ -193,8 +193,22 @@ impl<'a> LogReplay<'a> {
     }
 
     /// Updates a server's log for a snapshot that the server took by itself.
-    fn apply_snapshot_save(&mut self, save: &SnapshotSave, commands: &EncodedCommands) {
+    fn apply_snapshot_save(
+        &mut self,
+        save: &SnapshotSave,
+        cluster: &ClusterEvents,
+        commands: &EncodedCommands,
+    ) {
+        // In part 2D, the test is the service, so the snapshot's index was recorded.
+        let mut transfers = cluster.snapshot_transfers.iter();
+        let taken = transfers.rfind(|transfer| {
+            transfer.server == save.server && !transfer.is_delivered && transfer.at < save.at
+        });
         self.change_log(save.at, save.server, |replay, log| {
+            if let Some(taken) = taken.filter(|_| replay.indexes_are_usable) {
+                log.advance_snapshot(taken.index as u64);
+                return;
+            }
             let is_exact = log.on_snapshot_saved(&replay.logs, |index, entry| {
                 commands.is_missing_from(save, index, replay.entry_table.entry_term(entry)?)
             });
@@ -342,6 +356,21 @@ mod tests {
         assert_eq!(replay_with_save(Some("")), (2, false));
         assert_eq!(replay_with_save(Some("one, two, three")), (0, true));
         assert_eq!(replay_with_save(None), (0, true));
+    }
+
+    #[test]
+    fn snapshot_of_part_2d_has_its_recorded_index_once_it_is_saved() {
+        let snapshot_index = |later_steps: &str| {
+            let recording = recording_from_script(&format!(
+                "10 0>1 append 1 0/0 [1,1,1] c3 yes; 20 takes 1 2; {later_steps}"
+            ));
+            let analysis = Analysis::new(&recording);
+            let logs = replay_logs(&analysis, &EncodedCommands::default());
+            let last = logs.changes.iter().rfind(|change| change.server == 1);
+            last.unwrap().summary.snapshot_index
+        };
+        assert_eq!(snapshot_index("30 saves 1"), 2);
+        assert_eq!(snapshot_index("30 saves 0"), 0);
     }
 
     #[test]

@@ -136,7 +136,7 @@ fn report_json(
         "end": to_micros(analysis.end),
         "remarks": remarks,
         "focus": analysis.focus.map(focus_json),
-        // The event history, and the number of earlier events that it omits.
+        // The event history, and the number of events that it omits.
         "story": events.iter().map(event_json).collect::<Vec<Value>>(),
         "storyLeftOut": input.story.omitted_events,
         // The index in "story" of the event that the diagnosis points to, or null. The recording

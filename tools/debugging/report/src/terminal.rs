@@ -16,6 +16,9 @@ pub const DETAILS_HEADING: &str = "Details of the failure:";
 /// The start of the failure message of a test that exceeded its time limit.
 pub const TIMEOUT_MESSAGE_PREFIX: &str = "test took longer than";
 
+/// The start of a line that names a bug that the failure is not about.
+const ALSO_SEEN_PREFIX: &str = "Also seen: ";
+
 /// The text that is printed instead of a diagnosis if a Get returned a wrong result and no checker
 /// found the cause.
 const SUSPECTED_SERVICE_HINT: &str = "  note: the RPCs between the servers show no bug in Raft
@@ -94,7 +97,10 @@ fn progress_advice(idle_time: Duration) -> String {
 ///
 /// If `history` has no diagnosis, this inserts any hint that it has about where to look.
 pub fn with_diagnosis(message: &str, history: &EventHistory) -> String {
-    let message = with_explanation(message, history);
+    let mut message = with_explanation(message, history);
+    for summary in &history.also_seen {
+        message += &format!("\n{}", wrap_line(ALSO_SEEN_PREFIX, summary));
+    }
     match &history.executed_code {
         Some(ExecutedCode::OfDiagnosis(code)) => {
             let code = format_executed_code(code);
@@ -169,23 +175,31 @@ pub fn format_event_history(
     }
     let omitted = match history.omitted_events {
         0 => String::new(),
-        count => format!(" ({count} earlier events left out)"),
+        1 => " (1 event left out)".to_string(),
+        count => format!(" ({count} events left out)"),
     };
-    let mut text = format!("\nWhat happened before{omitted}:");
+    let place = match history.suspect_server {
+        Some(server) => format!(" on server {server}"),
+        None => String::new(),
+    };
+    let mut text = format!("\nWhat happened before{place}{omitted}:");
     let numbered_events = || (1_usize..).zip(&history.events);
     // Each place is shown once, and a diagnosis shows the places of its own events.
-    let note_locations = history
-        .stuck_exchange
-        .iter()
-        .flat_map(|event| &event.source_locations);
-    let mut shown_locations: HashSet<&String> = note_locations.collect();
+    let mut shown_events = Vec::from_iter(&history.stuck_exchange);
+    if let Some(diagnosis) = &history.diagnosis {
+        shown_events.extend(diagnosis.events.iter().chain(&diagnosis.context));
+    }
+    let mut shown_locations: HashSet<&String> = shown_events
+        .into_iter()
+        .flat_map(|event| &event.source_locations)
+        .collect();
     for (number, event) in numbered_events() {
         let prefix = format!("  {number:2}. {:>9} s  ", format_seconds(event.at));
         text += "\n";
         text += &wrap_line(&prefix, &event.description);
         let formatted = event.format_source_locations(prefix.len());
         for (location, lines) in event.source_locations.iter().zip(formatted) {
-            if history.diagnosis.is_none() && shown_locations.insert(location) {
+            if shown_locations.insert(location) {
                 text += &format!("\n{lines}");
             }
         }

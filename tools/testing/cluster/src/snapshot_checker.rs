@@ -134,6 +134,7 @@ impl CheckedService {
     /// Fails if the bytes do not belong to `index`, or if the service is already past that index.
     pub fn receive_snapshot(&mut self, index: usize, bytes: &[u8]) -> Result<(), Violation> {
         let server = self.server;
+        record::snapshot_delivered(server, index);
         // This describes the state of a new service, which Raft may deliver at the first start.
         if index == 0 && bytes.is_empty() && matches!(self.position, Position::Start(_)) {
             return Ok(());
@@ -185,6 +186,7 @@ impl CheckedService {
         let text = format!("index {index} on server {server}, last command {command}{padding}");
         shared.snapshots.insert(text.clone().into_bytes(), index);
         self.snapshot_index = index;
+        record::snapshot_taken(server, index);
         Some(text.into_bytes())
     }
 

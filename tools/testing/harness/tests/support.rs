@@ -179,10 +179,11 @@ pub fn sample_command(args: &[&str]) -> Command {
     command
 }
 
-/// Returns a command that does not inherit the user's `LAB_*` variables or `RUST_LOG`.
+/// Returns a command that does not inherit the user's `LAB_*` or `RUST_*` variables.
 pub fn isolated_command(program: impl AsRef<Path>) -> Command {
     let mut command = Command::new(program.as_ref());
     command.env_remove("RUST_LOG");
+    command.env_remove("RUST_BACKTRACE");
     for variable in harness::VARIABLES {
         command.env_remove(variable.name);
     }

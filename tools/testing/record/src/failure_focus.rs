@@ -44,17 +44,25 @@ pub fn focus_on_server(server: usize) {
     set_failure_focus(Focus::Server(server));
 }
 
-/// Makes the failure report highlight the command at log index `index`, preferably the latest event
-/// in which `server` started or applied that command. Call this on the thread that is about to fail
-/// the test.
+/// Makes the failure report highlight the event in which `server` applied the command at log index
+/// `index`, or else a later one. If its last delivery was a snapshot, the report highlights the
+/// server. Call this on the thread that is about to fail the test.
 pub fn focus_on_index(server: usize, index: usize) {
     let event_id = with_cluster_events(|events| {
+        let mut lives = events.lives.iter();
+        let start = lives.rfind(|event| event.server == server && event.is_up);
+        let mut transfers = events.snapshot_transfers.iter();
+        let snapshot = transfers.rfind(|event| event.server == server && event.is_delivered);
+        let since = start
+            .map(|event| event.at)
+            .max(snapshot.map(|event| event.at));
         // If the server skipped the index, its event at the next higher index shows the gap.
         events
             .marks
             .iter()
-            .filter(|event| event.index >= index as u64)
-            .max_by_key(|event| (event.server == server, Reverse(event.index), event.id))
+            .filter(|event| event.server == server && event.is_applied())
+            .filter(|event| event.index >= index as u64 && Some(event.at) > since)
+            .max_by_key(|event| (Reverse(event.index), event.id))
             .map(|event| event.id)
     });
     set_failure_focus(event_id.map_or(Focus::Server(server), Focus::Mark));

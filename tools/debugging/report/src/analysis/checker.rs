@@ -41,7 +41,7 @@ pub(crate) struct CheckerResult {
 }
 
 impl CheckerResult {
-    /// Adds a note that names each inferred meaning without which `check` does not give this result.
+    /// Adds a note that names each inferred meaning that `check` needs for this result.
     pub(crate) fn with_assumptions(
         mut self,
         recording: &Recording,
@@ -72,16 +72,8 @@ impl<F> Checker<F> {
     }
 }
 
-/// Runs all of `checkers`, and returns the most relevant result. Of several, it returns the one
-/// whose evidence was complete first.
-pub(crate) fn best_result<'a>(
-    input: &CheckerInput<'_, '_>,
-    checkers: impl Iterator<Item = &'a Checker>,
-) -> Option<CheckerResult> {
-    checkers
-        .filter_map(|checker| checker.run(input))
-        .min_by_key(|CheckerResult { diagnosis, .. }| {
-            let proved_at = diagnosis.events.iter().map(|event| event.at).max();
-            (diagnosis.relevance, proved_at)
-        })
+/// Returns the most relevant of `results`. Of several, it returns the one whose evidence was
+/// complete first.
+pub(crate) fn best_result(results: impl Iterator<Item = CheckerResult>) -> Option<CheckerResult> {
+    results.min_by_key(|result| (result.diagnosis.relevance, result.diagnosis.proved_at()))
 }

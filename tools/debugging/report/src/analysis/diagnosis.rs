@@ -153,6 +153,11 @@ impl Diagnosis {
         self
     }
 
+    /// Returns the time of the last event of the proof.
+    pub(crate) fn proved_at(&self) -> Option<Duration> {
+        self.events.iter().map(|event| event.at).max()
+    }
+
     /// Formats the events in chronological order. Each source location is shown only once.
     fn format_events(&self) -> Vec<String> {
         let mut events: Vec<&Event> = self.context.iter().chain(&self.events).collect();

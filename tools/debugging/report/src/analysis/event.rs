@@ -1,7 +1,7 @@
 //! One line of the event history, and its link to the timeline in the failure report.
 
 use super::raft_rpc::RaftRpc;
-use record::{ClusterEvents, CommandEvent, Focus, ServiceEvent};
+use record::{CallSite, ClusterEvents, CommandEvent, Focus, ServiceEvent};
 use std::time::Duration;
 
 /// The maximum length of a line of a diagnosis or of the event history, in characters.
@@ -26,6 +26,8 @@ pub(crate) struct Event {
     pub(crate) is_about_caller: bool,
     /// The path of the public function whose result the event reports, if any.
     pub(crate) called_function: Option<&'static str>,
+    /// The backtrace of the call that the event reports, if the event came with one.
+    pub(crate) call_site: Option<&'static CallSite>,
     /// The places in the student's code, such as "raft/src/raft.rs:412 in request_vote".
     pub(crate) source_locations: Vec<String>,
 }
@@ -160,6 +162,7 @@ impl Event {
             handled_rpc: None,
             is_about_caller: false,
             called_function: None,
+            call_site: None,
             source_locations: Vec::new(),
         }
     }

@@ -14,8 +14,19 @@ pub(crate) struct RoleChange {
     pub(crate) server: usize,
     pub(crate) term: u64,
     pub(crate) role: Role,
-    /// Whether only `get_state()` says that the server is the leader, and the RPCs do not.
-    pub(crate) is_unconfirmed: bool,
+    /// What shows that the server was the leader, or `None` for another role.
+    pub(crate) leadership: Option<LeaderEvidence>,
+}
+
+/// The recorded fact from which a server's role as the leader was concluded.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum LeaderEvidence {
+    /// It had received a majority of the votes, and then acted as the leader.
+    Elected,
+    /// It sent a request that only leaders send.
+    Sent(RpcKind),
+    /// `get_state()` said so.
+    Claimed,
 }
 
 impl RoleChange {
@@ -28,12 +39,23 @@ impl RoleChange {
         let &RoleChange {
             at, server, term, ..
         } = self;
-        if self.is_unconfirmed {
-            let claim =
-                format!("get_state() on server {server} said that it was leader in term {term}");
-            return Event::for_state(at, server, claim);
-        }
-        let description = format!("server {server} became leader in term {term}");
+        let description = match self.leadership {
+            Some(LeaderEvidence::Elected) => {
+                format!("server {server} became leader in term {term}")
+            }
+            Some(LeaderEvidence::Sent(kind)) => {
+                format!(
+                    "server {server} sent its first {} in term {term}",
+                    kind.name()
+                )
+            }
+            Some(LeaderEvidence::Claimed) | None => {
+                let claim = format!(
+                    "get_state() on server {server} said that it was leader in term {term}"
+                );
+                return Event::for_state(at, server, claim);
+            }
+        };
         Event::new(at, Anchor::Role(server), description)
     }
 
@@ -68,15 +90,15 @@ pub(super) fn collect_role_changes(recording: &Recording, facts: &[Fact<'_>]) ->
                 server: fact.server,
                 term: fact.term,
                 role,
-                is_unconfirmed: role == Role::Leader && !is_confirmed_leader(recording, fact),
+                leadership: (role == Role::Leader).then(|| find_leader_evidence(recording, fact)),
             });
         }
     }
     changes
 }
 
-/// Whether the RPCs show that the server in `fact` had won its term, or had acted as its leader.
-fn is_confirmed_leader(recording: &Recording, fact: &Fact<'_>) -> bool {
+/// Returns the strongest evidence that the server in `fact` was the leader of its term.
+fn find_leader_evidence(recording: &Recording, fact: &Fact<'_>) -> LeaderEvidence {
     let mut voters = BTreeSet::from([fact.server]);
     for rpc in recording
         .rpcs
@@ -86,15 +108,16 @@ fn is_confirmed_leader(recording: &Recording, fact: &Fact<'_>) -> bool {
         if rpc.from != fact.server || rpc.term != Some(fact.term) {
             continue;
         }
-        if rpc.is_from_leader() {
-            return true;
-        }
         let has_arrived = rpc.has_reply && rpc.ended <= Some(fact.latest);
         if rpc.kind == RpcKind::Vote && rpc.is_accepted() && has_arrived {
             voters.insert(rpc.to);
         }
     }
-    2 * voters.len() > recording.servers.count
+    match fact.source {
+        _ if recording.is_majority(voters.len()) => LeaderEvidence::Elected,
+        Some(request) => LeaderEvidence::Sent(request.kind),
+        None => LeaderEvidence::Claimed,
+    }
 }
 
 /// Tracks the most recent term and role of one server.

@@ -54,5 +54,9 @@ pub fn has_safety_violation() -> bool {
 
 /// Returns the first of the most relevant violations of a safety rule.
 pub(crate) fn first_safety_violation(input: &CheckerInput<'_, '_>) -> Option<CheckerResult> {
-    best_result(input, SAFETY_CHECKERS.iter())
+    best_result(
+        SAFETY_CHECKERS
+            .iter()
+            .filter_map(|checker| checker.run(input)),
+    )
 }

@@ -10,6 +10,7 @@
 //! | `9 apply 1 7 x` | Server 1 applies command x at index 7. |
 //! | `9 executes 1 x1` | The key/value server 1 decodes the command x1. |
 //! | `9 encodes 1 s`, `9 restores 1 s` | That server encodes or decodes the snapshot s. |
+//! | `9 takes 1 7` | The service of server 1 in part 2D calls `snapshot` with index 7. |
 //! | `9 saves 1` | Server 1 persists a snapshot. |
 //! | `9 state 1 4` | `get_state()` on server 1 returns term 4. |
 //! | `9 shutdown begins` | The test stops the cluster. |
@@ -75,6 +76,10 @@ pub(crate) fn recording_from_script(script: &str) -> Recording {
             }
             "executes" | "encodes" | "restores" => {
                 servers.record_service_event(parse_service_event(at, &words[1..]));
+            }
+            "takes" => {
+                let server = parse_number(words[2]);
+                servers.record_snapshot_transfer(at, server, parse_number(words[3]), false);
             }
             "saves" => servers.record_snapshot(at, parse_number(words[2]), None),
             "servers" => {

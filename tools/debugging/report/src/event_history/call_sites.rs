@@ -1,6 +1,5 @@
 //! Adds to a failure the places in the student's code at which its events happened.
 
-use super::EventHistory;
 use crate::analysis::diagnosis::Diagnosis;
 use crate::analysis::event::{Anchor, Event};
 use record::{CallSite, Focus};
@@ -29,6 +28,12 @@ impl Diagnosis {
 /// Adds the call that sent the request or applied the entry in `event`. If the event is about a
 /// handler, adds each call with which that handler persisted the state.
 pub(super) fn add_call_sites(event: &mut Event, describe: CallSiteFormatter) {
+    if let Some(site) = event.call_site {
+        event
+            .source_locations
+            .extend(describe(site, MAX_HELPER_CALLERS));
+        return;
+    }
     if let Some(site) = send_call_site(event)
         && let Some(location) = describe(site, MAX_SEND_CALLERS)
     {
@@ -108,35 +113,11 @@ fn has_persisted_in_handler(server: usize, event: &Event) -> bool {
             .is_some_and(|number| record::handler_persist_call_site(rpc_id(number)).is_some())
 }
 
-/// Returns events for what `server` last did before a failure that has no diagnosis.
-pub(super) fn last_actions(
-    history: &EventHistory,
-    server: usize,
-    describe: CallSiteFormatter,
-) -> Vec<Event> {
-    let mut events = Vec::new();
-    let last_start = history
-        .events
-        .iter()
-        .rfind(|event| event.anchor == Anchor::Start(server));
-    events.extend(last_start.and_then(|start| persist_before_restart(start, describe)));
-    if history.is_on_suspect_server {
-        if let Some(persist) = record::last_persist(server) {
-            let action = "persisted for the last time";
-            events.extend(call_event(
-                persist.at,
-                server,
-                action,
-                persist.site,
-                describe,
-            ));
-        }
-        if let Some(wakeup) = record::last_wakeup() {
-            let action = "woke the thread that later failed";
-            events.extend(call_event(wakeup.at, server, action, wakeup.site, describe));
-        }
-    }
-    events
+/// Returns the event in which `server` last woke the thread that is failing, if that was recorded.
+pub(super) fn last_wakeup_event(server: usize, describe: CallSiteFormatter) -> Option<Event> {
+    let wakeup = record::last_wakeup()?;
+    let action = "woke the thread that later failed";
+    call_event(wakeup.at, server, action, wakeup.site, describe)
 }
 
 /// If `event` is a restart, returns the event for the last persist before the crash.

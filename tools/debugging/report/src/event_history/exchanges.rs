@@ -1,13 +1,14 @@
-//! Events that show the servers' last RPCs when a test hung or a server panicked.
+//! Events that show the servers' last RPCs when a test hung.
 //!
 //! These events only describe the messages, so they work even if the RPCs could not be decoded.
 
+use super::recorded::{describe_request, raw_rpc, truncate_message};
 use crate::analysis::event::{Anchor, Event, format_time};
 use crate::analysis::inference::Analysis;
 use crate::analysis::raft_rpc::{RaftRpc, RpcKind};
 use crate::explain::client_requests::{ClientRequest, return_time};
 use crate::partitions::partition_changes;
-use record::{Focus, RecordedRpcs, Rpc};
+use record::{Focus, RecordedRpcs};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -27,22 +28,9 @@ const MIN_REPETITIONS: usize = 3;
 /// The maximum number of repeated RPCs and silences that are shown for a hang.
 const MAX_HANG_EXCHANGES: usize = 4;
 
-/// The number of messages that are shown for a panic.
-const MAX_PANIC_MESSAGES: usize = 4;
-
-/// The length at which the text of a request or reply is truncated.
-const MAX_MESSAGE_CHARS: usize = 120;
-
-/// A period at the end of a test in which it made no progress.
-pub(super) struct StalledPeriod {
-    /// When the last operation completed or the last fault was injected.
-    pub(super) since: Duration,
-    /// Events that describe the RPCs in that period, with the most informative first.
-    pub(super) exchanges: Vec<Event>,
-}
-
-/// If the test ended with a long period without progress, describes that period.
-pub(super) fn find_final_stalled_period(analysis: &Analysis<'_>) -> Option<StalledPeriod> {
+/// If the test ended with a long period without progress, returns events that describe the RPCs in
+/// that period, with the most informative first.
+pub(super) fn describe_final_stall(analysis: &Analysis<'_>) -> Option<Vec<Event>> {
     let servers = &analysis.servers;
     let client_operations = analysis.operations.iter();
     let last_progress = client_operations
@@ -75,6 +63,11 @@ pub(super) fn find_final_stalled_period(analysis: &Analysis<'_>) -> Option<Stall
     let stuck = servers_expected_to_progress(analysis);
     let mut rpcs: Vec<&RaftRpc> = analysis.rpcs.iter().collect();
     rpcs.retain(|rpc| stuck.contains(&rpc.from) && stuck.contains(&rpc.to));
+    let failed_server = match analysis.focus {
+        Some(Focus::Server(server)) => Some(server),
+        _ => None,
+    };
+    rpcs.retain(|rpc| failed_server.is_none_or(|server| [rpc.from, rpc.to].contains(&server)));
     let period = since..analysis.end;
     let exchanges = record::with_rpcs(|recorded, _| {
         let (idle, busy): (Vec<_>, Vec<_>) = find_repeated_rpcs(&rpcs, recorded, &period)
@@ -89,20 +82,19 @@ pub(super) fn find_final_stalled_period(analysis: &Analysis<'_>) -> Option<Stall
             silence_events(&rpcs, recorded, &period),
         );
         events.truncate(MAX_HANG_EXCHANGES);
-        let is_raft_idle = events.is_empty();
         events.extend(pending_requests_event(analysis, since));
-        if is_raft_idle {
+        if events.is_empty() && failed_server.is_none() {
             let furthest_behind = idle.iter().min_by_key(|repetition| repetition.last.index);
             events.extend(furthest_behind.map(to_event));
         }
         events
     });
-    Some(StalledPeriod { since, exchanges })
+    Some(exchanges)
 }
 
 /// Returns the servers that were expected to make progress when the test ended. Those are the
 /// running ones, unless they were cut off from a majority.
-fn servers_expected_to_progress(analysis: &Analysis<'_>) -> Vec<usize> {
+pub(super) fn servers_expected_to_progress(analysis: &Analysis<'_>) -> Vec<usize> {
     let (_, partition) = partition_changes(&analysis.servers)
         .pop()
         .unwrap_or_default();
@@ -249,89 +241,6 @@ fn pending_requests_event(analysis: &Analysis<'_>, since: Duration) -> Option<Ev
     })
 }
 
-/// Returns events for the last requests and replies that `server` received.
-pub(super) fn last_received_events(analysis: &Analysis<'_>, server: usize) -> Vec<Event> {
-    record::with_rpcs(|recorded, _| {
-        let mut received = Vec::new();
-        for (number, rpc) in recorded.iter().enumerate() {
-            if rpc.server.map(usize::from) == Some(server) {
-                received.extend(rpc.arrived().map(|at| (at, number, false)));
-            } else if rpc.sender == record::Sender::Server(server) && rpc.has_reply {
-                received.extend(rpc.ended().map(|at| (at, number, true)));
-            }
-        }
-        received.retain(|(at, ..)| *at <= analysis.end);
-        received.sort_unstable();
-        received[received.len().saturating_sub(MAX_PANIC_MESSAGES)..]
-            .iter()
-            .filter_map(|&(at, number, is_reply)| {
-                let rpc = raw_rpc(recorded, number)?;
-                let description = describe_received(recorded, rpc, is_reply)?;
-                let description = format!("server {server} received {description}");
-                let event = Event::new(at, Anchor::Message(server), description);
-                Some(if is_reply {
-                    event
-                } else {
-                    event.in_handler_of(number)
-                })
-            })
-            .collect()
-    })
-}
-
-/// Describes the request or the reply of `rpc`, with the solution's own method and field names.
-fn describe_received(recorded: &RecordedRpcs, rpc: &Rpc, is_reply: bool) -> Option<String> {
-    let request = describe_raw_request(recorded, rpc);
-    let reply = recorded.describe_reply(rpc).map(truncate_message);
-    if is_reply {
-        let reply = reply.unwrap_or_default();
-        let peer = rpc.server?;
-        return Some(format!("the reply {reply} of server {peer} to {request}"));
-    }
-    let sender = match &rpc.sender {
-        record::Sender::Server(peer) | record::Sender::Crashed(peer) => format!("server {peer}"),
-        record::Sender::Client(name) => name.to_string(),
-    };
-    Some(match reply {
-        Some(reply) => format!("{request} from {sender}, and replied {reply}"),
-        None => format!("{request} from {sender}, and had not replied yet"),
-    })
-}
-
-fn raw_rpc(recorded: &RecordedRpcs, number: usize) -> Option<&Rpc> {
-    recorded.iter().nth(number)
-}
-
-fn describe_raw_request(recorded: &RecordedRpcs, rpc: &Rpc) -> String {
-    let method = &recorded.methods[usize::from(rpc.method)].name;
-    match recorded.describe_args(rpc) {
-        Some(args) => format!("{method} {}", truncate_message(args)),
-        None => method.clone(),
-    }
-}
-
-/// Describes a request with Figure 2's names if it was decoded, and otherwise with the solution's
-/// own names.
-fn describe_request(recorded: &RecordedRpcs, rpc: &RaftRpc) -> String {
-    let name = rpc.kind.name();
-    let (Some(term), Some(index)) = (rpc.term, rpc.index) else {
-        return raw_rpc(recorded, rpc.number).map_or_else(
-            || name.to_string(),
-            |raw| describe_raw_request(recorded, raw),
-        );
-    };
-    let position = match (rpc.kind, rpc.entry_count) {
-        (RpcKind::Snapshot, _) => format!("lastIncludedIndex {index}"),
-        (RpcKind::Append, Some(0)) => format!("prevLogIndex {index}, no entries"),
-        (RpcKind::Append, Some(count)) => {
-            format!("prevLogIndex {index}, entries up to {}", index + count)
-        }
-        (RpcKind::Append, None) => format!("prevLogIndex {index}"),
-        _ => format!("lastLogIndex {index}"),
-    };
-    format!("{name} (term {term}, {position})")
-}
-
 fn describe_outcome(recorded: &RecordedRpcs, rpc: &RaftRpc) -> String {
     let reply = raw_rpc(recorded, rpc.number).and_then(|raw| recorded.describe_reply(raw));
     let reply = match (rpc.arrived, rpc.answered, reply, rpc.is_granted) {
@@ -345,14 +254,6 @@ fn describe_outcome(recorded: &RecordedRpcs, rpc: &RaftRpc) -> String {
     format!("the reply was {reply}")
 }
 
-fn truncate_message(mut text: String) -> String {
-    if let Some((end, _)) = text.char_indices().nth(MAX_MESSAGE_CHARS) {
-        text.truncate(end);
-        text += "...";
-    }
-    text
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -362,7 +263,7 @@ mod tests {
     fn exchanges(script: &str) -> Option<Vec<String>> {
         let mut recording = recording_from_script(script);
         recording.end = Duration::from_secs(6);
-        let events = find_final_stalled_period(&Analysis::new(&recording))?.exchanges;
+        let events = describe_final_stall(&Analysis::new(&recording))?;
         Some(events.into_iter().map(|event| event.description).collect())
     }
 
@@ -374,10 +275,11 @@ mod tests {
         assert_eq!(
             exchanges(&format!("{HEARTBEATS}; {cycle}")).unwrap(),
             [
-                "server 0 kept sending server 1 AppendEntries (term 2, prevLogIndex 4, entries up \
-                 to 5), 60 times since 0.0000 s; the reply was a rejection",
-                "server 0 kept sending server 1 InstallSnapshot (term 2, lastIncludedIndex 7), 59 \
-                 times since 0.0500 s; the reply was a success"
+                "server 0 kept sending server 1 AppendEntries (term 2, prevLogIndex 4, \
+                 prevLogTerm 1, entries up to 5, leaderCommit 0), 60 times since 0.0000 s; the \
+                 reply was a rejection",
+                "server 0 kept sending server 1 InstallSnapshot (term 2, lastIncludedIndex 7, \
+                 lastIncludedTerm 2), 59 times since 0.0500 s; the reply was a success"
             ]
         );
     }
@@ -388,8 +290,8 @@ mod tests {
         assert_eq!(
             exchanges(&script).unwrap(),
             [
-                "server 0 sent server 1 AppendEntries (term 2, prevLogIndex 4, no entries), and \
-              nothing after that; the reply was a rejection"
+                "server 0 sent server 1 AppendEntries (term 2, prevLogIndex 4, prevLogTerm 1, no \
+                 entries, leaderCommit 0), and nothing after that; the reply was a rejection"
             ]
         );
     }
@@ -398,7 +300,9 @@ mod tests {
     fn repeated_elections_count_as_one_exchange() {
         let lines = exchanges("0*12+500 0>1 vote 4++ 3/1 no").unwrap();
         assert_eq!(lines.len(), 1);
-        assert!(lines[0].contains("RequestVote (term 15, lastLogIndex 3), 12 times"));
+        assert!(
+            lines[0].contains("RequestVote (term 15, lastLogIndex 3, lastLogTerm 1), 12 times")
+        );
     }
 
     #[test]
@@ -407,9 +311,7 @@ mod tests {
             recording_from_script(&format!("{HEARTBEATS}; 0*9+600 1>2 vote 4++ 3/1 no"));
         recording.end = Duration::from_secs(6);
         recording.servers.record_link(Duration::ZERO, 0, 2, true);
-        let events = find_final_stalled_period(&Analysis::new(&recording))
-            .unwrap()
-            .exchanges;
+        let events = describe_final_stall(&Analysis::new(&recording)).unwrap();
         assert_eq!(events.len(), 1);
         assert!(
             events[0]

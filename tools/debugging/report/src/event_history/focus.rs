@@ -1,17 +1,15 @@
 //! Events for the operation, command or hang that a failure concerns.
 
 use super::operation::{completed_operation_events, describe_call};
+use super::recorded::command_event;
 use crate::analysis::event::{Anchor, Event};
 use crate::analysis::inference::Analysis;
-use record::{ClusterEvents, CommandEvent, CommandStage, Focus, HistoryEntry, TEST_CLIENT_NAME};
+use record::{ClusterEvents, CommandEvent, Focus, HistoryEntry, TEST_CLIENT_NAME};
+use std::collections::HashSet;
 use std::time::Duration;
 
-/// The maximum number of starts and applies that are shown for a failure that concerns a command.
-const MAX_COMMAND_EVENTS: usize = 7;
-
-/// How many recent starts or applies are shown for the server that the failure concerns. They count
-/// toward [`MAX_COMMAND_EVENTS`].
-const MAX_RECENT_COMMANDS_OF_SERVER: usize = 3;
+/// The maximum number of other events at the same index that are shown for a wrong command.
+const MAX_EVENTS_AT_SAME_INDEX: usize = 4;
 
 /// If the failure concerns an operation, returns its position in the list of operations.
 pub(super) fn focused_operation(analysis: &Analysis<'_>) -> Option<usize> {
@@ -90,47 +88,28 @@ fn hang_suspect_events(
     events
 }
 
-/// Returns the context of the start or apply with this `id`. That is the earlier activity of all
-/// servers at the same log index, and the same server's most recent events of the same kind.
+/// Returns the start or apply with this `id`, and the same server's previous event of that kind.
+/// For each command at the same index, it also returns the first start and the first apply.
 fn command_events(servers: &ClusterEvents, id: u64) -> Vec<Event> {
-    let commands: Vec<&CommandEvent> = servers
-        .marks
-        .iter()
-        .filter(|event| event.id <= id)
-        .collect();
-    let Some(focus) = commands.last() else {
+    let Some(focus) = servers.marks.iter().find(|event| event.id == id) else {
         return Vec::new();
     };
-    let at_same_index = commands.iter().filter(|event| event.index == focus.index);
-    let on_same_server = commands
-        .iter()
-        .rev()
-        .filter(|event| event.server == focus.server && event.is_applied() == focus.is_applied())
-        .take(MAX_RECENT_COMMANDS_OF_SERVER);
-    let mut related: Vec<&CommandEvent> = at_same_index.chain(on_same_server).copied().collect();
+    let earlier = || servers.marks.iter().filter(|event| event.id < id);
+    let mut seen = HashSet::new();
+    let mut related: Vec<&CommandEvent> = earlier()
+        .filter(|event| event.index == focus.index)
+        .filter(|event| seen.insert((&event.command, event.is_applied())))
+        .collect();
+    related.drain(..related.len().saturating_sub(MAX_EVENTS_AT_SAME_INDEX));
+    related.extend(
+        earlier().rfind(|event| {
+            event.server == focus.server && event.is_applied() == focus.is_applied()
+        }),
+    );
+    related.push(focus);
     related.sort_by_key(|event| event.id);
     related.dedup_by_key(|event| event.id);
-    let to_event = |command: &&CommandEvent| {
-        let CommandEvent {
-            server,
-            index,
-            command: text,
-            ..
-        } = command;
-        let description = match command.step {
-            CommandStage::Started(term) => {
-                format!("start({text}) on server {server} returned index {index}, term {term}")
-            }
-            CommandStage::Applied => {
-                format!("server {server} applied entry {index} (command {text})")
-            }
-        };
-        Event::for_command(command, description).with_index(command.index)
-    };
-    related[related.len().saturating_sub(MAX_COMMAND_EVENTS)..]
-        .iter()
-        .map(to_event)
-        .collect()
+    related.into_iter().map(command_event).collect()
 }
 
 #[cfg(test)]

@@ -2,7 +2,7 @@
 
 use crate::analysis::event::{Anchor, Event};
 use crate::analysis::inference::Analysis;
-use crate::analysis::roles::RoleChange;
+use crate::analysis::roles::{LeaderEvidence, RoleChange};
 use record::Focus;
 
 /// A period of leadership whose end has not been seen yet.
@@ -14,9 +14,12 @@ struct OpenLeadership {
     is_unconfirmed: bool,
 }
 
-/// Returns an event for each time that a server became the leader or stepped down.
-pub(super) fn leadership_events(analysis: &Analysis<'_>) -> Vec<Event> {
-    // If the test found two leaders in one term, the other terms are irrelevant.
+/// Returns an event for each time that a relevant server became the leader or stepped down.
+pub(super) fn leadership_events(
+    analysis: &Analysis<'_>,
+    is_relevant: &dyn Fn(usize) -> bool,
+) -> Vec<Event> {
+    // If the test found two leaders in one term, both are relevant, and the other terms are not.
     let only_term = match analysis.focus {
         Some(Focus::Server(server)) => term_with_two_leaders(analysis.role_changes(), server),
         _ => None,
@@ -27,7 +30,7 @@ pub(super) fn leadership_events(analysis: &Analysis<'_>) -> Vec<Event> {
         let &RoleChange {
             at, server, term, ..
         } = change;
-        if only_term.is_some_and(|only_term| only_term != term) {
+        if !only_term.map_or_else(|| is_relevant(server), |only_term| only_term == term) {
             continue;
         }
         if let Some(OpenLeadership {
@@ -55,7 +58,7 @@ pub(super) fn leadership_events(analysis: &Analysis<'_>) -> Vec<Event> {
             leaderships[server] = Some(OpenLeadership {
                 term,
                 event_position: events.len(),
-                is_unconfirmed: change.is_unconfirmed,
+                is_unconfirmed: change.leadership != Some(LeaderEvidence::Elected),
             });
             events.push(change.election_event());
         }
@@ -101,6 +104,16 @@ mod tests {
     use lines::ServerState;
 
     #[test]
+    fn request_alone_does_not_prove_an_election() {
+        let recording = recording_from_script("10 0>1 vote 1 0/0 no; 20 0>1 append 1 0/0 yes");
+        let events = leadership_events(&Analysis::new(&recording), &|_| true);
+        assert_eq!(
+            events[0].description,
+            "server 0 sent its first AppendEntries in term 1"
+        );
+    }
+
+    #[test]
     fn get_state_alone_does_not_prove_a_change_of_leader() {
         for (vote, election) in [
             ("yes", "server 0 became leader in term 1"),
@@ -115,7 +128,7 @@ mod tests {
                 let state = ServerState { term: 1, is_leader };
                 recording.servers.record_state(at, at, 0, state);
             }
-            let events = leadership_events(&Analysis::new(&recording));
+            let events = leadership_events(&Analysis::new(&recording), &|_| true);
             let lines: Vec<&str> = events.iter().map(|event| &*event.description).collect();
             let denial = "get_state() on server 0 said that it was not leader in term 1";
             assert_eq!(lines, [election, denial]);

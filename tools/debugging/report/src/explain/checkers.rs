@@ -31,12 +31,14 @@ mod thresholds;
 mod write_effects;
 
 use super::service_analysis::ServiceAnalysis;
+use super::unrelated::is_unrelated;
 use crate::analysis::checker::{Checker, CheckerResult, best_result, checkers};
 use crate::analysis::diagnosis::{Diagnosis, Layer};
 use crate::analysis::inference::Analysis;
 use crate::analysis::safety::SAFETY_CHECKERS;
 use crate::analysis::safety::log_evidence::CheckerInput;
 use crate::analysis::safety::relevance::Relevance;
+use record::Focus;
 
 type ServiceChecker = Checker<fn(&ServiceAnalysis<'_, '_>) -> Option<Diagnosis>>;
 
@@ -157,17 +159,75 @@ const LIVENESS_CHECKERS: &[Checker] = checkers! {
         "RequestVote lacks lastLogIndex and lastLogTerm, which every part after 2A needs.",
 };
 
-/// Runs the checkers on a failed test, and returns the best explanation.
+/// What the checkers found in the recording of a failed test.
+pub(crate) struct Findings {
+    /// The best explanation of the failure.
+    pub(crate) cause: Option<CheckerResult>,
+    /// The bugs in Raft that the failure is not about, in chronological order.
+    pub(crate) unrelated: Vec<Diagnosis>,
+}
+
+/// Runs the checkers on a failed test.
 ///
-/// The liveness checkers are skipped if `server_thread_failed` is set, because slow progress does
-/// not explain a panic in a server's thread.
-pub(crate) fn diagnose_failure(
-    analysis: &Analysis<'_>,
-    server_thread_failed: bool,
-) -> Option<CheckerResult> {
-    let result = find_best_explanation(analysis, server_thread_failed)?;
-    let name = result.checker_name;
-    Some(result.with_assumptions(analysis, |analysis| run_checker(name, analysis)))
+/// If `server_thread_failed` is set, the liveness checkers are skipped, because slow progress does
+/// not explain a panic in a server's thread. Any violation may have led to that panic.
+pub(crate) fn diagnose_failure(analysis: &Analysis<'_>, server_thread_failed: bool) -> Findings {
+    let input = CheckerInput::new(analysis);
+    let service = ServiceAnalysis::new(analysis);
+    let mut violations = Vec::new();
+    let mut unrelated = Vec::new();
+    for checker in SAFETY_CHECKERS.iter().chain(HEURISTIC_CHECKERS) {
+        match checker.run(&input) {
+            Some(result) if !server_thread_failed && is_unrelated(&service, &result.diagnosis) => {
+                unrelated.push(result.diagnosis);
+            }
+            result => violations.extend(result),
+        }
+    }
+
+    // Lab 2 has only one layer, so naming it would add nothing.
+    let blame_raft = |mut result: CheckerResult| {
+        result.diagnosis.layer = service.has_service().then_some(Layer::Raft);
+        result
+    };
+    let liveness_checkers = if server_thread_failed {
+        &[]
+    } else {
+        LIVENESS_CHECKERS
+    };
+    // The liveness checkers look at the end of the test, so they concern any pending operation.
+    let is_about_server = matches!(analysis.focus, Some(Focus::Server(_)));
+    let mut other_explanation = || {
+        let mut service_results = KEY_VALUE_CHECKERS
+            .iter()
+            .filter_map(|checker| checker.run(&service));
+        service_results.next().or_else(|| {
+            let result = liveness_checkers
+                .iter()
+                .find_map(|checker| checker.run(&input))?;
+            if is_about_server && is_unrelated(&service, &result.diagnosis) {
+                unrelated.push(result.diagnosis);
+                return None;
+            }
+            Some(blame_raft(result))
+        })
+    };
+    let cause = match best_result(violations.into_iter()) {
+        None => other_explanation(),
+        // A failure without a focus may be the hunt's report of this very violation.
+        Some(violation)
+            if violation.diagnosis.relevance == Relevance::Harmless && analysis.focus.is_some() =>
+        {
+            other_explanation().or(Some(blame_raft(violation)))
+        }
+        Some(violation) => Some(blame_raft(violation)),
+    };
+    let cause = cause.map(|result| {
+        let name = result.checker_name;
+        result.with_assumptions(analysis, |analysis| run_checker(name, analysis))
+    });
+    unrelated.sort_by_key(Diagnosis::proved_at);
+    Findings { cause, unrelated }
 }
 
 fn run_checker(name: &str, analysis: &Analysis<'_>) -> Option<CheckerResult> {
@@ -180,46 +240,4 @@ fn run_checker(name: &str, analysis: &Analysis<'_>) -> Option<CheckerResult> {
         .flatten()
         .find(|one| one.name == name)?;
     checker.run(&CheckerInput::new(analysis))
-}
-
-fn find_best_explanation(
-    analysis: &Analysis<'_>,
-    server_thread_failed: bool,
-) -> Option<CheckerResult> {
-    let input = CheckerInput::new(analysis);
-    let liveness_checkers = if server_thread_failed {
-        &[]
-    } else {
-        LIVENESS_CHECKERS
-    };
-    // Lab 2 has only one layer, so naming it would add nothing.
-    let has_service = analysis
-        .operations
-        .iter()
-        .any(|operation| operation.call.what.key().is_some());
-    let blame_raft = |mut result: CheckerResult| {
-        result.diagnosis.layer = has_service.then_some(Layer::Raft);
-        result
-    };
-    let other_explanation = || {
-        let service = ServiceAnalysis::new(analysis);
-        let mut service_results = KEY_VALUE_CHECKERS
-            .iter()
-            .filter_map(|checker| checker.run(&service));
-        let mut liveness_results = liveness_checkers
-            .iter()
-            .filter_map(|checker| checker.run(&input));
-        service_results
-            .next()
-            .or_else(|| liveness_results.next().map(blame_raft))
-    };
-    let Some(violation) = best_result(&input, SAFETY_CHECKERS.iter().chain(HEURISTIC_CHECKERS))
-    else {
-        return other_explanation();
-    };
-    // A failure without a focus may be the hunt's report of this very violation.
-    if violation.diagnosis.relevance == Relevance::Harmless && analysis.focus.is_some() {
-        return other_explanation().or(Some(blame_raft(violation)));
-    }
-    Some(blame_raft(violation))
 }

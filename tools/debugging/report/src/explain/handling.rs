@@ -62,6 +62,7 @@ impl HandlerRun {
 mod tests {
     use super::*;
     use crate::analysis::facts::Role;
+    use crate::analysis::roles::LeaderEvidence;
     use crate::analysis::test_fixtures::MILLISECOND;
 
     #[test]
@@ -71,7 +72,7 @@ mod tests {
             server,
             term,
             role,
-            is_unconfirmed: false,
+            leadership: (role == Role::Leader).then_some(LeaderEvidence::Elected),
         };
         let changes = [
             change(1, 2, 1, Role::Leader),

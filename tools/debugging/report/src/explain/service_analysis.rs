@@ -48,6 +48,12 @@ impl<'r, 'a> ServiceAnalysis<'r, 'a> {
         }
     }
 
+    /// Whether the test has key/value clients, as in Lab 3.
+    pub(crate) fn has_service(&self) -> bool {
+        let mut operations = self.operations.iter();
+        operations.any(|operation| operation.call.what.key().is_some())
+    }
+
     /// Returns the logs that the key/value servers applied.
     pub(crate) fn applied_logs(&self) -> &AppliedLogs<'a> {
         self.applied_logs

@@ -174,7 +174,7 @@ impl ServerLog {
     }
 
     /// Records that a snapshot covers the log up to and including `index`.
-    fn advance_snapshot(&mut self, index: u64) {
+    pub(super) fn advance_snapshot(&mut self, index: u64) {
         self.snapshot_index = self.snapshot_index.max(index);
         self.commit_index = self.commit_index.max(index);
         self.last_applied = self.last_applied.max(index);

@@ -1,6 +1,6 @@
 //! Reduces a backtrace to the frames in the lab's own code, and formats them.
 
-use super::source_files;
+use super::{ipc, source_files};
 use backtrace::{Backtrace, BacktraceSymbol};
 use std::fmt;
 use std::panic::Location;
@@ -121,10 +121,44 @@ pub(super) fn format_panic_backtrace(
         line: at.line(),
         function: String::new(),
     });
-    format_panic_frames(&symbolized_frames(backtrace), location)
+    let test = ipc::request().map_or("", |request| &request.test);
+    format_panic_frames(&symbolized_frames(backtrace), location, test)
 }
 
-fn format_panic_frames(frames: &[sim::Frame], location: Option<SourceLine>) -> String {
+/// Formats the frames of a panic in all crates, if `RUST_BACKTRACE` asks for them. As in std, the
+/// frames that raise the panic and start the thread are left out unless its value is `full`.
+pub(super) fn format_requested_backtrace(backtrace: &Backtrace) -> String {
+    let Some(style) = std::env::var_os("RUST_BACKTRACE").filter(|style| style != "0") else {
+        return String::new();
+    };
+    let mut frames = symbolized_frames(backtrace);
+    if style != "full" {
+        let find = |frames: &[sim::Frame], marker: &str| {
+            let mut frames = frames.iter();
+            frames.position(|frame| frame.function.contains(marker))
+        };
+        if let Some(position) = find(&frames, "__rust_end_short_backtrace") {
+            frames.drain(..=position);
+        }
+        if let Some(position) = find(&frames, "__rust_begin_short_backtrace") {
+            frames.truncate(position);
+        }
+    }
+    let mut text = "stack backtrace:\n".to_string();
+    for (number, frame) in frames.iter().enumerate() {
+        let file = source_files::display_path(&frame.file);
+        // Only the end of a path in std or in another package means anything to the reader.
+        let (_, short_file) = file.rsplit_once("/library/").unwrap_or(("", &file));
+        let function = function_display_name(&frame.function);
+        let line = format!("{number:4}: {short_file}:{} {function}", frame.line);
+        text += line.trim_end();
+        text += "\n";
+    }
+    text
+}
+
+/// Formats the frames of a panic in the lab's code. `test` is the name of the running test.
+fn format_panic_frames(frames: &[sim::Frame], location: Option<SourceLine>, test: &str) -> String {
     let mut lines = lab_source_lines(frames);
     if let Some(location) = location {
         // A function with `#[track_caller]` reports its caller's line, so skip that function.
@@ -149,11 +183,9 @@ fn format_panic_frames(frames: &[sim::Frame], location: Option<SourceLine>) -> S
         if function.1.is_some() && shown_functions.contains(&function) {
             continue;
         }
-        // Of the callers in the lab's tests, only the test itself is of interest.
-        let is_test = function
-            .1
-            .as_ref()
-            .is_some_and(|name| name.starts_with("test_"));
+        // Of the callers in the lab's tests, only the running test is of interest. Another test can
+        // appear here, because the compiler merges functions with identical code.
+        let is_test = function.1.as_deref() == Some(test);
         if !text.is_empty() && source_files::is_lab_test_file(&line.file) && !is_test {
             continue;
         }
@@ -167,6 +199,33 @@ fn format_panic_frames(frames: &[sim::Frame], location: Option<SourceLine>) -> S
         shown_functions.push(function);
     }
     text
+}
+
+/// Adds the callers that the backtrace of the panic in `message` lacks. The compiler may merge the
+/// code that raises several panics, and the backtrace then has no line for that function.
+///
+/// `last_line` has the frames of the last line that the thread ran, innermost first. They are used
+/// only if that is the line of the panic.
+pub(super) fn add_inlined_callers(message: &str, last_line: &[sim::Frame]) -> String {
+    let frames = lab_source_lines(last_line);
+    let mut lines: Vec<String> = message.lines().map(String::from).collect();
+    let shows = |line: &str, label: &str, frame: &SourceLine| {
+        let place = line.trim_start().strip_prefix(label);
+        place.and_then(|place| place.split(' ').next()) == Some(&frame.file_and_line())
+    };
+    if let Some((innermost, callers)) = frames.split_first()
+        && let Some(position) = lines.iter().position(|line| shows(line, "at ", innermost))
+    {
+        let is_missing =
+            |caller: &&SourceLine| !lines.iter().any(|line| shows(line, "called from ", caller));
+        let missing: Vec<String> = callers
+            .iter()
+            .take_while(is_missing)
+            .map(|caller| format!("  called from {}", caller.describe()))
+            .collect();
+        lines.splice(position + 1..position + 1, missing);
+    }
+    lines.join("\n")
 }
 
 fn lab_source_lines(frames: &[sim::Frame]) -> Vec<SourceLine> {
@@ -207,7 +266,25 @@ mod tests {
             line,
             function: "get".to_string(),
         });
-        assert_eq!(format_panic_frames(&frames, None).lines().count(), 3);
+        assert_eq!(format_panic_frames(&frames, None, "").lines().count(), 3);
+    }
+
+    #[test]
+    fn last_traced_line_completes_the_backtrace_only_of_its_own_panic() {
+        let frames = [39, 130].map(|line| sim::Frame {
+            file: source_files::workspace_dir().unwrap().join("raft/src/a.rs"),
+            line,
+            function: "push".to_string(),
+        });
+        let completed = "bad index\n  at raft/src/a.rs:39\n  called from raft/src/a.rs:130 in push";
+        let other = "bad index\n  at raft/src/a.rs:390";
+        for (message, expected) in [
+            ("bad index\n  at raft/src/a.rs:39", completed),
+            (completed, completed),
+            (other, other),
+        ] {
+            assert_eq!(add_inlined_callers(message, &frames), expected);
+        }
     }
 
     #[test]
@@ -223,9 +300,13 @@ mod tests {
             function: "test_f".to_string(),
         });
         assert_eq!(
-            format_panic_frames(&frames, None),
+            format_panic_frames(&frames, None, "test_f"),
             "  at raft/src/raft.rs:7 in test_f\n  called from raft/tests/test_test.rs:7 in test_f\n"
         );
-        assert_eq!(format_panic_frames(&frames[..1], None), "");
+        assert_eq!(format_panic_frames(&frames[..1], None, "test_f"), "");
+        assert_eq!(
+            format_panic_frames(&frames, None, "test_other"),
+            "  at raft/src/raft.rs:7 in test_f\n"
+        );
     }
 }

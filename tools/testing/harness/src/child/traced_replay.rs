@@ -13,9 +13,9 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 use std::time::Duration;
 
-/// A run is not traced if its process has used more CPU time than this, because the replay would
-/// delay the failure message by about as much again.
-const MAX_TRACED_RUN_CPU_TIME: Duration = Duration::from_secs(3);
+/// The CPU time after which the replay gives up, because it delays the failure message. It is not
+/// even started for a run that took longer than this without tracing.
+const MAX_REPLAY_CPU_TIME: Duration = Duration::from_secs(2);
 
 /// How long to wait for the replay. This matters only if it hangs.
 const REPLAY_TIMEOUT: Duration = Duration::from_secs(60);
@@ -52,7 +52,7 @@ pub(super) fn replay(segments: Vec<usize>, failure: FailurePoint) -> Option<Vec<
     let mut request = ipc::request()?.clone();
     let run = request.simulation.as_mut()?;
     let is_debugged = run.stop.is_some();
-    let is_slow = sim::os::process_cpu_time() > MAX_TRACED_RUN_CPU_TIME;
+    let is_slow = sim::os::process_cpu_time() > MAX_REPLAY_CPU_TIME;
     if request.is_untrusted || is_debugged || is_slow || segments.is_empty() {
         return None;
     }
@@ -85,6 +85,8 @@ fn run_replay(request: &RunRequest) -> std::io::Result<Option<Trace>> {
 /// Starts tracing if this process is such a replay. Call this on the simulation's first thread.
 pub(super) fn start_tracing_if_requested() {
     if let Some(segments) = requested_segments() {
+        // An error only means that the process already has a lower limit.
+        let _ = sim::os::limit_cpu_time(MAX_REPLAY_CPU_TIME);
         sim::trace_segments(segments, is_traced_file);
     }
 }

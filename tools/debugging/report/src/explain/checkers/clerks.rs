@@ -867,11 +867,9 @@ pub(super) fn find_clerk_never_trying_leader(
         .role_changes()
         .iter()
         .filter(|change| change.is_leader());
-    let &RoleChange {
-        server: leader,
-        at: elected_at,
-        ..
-    } = elections.max_by_key(|change| change.term)?;
+    let election = elections.max_by_key(|change| change.term)?;
+    let leader = election.server;
+    let elected_at = election.at;
     let leader_incarnation = |time| analysis.incarnations.running_at(leader, time);
     if leader_incarnation(elected_at) != leader_incarnation(analysis.end) {
         return None;
@@ -911,10 +909,9 @@ pub(super) fn find_clerk_never_trying_leader(
             let rule = "a clerk tries another server after a timeout or a wrong-leader reply \
                         (section 8)";
             let action = format!("began to send {} only to {names}", operation.call.what);
-            let election = format!("server {leader} became leader");
             let diagnosis = Diagnosis::new(summary.to_string(), rule)
                 .with_cause(client_event(since, operation, &action))
-                .with_context(Some(Event::new(elected_at, Anchor::Role(leader), election)))
+                .with_context(Some(election.election_event()))
                 .note(format!(
                     "it sent {} such requests and got {reply_count} replies",
                     futile_requests.len()

@@ -2,7 +2,7 @@
 
 use super::thresholds::MAX_HEARTBEAT_INTERVAL;
 use crate::analysis::diagnosis::Diagnosis;
-use crate::analysis::event::{Anchor, Event, format_time};
+use crate::analysis::event::format_time;
 use crate::analysis::inference::Analysis;
 use crate::analysis::raft_rpc::{RaftRpc, RpcKind};
 use crate::analysis::roles::RoleChange;
@@ -98,7 +98,6 @@ impl DisruptiveElection<'_> {
             "server {from} sent {} to server {to}",
             self.call.kind.name()
         );
-        let election = format!("server {from} became leader in term {}", self.election.term);
         let timeout = format!("server {to} had got no further RPC from it, and began an election");
         let waiting = match self.call.ended {
             Some(ended) => format!("the call did not return until {}", format_time(ended)),
@@ -107,11 +106,7 @@ impl DisruptiveElection<'_> {
         Diagnosis::new(summary, rule)
             .with_cause(self.call.request_event(call))
             .with_evidence(self.vote_request.request_event(timeout))
-            .with_context(Some(Event::new(
-                self.election.at,
-                Anchor::Role(from),
-                election,
-            )))
+            .with_context(Some(self.election.election_event()))
             .note(waiting)
             .note(format!(
                 "{leader_count} of the last leaders were deposed in this way"

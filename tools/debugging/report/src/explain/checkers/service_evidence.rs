@@ -56,8 +56,8 @@ impl Diagnosis {
 
 impl ServiceAnalysis<'_, '_> {
     /// Whether the run rules out a bug in Raft: all RPCs between servers could be checked, and all
-    /// servers applied the same log. This assumes that the safety checkers found nothing, which is
-    /// true whenever the service's checkers run.
+    /// servers applied the same log. This assumes that the safety checkers found nothing that
+    /// concerns the failure, which is true whenever the service's checkers run.
     pub(super) fn is_raft_verified(&self) -> bool {
         self.is_complete && self.applied_logs().are_known_identical()
     }

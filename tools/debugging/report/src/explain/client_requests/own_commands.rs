@@ -53,6 +53,13 @@ fn find_command_digest_for_get(
         .iter()
         .find(|next| next.call.who == call.who && next.call.what.key() == Some(key))
         .map_or(Duration::MAX, |next| next.call.at);
+    // So can the key, as a word in the value of a later write.
+    let later_values: Vec<&str> = recording.operations[request.operation + 1..]
+        .iter()
+        .filter(|later| later.call.who == call.who && later.call.at < next_call)
+        .filter_map(|later| later.call.what.written_value())
+        .filter(|value| !value.is_empty())
+        .collect();
     let mut seen = HashSet::new();
     let mut digests = Vec::new();
     for rpc in recording.rpcs.iter().take_while(|rpc| rpc.sent < next_call) {
@@ -61,6 +68,7 @@ fn find_command_digest_for_get(
                 && seen.insert(digest)
                 && rpc.sent >= call.at
                 && entry.mentions(key)
+                && !later_values.iter().any(|value| entry.mentions(value))
                 && let Some(bytes) = command_bytes(recorded, rpc, offset)
                 && patterns.iter().all(|id| contains_bytes(&bytes, id))
             {

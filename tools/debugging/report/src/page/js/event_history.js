@@ -13,7 +13,7 @@ const eventButtons = () => [...document.querySelectorAll("#event-history li butt
 function showEventHistory() {
   const events = data.story;
   byId("event-history").hidden = events.length === 0;
-  const omitted = ` (${pluralize(data.storyLeftOut, "earlier event")} left out)`;
+  const omitted = ` (${pluralize(data.storyLeftOut, "event")} left out)`;
   byId("event-history-title").textContent = `Event history${data.storyLeftOut > 0 ? omitted : ""}`;
   const list = byId("event-history").querySelector("ol");
   list.replaceChildren();

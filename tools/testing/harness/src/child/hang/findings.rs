@@ -1,6 +1,7 @@
 //! Turns the wait-for graph into diagnoses.
 
 use super::wait_graph::{LockId, Node, WaitGraph, wait_reason};
+use crate::child::deadlock;
 use crate::child::thread_groups::{ThreadGroup, sum_by_name};
 use crate::child::thread_status::ThreadStatus;
 use crate::child::wait_reason::WaitReason;
@@ -25,7 +26,8 @@ pub(super) struct HangEvent {
 
 /// Explains each cycle and each end of a path in `graph`. The likeliest cause comes first.
 pub(super) fn diagnose(graph: &WaitGraph<'_>) -> Vec<Diagnosis> {
-    let mut diagnoses = Vec::from_iter(diagnose_rpc_cycle(graph));
+    let mut diagnoses = Vec::from_iter(diagnose_lock_cycle(graph));
+    diagnoses.extend(diagnose_rpc_cycle(graph));
     let mut held_locks = find_held_locks(graph);
     // Raft's applier waits for the service, so a stuck service explains a stuck Raft.
     held_locks.sort_by_key(|held| (held.server, !is_in_service(held.holder())));
@@ -47,6 +49,26 @@ pub(super) fn suspicious_events(graph: &WaitGraph<'_>) -> Vec<HangEvent> {
 fn is_in_service(group: &ThreadGroup) -> bool {
     let status = group.status.as_ref();
     status.is_some_and(|status| status.current_line.file.starts_with("kvraft/src/"))
+}
+
+/// Explains threads that wait for each other's locks. parking_lot's detector misses some of those.
+fn diagnose_lock_cycle(graph: &WaitGraph<'_>) -> Option<Diagnosis> {
+    let cycle = graph.find_lock_cycle()?;
+    let links = cycle.iter().filter_map(|node| describe_link(graph, *node));
+    Some(links.fold(deadlock::diagnose_cycle(cycle.len()), Diagnosis::note))
+}
+
+/// Says where `waiter` waits for a lock, and which thread holds that lock.
+fn describe_link(graph: &WaitGraph<'_>, waiter: Node) -> Option<String> {
+    let group = &graph.groups[waiter];
+    let edge = graph.lock_edge(waiter)?;
+    Some(format!(
+        "\"{}\" {}; \"{}\" {} that lock",
+        group.name,
+        group.status.as_ref()?,
+        graph.groups[edge.target].name,
+        holding_verb(edge.is_certain)
+    ))
 }
 
 /// Explains servers that each hold a lock while they call another, whose handler needs its lock.
@@ -216,18 +238,8 @@ impl HeldLock<'_> {
         if chain.len() <= 2 {
             return Vec::new();
         }
-        let describe_link = |node: &Node| {
-            let waiter = &self.graph.groups[*node];
-            let edge = self.graph.lock_edge(*node)?;
-            Some(format!(
-                "\"{}\" {}; \"{}\" {} that lock",
-                waiter.name,
-                waiter.status.as_ref()?,
-                self.graph.groups[edge.target].name,
-                holding_verb(edge.is_certain)
-            ))
-        };
-        chain.iter().filter_map(describe_link).collect()
+        let describe = |node: &Node| describe_link(self.graph, *node);
+        chain.iter().filter_map(describe).collect()
     }
 
     fn events(&self) -> Vec<HangEvent> {

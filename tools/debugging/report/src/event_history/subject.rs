@@ -1,0 +1,136 @@
+//! Chooses the server that a failure is about, and the period in which it went wrong.
+
+use super::exchanges::servers_expected_to_progress;
+use super::focus::focused_operation;
+use crate::analysis::client_request::ClientRequest;
+use crate::analysis::diagnosis::Diagnosis;
+use crate::analysis::event::Event;
+use crate::analysis::inference::Analysis;
+use crate::explain::client_requests::{final_request, return_time};
+use record::Focus;
+use std::time::Duration;
+
+/// The server whose story a failure tells.
+#[derive(Clone, Copy)]
+pub(super) struct Subject {
+    pub(super) server: usize,
+    /// The last moment at which the server is known to have been right.
+    pub(super) begin: Duration,
+    /// The time of the violation.
+    pub(super) end: Duration,
+}
+
+impl Subject {
+    /// Returns the server on which the cause in `diagnosis` happened, if it happened on one.
+    pub(super) fn of_diagnosis(analysis: &Analysis<'_>, diagnosis: &Diagnosis) -> Option<Subject> {
+        let server = diagnosis.events.first()?.server(&analysis.servers)?;
+        Subject::of_evidence(analysis, server, &diagnosis.events)
+    }
+
+    /// Returns `server`, for the period in which `events` prove a violation.
+    pub(super) fn of_evidence(
+        analysis: &Analysis<'_>,
+        server: usize,
+        events: &[Event],
+    ) -> Option<Subject> {
+        let times = || events.iter().map(|event| event.at);
+        let end = times().max()?;
+        let begin = match times().min()? {
+            first if first < end => first,
+            _ => last_delivery_before(analysis, server, end),
+        };
+        Some(Subject { server, begin, end })
+    }
+
+    /// Returns the server that the test's own complaint is about, if there is one.
+    pub(super) fn of_failure(analysis: &Analysis<'_>) -> Option<Subject> {
+        let since_last_delivery = |server, before, end| Subject {
+            server,
+            begin: last_delivery_before(analysis, server, before),
+            end,
+        };
+        let end = analysis.end;
+        match analysis.focus {
+            Some(Focus::Mark(id)) => {
+                let command = analysis.servers.marks.iter().find(|event| event.id == id)?;
+                Some(since_last_delivery(command.server, command.at, command.at))
+            }
+            // The last delivery may be the violation itself.
+            Some(Focus::Server(server)) => {
+                let last = last_delivery_before(analysis, server, Duration::MAX);
+                Some(since_last_delivery(server, last, end.max(last)))
+            }
+            Some(Focus::Operation(_)) | None => Subject::of_operation(analysis).or_else(|| {
+                let server = find_stuck_server(analysis)?;
+                Some(since_last_delivery(server, end, end))
+            }),
+        }
+    }
+
+    /// Returns the server that answered the operation that failed. For an operation that hangs, it
+    /// is the one that took longest over a request.
+    fn of_operation(analysis: &Analysis<'_>) -> Option<Subject> {
+        let position = focused_operation(analysis)?;
+        let operation = &analysis.operations[position];
+        let mut requests: Vec<&ClientRequest> = analysis.requests.iter().collect();
+        requests.retain(|request| request.operation == position);
+        let end_of = |request: &ClientRequest| request.answered.unwrap_or(analysis.end);
+        let duration = |request: &&ClientRequest| {
+            let arrived = request.arrived?;
+            Some(end_of(request).saturating_sub(arrived))
+        };
+        let request = match return_time(operation) {
+            Some(returned_at) => final_request(&requests, returned_at)?,
+            None => requests.iter().copied().max_by_key(duration)?,
+        };
+        Some(Subject {
+            server: request.server?,
+            begin: request.arrived?,
+            end: end_of(request),
+        })
+    }
+}
+
+/// Returns the server that holds up a test that waits. That is one that does not respond, or else
+/// the one that is furthest behind, or else the newest leader.
+fn find_stuck_server(analysis: &Analysis<'_>) -> Option<usize> {
+    if let Some((server, _)) = analysis.unresponsive {
+        return Some(server);
+    }
+    let servers = servers_expected_to_progress(analysis);
+    let last_applied = |server: &&usize| {
+        let mut commands = analysis.servers.marks.iter();
+        let last = commands.rfind(|event| event.server == **server && event.is_applied());
+        last.map(|event| event.index)
+    };
+    let slowest = servers.iter().min_by_key(last_applied)?;
+    let fastest = servers.iter().max_by_key(last_applied)?;
+    if last_applied(&slowest) < last_applied(&fastest) {
+        return Some(*slowest);
+    }
+    let changes = analysis.role_changes().iter();
+    let leaders = changes.filter(|change| change.is_leader() && servers.contains(&change.server));
+    Some(leaders.max_by_key(|change| change.term)?.server)
+}
+
+/// Returns when `server` last gave its service an entry or a snapshot before `time`, or zero.
+fn last_delivery_before(analysis: &Analysis<'_>, server: usize, time: Duration) -> Duration {
+    let events = &analysis.servers;
+    let commands = events.marks.iter().filter(|event| event.is_applied());
+    let snapshots = events
+        .snapshot_transfers
+        .iter()
+        .filter(|event| event.is_delivered);
+    let decoded = events
+        .service_events
+        .iter()
+        .filter(|event| !event.is_encoding);
+    commands
+        .map(|event| (event.server, event.at))
+        .chain(snapshots.map(|event| (event.server, event.at)))
+        .chain(decoded.map(|event| (event.server, event.at)))
+        .filter(|(owner, at)| *owner == server && *at < time)
+        .map(|(_, at)| at)
+        .max()
+        .unwrap_or_default()
+}

@@ -1,0 +1,58 @@
+//! Tells whether a violation of Raft's rules has anything to do with a test's failure.
+//!
+//! A solution may have several bugs. A violation that the servers recovered from is still a bug,
+//! but it does not explain why a later operation hung or returned a wrong result.
+
+use super::service_analysis::ServiceAnalysis;
+use crate::analysis::diagnosis::Diagnosis;
+use crate::analysis::safety::relevance::Relevance;
+use record::Focus;
+use std::time::Duration;
+
+/// Whether the recording shows that `violation` is not what the test's failure is about.
+pub(super) fn is_unrelated(analysis: &ServiceAnalysis<'_, '_>, violation: &Diagnosis) -> bool {
+    let is_about_operation = matches!(analysis.focus, Some(Focus::Operation(_)));
+    match violation.relevance {
+        Relevance::LedToFailure => return false,
+        Relevance::Harmless if is_about_operation => return true,
+        Relevance::Harmless | Relevance::Unknown => {}
+    }
+    // If servers disagree about an entry, any earlier violation may have caused that.
+    if analysis.has_service() && !analysis.applied_logs().are_known_identical() {
+        return false;
+    }
+    let Some(proved_at) = violation.proved_at() else {
+        return false;
+    };
+    let has_recovered = |server| has_applied_command_since(analysis, server, proved_at);
+    let events = violation.events.iter();
+    let mut servers = events.filter_map(|event| event.server(&analysis.servers));
+    match analysis.focus {
+        Some(Focus::Operation(_)) => servers.all(has_recovered),
+        Some(Focus::Server(failed)) if analysis.has_service() => {
+            servers.all(|server| server != failed || has_recovered(server))
+        }
+        // The failure may be this very violation.
+        Some(Focus::Server(_) | Focus::Mark(_)) | None => false,
+    }
+}
+
+/// Whether `server` applied a command that entered a log only after `time`.
+fn has_applied_command_since(
+    analysis: &ServiceAnalysis<'_, '_>,
+    server: usize,
+    time: Duration,
+) -> bool {
+    let logs = analysis.applied_logs();
+    if let Some(command) = logs.commands_applied_by(server).last() {
+        return logs.first_sent(command) > Some(time);
+    }
+    let commands = || analysis.servers.marks.iter();
+    let Some(applied) = commands().rfind(|event| event.server == server && event.is_applied())
+    else {
+        return false;
+    };
+    let first_seen =
+        commands().find(|event| event.index == applied.index && event.command == applied.command);
+    first_seen.is_some_and(|event| !event.is_applied() && event.at > time)
+}
