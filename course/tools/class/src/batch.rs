@@ -38,6 +38,7 @@ use crate::results::report::format_doubts;
 use crate::rounds::TestRounds;
 use crate::tables::writer::{spreadsheet_table, to_aligned_text, to_csv};
 use anyhow::{Result, bail, ensure};
+use grade::Options;
 use grade::lab::Lab;
 use handin::Solution;
 use std::collections::HashMap;
@@ -77,6 +78,7 @@ pub fn run(
     }
     let to_grade_book = |roster| GradeBook::new(roster, settings.column.as_deref());
     let grade_book = roster.as_ref().map(to_grade_book).transpose()?;
+    let grade_book = grade_book.map(|book| book.with_default_title(&assignment_title(options)));
     let scheme = GradingScheme::new(options, settings, grade_book.as_ref())?;
 
     let lab = options.part.lab();
@@ -299,6 +301,8 @@ impl ClassRun<'_> {
                 revision: journal.rules_revision,
                 max_points: self.scheme.points_with_extra_credit,
             },
+            time_limits: self.data.policy.time_limits(),
+            grade_book: self.grade_book,
             lab: self.lab(),
         };
         results.save_given_grades(&given)?;
@@ -329,7 +333,7 @@ impl ClassRun<'_> {
                 },
                 scheme: self.scheme,
                 policy: self.data.policy,
-                assignment: format!("Lab {}", options.lab_part()),
+                assignment: assignment_title(options),
                 solutions: &solutions,
                 test_results: ledger
                     .records
@@ -361,9 +365,9 @@ impl ClassRun<'_> {
             let scores = output.scores_to_import(&grades);
             let outcome = print_final_report(self, &output, stored, history, console);
             if self.arguments.share.is_none() {
-                for ((record, grade), score) in ledger.records.iter().zip(&grades).zip(scores) {
-                    if let Some(points) = grade.points.filter(|_| grade.doubt.is_none()) {
-                        given.add(record, points, score);
+                for (student, grade) in grades.iter().enumerate() {
+                    if grade.doubt.is_none() {
+                        given.add(student, &ledger.records[student], grade, scores[student]);
                     }
                 }
                 results.save_given_grades(&given)?;
@@ -371,6 +375,10 @@ impl ClassRun<'_> {
             return outcome;
         }
     }
+}
+
+fn assignment_title(options: &Options) -> String {
+    format!("Lab {}", options.lab_part())
 }
 
 /// Reads `corrections.csv`, and appends a line for each file that `--is FILE=STUDENT` assigns. The

@@ -161,7 +161,7 @@ pub struct Grade {
     pub doubt: Option<Doubt>,
 }
 
-/// Evidence that a grade may be too low.
+/// Evidence that a grade may be wrong.
 #[derive(Clone, Debug)]
 pub struct Doubt {
     /// A phrase such as "5 points, but an earlier run gave 10".

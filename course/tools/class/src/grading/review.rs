@@ -4,23 +4,20 @@
 //! instructor's decisions. It does not use the code that chooses which attempt counts, so it also
 //! catches that code's mistakes.
 
-use crate::grading::given_grades::{GivenGrade, GivenGrades};
-use crate::grading::grades::{Doubt, Grade, GradingScheme, round};
+use crate::grading::given_grades::{EXPORT_ROUNDING_ERROR, GivenGrade, GivenGrades};
+use crate::grading::grades::{Doubt, Grade, GradingScheme, Status, round};
 use crate::grading::test_runs::StoredTestResults;
 use crate::import::autolab_export::AutolabGradeExport;
 use crate::import::grade_book::{ExistingGrade, GradeBook};
 use crate::ledger::attempt::{Attempt, Decision};
 use crate::ledger::attempt_rule::{AttemptRule, TestSummary, is_more};
 use crate::ledger::journal::CorrectionLineRecord;
-use crate::ledger::records::StudentRecord;
+use crate::ledger::records::{Ledger, StudentRecord};
 use crate::ledger::repeats::is_new_since;
 use crate::model::lateness::LatePolicy;
 use crate::model::lms;
-use crate::model::submission::{Contents, ExportedScore};
+use crate::model::submission::{Contents, ExportedScore, file_name};
 use grade::lab::Lab;
-
-/// How much a score in a course system may exceed the one that it was rounded from.
-const EXPORT_ROUNDING_ERROR: f64 = 0.051;
 
 /// The evidence that a class's grades are compared with.
 pub struct Reviewer<'a> {
@@ -29,14 +26,15 @@ pub struct Reviewer<'a> {
     pub scheme: &'a GradingScheme,
     pub stored: &'a StoredTestResults,
     pub grade_book: Option<&'a GradeBook<'a>>,
-    pub given: &'a GivenGrades,
+    pub given: &'a GivenGrades<'a>,
 }
 
 impl Reviewer<'_> {
-    /// Records in `grade` why it may be too low, unless a rule or a correction explains that.
-    pub fn review(&self, student: usize, record: &StudentRecord, grade: &mut Grade) {
+    /// Records in `grade` why it may be wrong, unless a rule or a correction explains that.
+    pub fn review(&self, ledger: &Ledger, student: usize, grade: &mut Grade) {
+        let record = &ledger.records[student];
         let Some(points) = grade.points else {
-            return;
+            return self.review_missing_grade(student, record, grade);
         };
         let tests = grade.test_results.as_ref();
         let case = Case {
@@ -48,16 +46,24 @@ impl Reviewer<'_> {
             tests: tests.map(TestSummary::new).unwrap_or_default(),
             previous: self.given.find(&record.name),
         };
-        if case.is_confirmed() {
-            return;
-        }
-        let in_course_system = case
-            .find_higher_exported_score()
-            .or_else(|| case.find_higher_grade_in_book());
-        let evidence = (in_course_system.clone())
-            .or_else(|| case.find_better_upload())
-            .or_else(|| case.find_higher_previous_grade())
-            .or_else(|| case.find_unexplained_zero());
+        let in_book = case.find_other_grade_in_book();
+        let change = self.given.find_unanswered_change(student, record, grade);
+        let in_course_system = case.find_higher_exported_score().or(in_book.clone());
+        let evidence = if case.is_confirmed() {
+            // A confirmation does not cover what has happened since it took effect.
+            let is_old = |previous: &GivenGrade| previous.follows_confirmation(record);
+            in_book
+                .or(change)
+                .filter(|_| case.previous.is_some_and(is_old))
+        } else {
+            (in_course_system.clone())
+                .or_else(|| case.find_better_upload())
+                .or_else(|| case.find_partners_upload(ledger))
+                .or_else(|| case.find_replaced_canvas_upload())
+                .or_else(|| case.find_higher_previous_grade())
+                .or_else(|| case.find_unexplained_zero())
+                .or(change)
+        };
         let Some(evidence) = evidence else {
             return;
         };
@@ -74,6 +80,27 @@ impl Reviewer<'_> {
             text,
             is_question: !is_kept || in_course_system.is_some(),
         });
+    }
+
+    /// Asks about a student who no longer has a submission, but keeps an earlier run's grade.
+    fn review_missing_grade(&self, student: usize, record: &StudentRecord, grade: &mut Grade) {
+        if grade.status == Status::NoSubmission
+            && let Some(book) = self.grade_book
+            && let ExistingGrade::Number(existing) = book.existing_grade(student)
+            && let Some(previous) = self.given.find(&record.name)
+            && existing > 0.0
+            && previous.is_expected(existing)
+        {
+            let text = format!(
+                "no submission, but the grade book keeps the {existing} of an earlier run. Clear \
+                 it there, or give the points as an adjustment"
+            );
+            grade.withhold(&text);
+            grade.doubt = Some(Doubt {
+                text,
+                is_question: true,
+            });
+        }
     }
 }
 
@@ -139,6 +166,50 @@ impl Case<'_> {
             }
         }
         None
+    }
+
+    /// Finds a student who shares the graded upload, but is graded on one that this student lacks.
+    fn find_partners_upload(&self, ledger: &Ledger) -> Option<String> {
+        let graded = self.record.graded_attempt()?;
+        let has_upload = |record: &StudentRecord, attempt: &Attempt| {
+            let mut attempts = record.attempts.iter();
+            attempts.any(|own| own.upload_id == attempt.upload_id)
+        };
+        for partner in ledger.records.iter().filter(|one| has_upload(one, graded)) {
+            if let Some(other) = partner.graded_attempt()
+                && !has_upload(self.record, other)
+                && self.could_earn_more(graded)
+            {
+                let name = &partner.name;
+                return Some(format!("partner {name} is graded on {}", other.file));
+            }
+        }
+        None
+    }
+
+    /// Canvas exports only a student's last upload, and numbers a file whose name was used before.
+    fn find_replaced_canvas_upload(&self) -> Option<String> {
+        let [graded] = &self.record.attempts[..] else {
+            return None;
+        };
+        let name = file_name(graded.submission.main_path());
+        let (_, number) = name.split('.').next()?.rsplit_once('-')?;
+        let could_count = match self.record.rule {
+            None | Some(AttemptRule::Best) => true,
+            Some(AttemptRule::OnTime) => graded.late_finding.lateness.is_late(),
+            Some(AttemptRule::Latest) => false,
+        };
+        let is_replaced = *graded.submission.system == lms::CANVAS && number.parse::<u8>().is_ok();
+        (is_replaced && could_count && self.could_earn_more(graded)).then(|| {
+            format!("the -{number} in {name} suggests an earlier upload, which is missing")
+        })
+    }
+
+    /// Returns whether an upload that the student lacks could replace `graded` and earn more.
+    fn could_earn_more(&self, graded: &Attempt) -> bool {
+        let earned = self.after_penalty(self.tests.points, graded);
+        choice_line(graded).is_none()
+            && is_more(self.reviewer.scheme.points_with_extra_credit, earned)
     }
 
     fn is_ruled_out_by_correction(&self, other: &Attempt, graded: &Attempt) -> bool {
@@ -220,31 +291,34 @@ impl Case<'_> {
         }
     }
 
-    fn find_higher_grade_in_book(&self) -> Option<String> {
+    /// Finds a higher grade that no run gave, or a lower one that replaced an earlier run's.
+    fn find_other_grade_in_book(&self) -> Option<String> {
         let book = self.reviewer.grade_book?;
         let ExistingGrade::Number(existing) = book.existing_grade(self.student) else {
             return None;
         };
         let grade = self.grade.scaled_grade?;
-        (existing > grade + EXPORT_ROUNDING_ERROR && !self.was_given(existing))
+        let is_higher = existing > grade + EXPORT_ROUNDING_ERROR;
+        let is_lowered = existing < grade - EXPORT_ROUNDING_ERROR
+            && self.previous.is_some_and(GivenGrade::was_reviewed);
+        ((is_higher || is_lowered) && !self.was_given(existing))
             .then(|| format!("the grade book has {existing} instead of {grade}"))
     }
 
     /// Returns whether `score` may have reached the course system from an earlier run. It is then
     /// no further evidence, because each run's grade is compared with the one before.
     fn was_given(&self, score: f64) -> bool {
-        let mut scores = self.previous.iter().flat_map(|one| &one.scores_to_import);
-        scores.any(|given| (given - score).abs() < EXPORT_ROUNDING_ERROR)
+        self.previous.is_some_and(|one| one.is_expected(score))
     }
 
     fn find_higher_previous_grade(&self) -> Option<String> {
         let previous = self
             .previous
             .filter(|one| is_more(one.points, self.points))?;
-        let is_explained = self
-            .reviewer
-            .given
-            .explains_drop(previous, self.record, self.points);
+        let is_explained =
+            self.reviewer
+                .given
+                .explains_drop(previous, self.student, self.record, self.grade);
         (!is_explained).then(|| format!("an earlier run gave {}", previous.points))
     }
 

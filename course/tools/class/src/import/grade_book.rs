@@ -19,7 +19,13 @@ const EXCUSED_MARKS: [&str; 4] = ["ex", "excused", "exempt", "exempted"];
 
 /// The placeholders that grade books show instead of a missing grade, in the form that
 /// [`normalize_name`] returns. That function turns a dash into the empty string.
-const NO_GRADE_MARKS: [&str; 4] = ["", "needsgrading", "needsmarking", "inprogress"];
+const NO_GRADE_MARKS: [&str; 2] = ["", "inprogress"];
+
+/// The placeholders for an attempt that has no grade yet, in the same form.
+const NEEDS_GRADING_MARKS: [&str; 2] = ["needsgrading", "needsmarking"];
+
+/// What course systems put after an assignment's title in the header of its column.
+const TITLE_SUFFIXES: [&str; 3] = [" (", " [", " Points Grade"];
 
 /// The normalized headers of the columns that Canvas expects between a student's name and the
 /// grades, apart from those with identifiers.
@@ -68,6 +74,18 @@ impl<'a> GradeBook<'a> {
         Ok(GradeBook { roster, column })
     }
 
+    /// If no column is selected, selects the one that importing a new column called `title` created.
+    pub fn with_default_title(mut self, title: &str) -> GradeBook<'a> {
+        let header = header(self.roster);
+        let has_title = |&index: &usize| {
+            cell(header, index).strip_prefix(title).is_some_and(|rest| {
+                rest.is_empty() || TITLE_SUFFIXES.iter().any(|start| rest.starts_with(start))
+            })
+        };
+        self.column = self.column.or((0..header.len()).rfind(has_title));
+        self
+    }
+
     /// Returns the assignment's maximum grade, if the grade book states it.
     pub fn max_grade(&self) -> Option<f64> {
         let column = self.column?;
@@ -98,20 +116,27 @@ impl<'a> GradeBook<'a> {
         {
             return ExistingGrade::Excused;
         }
-        let row = &self.roster.table.rows[self.roster.students[student].row];
-        let text = self.column.map_or("", |column| cell(row, column));
-        let word = normalize_name(text);
-        // Blackboard adds the previous grade to its placeholders, as in "Needs Grading(7.00)".
-        let word = word.trim_end_matches(|c: char| c.is_ascii_digit());
+        let text = self.cell_text(student);
+        let word = normalize_mark(text);
         if let Some(number) = parse_number(text) {
             ExistingGrade::Number(number)
-        } else if EXCUSED_MARKS.contains(&word) {
+        } else if EXCUSED_MARKS.contains(&word.as_str()) {
             ExistingGrade::Excused
-        } else if NO_GRADE_MARKS.contains(&word) {
+        } else if NO_GRADE_MARKS.contains(&word.as_str()) || self.needs_grading(student) {
             ExistingGrade::Empty
         } else {
             ExistingGrade::Unrecognized(text.to_string())
         }
+    }
+
+    /// Returns whether a student's cell shows an attempt that has no grade yet.
+    pub fn needs_grading(&self, student: usize) -> bool {
+        NEEDS_GRADING_MARKS.contains(&normalize_mark(self.cell_text(student)).as_str())
+    }
+
+    fn cell_text(&self, student: usize) -> &str {
+        let row = &self.roster.table.rows[self.roster.students[student].row];
+        self.column.map_or("", |column| cell(row, column))
     }
 
     /// Returns the file with a row for every student. If a student's grade is `None`, the existing
@@ -244,6 +269,13 @@ impl<'a> GradeBook<'a> {
         }
         column
     }
+}
+
+/// Blackboard adds the previous grade to its placeholders, as in "Needs Grading(7.00)", so this
+/// removes any digits at the end.
+fn normalize_mark(text: &str) -> String {
+    let word = normalize_name(text);
+    word.trim_end_matches(|c: char| c.is_ascii_digit()).into()
 }
 
 fn header(roster: &Roster) -> &[String] {

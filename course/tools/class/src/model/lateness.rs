@@ -79,10 +79,15 @@ pub struct TimeLimits {
 impl TimeLimits {
     /// Returns whether any of these limits is later than that of `other`.
     pub fn allows_more_than(self, other: TimeLimits) -> bool {
+        self.has_later_deadline_than(other)
+            || self.max_days.unwrap_or(u32::MAX) > other.max_days.unwrap_or(u32::MAX)
+    }
+
+    /// Returns whether the first late day starts later than it does under `other`.
+    pub fn has_later_deadline_than(self, other: TimeLimits) -> bool {
         let deadlines = self.deadline_unix_seconds.zip(other.deadline_unix_seconds);
         deadlines.is_some_and(|(own, other)| own > other)
             || self.grace_minutes > other.grace_minutes
-            || self.max_days.unwrap_or(u32::MAX) > other.max_days.unwrap_or(u32::MAX)
     }
 }
 

@@ -165,7 +165,7 @@ impl ResultsFolder {
         Ok(given)
     }
 
-    pub fn save_given_grades(&self, given: &GivenGrades) -> Result<()> {
+    pub fn save_given_grades(&self, given: &GivenGrades<'_>) -> Result<()> {
         self.write_state(GIVEN_GRADES_FILE, serde_json::to_string(&given.students)?)
     }
 

@@ -47,7 +47,7 @@ impl OutputWriter<'_> {
         let results = self.test_results[student].as_ref();
         let record = &self.ledger.records[student];
         let mut grade = Grade::compute(record, results, self.scheme);
-        self.reviewer.review(student, record, &mut grade);
+        self.reviewer.review(self.ledger, student, &mut grade);
         grade
     }
 

@@ -194,3 +194,112 @@ fn starter_code_does_not_replace_on_time_work_and_broken_code_does_so_only_with_
         assert_eq!(class.points(), [points, ""]);
     }
 }
+
+#[test]
+fn a_grade_that_was_edited_after_the_import_is_a_question_even_if_it_was_confirmed() {
+    for edited in ["0", "9"] {
+        let class = TestClass::new("Name,Lab\nanna,\n");
+        class.submit("anna/raft.rs", 7);
+        class.run(&["--column", "Lab"]).unwrap();
+        class.confirm("anna", "7");
+        class.write("roster.csv", "Name,Lab\nanna,7\n");
+        class.run(&[]).unwrap();
+        class.write("roster.csv", format!("Name,Lab\nanna,{edited}\n"));
+        let doubt = format!("anna: 7 points, but the grade book has {edited}");
+        assert_contains(&class.run_expecting_question(&[]), &doubt);
+        class.confirm("anna", "7");
+        for _ in 0..2 {
+            class.run(&[]).unwrap();
+        }
+    }
+}
+
+#[test]
+fn a_score_from_before_the_last_import_counts_as_an_edit() {
+    let class = TestClass::new("Name,Lab\nanna,\n");
+    class.submit("anna/raft.rs", 9);
+    class.run(&["--column", "Lab"]).unwrap();
+    class.append_correction(&[("student", "anna"), ("adjustment", "-2")]);
+    class.run(&[]).unwrap();
+    class.write("roster.csv", "Name,Lab\nanna,7\n");
+    class.run(&[]).unwrap();
+    class.write("roster.csv", "Name,Lab\nanna,9\n");
+    assert_contains(&class.run_expecting_question(&[]), "the grade book has 9");
+}
+
+#[test]
+fn the_column_that_an_import_created_is_read_without_being_named() {
+    let class = TestClass::new("Name,Lab 2A quiz,Lab 2A (88)\nanna,1,9\n");
+    class.submit("anna/raft.rs", 7);
+    assert_contains(&class.run_expecting_question(&[]), "the grade book has 9");
+}
+
+#[test]
+fn a_grade_stays_a_question_after_its_upload_goes_to_another_student() {
+    let class = TestClass::new("Name,Lab\nanna,\nben,\n");
+    class.submit("anna/raft.rs", 7);
+    class.run(&["--column", "Lab"]).unwrap();
+    class.write("roster.csv", "Name,Lab\nanna,7\nben,\n");
+    class.append_correction(&[("file", "anna"), ("owner", "ben")]);
+    let doubt = "anna: no submission, but the grade book keeps the 7";
+    assert_contains(&class.run_expecting_question(&[]), doubt);
+    class.write("roster.csv", "Name,Lab\nanna,\nben,7\n");
+    class.run(&[]).unwrap();
+}
+
+#[test]
+fn an_attempt_that_only_the_grade_book_shows_is_a_question() {
+    let roster = |cell: &str| format!("Name,Login,Lab\nAnna Bell,abell,{cell}\n");
+    let class = TestClass::new(&roster(""));
+    class.submit_to_blackboard("abell", ON_TIME, 5);
+    class.run(&["--column", "Lab"]).unwrap();
+    class.write("roster.csv", roster("Needs Grading(5.00)"));
+    assert_contains(&class.run_expecting_question(&[]), "shows a new attempt");
+    class.submit_to_blackboard("abell", "2026-12-01-21-00-00", 8);
+    for _ in 0..2 {
+        class.run(&[]).unwrap();
+    }
+}
+
+#[test]
+fn a_correction_is_asked_about_again_if_what_it_corrected_has_changed() {
+    let class = TestClass::new(TWO_STUDENT_ROSTER);
+    class.submit_script("abell/raft.rs", "points=$(cat \"$class/points\")");
+    class.submit("bcole/raft.rs", 10);
+    class.write("points", "0");
+    class.run(&["--list"]).unwrap();
+    for (student, days) in [("abell", "0"), ("bcole", "1")] {
+        class.append_correction(&[("student", student), ("days late", days)]);
+    }
+    class.append_correction(&[("student", "abell"), ("adjustment", "6")]);
+    class.run(&LATE_RULE_ARGS).unwrap();
+    class.write("points", "5");
+    let output = class.run_expecting_question(&["--again", "abell", "--due", "2026-12-03"]);
+    assert_contains(&output, "the adjustment was written when the tests gave 0");
+    assert_contains(&output, "counted the days late from an earlier deadline");
+    class.append_correction(&[("student", "abell"), ("adjustment", "1")]);
+    class.append_correction(&[("student", "bcole"), ("days late", "0")]);
+    class.run(&[]).unwrap();
+    assert_eq!(class.points(), ["6", "10"]);
+}
+
+#[test]
+fn a_partners_later_upload_is_a_question() {
+    let class = TestClass::new(TWO_STUDENT_ROSTER);
+    class.submit_to_blackboard("abell", "2026-12-01-08-00-00", 5);
+    class.run(&["--list"]).unwrap();
+    let file = "Lab_abell_attempt_2026-12-01-08-00-00_raft.rs";
+    class.append_correction(&[("file", file), ("owner", "Anna Bell + Ben Cole")]);
+    class.run(&[]).unwrap();
+    class.submit_to_blackboard("bcole", ON_TIME, 10);
+    let doubt = "Anna Bell: 5 points, but partner Ben Cole is graded on";
+    assert_contains(&class.run_expecting_question(&[]), doubt);
+}
+
+#[test]
+fn a_numbered_canvas_file_suggests_an_upload_that_the_export_lacks() {
+    let class = TestClass::new("Student,ID\n\"Bell, Anna\",5001\n");
+    class.submit("bellanna_5001_9002_raft-1.rs", 5);
+    assert_contains(&class.run_expecting_question(&[]), "an earlier upload");
+    class.run(&["--attempt", "latest"]).unwrap();
+}
