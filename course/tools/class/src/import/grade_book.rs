@@ -74,7 +74,7 @@ impl<'a> GradeBook<'a> {
         Ok(GradeBook { roster, column })
     }
 
-    /// If no column is selected, selects the one that importing a new column called `title` created.
+    /// If no column is selected, selects any that an import of a column called `title` created.
     pub fn with_default_title(mut self, title: &str) -> GradeBook<'a> {
         let header = header(self.roster);
         let has_title = |&index: &usize| {

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 impl Raft {
     /// Returns an index, as the service counts, from which on its state has every completed write.
-    /// Returns `None` if the get has to go through the log. This may wait for a round of heartbeats.
+    /// Returns `None` if the get has to go through the log. It may wait for some replies.
     pub fn read_index(&self) -> Option<usize> {
         if DESIGN.reads == Reads::ThroughLog {
             return None;
