@@ -525,6 +525,10 @@ impl<'a> LogEvidence<'a> {
             .rpcs
             .iter()
             .rfind(|rpc| rpc.to == server && rpc.has_arrived_by(at) && rpc.commit >= Some(index))?;
+        // A leader of an earlier term cannot have committed the entry, so it misled its follower.
+        if rpc.term < Some(commit_term) {
+            return None;
+        }
         let leader = rpc.from;
         let is_still_handling = rpc.answered.is_none_or(|answered| answered > at);
         let outcome = if is_still_handling {

@@ -606,6 +606,8 @@ fn find_proof_of_known_commit(
     let as_follower = handled_appends().find(|rpc| {
         rpc.is_accepted()
             && commits_command(rpc)
+            // A follower commits only up to the request's last entry (Figure 2, step 5).
+            && rpc.last_index().is_none_or(|last| last >= index)
             && first_confirmed_by_term
                 .get(&rpc.term)
                 .is_some_and(|since| *since <= rpc.answered)
