@@ -286,6 +286,10 @@ impl Design {
 
     /// Sets the switches that other switches depend on.
     fn with_prerequisites(mut self) -> Design {
+        // Sleeping can take two timeouts, and the manual allows 5 s including two split votes.
+        if 4 * self.max_timeout_ms > 5000 {
+            self.sleeps_through_timeouts = false;
+        }
         if self.reads == Reads::Lease {
             self.ignores_early_candidates = true;
         }
