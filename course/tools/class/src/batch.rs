@@ -5,6 +5,7 @@ use crate::cli::Arguments;
 use crate::configuration::Configuration;
 use crate::grading::given_grades::{ClassRules, GivenGrades};
 use crate::grading::grades::{Grade, GradingScheme, Status};
+use crate::grading::premises::Premises;
 use crate::grading::review::Reviewer;
 use crate::grading::shutdown::Shutdown;
 use crate::grading::similarity::describe_resemblance;
@@ -13,6 +14,7 @@ use crate::grading::workers::Grader;
 use crate::import::autolab_export::{AutolabGradeExport, remove_submissions_created_by_import};
 use crate::import::grade_book::GradeBook;
 use crate::import::matching::Class;
+use crate::import::mentions::Mentions;
 use crate::import::roster::Roster;
 use crate::intake::{CollectedUploads, IntakeOptions};
 use crate::ledger::attempt::Decision;
@@ -53,6 +55,7 @@ struct ClassRun<'a> {
     corrections: CorrectionsTable,
     grade_book: Option<&'a GradeBook<'a>>,
     scheme: &'a GradingScheme,
+    mentions: Mentions,
 }
 
 /// Runs `grade folder`. `grader` is the program that grades one submission.
@@ -120,6 +123,7 @@ pub fn run(
         corrections: update_corrections(arguments, results.as_ref(), &data, &mut journal)?,
         grade_book: grade_book.as_ref(),
         scheme: &scheme,
+        mentions: Mentions::new(&found, folder),
     };
     let stored = results.as_ref().zip(configuration.first_seed());
     let stored = stored.map(|(results, seed)| run.open_stored_results(results, seed));
@@ -131,6 +135,7 @@ pub fn run(
         results.save_journal(&journal)?;
         kept_uploads::save(results, data.submissions, data.contents, lab)?;
         run.write_ledger(results, &ledger)?;
+        run.update_premises(results, &ledger, &journal)?;
     }
     if arguments.list {
         let describe_scale = |book| scheme.describe_scale_mismatch(book);
@@ -277,6 +282,48 @@ impl ClassRun<'_> {
         results.write_output(LEDGER_FILE, to_csv(&spreadsheet_table(&table))?)
     }
 
+    /// Records the facts that each new correction was written for, and those that this run shows.
+    fn update_premises(
+        &self,
+        results: &ResultsFolder,
+        ledger: &Ledger,
+        journal: &Journal,
+    ) -> Result<()> {
+        let given = self.read_given_grades(results, journal)?;
+        let mut premises = results.read_premises()?;
+        if let Some(roster) = self.data.class.roster {
+            premises = journal.update_names(premises, roster);
+        }
+        for (student, record) in ledger.records.iter().enumerate() {
+            let previous = premises.remove(&record.name);
+            let updated = Premises::update(previous, student, record, &given, journal.run);
+            premises.insert(record.name.clone(), updated);
+        }
+        results.save_premises(&premises)
+    }
+
+    fn read_given_grades(
+        &self,
+        results: &ResultsFolder,
+        journal: &Journal,
+    ) -> Result<GivenGrades<'_>> {
+        let mut students = results.read_given_grades()?;
+        if let Some(roster) = self.data.class.roster {
+            students = journal.update_names(students, roster);
+        }
+        Ok(GivenGrades {
+            students,
+            rules: ClassRules {
+                revision: journal.rules_revision,
+                max_points: self.scheme.points_with_extra_credit,
+            },
+            policy: self.data.policy,
+            grade_book: self.grade_book,
+            scheme: self.scheme,
+            lab: self.lab(),
+        })
+    }
+
     /// Tests until every grade is settled or needs an answer, and reports the grades.
     fn grade(
         &self,
@@ -296,21 +343,12 @@ impl ClassRun<'_> {
         let mut rounds = TestRounds::new(self.arguments, grader, stored, self.lab());
         let mut resemblances: HashMap<Solution, Option<String>> = HashMap::new();
         let mut is_first_round = true;
-        let mut students = results.read_given_grades()?;
-        if let Some(roster) = self.data.class.roster {
-            students = journal.update_names(students, roster);
-        }
-        let mut given = GivenGrades {
-            students,
-            rules: ClassRules {
-                revision: journal.rules_revision,
-                max_points: self.scheme.points_with_extra_credit,
-            },
-            policy: self.data.policy,
-            grade_book: self.grade_book,
-            scheme: self.scheme,
-            lab: self.lab(),
-        };
+        let mut given = self.read_given_grades(results, journal)?;
+        let mut premises = results.read_premises()?;
+        journal
+            .earlier_time_limits
+            .insert(self.data.policy.time_limits());
+        results.save_journal(journal)?;
         results.save_given_grades(&given)?;
         results.remove(MOODLE_FEEDBACK_FILE)?;
         loop {
@@ -333,6 +371,8 @@ impl ClassRun<'_> {
                     policy: self.data.policy,
                     stored,
                     given: &given,
+                    premises: &premises,
+                    mentions: &self.mentions,
                 },
                 scheme: self.scheme,
                 policy: self.data.policy,
@@ -370,10 +410,16 @@ impl ClassRun<'_> {
             let outcome = print_final_report(self, &output, stored, history, console);
             if self.arguments.share.is_none() {
                 for (student, grade) in grades.iter().enumerate() {
-                    if grade.doubt.is_none() {
-                        given.add(student, &ledger.records[student], grade, scores[student]);
+                    let record = &ledger.records[student];
+                    let own = premises.get_mut(&record.name);
+                    if let Some((own, findings)) = own.zip(grade.findings.as_ref()) {
+                        own.record_review(record, findings, grade.doubt.is_none());
+                        if grade.doubt.is_none() {
+                            given.add(student, record, grade, scores[student]);
+                        }
                     }
                 }
+                results.save_premises(&premises)?;
                 results.save_given_grades(&given)?;
             }
             return outcome;
@@ -595,6 +641,16 @@ fn print_final_report(
             .is_some_and(AutolabImport::lacks_problems),
         "The grades cannot be imported, because the assessment lacks problems. See above."
     );
+    let lab = run.lab().number().to_string();
+    let part = run.configuration.options.lab_part().to_string();
+    if let Some(name) = run
+        .grade_book
+        .and_then(|book| book.find_similar_column(&lab, &part))
+    {
+        bail!(
+            "The grade book has the column {name:?}. Pass --column with the one for these grades."
+        );
+    }
     if let Some(book) = run.grade_book
         && let Some(max) = book.max_grade()
     {

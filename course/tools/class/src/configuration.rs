@@ -155,13 +155,17 @@ fn record_changed_rules(
     let policy = settings.late_policy()?;
     // An invalid stored deadline or zone is being replaced in this run.
     let old_policy = previous.late_policy().or_else(|_| settings.late_policy())?;
-    let old_limits = old_policy.time_limits();
-    if policy.time_limits().allows_more_than(old_limits) {
-        journal.earlier_time_limits.insert(old_limits);
+    let graded_limits = &mut journal.earlier_time_limits;
+    // Releases up to c48ba3b0 did not record the limits with which they graded.
+    if graded_limits.is_empty() {
+        graded_limits.insert(old_policy.time_limits());
     }
+    // Limits that were given up can come back with an old command from the shell's history.
+    let has_returned = policy.time_limits() != old_policy.time_limits()
+        && graded_limits.contains(&policy.time_limits());
     if arguments.retest
         || settings.attempt != previous.attempt
-        || policy.is_stricter_than(&old_policy)
+        || policy.is_stricter_than(&old_policy) && !has_returned
         || settings.grader.scoring_options() != previous.grader.scoring_options()
     {
         journal.rules_revision += 1;

@@ -5,6 +5,7 @@ pub mod given_grades;
 pub mod grader_process;
 pub mod grades;
 pub mod legacy_results;
+pub mod premises;
 pub mod review;
 pub mod shutdown;
 pub mod similarity;

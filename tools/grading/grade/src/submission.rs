@@ -11,8 +11,10 @@ mod entries;
 mod file_names;
 #[cfg(test)]
 mod tests;
+mod unused_code;
 
 pub use file_names::is_archive;
+pub use unused_code::find_unused_code;
 
 use anyhow::{Context, Result, anyhow, ensure};
 use entries::Entry;
@@ -34,6 +36,12 @@ pub struct Submission {
     pub solution: Solution,
     /// Notes for the student about files that were ignored or had unexpected names.
     pub remarks: Vec<String>,
+}
+
+/// A submission, and the contents of the files that its solution was made from.
+struct FoundSolution {
+    submission: Submission,
+    used_files: Vec<Vec<u8>>,
 }
 
 /// The reason why a submission cannot be graded.
@@ -67,6 +75,18 @@ struct MatchedLabFile<'a> {
 /// # Errors
 /// The outer error means that a file cannot be read from disk, which is not the student's fault.
 pub fn read_submission(paths: &[PathBuf], lab: Lab) -> Result<Result<Submission, String>> {
+    let entries = list_entries(paths)?;
+    let result = find_solution(&entries, paths, lab);
+    for entry in &entries {
+        entry.ensure_no_disk_error()?;
+    }
+    Ok(result.map(|found| found.submission).map_err(|rejection| {
+        let command = lab.pack_command();
+        format!("{} Create the archive with `{command}`.", rejection.message)
+    }))
+}
+
+fn list_entries(paths: &[PathBuf]) -> Result<Vec<Entry>> {
     let mut entries = Vec::new();
     for (path, upload_order) in paths.iter().zip(0..) {
         let context = || format!("cannot read {}", path.display());
@@ -84,21 +104,22 @@ pub fn read_submission(paths: &[PathBuf], lab: Lab) -> Result<Result<Submission,
             entries.push(Entry::on_disk(name, upload_order, path));
         }
     }
+    Ok(entries)
+}
+
+fn find_solution(
+    entries: &[Entry],
+    paths: &[PathBuf],
+    lab: Lab,
+) -> Result<FoundSolution, Rejection> {
     let is_single_file = paths.len() == 1 && paths[0].is_file();
-    let result = match &entries[..] {
+    match entries {
         // A single file is treated as an archive even if it has no extension.
         [entry] if is_single_file && !is_source_file(&entry.name) => {
             find_solution_in_archive(entry, lab, 1)
         }
-        _ => find_solution_in_entries(&entries, lab, 0),
-    };
-    for entry in &entries {
-        entry.ensure_no_disk_error()?;
+        _ => find_solution_in_entries(entries, lab, 0),
     }
-    Ok(result.map_err(|rejection| {
-        let command = lab.pack_command();
-        format!("{} Create the archive with `{command}`.", rejection.message)
-    }))
 }
 
 /// Finds the lab's source files and their modules inside `archive`. `depth` is the number of
@@ -107,7 +128,7 @@ fn find_solution_in_archive(
     archive: &Entry,
     lab: Lab,
     depth: usize,
-) -> Result<Submission, Rejection> {
+) -> Result<FoundSolution, Rejection> {
     find_solution_in_entries(&archive.list_archive()?, lab, depth)
 }
 
@@ -117,7 +138,7 @@ fn find_solution_in_entries(
     entries: &[Entry],
     lab: Lab,
     depth: usize,
-) -> Result<Submission, Rejection> {
+) -> Result<FoundSolution, Rejection> {
     let entries: Vec<&Entry> = entries
         .iter()
         .filter(|entry| !file_names::is_hidden_or_backup(&entry.path))
@@ -133,9 +154,9 @@ fn find_solution_in_entries(
     }
     if !missing.is_empty()
         && depth < MAX_ARCHIVE_NESTING_DEPTH
-        && let Some(submission) = find_solution_in_nested_archives(&entries, lab, depth, &missing)?
+        && let Some(nested) = find_solution_in_nested_archives(&entries, lab, depth, &missing)?
     {
-        return Ok(submission);
+        return Ok(nested);
     }
 
     let module_finder = ModuleFinder::new(&entries, &found);
@@ -173,9 +194,15 @@ fn find_solution_in_entries(
             first.name
         )),
     }
-    Ok(Submission {
-        solution: Solution { lab, files },
-        remarks,
+    let used = entries
+        .iter()
+        .filter(|entry| used_names.contains(&entry.name));
+    Ok(FoundSolution {
+        submission: Submission {
+            solution: Solution { lab, files },
+            remarks,
+        },
+        used_files: used.filter_map(|entry| entry.read_source().ok()).collect(),
     })
 }
 
@@ -189,14 +216,14 @@ fn find_solution_in_nested_archives(
     lab: Lab,
     depth: usize,
     missing: &[&str],
-) -> Result<Option<Submission>, Rejection> {
+) -> Result<Option<FoundSolution>, Rejection> {
     let has_files_outside = missing.len() < lab.files().len();
     let mut archives = entries.to_vec();
     archives.retain(|entry| is_archive(&entry.name));
     archives.sort_by(|a, b| (a.mtime, &a.name).cmp(&(b.mtime, &b.name)));
     while let Some(archive) = archives.pop() {
-        let mut submission = match find_solution_in_archive(archive, lab, depth + 1) {
-            Ok(submission) => submission,
+        let mut found = match find_solution_in_archive(archive, lab, depth + 1) {
+            Ok(found) => found,
             // The archive probably holds something else, such as logs.
             Err(rejection) if rejection.has_no_lab_files || has_files_outside => continue,
             Err(rejection) => return Err(rejection),
@@ -205,15 +232,15 @@ fn find_solution_in_nested_archives(
         if !archives.is_empty() {
             let count = archives.len() + 1;
             let remark = format!("grading {name:?}, the newest of {count} archives");
-            submission.remarks.push(remark);
+            found.submission.remarks.push(remark);
         }
         if has_files_outside {
-            submission.remarks.push(format!(
+            found.submission.remarks.push(format!(
                 "grading {name:?}, because the files outside it do not include {}",
                 missing[0]
             ));
         }
-        return Ok(Some(submission));
+        return Ok(Some(found));
     }
     Ok(None)
 }

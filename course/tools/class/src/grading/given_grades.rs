@@ -1,19 +1,21 @@
 //! The last grade that each student was given, and the decisions that it was based on.
 //!
-//! A run that gives a student no grade leaves that student's entry alone. A drop is therefore still
+//! A run that has a question about a student leaves that student's entry alone. A drop is therefore still
 //! noticed after any number of runs with open questions.
 
 use crate::grading::grades::{Grade, GradingScheme, Status};
+use crate::grading::premises::Correction;
 use crate::import::autolab_export::AutolabGradeExport;
-use crate::import::grade_book::{ExistingGrade, GradeBook};
-use crate::ledger::attempt::{Attempt, Decision};
+use crate::import::grade_book::GradeBook;
+use crate::ledger::attempt::Attempt;
 use crate::ledger::attempt_rule::{AttemptRule, is_more};
-use crate::ledger::records::{Ledger, StudentRecord};
-use crate::model::lateness::{LatePolicy, Lateness, StatedLateness, TimeLimits};
+use crate::ledger::records::StudentRecord;
+use crate::model::lateness::{LatePolicy, StatedLateness};
 use crate::model::stable_hash::hash_test_run;
 use grade::lab::Lab;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::SystemTime;
 
 /// How much a score in a course system may differ from the one that it was rounded from.
 const EXPORT_ROUNDING_ERROR: f64 = 0.051;
@@ -47,11 +49,6 @@ pub struct GivenGrade {
     score_in_book: Option<f64>,
     /// `None` if the grade is from a release that did not review grades.
     basis: Option<GradeBasis>,
-    /// The run that first read the student's line with `confirmed`.
-    pub confirmation_run: u32,
-    /// The evidence against the grade that this line overruled.
-    pub overruled_evidence: Vec<String>,
-    #[serde(default)]
     passed_tests: Vec<String>,
 }
 
@@ -59,7 +56,7 @@ pub struct GivenGrade {
 #[derive(Serialize, Deserialize)]
 struct GradeBasis {
     rules: ClassRules,
-    time_limits: TimeLimits,
+    roster_modified: Option<SystemTime>,
     corrections: BTreeSet<Correction>,
     adjustment: f64,
     /// The serial number of the graded upload.
@@ -67,21 +64,10 @@ struct GradeBasis {
     /// The serial number of the student's most recently downloaded upload.
     last_serial: u32,
     solution_hash: Option<u64>,
-    lateness: Option<Lateness>,
-    #[serde(default)]
-    is_marked_late: bool,
     /// How many days late the roster counted the student's last upload.
     stated_days_late: Option<u32>,
     /// What the grade book said about the student's latest attempt.
     attempt_in_book: Option<String>,
-}
-
-/// A correction that affects a student, in a form that can be compared between runs.
-#[derive(PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-enum Correction {
-    AboutUpload { serial: u32, value: String },
-    Extension(String),
-    Adjustment { first_run: u32 },
 }
 
 impl GivenGrade {
@@ -136,10 +122,7 @@ impl GivenGrades<'_> {
             let scores = names.filter_map(|name| export.score(student, name));
             return scores.reduce(|sum, score| sum + score);
         }
-        match self.grade_book?.existing_grade(student) {
-            ExistingGrade::Number(score) => Some(score),
-            _ => None,
-        }
+        self.grade_book?.existing_score(student)
     }
 
     pub fn stated_lateness(&self, student: usize) -> Option<StatedLateness> {
@@ -162,7 +145,8 @@ impl GivenGrades<'_> {
         found.is_some_and(|(given, existing)| given.scores_since(existing).len() > 1)
     }
 
-    /// Records the student's `grade`, which the course system receives as `score`.
+    /// Records the student's `grade`, which the course system receives as `score`. The review
+    /// must have accepted it.
     pub fn add(
         &mut self,
         student: usize,
@@ -170,7 +154,12 @@ impl GivenGrades<'_> {
         grade: &Grade,
         score: Option<f64>,
     ) {
-        let Some(points) = grade.points else { return };
+        let Some(points) = grade.points else {
+            if grade.status == Status::NoSubmission {
+                self.students.remove(&record.name);
+            }
+            return;
+        };
         let previous = self.students.remove(&record.name).unwrap_or_default();
         let mut expected_scores = match self.existing_score(student) {
             Some(existing) if previous.is_expected(existing) => {
@@ -186,8 +175,6 @@ impl GivenGrades<'_> {
             expected_scores,
             score_in_book: self.existing_score(student),
             basis: Some(self.describe_basis(student, record)),
-            confirmation_run: record.corrections.confirmed_record.first_run,
-            overruled_evidence: grade.overruled_evidence.clone(),
             passed_tests: grade.test_names(true).cloned().collect(),
         };
         self.students.insert(record.name.clone(), given);
@@ -217,59 +204,34 @@ impl GivenGrades<'_> {
         (!is_explained).then(|| format!("the grade book has {existing} instead of {score}"))
     }
 
-    /// Returns a doubt if an earlier run gave points to a student who now has no submission, unless
-    /// a correction took the graded upload away.
-    pub fn find_lost_grade(
-        &self,
-        ledger: &Ledger,
-        record: &StudentRecord,
-        status: Status,
-    ) -> Option<String> {
-        let GivenGrade { points, basis, .. } = self.find(&record.name)?;
-        let serial = basis.as_ref()?.graded_serial?;
-        let attempts = ledger.records.iter().flat_map(|one| &one.attempts);
-        let mut corrected = attempts
-            .filter(|one| one.is_assigned_by_instructor() || one.decision == Decision::Discarded)
-            .map(|one| &one.submission)
-            .chain(
-                ledger
-                    .unowned
-                    .iter()
-                    .filter(|one| one.is_discarded)
-                    .map(|one| &one.submission),
-            );
-        let is_explained = corrected.any(|upload| upload.identity.serial == serial);
-        (status == Status::NoSubmission && *points > 0.0 && !is_explained).then(|| {
-            format!("no submission, but an earlier run gave {points}. Give an adjustment, even 0")
-        })
-    }
-
-    /// Returns a phrase if something has changed since the student's last grade that should have
-    /// changed the download or a correction too.
-    pub fn find_outdated_fact(&self, student: usize, record: &StudentRecord) -> Option<String> {
+    /// Returns a phrase if the grade book has changed since the student's last grade in a way that
+    /// should have changed the download too.
+    pub fn find_new_attempt(&self, student: usize, record: &StudentRecord) -> Option<String> {
         let old = self.find(&record.name)?.basis.as_ref()?;
         let new = self.describe_basis(student, record);
-        if new.last_serial == old.last_serial
-            && self
-                .grade_book
-                .is_some_and(|book| book.needs_grading(student))
+        let is_missing = self.grade_book?.needs_grading(student)
             && new.attempt_in_book != old.attempt_in_book
-        {
-            return Some("the grade book shows a new attempt, which the download lacks".into());
-        }
-        let graded = record.graded_attempt()?;
-        let finding = &graded.late_finding;
-        let has_moved = new.time_limits.has_later_deadline_than(old.time_limits)
-            || old.is_marked_late && !new.is_marked_late
-            || new.stated_days_late.is_some() && new.stated_days_late < old.stated_days_late;
-        let is_outdated = has_moved
-            && new.graded_serial == old.graded_serial
-            && (graded.corrected_days_late.is_some() || graded.submission.time.is_none())
-            && finding.lateness.is_late()
-            && new.lateness == old.lateness
-            && new.corrections == old.corrections;
-        let source = &finding.source;
-        is_outdated.then(|| format!("{source} counted the days late from an earlier deadline"))
+            && new.last_serial == old.last_serial;
+        is_missing.then(|| "the grade book shows a new attempt, which the download lacks".into())
+    }
+
+    /// Returns a phrase if a grade has changed, but Moodle's worksheet is older than the import of
+    /// the last one. Moodle skips a row whose grade changed after the download.
+    pub fn find_stale_worksheet(
+        &self,
+        student: usize,
+        record: &StudentRecord,
+        points: f64,
+    ) -> Option<String> {
+        let book = self
+            .grade_book
+            .filter(|book| book.rejects_grades_above_maximum())?;
+        let previous = self.find(&record.name)?;
+        let is_stale = previous.points != points
+            && previous.expected_scores.last().copied() != self.existing_score(student)
+            && previous.basis.as_ref()?.roster_modified == book.roster.modified;
+        is_stale
+            .then(|| "Moodle may skip the change unless you download the worksheet again".into())
     }
 
     /// Returns a phrase if `points` differ from the student's last grade, and no rule or new
@@ -293,19 +255,11 @@ impl GivenGrades<'_> {
             return Some(format!("{phrase}, when the same code passed {test}"));
         }
         let added = Vec::from_iter(new.corrections.difference(&old.corrections));
-        let is_adjustment = |one: &&Correction| matches!(one, Correction::Adjustment { .. });
-        let is_about_upload = |one: &&Correction| matches!(one, Correction::AboutUpload { .. });
-        let is_extension = |one: &&Correction| matches!(one, Correction::Extension(_));
-        if new.adjustment != 0.0 && !added.iter().any(is_adjustment) {
-            return Some(format!("{phrase} with the same adjustment"));
-        }
-        if added.iter().any(is_about_upload) {
+        if added.iter().any(|one| one.upload().is_some()) {
             return None;
         }
-        if added.is_empty() && new.corrections != old.corrections {
-            return Some(format!("{phrase} with a correction that is gone"));
-        }
-        let was_graded = |one: &Attempt| Some(one.submission.identity.serial) == old.graded_serial;
+        let is_extension = |one: &&Correction| matches!(one, Correction::Extension(_));
+        let was_graded = |one: &Attempt| Some(one.serial()) == old.graded_serial;
         if old.graded_serial.is_some() && !record.attempts.iter().any(was_graded) {
             return Some(format!(
                 "{phrase} for an upload that is no longer the student's"
@@ -335,40 +289,22 @@ impl GivenGrades<'_> {
     }
 
     fn describe_basis(&self, student: usize, record: &StudentRecord) -> GradeBasis {
-        let mut corrections = BTreeSet::new();
-        let mut last_serial = 0;
-        for attempt in &record.attempts {
-            let serial = attempt.submission.identity.serial;
-            last_serial = last_serial.max(serial);
-            let verdict = attempt.verdict.as_ref();
-            let days_late = attempt.corrected_days_late.as_ref();
-            let values = [
-                verdict.map(|one| format!("counts: {}", one.counts)),
-                days_late.map(|one| format!("days late: {}", one.value)),
-                attempt.assigned_on_line.map(|_| "assigned".to_string()),
-            ];
-            for value in values.into_iter().flatten() {
-                corrections.insert(Correction::AboutUpload { serial, value });
-            }
-        }
-        if let Some(extension) = &record.corrections.extension {
-            corrections.insert(Correction::Extension(format!("{:?}", extension.value)));
-        }
         let adjustment = record.corrections.adjustment.as_ref();
-        let first_run = record.corrections.adjustment_record.first_run;
-        corrections.extend(adjustment.map(|_| Correction::Adjustment { first_run }));
         let graded = record.graded_attempt();
         let solution = graded.and_then(|one| one.solution(self.lab));
         GradeBasis {
             rules: self.rules,
-            time_limits: self.policy.time_limits(),
-            corrections,
+            roster_modified: self.grade_book.and_then(|book| book.roster.modified),
+            corrections: Correction::list(record),
             adjustment: adjustment.map_or(0.0, |one| one.value),
-            graded_serial: graded.map(|one| one.submission.identity.serial),
-            last_serial,
+            graded_serial: graded.map(Attempt::serial),
+            last_serial: record
+                .attempts
+                .iter()
+                .map(Attempt::serial)
+                .max()
+                .unwrap_or(0),
             solution_hash: solution.map(|solution| hash_test_run("", solution)),
-            lateness: graded.map(|one| one.late_finding.lateness),
-            is_marked_late: graded.is_some_and(|one| one.submission.is_marked_late()),
             stated_days_late: self.stated_lateness(student).map(|stated| stated.days),
             attempt_in_book: self.describe_attempt_in_book(student),
         }

@@ -11,6 +11,7 @@ use crate::model::submission::ExportedScore;
 use crate::settings::Settings;
 use anyhow::{Result, ensure};
 use grade::{GradingResult, Options, Reason};
+use serde::{Deserialize, Serialize};
 
 /// The name that stands in for a test's name in a list of failures, if the submission failed to
 /// build.
@@ -26,7 +27,6 @@ pub struct GradingScheme {
     pub full_marks: f64,
     /// The factor that converts points to the grade book's scale.
     scale: f64,
-    is_scale_chosen: bool,
     /// The highest grade that the grade book accepts.
     max_accepted_grade: Option<f64>,
     /// The maximum grade to enter if a new column is added to the grade book.
@@ -62,9 +62,8 @@ impl GradingScheme {
             tests,
             full_marks,
             scale,
-            is_scale_chosen: chosen_maximum.is_some(),
             max_accepted_grade,
-            new_column_maximum: chosen_maximum.unwrap_or(points_with_extra_credit),
+            new_column_maximum: chosen_maximum.unwrap_or(full_marks),
             late_policy: settings.late_policy()?,
         })
     }
@@ -73,7 +72,7 @@ impl GradingScheme {
     /// the grade book would reject extra credit.
     pub fn describe_scale_mismatch(&self, grade_book: &GradeBook<'_>) -> Option<String> {
         let max_grade = grade_book.max_grade()?;
-        let full_grade = self.to_grade(self.full_marks);
+        let full_grade = self.scale(self.full_marks);
         if full_grade != max_grade && self.full_marks > 0.0 {
             return Some(format!(
                 "The grade book's maximum is {max_grade}, but full marks earn {full_grade}. To \
@@ -115,7 +114,8 @@ impl GradingScheme {
     /// Converts the results of Gradescope's tests to points, or its total if it lists no tests.
     pub fn test_points(&self, score: &ExportedScore) -> Option<f64> {
         if score.tests.is_empty() {
-            return Some(score.total? / self.scale);
+            // An autograder that fails gives zero points, and lists no tests.
+            return Some(score.total.filter(|total| *total > 0.0)? / self.scale);
         }
         let earned = |&(name, points): &(&str, f64)| Some(points * score.tests.get(name)?);
         Some(self.tests.iter().filter_map(earned).sum())
@@ -129,17 +129,18 @@ impl GradingScheme {
         }
     }
 
-    /// Returns whether the grades suit a column with this maximum. After choosing a scale, the
-    /// instructor may leave room for points that are given by hand.
+    /// Returns whether the grades suit a column with this maximum.
     pub fn suits_maximum(&self, max_grade: f64) -> bool {
-        let full_grade = self.to_grade(self.full_marks);
-        [0.0, full_grade, self.new_column_maximum].contains(&max_grade)
-            || self.is_scale_chosen && full_grade < max_grade
-            || self.full_marks == 0.0
+        let points = [0.0, self.full_marks, self.points_with_extra_credit];
+        self.full_marks == 0.0 || points.iter().any(|&one| self.scale(one) == max_grade)
+    }
+
+    fn scale(&self, points: f64) -> f64 {
+        (points * self.scale * 100.0).round() / 100.0
     }
 
     fn to_grade(&self, points: f64) -> f64 {
-        let grade = (points * self.scale * 100.0).round() / 100.0;
+        let grade = self.scale(points);
         self.max_accepted_grade
             .map_or(grade, |max_accepted_grade| grade.min(max_accepted_grade))
     }
@@ -176,8 +177,18 @@ pub struct Grade {
     /// The steps by which the grade was calculated, one per line of the student's feedback.
     pub calculation_steps: Vec<String>,
     pub doubt: Option<Doubt>,
-    /// The evidence against the grade that the instructor's confirmation overrules.
-    pub overruled_evidence: Vec<String>,
+    /// `None` if there was nothing to review yet.
+    pub findings: Option<Findings>,
+}
+
+/// What the review of a grade showed. A student without a grade has zero points here.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct Findings {
+    pub points: f64,
+    /// The points after the late penalty, but before any adjustment.
+    pub unadjusted_points: f64,
+    /// The evidence against the grade, including any that the instructor has overruled.
+    pub evidence: Vec<String>,
 }
 
 /// Evidence that a grade may be wrong.

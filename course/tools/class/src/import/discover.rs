@@ -16,9 +16,7 @@ use crate::import::versions;
 use crate::model::identifier::{Author, Identifier, Kind, join_author_labels, to_file_name};
 use crate::model::lateness::{Lateness, LatenessFinding, parse_time};
 use crate::model::lms::{self, EXPORT_FORMATS, ExportFormat};
-use crate::model::submission::{
-    Submission, SubmissionTime, file_name, list_folder, looks_like_code,
-};
+use crate::model::submission::{Submission, SubmissionTime, file_name, list_folder, relative_path};
 use anyhow::{Context, Result};
 use grade::is_archive;
 use grade::lab::Lab;
@@ -67,7 +65,11 @@ pub fn find_submissions(
     add_section_to_ambiguous_accounts(&mut found.submissions);
     for mut submission in mem::take(&mut found.submissions) {
         let is_by_hand = *submission.system == lms::COLLECTED_BY_HAND;
-        if is_by_hand && scanner.has_late_folder && submission.late_mark.is_none() {
+        let is_outside = scanner.has_late_folder && submission.late_mark.is_none();
+        if is_by_hand
+            && is_outside
+            && !may_be_marked_late(&relative_path(&submission.paths[0], folder))
+        {
             let mark = LatenessFinding::new(Lateness::ON_TIME, "not in the late folder");
             submission.late_mark = Some(mark);
         }
@@ -117,7 +119,7 @@ struct FolderScanner<'a> {
     zone: &'a TimeZone,
     known_systems: &'a [String],
     /// The canonical paths to skip, because they were already scanned or are excluded. This keeps
-    /// symbolic links from causing cycles or duplicates.
+    /// symbolic links to folders from causing cycles or duplicates.
     visited: HashSet<PathBuf>,
     has_late_folder: bool,
     found: DiscoveredFiles,
@@ -128,7 +130,11 @@ impl FolderScanner<'_> {
         let mut entries =
             list_folder(folder).with_context(|| format!("cannot read {}", folder.display()))?;
         entries.retain(|path| !is_submitty_auxiliary_folder(path));
-        entries.retain(|path| path.canonicalize().is_ok_and(|p| self.visited.insert(p)));
+        entries.retain(|path| match path.canonicalize() {
+            Ok(real_path) if real_path.is_dir() => self.visited.insert(real_path),
+            Ok(real_path) => !self.visited.contains(&real_path),
+            Err(_) => false,
+        });
 
         for path in entries.clone() {
             if is_zip_of_unpacked_export(&path, &entries)? {
@@ -162,10 +168,7 @@ impl FolderScanner<'_> {
                 } else {
                     self.visit(&path, &name, is_late)?;
                 }
-            } else if is_named_after_student
-                || path.is_dir()
-                || is_archive(&name)
-                || self.roster.is_some() && looks_like_code(&path)
+            } else if is_named_after_student || path.is_dir() || versions::may_hold_solution(&path)
             {
                 submissions.extend(read_entry_named_after_student(path, section));
             } else {
@@ -191,7 +194,8 @@ impl FolderScanner<'_> {
         if !path.is_dir() {
             return roster.has_student_or_group(strip_extension(&name));
         }
-        if !roster.has_student_or_group(&name) {
+        // A folder without letters in its name is more likely a course section.
+        if !name.contains(char::is_alphabetic) || !roster.has_student_or_group(&name) {
             return false;
         }
         let entries = list_folder(path).unwrap_or_default();
@@ -446,7 +450,8 @@ fn parse_exported_name(
             SubmissionTime::new(parse_time(group("attempt"), zone), "time in the file name")
         });
     submission.sequence = group("attempt").parse().unwrap_or_default();
-    if has_only_names {
+    // Blackboard's key names the assignment, which keeps the files of another one apart.
+    if has_only_names || *format.system == lms::BLACKBOARD {
         submission.section = group("key").to_string();
     }
     if format.system.marks_late_submissions {
@@ -533,6 +538,13 @@ fn has_lab_files(path: &Path) -> bool {
     } else {
         is_lab_file(path)
     }
+}
+
+/// Returns whether `path` has a name such as `late2` or `anna_LATE.tar`.
+fn may_be_marked_late(path: &str) -> bool {
+    let path = path.to_lowercase().replace("latest", "");
+    let mut words = path.split(|c: char| !c.is_alphabetic());
+    words.any(|word| word.starts_with("late"))
 }
 
 fn has_late_in_name(path: &Path) -> bool {

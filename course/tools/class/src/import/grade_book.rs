@@ -97,12 +97,22 @@ impl<'a> GradeBook<'a> {
         Ok(self)
     }
 
+    /// If the grades go to a new column, returns the header of one that may be meant for them. It
+    /// names the `lab`, such as "2", or its `part`, such as "2A".
+    pub fn find_similar_column(&self, lab: &str, part: &str) -> Option<&str> {
+        let pattern = Regex::new(&format!(r"(?i)lab\W*0?({lab}|{part})\b")).ok()?;
+        let mut names = header(self.roster).iter().filter(|_| self.column.is_none());
+        names
+            .find(|name| pattern.is_match(name))
+            .map(String::as_str)
+    }
+
     /// Returns the assignment's maximum grade, if the grade book states it.
     pub fn max_grade(&self) -> Option<f64> {
         let column = self.column?;
         let rows = &self.roster.table.rows;
         // Brightspace writes "<Numeric MaxPoints:60>", and Blackboard "[Total Pts: 60 Score]".
-        let pattern = Regex::new(r"(?:MaxPoints:|Total Pts: )\D*(\d+(\.\d+)?)").ok()?;
+        let pattern = Regex::new(r"(?:MaxPoints:|\[[^\]]*: )\D*(\d+(\.\d+)?)").ok()?;
         if let Some(groups) = pattern.captures(cell(header(self.roster), column)) {
             return parse_number(&groups[1]);
         }
@@ -146,6 +156,14 @@ impl<'a> GradeBook<'a> {
         } else {
             ExistingGrade::Unrecognized(text.to_string())
         }
+    }
+
+    /// Returns the number in a student's cell, which may follow a placeholder, as in Blackboard's
+    /// "Needs Grading(7.00)".
+    pub fn existing_score(&self, student: usize) -> Option<f64> {
+        let text = self.cell_text(student);
+        let in_parentheses = || parse_number(text.strip_suffix(')')?.rsplit_once('(')?.1);
+        parse_number(text).or_else(in_parentheses)
     }
 
     /// Returns whether a student's cell shows an attempt that has no grade yet.

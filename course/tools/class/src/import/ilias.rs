@@ -61,7 +61,9 @@ impl Upload {
 fn split_copy_number(name: &str) -> Option<(String, u32)> {
     let (stem, rest) = name.rsplit_once(" (")?;
     let (number, extension) = rest.split_once(").")?;
-    Some((format!("{stem}.{extension}"), number.parse().ok()?))
+    // ILIAS starts at 2, so a 1 is part of the student's own name for the file.
+    let number = number.parse().ok().filter(|number| *number > 1)?;
+    Some((format!("{stem}.{extension}"), number))
 }
 
 /// Returns one submission for each upload in the students' folders under `parent`. Each element of
@@ -116,6 +118,7 @@ fn split_student_folder(unsplit: &Submission) -> Vec<Submission> {
             .iter()
             .filter(|other| other.lateness.is_late() == upload.lateness.is_late())
             .filter(|other| other.number > upload.number)
+            .filter(|other| other.original_name == upload.original_name)
             .count();
         submissions.push(Submission {
             paths: parts.iter().map(|part| part.path.clone()).collect(),

@@ -249,7 +249,9 @@ impl<'a> RosterMatcher<'a> {
                         students.extend(group);
                     }
                     claim.source = kind.describe().to_string();
-                    claim.is_certain = students.len() == 1;
+                    // Canvas puts the name of a group where that of a student would be.
+                    claim.is_certain = students.len() == 1
+                        && (kind != Kind::Id || self.may_have_name_of(author, students[0]));
                     students
                 }
                 _ => {

@@ -54,10 +54,15 @@ pub struct Status {
     /// The time of the upload, as unparsed text. It is `None` if the worksheet shows no time.
     pub time: Option<String>,
     /// Whether the student uploaded files without submitting them.
-    pub is_draft: bool,
+    is_draft: bool,
 }
 
 impl Status {
+    /// Returns whether the worksheet shows an upload that the student has submitted.
+    pub fn is_submitted(&self) -> bool {
+        self.text.is_some() && !self.is_draft
+    }
+
     pub fn lateness(&self, policy: &LatePolicy) -> LatenessFinding {
         match &self.text {
             Some(text) => parse_lateness(text, policy),

@@ -12,6 +12,7 @@ use anyhow::{Context, Result, ensure};
 use std::collections::{HashMap, HashSet};
 use std::fs;
 use std::path::Path;
+use std::time::SystemTime;
 
 /// A student on the roster.
 #[derive(Debug)]
@@ -55,12 +56,17 @@ pub struct Roster {
     pub students: Vec<Student>,
     pub table: Table,
     pub layout: RosterLayout,
+    /// When the file was last written, which shows whether it was downloaded again.
+    pub modified: Option<SystemTime>,
 }
 
 impl Roster {
     pub fn read(path: &Path) -> Result<Roster> {
         let read = || Roster::parse(&fs::read(path)?);
-        read().with_context(|| format!("cannot read the roster (--roster) {}", path.display()))
+        let mut roster = read()
+            .with_context(|| format!("cannot read the roster (--roster) {}", path.display()))?;
+        roster.modified = fs::metadata(path).and_then(|file| file.modified()).ok();
+        Ok(roster)
     }
 
     pub fn parse(bytes: &[u8]) -> Result<Roster> {
@@ -78,11 +84,17 @@ impl Roster {
         }
         let mut students: Vec<Student> = Vec::new();
         for index in layout.header_row.map_or(0, |index| index + 1)..table.rows.len() {
+            let Some(student) = parse_student(&table.rows[index], index, &layout) else {
+                continue;
+            };
             // A student who is in two sections may be listed twice.
-            if let Some(student) = parse_student(&table.rows[index], index, &layout)
-                && !students.iter().any(|other| student.is_duplicate_of(other))
-            {
-                students.push(student);
+            match students.iter().find(|other| student.is_duplicate_of(other)) {
+                Some(first) => ensure!(
+                    first.group == student.group,
+                    "it lists {} in two groups. Delete one of the rows.",
+                    student.name
+                ),
+                None => students.push(student),
             }
         }
         // A single word below rows with more information is a label such as "Total".
@@ -100,6 +112,7 @@ impl Roster {
             students,
             table,
             layout,
+            modified: None,
         })
     }
 
@@ -137,11 +150,9 @@ impl Roster {
         self.filter(|student| !name.is_empty() && student.group == name)
     }
 
-    /// Returns whether `name` matches a student or a group on the roster. A name without letters
-    /// never matches, because a folder with such a name is more likely a course section.
+    /// Returns whether `name` matches a student or a group on the roster.
     pub fn has_student_or_group(&self, name: &str) -> bool {
-        name.contains(char::is_alphabetic)
-            && !(self.find(name).is_empty() && self.find_group(name).is_empty())
+        !(self.find(name).is_empty() && self.find_group(name).is_empty())
     }
 
     /// Returns a student's Moodle participant number. Returns `None` unless the roster is Moodle's

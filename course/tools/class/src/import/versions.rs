@@ -8,7 +8,9 @@ use crate::model::git::Commit;
 use crate::model::identifier::is_number;
 use crate::model::lms;
 use crate::model::stable_hash::hash_contents;
-use crate::model::submission::{Submission, SubmissionTime, file_name, list_folder};
+use crate::model::submission::{
+    Submission, SubmissionTime, UNCOMMITTED_VERSION, file_name, list_folder,
+};
 use grade::is_archive;
 use grade::lab::Lab;
 use handin::Solution;
@@ -70,7 +72,11 @@ fn split_commits(unsplit: &Submission, lab: Lab) -> Option<Vec<Submission>> {
     if !can_be_clone || unsplit.is_marked_late() {
         return None;
     }
-    let mut commits = Commit::list(&unsplit.paths[0])?;
+    let clone = match &list_folder(&unsplit.paths[0]).ok()?[..] {
+        [only] if only.join(".git").exists() => only.clone(),
+        _ => unsplit.paths[0].clone(),
+    };
+    let mut commits = Commit::list(&clone)?;
     let head = commits.iter_mut().rfind(|one| !one.is_on_other_branch)?;
     let committed = head.read_solution(lab).ok()?;
     let is_clean = without_crlf(committed) == without_crlf(unsplit.read_solution(lab));
@@ -87,7 +93,7 @@ fn split_commits(unsplit: &Submission, lab: Lab) -> Option<Vec<Submission>> {
     }
     if !is_clean {
         uploads.push(Submission {
-            version: Some("uncommitted".to_string()),
+            version: Some(UNCOMMITTED_VERSION.to_string()),
             ..unsplit.clone()
         });
     }
@@ -214,7 +220,7 @@ pub fn list_solution_files(paths: &[PathBuf]) -> Vec<PathBuf> {
 }
 
 /// Returns whether `path` has the name of an archive or of a source file.
-fn may_hold_solution(path: &Path) -> bool {
+pub fn may_hold_solution(path: &Path) -> bool {
     let name = file_name(path).to_lowercase();
     is_archive(&name) || name.trim_end_matches(".txt").ends_with(".rs")
 }

@@ -39,8 +39,8 @@ pub struct Attempt {
     /// Whether the instructor has to restate the student's extension as a number of days. That is
     /// necessary if the extension is a date, but the upload's lateness is known only in days.
     pub needs_extension_in_days: bool,
-    /// Whether Moodle's worksheet says that the student uploaded files without submitting them.
-    pub is_draft: bool,
+    /// Whether Moodle's worksheet shows only a draft, or no submission at all.
+    pub is_unsubmitted: bool,
     /// Whether the upload is a git commit that course staff may have made. The grader suspects this
     /// if the commit's author also committed to another student's repository.
     pub may_be_staff_commit: bool,
@@ -76,6 +76,10 @@ pub enum Decision {
 }
 
 impl Attempt {
+    pub fn serial(&self) -> u32 {
+        self.submission.identity.serial
+    }
+
     /// Returns whether a correction assigns this upload to the student.
     pub fn is_assigned_by_instructor(&self) -> bool {
         self.assigned_on_line.is_some()
@@ -87,8 +91,14 @@ impl Attempt {
     }
 
     pub fn contents(&self, lab: Lab) -> &Contents {
-        self.lazy_contents
-            .get_or_init(|| self.submission.read_contents(lab))
+        let contents = &self.lazy_contents.contents;
+        contents.get_or_init(|| self.submission.read_contents(lab))
+    }
+
+    /// Returns the name of a file that may have a solution, but that the grader does not use.
+    pub fn unused_code(&self, lab: Lab) -> Option<&str> {
+        let find = || self.submission.find_unused_code(self.contents(lab), lab);
+        self.lazy_contents.unused_code.get_or_init(find).as_deref()
     }
 
     pub fn solution(&self, lab: Lab) -> Option<&Solution> {

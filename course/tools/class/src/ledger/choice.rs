@@ -7,7 +7,7 @@ use crate::ledger::question::Question;
 use crate::ledger::repeats::{find_original, is_new_since};
 use crate::model::lateness::{LatePolicy, Lateness, LatenessFinding};
 use crate::model::lms;
-use crate::model::submission::Contents;
+use crate::model::submission::{Contents, UNCOMMITTED_VERSION};
 use grade::lab::Lab;
 
 /// Chooses which of one student's uploads is graded.
@@ -197,7 +197,7 @@ impl UploadChooser<'_> {
         };
         let choice = self.keep_better_earlier_choice(attempts, &accepted, choice)?;
         if let (Some(index), None) = (choice.graded, choice.untested) {
-            self.check_was_meant_to_be_graded(&attempts[index], accepted.len() > 1)?;
+            self.check_was_meant_to_be_graded(attempts, index, accepted.len() > 1)?;
         }
         Ok(choice)
     }
@@ -385,24 +385,36 @@ impl UploadChooser<'_> {
     /// Returns a question if the student or the instructor may not want `attempt` to be graded.
     fn check_was_meant_to_be_graded(
         &self,
-        attempt: &Attempt,
+        attempts: &[Attempt],
+        index: usize,
         has_alternative: bool,
     ) -> Result<(), Question> {
+        let attempt = &attempts[index];
+        let is_discarded_copy = |other: &&Attempt| {
+            other.decision == Decision::Discarded && other.has_same_code(attempt, self.lab)
+        };
+        let is_late_staff_commit = |other: &&Attempt| {
+            other.may_be_staff_commit
+                && other.late_finding.lateness.is_late()
+                && (other.upload_id == attempt.upload_id || attempt.is_newer_than(other))
+        };
         let uncertainty = if let Some(line) = attempt.outdated_verdict_line {
             format!(
                 "has changed since {} was written",
                 describe_correction_line(line)
             )
-        } else if attempt.is_draft {
-            "is a draft that was not submitted in Moodle".to_string()
-        } else if let Some(commit) = &attempt.submission.commit
-            && attempt.may_be_staff_commit
-            && self.policy.has_late_penalty
-            && attempt.late_finding.lateness.is_late()
-            && has_alternative
+        } else if attempt.is_unsubmitted {
+            "is not submitted, according to Moodle's worksheet".to_string()
+        } else if attempt.submission.version.as_deref() == Some(UNCOMMITTED_VERSION) {
+            "has changes that were not committed".to_string()
+        } else if has_alternative && let Some(copy) = attempts.iter().find(is_discarded_copy) {
+            format!("has the same solution as the discarded {}", copy.file)
+        } else if has_alternative
+            && let Some(staff) = attempts.iter().find(is_late_staff_commit)
+            && let Some(commit) = &staff.submission.commit
         {
             format!(
-                "is late, but {} also commits to other clones",
+                "has a late commit by {}, who also commits to other clones",
                 commit.author
             )
         } else {

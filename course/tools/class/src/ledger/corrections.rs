@@ -86,6 +86,8 @@ pub struct UploadVerdict {
     pub students: Vec<usize>,
     /// Whether to grade the upload.
     pub counts: bool,
+    /// Whether the line may name the upload only for reference, next to another correction.
+    pub is_implied: bool,
     /// Whether the line was written for an earlier release, whose `corrections.csv` had no `counts`
     /// and `owner` columns.
     pub is_legacy: bool,
@@ -213,10 +215,7 @@ impl Corrections {
         let students = students.or(cells.students.as_ref());
         let students = students.cloned().unwrap_or_default();
         let new = &cells.student_corrections;
-        let changes_grade = new.extension.is_some()
-            || new.excused.is_some()
-            || new.adjustment.is_some()
-            || new.confirmed.is_some();
+        let changes_grade = cells.changes_grade();
         let needs_student = changes_grade || cells.file.is_none() && cells.days_late.is_some();
         ensure!(
             !needs_student || !students.is_empty(),
@@ -257,8 +256,7 @@ impl Corrections {
             self.add_notice(line.number, "no student gets its comment");
         } else if names_one
             && !(names_both || is_about_upload || changes_grade)
-            && new.comment.is_none()
-            && line.get("notes").is_none()
+            && !cells.has_remark
         {
             self.add_notice(line.number, "it has no correction");
         }
@@ -347,6 +345,7 @@ impl Corrections {
                 file: file.clone(),
                 students: cells.students.clone().unwrap_or_default(),
                 counts,
+                is_implied: cells.counts.is_none() && (cells.changes_grade() || cells.has_remark),
                 is_legacy,
                 line,
             });
@@ -392,6 +391,8 @@ struct ParsedLine {
     counts: Option<bool>,
     days_late: Option<u32>,
     student_corrections: StudentCorrections,
+    /// Whether the line has a comment or notes.
+    has_remark: bool,
 }
 
 impl ParsedLine {
@@ -415,6 +416,7 @@ impl ParsedLine {
             owners: parse_cell(line, "owner", find_students)?,
             counts: parse_cell(line, "counts", parse_yes_or_no)?,
             days_late: parse_cell(line, "days late", parse_days)?,
+            has_remark: line.get("comment").or(line.get("notes")).is_some(),
             student_corrections: StudentCorrections {
                 extension: parse_corrected(line, "extension", |text| {
                     parse_extension(text, data.policy, journal)
@@ -427,6 +429,14 @@ impl ParsedLine {
                 comment: parse_corrected(line, "comment", |text| Ok(text.to_string()))?,
             },
         })
+    }
+
+    fn changes_grade(&self) -> bool {
+        let new = &self.student_corrections;
+        new.extension.is_some()
+            || new.excused.is_some()
+            || new.adjustment.is_some()
+            || new.confirmed.is_some()
     }
 
     fn has_counts_or_owner(&self) -> bool {

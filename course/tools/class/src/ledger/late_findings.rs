@@ -86,6 +86,14 @@ impl LatenessFinder<'_> {
                 self.apply_extension(&mut attempts[index], extension);
             }
         }
+        for replaced in attempts
+            .iter_mut()
+            .filter(|one| one.submission.is_missing())
+        {
+            if let Some(status) = journal.moodle_statuses.get(&replaced.serial()) {
+                replaced.is_unsubmitted = !status.is_submitted();
+            }
+        }
         infer_lateness_from_order(attempts);
     }
 
@@ -225,7 +233,7 @@ impl LatenessFinder<'_> {
                     _ => Lateness::LateByUnknownDays,
                 };
                 let source = format!(
-                    "it was committed {}, and rebased or amended {}",
+                    "it was committed {}, and rebased, amended or merged {}",
                     Lateness::Days(author_days),
                     Lateness::Days(days)
                 );
@@ -275,7 +283,6 @@ impl LatenessFinder<'_> {
         let is_other_file = |other: &Attempt| {
             other.upload_id != attempt.upload_id
                 && is_from_moodle(other)
-                && other.has_solution(self.lab)
                 && !attempt.has_same_code(other, self.lab)
         };
         let time_record = journal.roster_times.get(&student.name);

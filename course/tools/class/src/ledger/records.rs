@@ -67,6 +67,8 @@ pub struct StudentRecord {
     pub is_chosen_by_points: bool,
     /// The line of `corrections.csv` in which the instructor chose the attempt to grade, if any.
     pub instructors_choice_line: Option<usize>,
+    /// The last line that assigns an upload to the student, even if a later line takes it away.
+    pub owner_line: Option<usize>,
     /// If the student is excused, where that is recorded, such as "the grade book".
     pub excused_by: Option<String>,
     /// What the instructor has to answer before the student can get a grade, if anything.
@@ -280,7 +282,10 @@ impl LedgerBuilder<'_> {
             }
         }
         let verdict = instructors_choice.and_then(|index| attempts[index].verdict.as_ref());
+        let mut assignments = self.corrections.assignments.iter();
+        let assignment = assignments.rfind(|one| one.students.contains(&student));
         let mut record = StudentRecord {
+            owner_line: assignment.map(|one| one.line),
             name: member.name.clone(),
             emails: member.emails.clone(),
             instructors_choice_line: verdict.map(|verdict| verdict.line),
@@ -400,7 +405,8 @@ impl LedgerBuilder<'_> {
             late_finding: LatenessFinding::new(Lateness::Unknown, ""),
             is_extended: false,
             needs_extension_in_days: false,
-            is_draft: *submission.system == lms::MOODLE && status.is_some_and(|one| one.is_draft),
+            is_unsubmitted: *submission.system == lms::MOODLE
+                && status.is_some_and(|one| !one.is_submitted()),
             may_be_staff_commit: author.is_some_and(|author| self.staff_authors.contains(author)),
             decision: match verdict {
                 Some(verdict) if !verdict.counts => Decision::Discarded,

@@ -39,7 +39,6 @@ pub fn reconcile_with_roster(
     let export = AutolabGradeExport::from_roster(roster);
     let claims = class.match_submissions(uploads);
     for (index, student) in roster.students.iter().enumerate() {
-        let status = student.moodle_status.as_ref();
         let time = read_upload_time(roster, index);
         let system = match export {
             Some(export) if export.has_submission(index) => &lms::AUTOLAB,
@@ -49,7 +48,7 @@ pub fn reconcile_with_roster(
         let is_own = |id: &usize| claims[*id].iter().any(|claim| claim.student == index);
         let mut own: Vec<usize> = (0..claims.len()).filter(is_own).collect();
         let has_upload = !own.is_empty();
-        let mut lacks_upload = !has_upload && !status.is_some_and(|status| status.is_draft);
+        let mut lacks_upload = !has_upload;
         if !has_upload {
             // A correction may give one of the unmatched uploads to the student.
             own.extend((0..claims.len()).filter(|&id| claims[id].is_empty()));

@@ -121,8 +121,8 @@ fn describe_decision(record: &StudentRecord, attempt: &Attempt) -> (&'static str
     {
         text += &format!(" ({})", describe_correction_line(verdict.line));
     }
-    if attempt.is_draft {
-        text += "; a draft";
+    if attempt.is_unsubmitted {
+        text += "; not submitted";
     }
     if let Some(cause) = &attempt.submission.missing_because {
         text += &format!("; missing: {cause}");
@@ -198,7 +198,7 @@ pub fn format_summary(
     for (label, names) in [
         ("Submitted more than once", names(&|r| r.attempts.len() > 1)),
         ("Late", names(&is_late)),
-        ("No time to compare with --due", names(&has_no_time)),
+        ("Lateness does not depend on --due", names(&has_no_time)),
         ("No submission", names(&|r| !r.has_submission())),
         ("Excused", names(&|r| r.excused_by.is_some())),
         ("Ignored files", ignored_files),

@@ -39,9 +39,9 @@ const SHA256_HEX_DIGITS: usize = 64;
 pub struct Commit {
     git_dir: PathBuf,
     pub hash: String,
-    /// When it was committed, according to the committer's machine.
+    /// When it was committed, according to the committer's machine, but not before its parents.
     pub time: Timestamp,
-    /// When it was first committed. Rebasing or amending a commit changes only `time`.
+    /// When its changes were first committed. Rebasing, amending or merging changes only `time`.
     pub author_time: Timestamp,
     /// The author's name and email address.
     pub author: String,
@@ -55,6 +55,8 @@ pub struct Commit {
     pub is_checked_out: bool,
     /// Whether the commit is missing from the history of the clone's current branch.
     pub is_on_other_branch: bool,
+    /// Whether the current branch got the commit through a merge, which may have been much later.
+    pub was_merged: bool,
 }
 
 impl Commit {
@@ -65,9 +67,9 @@ impl Commit {
         let head = resolve_head(&git_dir)?;
         let format = "--format=%H%x09%ct%x09%at%x09%P%x09%an <%ae>";
         let included = SOLUTION_FILE_PATTERNS.map(|pattern| format!(":(icase){pattern}"));
-        let read_log = |other_refs: &[&str]| {
+        let read_log = |options: &[&str]| {
             let mut args = vec!["log", "--topo-order", "--reverse", "--parents", format];
-            args.extend(other_refs);
+            args.extend(options);
             // By default, git hides a branch whose changes a merge discarded.
             args.extend(["--full-history", "--simplify-merges", head.as_str(), "--"]);
             args.extend(included.iter().map(String::as_str));
@@ -75,6 +77,7 @@ impl Commit {
             Some(String::from_utf8_lossy(&output).into_owned())
         };
         let current_log = read_log(&[])?;
+        let unmerged_log = read_log(&["--first-parent"])?;
         let full_log = read_log(&["--branches", "--remotes=origin", "--tags"]);
         let shallow = fs::read_to_string(git_dir.join("shallow")).unwrap_or_default();
         let mut commits: Vec<Commit> = Vec::new();
@@ -84,7 +87,14 @@ impl Commit {
                 return None;
             };
             let mut ancestor_flags = vec![false; commits.len()];
-            for parent in commits.iter().filter(|one| parents.contains(&one.hash)) {
+            let mut time = Timestamp::from_second(seconds.parse().ok()?).ok()?;
+            let mut author_time = Timestamp::from_second(author_seconds.parse().ok()?).ok()?;
+            let parents = Vec::from_iter(commits.iter().filter(|one| parents.contains(&one.hash)));
+            if let [first, second] = parents[..] {
+                author_time = first.author_time.max(second.author_time);
+            }
+            for parent in parents {
+                time = time.max(parent.time);
                 ancestor_flags[parent.index_in_list()] = true;
                 for (own, inherited) in ancestor_flags.iter_mut().zip(&parent.ancestor_flags) {
                     *own |= inherited;
@@ -93,13 +103,15 @@ impl Commit {
             commits.push(Commit {
                 git_dir: git_dir.clone(),
                 hash: hash.to_string(),
-                time: Timestamp::from_second(seconds.parse().ok()?).ok()?,
-                author_time: Timestamp::from_second(author_seconds.parse().ok()?).ok()?,
+                time,
+                author_time,
                 author: author.to_string(),
                 ancestor_flags,
                 is_shallow_boundary: shallow.contains(hash),
                 is_checked_out: false,
                 is_on_other_branch: !current_log.contains(hash),
+                was_merged: current_log.contains(hash)
+                    && !unmerged_log.lines().any(|line| line.starts_with(hash)),
             });
         }
         Some(commits)
@@ -124,11 +136,16 @@ impl Commit {
 
     /// Reads the source code. Returns `None` if the grader would reject it.
     pub fn read_solution(&self, lab: Lab) -> Result<Option<Solution>> {
+        let submission = self.read_with(|paths| grade::read_submission(paths, lab))?;
+        Ok(submission.ok().map(|submission| submission.solution))
+    }
+
+    /// Calls `read` with the path of a temporary archive of the commit's files.
+    pub fn read_with<T>(&self, read: impl Fn(&[PathBuf]) -> Result<T>) -> Result<T> {
         let folder = tempfile::tempdir()?;
         let path = folder.path().join("commit.tar");
         fs::write(&path, self.to_archive()?)?;
-        let submission = grade::read_submission(&[path], lab)?;
-        Ok(submission.ok().map(|submission| submission.solution))
+        read(&[path])
     }
 }
 

@@ -8,8 +8,9 @@ use serde::{Deserialize, Serialize};
 use std::fmt;
 
 /// The non-ISO formats in which course systems and people write a time without a time zone.
-const LOCAL_TIME_FORMATS: [&str; 6] = [
+const LOCAL_TIME_FORMATS: [&str; 7] = [
     "%A, %d %B %Y, %I:%M %p",
+    "%A, %B %d, %Y, %I:%M %p",
     "%Y-%m-%d-%H-%M-%S",
     "%b %d, %Y %I:%M %p",
     "%d %B %Y %I:%M %p",
@@ -86,6 +87,10 @@ pub struct TimeLimits {
 }
 
 impl TimeLimits {
+    pub fn has_deadline(self) -> bool {
+        self.deadline_unix_seconds.is_some()
+    }
+
     /// Returns whether any of these limits is later than that of `other`.
     pub fn allows_more_than(self, other: TimeLimits) -> bool {
         self.has_later_deadline_than(other)

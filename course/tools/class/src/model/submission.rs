@@ -16,6 +16,12 @@ use std::{fs, io};
 /// The file in which Gradescope lists the authors of each submission.
 pub const GRADESCOPE_METADATA_FILE: &str = "submission_metadata.yml";
 
+/// The [`Submission::version`] of a repository's working tree, if it differs from the last commit.
+pub const UNCOMMITTED_VERSION: &str = "uncommitted";
+
+/// The extensions of write-ups and pictures.
+const DOCUMENT_EXTENSIONS: [&str; 8] = ["pdf", "doc", "docx", "odt", "md", "txt", "png", "jpg"];
+
 /// One version of a student's or a group's work: an archive, a set of source files, or a commit.
 #[derive(Clone, Debug)]
 pub struct Submission {
@@ -87,8 +93,13 @@ pub enum Contents {
     Unknown,
 }
 
-/// The contents of an upload, which are read on first use. Reading a commit takes a git process.
-pub type LazyContents = Arc<OnceLock<Contents>>;
+/// What an upload's files showed. They are read on first use, because a commit takes a git process.
+#[derive(Clone, Default)]
+pub struct LazyContents {
+    pub contents: Arc<OnceLock<Contents>>,
+    /// The result of [`Submission::find_unused_code`].
+    pub unused_code: Arc<OnceLock<Option<String>>>,
+}
 
 impl Contents {
     pub fn solution(&self) -> Option<&Solution> {
@@ -236,6 +247,32 @@ impl Submission {
             Err(_) => Contents::Unknown,
         }
     }
+
+    /// Returns the name of a file in the upload that may have a solution, but that the grader does
+    /// not use. If the upload has no solution, that is any file that is not known to be harmless.
+    pub fn find_unused_code(&self, contents: &Contents, lab: Lab) -> Option<String> {
+        let found = match self.commit_to_extract() {
+            _ if self.is_missing() => Ok(None),
+            Some(commit) => commit.read_with(|paths| grade::find_unused_code(paths, lab)),
+            None => grade::find_unused_code(&self.paths, lab),
+        };
+        if let Ok(Some(name)) = found {
+            return Some(name);
+        }
+        let is_harmless = |path: &PathBuf| {
+            let was_searched =
+                path.is_dir() || path.is_file() && grade::is_archive(&file_name(path));
+            let extension = path.extension().unwrap_or_default().to_ascii_lowercase();
+            // Some mail servers and course systems accept source code only as text.
+            let has_code = || {
+                extension == "txt"
+                    && fs::read_to_string(path).is_ok_and(|text| text.contains("fn "))
+            };
+            was_searched || !has_code() && DOCUMENT_EXTENSIONS.iter().any(|one| extension == *one)
+        };
+        let unknown = self.paths.iter().find(|path| !is_harmless(path))?;
+        (*contents == Contents::NoSolution).then(|| file_name(unknown))
+    }
 }
 
 /// Reads the source code in `paths`. Returns `None` if the grader would reject it.
@@ -260,18 +297,6 @@ pub fn list_folder(folder: &Path) -> io::Result<Vec<PathBuf>> {
     }
     paths.sort();
     Ok(paths)
-}
-
-/// Returns whether `path` or a file below it is named like source code, like the output of
-/// `make handin`, or like an archive that the grader cannot open.
-pub fn looks_like_code(path: &Path) -> bool {
-    if let Ok(entries) = list_folder(path) {
-        let mut entries = entries.iter().filter(|entry| !entry.is_symlink());
-        return entries.any(|entry| looks_like_code(entry));
-    }
-    let name = file_name(path).to_lowercase();
-    [".rs", ".rar", ".7z"].iter().any(|end| name.ends_with(end))
-        || grade::is_archive(&name) && name.contains("-handin")
 }
 
 pub fn file_name(path: &Path) -> String {

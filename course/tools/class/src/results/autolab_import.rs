@@ -176,7 +176,10 @@ impl<'a> AutolabImport<'a> {
         let mut heading = "There is no file for Autolab, because it would be empty.".to_string();
         let mut notes = Vec::new();
         if sheet.rows.iter().any(Option::is_some) {
-            heading = format!("For Autolab's \"Bulk import grades\": {}", path.display());
+            heading = format!(
+                "The whole class, for \"Bulk import grades\": {}",
+                path.display()
+            );
             notes = self.problems.describe();
             notes.push("It has unscaled points, to which Autolab applies its late penalty.".into());
             if self.data.policy.has_late_penalty {
@@ -298,13 +301,16 @@ impl<'a> AutolabImport<'a> {
         let lateness = latest.late_finding.lateness;
         if !policy.has_late_penalty {
             let graded = record.graded_attempt()?;
-            let is_penalized =
-                lateness.is_late() || exported.is_some_and(|(sum, total)| total < sum);
+            let is_penalized = match exported {
+                Some((sum, total)) if sum > 0.0 => total < sum,
+                Some(_) => lateness != Lateness::ON_TIME,
+                None => lateness.is_late(),
+            };
             let has_same_penalty = graded.upload_id == latest.upload_id
                 || matches!(lateness, Lateness::Days(_))
                     && graded.late_finding.lateness == lateness;
             return (is_penalized && !has_same_penalty)
-                .then(|| format!("Autolab would apply the late penalty of {}", latest.file));
+                .then(|| format!("Autolab would apply any late penalty of {}", latest.file));
         }
         // The export lists no extensions or tweaks, so its total is the only sign of one.
         let time = self.export?.submission_time(student).ok();
@@ -320,8 +326,19 @@ impl<'a> AutolabImport<'a> {
                  {lateness}, which suggests an extension or a tweak on one side only"
             ));
         }
+        let is_compensated = days > 0 && record.graded_attempt()?.upload_id != latest.upload_id;
+        let graded_problems = self.problems.graded.iter();
+        let test_sum: f64 = graded_problems
+            .filter_map(|name| self.export?.score(student, name))
+            .sum();
+        if is_compensated && !is_same_score(sum, test_sum) {
+            return Some(format!(
+                "Autolab's other problems keep the penalty of {}",
+                latest.file
+            ));
+        }
         let is_corrected = days != policy.days_late(time, policy.deadline.as_ref()?);
-        (is_corrected && sum == 0.0 && points > 0.0)
+        ((is_corrected || is_compensated) && sum == 0.0 && points > 0.0)
             .then(|| format!("nothing shows that Autolab also counts the upload as {lateness}"))
     }
 

@@ -1,6 +1,7 @@
 //! The results folder, which holds the settings, the corrections and the stored test results.
 
 use crate::grading::given_grades::{GivenGrade, GivenGrades};
+use crate::grading::premises::Premises;
 use crate::ledger::corrections_table::{CORRECTIONS_FILE, CorrectionsTable};
 use crate::ledger::journal::{JOURNAL_FILE, Journal};
 use crate::results::edits;
@@ -8,6 +9,7 @@ use crate::results::grade_history::{GradeHistory, HISTORY_FILE};
 use crate::settings::Settings;
 use anyhow::{Context, Result, bail, ensure};
 use handin::{Solution, write_atomically};
+use serde::de::DeserializeOwned;
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::ffi::OsString;
@@ -43,6 +45,9 @@ pub const REPLACED_IMPORTS_DIR: &str = "replaced-imports";
 
 /// The file with the last grade that each student was given.
 const GIVEN_GRADES_FILE: &str = "given-grades.json";
+
+/// The file with the facts that each student's corrections were written for.
+const PREMISES_FILE: &str = "premises.json";
 
 /// The file in which earlier releases stored each `--is FILE=STUDENT` option. These now go into
 /// `corrections.csv`.
@@ -148,11 +153,8 @@ impl ResultsFolder {
     /// Returns the last grade that each student was given. If an earlier release graded the class,
     /// those grades come from its tables, so this must be called before they are replaced.
     pub fn read_given_grades(&self) -> Result<BTreeMap<String, GivenGrade>> {
-        if let Some(bytes) = self.read(GIVEN_GRADES_FILE)? {
-            return serde_json::from_slice(&bytes).with_context(|| {
-                let path = self.path.join(GIVEN_GRADES_FILE);
-                format!("{} is damaged. Restore it, or delete it", path.display())
-            });
+        if let Some(given) = self.read_json(GIVEN_GRADES_FILE)? {
+            return Ok(given);
         }
         let points = GradeHistory::from_score_table(&self.path.join(SCORES_FILE));
         let scaled = GradeHistory::read(&self.path);
@@ -169,7 +171,31 @@ impl ResultsFolder {
         self.write_state(GIVEN_GRADES_FILE, serde_json::to_string(&given.students)?)
     }
 
+    pub fn read_premises(&self) -> Result<BTreeMap<String, Premises>> {
+        Ok(self.read_json(PREMISES_FILE)?.unwrap_or_default())
+    }
+
+    pub fn save_premises(&self, premises: &BTreeMap<String, Premises>) -> Result<()> {
+        self.write_state(PREMISES_FILE, serde_json::to_string(premises)?)
+    }
+
+    /// Reads a JSON file, or returns `None` if there is none.
+    pub fn read_json<T: DeserializeOwned>(&self, name: &str) -> Result<Option<T>> {
+        let parsed = self.read(name)?.map(|bytes| serde_json::from_slice(&bytes));
+        parsed.transpose().with_context(|| {
+            let path = self.path.join(name);
+            format!("{} is damaged. Restore it, or delete it", path.display())
+        })
+    }
+
     pub fn read_corrections(&self) -> Result<CorrectionsTable> {
+        let workbook = self.path.join(CORRECTIONS_FILE).with_extension("xlsx");
+        let modified = |path: &Path| fs::metadata(path).and_then(|one| one.modified()).ok();
+        ensure!(
+            modified(&workbook) <= modified(&self.path.join(CORRECTIONS_FILE)),
+            "{} is newer than {CORRECTIONS_FILE}. Save it as CSV, or move it away.",
+            workbook.display()
+        );
         let bytes = self.read(CORRECTIONS_FILE)?.unwrap_or_default();
         let path = self.path.join(CORRECTIONS_FILE);
         CorrectionsTable::parse(&bytes).with_context(|| format!("cannot read {}", path.display()))
@@ -228,6 +254,7 @@ impl ResultsFolder {
                 IMPORTS_DIR,
                 REPLACED_IMPORTS_DIR,
                 GIVEN_GRADES_FILE,
+                PREMISES_FILE,
                 RUBRIC_FILE,
             ];
             replaced.extend(names.map(String::from));

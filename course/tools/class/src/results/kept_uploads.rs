@@ -26,7 +26,7 @@ pub fn save(
     contents: &[LazyContents],
     lab: Lab,
 ) -> Result<()> {
-    for (upload, contents) in uploads.iter().zip(contents) {
+    for (upload, LazyContents { contents, .. }) in uploads.iter().zip(contents) {
         let path = kept_path(results, upload, lab);
         let is_cheap = upload.commit.is_none() || contents.get().is_some();
         let Some(path) = path.filter(|path| is_cheap && !path.exists()) else {

@@ -245,11 +245,13 @@ pub fn format_doubts(grades: &[Grade], ledger: &Ledger) -> Vec<String> {
 }
 
 fn explain_how_to_resolve_doubts(grades: &[Grade], ledger: &Ledger) -> Vec<String> {
-    let mut lines = vec![format!(
-        "If the points are right, add a line to {CORRECTIONS_FILE} with the student under \
-         \"student\" and"
-    )];
-    lines.push("the points under \"confirmed\". If not, add the correction that applies.".into());
+    let mut lines = vec![
+        format!("If the points are right, add a line to {CORRECTIONS_FILE} with the student under"),
+        "\"student\" and the points under \"confirmed\", or 0 for no submission or an excuse."
+            .into(),
+        "Otherwise, or if the course system must change, see \"Doubtful grades\" in class.md."
+            .into(),
+    ];
     let may_need_rule = |(grade, record): (&Grade, &StudentRecord)| {
         grade.doubt.is_some() && record.rule.is_none() && record.attempts.len() > 1
     };
@@ -461,7 +463,11 @@ fn late_submissions(ledger: &Ledger) -> Section {
     let mut rows = Vec::new();
     for record in &ledger.records {
         let mut texts = Vec::new();
-        for attempt in &record.attempts {
+        // Students often go on with the next part in the same repository.
+        let is_graded_on_time = record.graded_attempt().is_some_and(|graded| {
+            graded.submission.commit.is_some() && !graded.late_finding.lateness.is_late()
+        });
+        for attempt in record.attempts.iter().filter(|_| !is_graded_on_time) {
             let lateness = attempt.late_finding.lateness;
             let text = match attempt.decision {
                 Decision::TooLate => format!("{lateness}, not accepted"),

@@ -12,10 +12,9 @@ use crate::results::folder::{
     LEGACY_RESULTS_FILE, OPTIONS_FILE, RUBRIC_FILE, ResultsFolder, SOURCES_DIR, TEST_RUNS_DIR,
     feedback_file_name,
 };
-use anyhow::{Context, Result};
+use anyhow::Result;
 use grade::{GradingResult, Options, Rubric};
 use handin::write_atomically;
-use serde::de::DeserializeOwned;
 use std::ffi::OsString;
 use std::fs;
 use std::path::PathBuf;
@@ -44,13 +43,13 @@ impl TestSetup {
     /// Reads the setup, or infers it if an earlier release graded the class. This writes nothing.
     pub fn read(results: &ResultsFolder) -> Result<TestSetup> {
         let mut setup = TestSetup::new();
-        let rubric = read_json(results, RUBRIC_FILE)?;
+        let rubric = results.read_json(RUBRIC_FILE)?;
         let options_text = results.read(OPTIONS_FILE)?.unwrap_or_default();
         let options_text = String::from_utf8_lossy(&options_text);
         let stored_args = results.read_grader_args().unwrap_or_default();
         let stored_options = stored_args.and_then(|args| parse_options(&args).ok());
         setup.first_seed = options_text.lines().last().and_then(|s| s.parse().ok());
-        setup.legacy = read_json(results, LEGACY_RESULTS_FILE)?;
+        setup.legacy = results.read_json(LEGACY_RESULTS_FILE)?;
 
         if let Some((options, first_seed)) = stored_options.zip(setup.first_seed)
             && rubric.is_none()
@@ -153,12 +152,4 @@ impl TestSetup {
 fn describe_conditions(options: &Options, first_seed: u64) -> String {
     let conditions = options.describe_test_conditions();
     format!("{conditions} --first-seed {first_seed}")
-}
-
-fn read_json<T: DeserializeOwned>(results: &ResultsFolder, name: &str) -> Result<Option<T>> {
-    let parse = |bytes: Vec<u8>| serde_json::from_slice(&bytes);
-    results.read(name)?.map(parse).transpose().with_context(|| {
-        let path = results.path.join(name);
-        format!("{} is damaged. Restore it, or delete it", path.display())
-    })
 }

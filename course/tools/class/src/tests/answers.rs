@@ -54,13 +54,17 @@ fn owner_counts_and_days_late_each_say_one_thing() {
         ([("file", SECOND_UPLOAD), ("counts", "no")], ["", "5"]),
         ([("file", SECOND_UPLOAD), ("student", "nobody")], ["", "5"]),
         ([("file", FIRST_UPLOAD), ("owner", "Ben Cole")], ["", "2"]),
-        ([("file", FIRST_UPLOAD), ("owner", "Anna Bell")], ["2", ""]),
-        ([("file", FIRST_UPLOAD), ("owner", "nobody")], ["", ""]),
     ] {
         let class = class_with_two_versions();
         class.append_correction(&line);
         class.run(&[]).unwrap();
         assert_eq!(class.points(), points, "{line:?}");
+    }
+    for (owner, points) in [("Anna Bell", ["2", ""]), ("nobody", ["", ""])] {
+        let class = class_with_two_versions();
+        class.append_correction(&[("file", FIRST_UPLOAD), ("owner", owner)]);
+        class.run_confirming(&[], "Ben Cole: no submission, but");
+        assert_eq!(class.points(), points, "{owner}");
     }
 
     let class = TestClass::new(TWO_STUDENT_ROSTER);
@@ -212,7 +216,7 @@ fn a_line_without_an_effect_gets_a_notice() {
     ] {
         let class = class_with_two_versions();
         class.write_corrections(format!("{header}\n{lines}\n"));
-        let output = class.run(&[]).unwrap();
+        let (output, _) = class.run_capturing_output(&class.add_usual_args(&[]));
         let (_, notices) = output.split_once("Check these edits:\n").unwrap();
         assert!(
             notices.starts_with("  corrections.csv line 2: "),
@@ -277,7 +281,8 @@ fn a_line_of_an_earlier_release_whose_effect_changed_raises_a_question() {
                 "student,file,counts\n{line}\n,{SECOND_UPLOAD},yes\n"
             ));
         }
-        class.run(&[]).unwrap();
+        let has_lost_upload = line.starts_with("Anna");
+        assert_eq!(class.run(&[]).is_err(), has_lost_upload);
         assert_eq!(class.points().concat(), "2", "{line}");
     }
 }

@@ -99,8 +99,8 @@ fn autolabs_totals_equal_the_grades_and_the_penalty_applies_once() {
         "h/raft.rs",
         &[(PROBLEMS[0], 5.0), (PROBLEMS[1], 5.0)],
     );
-    write_corrections(&class, "c,1\nd,-7.5\ne,,,,,0\nf,2\nh,,,,2\n");
-    let output = class.run(&LATE_RULE_ARGS).unwrap();
+    write_corrections(&class, "c,1\nd,-7.5\nf,2\nh,,,,2\n");
+    let output = class.run_confirming(&LATE_RULE_ARGS, "e Doe: 0 points");
     assert_eq!(class.points(), ["10", "9", "9", "2.5", "0", "2", "", "8"]);
     let file = class.read_result("autolab.csv");
     autolab.import(&file);
@@ -216,7 +216,7 @@ fn the_time_belongs_to_the_highest_version() {
     assert!(!class.path("results/autolab.csv").exists());
 
     class.write_corrections("file,days late\na@x.edu_9_raft.rs,0\n");
-    let output = class.run(&["--attempt", "latest"]).unwrap();
+    let output = class.run_confirming(&["--attempt", "latest"], "nothing shows that Autolab");
     autolab.import(&class.read_result("autolab.csv"));
     assert_eq!(class.points(), ["5"]);
     assert_eq!(autolab.totals(), ["5"]);
@@ -268,7 +268,7 @@ fn an_earlier_version_does_not_get_the_latest_ones_penalty_in_silence() {
     submit(&class, "a", 2, [5.0, 0.0]);
     let args = [&LATE_RULE_ARGS[..4], &["--attempt", "best"]].concat();
     let output = class.run_expecting_question(&args);
-    assert_contains(&output, "the late penalty of a@x.edu_2_raft.rs");
+    assert_contains(&output, "any late penalty of a@x.edu_2_raft.rs");
 }
 
 #[test]
@@ -354,7 +354,9 @@ fn the_file_to_import_restores_a_score_that_a_new_upload_replaced() {
     };
     let class = TestClass::new(&export(2, 5));
     submit(&class, "a", 1, [5.0, 5.0]);
-    class.run(&["--attempt", "best"]).unwrap();
+    class
+        .run(&["--attempt", "best", "--due", "2026-12-02"])
+        .unwrap();
     assert!(class.imports().is_empty());
     submit(&class, "a", 2, [0.0, 0.0]);
     // At first, the export still describes the previous upload.

@@ -17,19 +17,17 @@ fn a_later_assignment_replaces_an_earlier_one() {
     class.submit("abell/raft.rs", 5);
     class.submit("x/raft.rs", 1);
     assert_contains(&class.run(&[]).unwrap_err(), "Corrections needed");
-    class.run(&["--is", "x=Anna Bell"]).unwrap();
+    class.run_confirming(&["--is", "x=Anna Bell"], "1 points, but abell earns 5");
     assert_eq!(class.points(), ["1", ""]);
     let process = class.grader_process_line("Anna Bell");
 
-    class.confirm("Anna Bell", "5");
-    class.run(&["--is", "x=Ben Cole"]).unwrap();
+    class.run_confirming(&["--is", "x=Ben Cole"], "no longer the student's");
     assert_eq!(class.points(), ["5", "1"]);
     assert_eq!(class.grader_process_line("Ben Cole"), process);
 
-    class.run(&["--is", "x=abell", "--is", "x=bcole"]).unwrap();
+    class.run_confirming(&["--is", "x=abell", "--is", "x=bcole"], "abell earns 5");
     assert_eq!(class.points(), ["1", "1"]);
-    class.confirm("Anna Bell", "5");
-    class.run(&["--is", "x=nobody"]).unwrap();
+    class.run_confirming(&["--is", "x=nobody"], "an earlier run gave 1");
     assert_eq!(class.points(), ["5", ""]);
     assert!(!class.path("results/Ben Cole.txt").exists());
 }
@@ -73,6 +71,7 @@ fn corrections_change_grades_without_regrading() {
         class.write_corrections(format!("{header}\n{lines}\n"));
         // The cases are independent, so none is compared with the grade before it.
         class.write("results/given-grades.json", "{}");
+        class.write("results/premises.json", "{}");
         class.run(&[]).unwrap();
         assert_eq!(class.points(), ["10", points], "{lines}");
         assert_eq!(class.grader_process_line("Ben Cole"), process);

@@ -185,7 +185,7 @@ fn an_extension_that_would_lower_a_grade_is_a_question() {
     class.append_correction(&[("student", "abell"), ("extension", "1")]);
     class.append_correction(&[("student", "abell"), ("adjustment", "-1")]);
     let output = class.run_expecting_question(&["--late-percent", "20"]);
-    assert_contains(&output, "2 points, but an earlier run gave 9");
+    assert_contains(&output, "an earlier run gave 9");
 }
 
 #[test]
@@ -255,7 +255,7 @@ fn a_grade_stays_a_question_after_its_upload_goes_to_another_student() {
     let doubt = "anna: no submission, but the grade book keeps the 7";
     assert_contains(&class.run_expecting_question(&[]), doubt);
     class.write("roster.csv", "Name,Lab\nanna,\nben,7\n");
-    class.run(&[]).unwrap();
+    class.run_confirming(&[], "anna: no submission, but an earlier run gave 7");
 }
 
 #[test]
@@ -286,8 +286,9 @@ fn a_correction_is_asked_about_again_if_what_it_corrected_has_changed() {
     class.run(&LATE_RULE_ARGS).unwrap();
     class.write("points", "5");
     let output = class.run_expecting_question(&["--again", "abell", "--due", "2026-12-03"]);
-    assert_contains(&output, "gave 6 with the same adjustment");
-    assert_contains(&output, "counted the days late from an earlier deadline");
+    assert_contains(&output, "the other points changed from 0 to 5");
+    assert_contains(&output, "9 points, but \"days late\" was written before");
+    class.confirm("abell", "6");
     class.append_correction(&[("student", "abell"), ("adjustment", "1")]);
     class.append_correction(&[("student", "bcole"), ("days late", "0")]);
     class.run(&[]).unwrap();
@@ -350,12 +351,12 @@ fn the_last_grade_follows_a_student_whose_name_changes() {
 #[test]
 fn a_correction_that_is_lost_or_overtaken_is_a_question() {
     for (before, after, doubt) in [
-        ("abell,1", "", "10 with a correction that is gone"),
-        ("abell,,-9", "", "0 with a correction that is gone"),
+        ("abell,1", "", "with \"extension\" is gone"),
+        ("abell,,-9", "", "with \"adjustment\" is gone"),
         (
             "abell,,1",
             "abell,,1\nabell,1",
-            "10 with the same adjustment",
+            "the other points changed from 9 to 10",
         ),
     ] {
         let class = TestClass::new(TWO_STUDENT_ROSTER);

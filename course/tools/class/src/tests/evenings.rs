@@ -182,10 +182,16 @@ impl GradingSession<'_> {
     /// Grades each student's uploads in turn, whatever the rules say. The grades of earlier runs
     /// and the confirmations are put aside, so that only the uploads can reveal the mistake.
     fn check_broken_choices_are_doubted(&mut self) {
-        let names = ["corrections.csv", "journal.json", "given-grades.json"];
+        let names = [
+            "corrections.csv",
+            "journal.json",
+            "given-grades.json",
+            "premises.json",
+        ];
         let saved = names.map(|name| self.class.read_result(name));
         for position in 0..2 {
             self.class.write("results/given-grades.json", "{}");
+            self.class.write("results/premises.json", "{}");
             let mut lines = Vec::from_iter(saved[0].lines());
             lines.retain(|line| !line.ends_with('"'));
             self.class.write_corrections(lines.join("\n"));
@@ -430,7 +436,7 @@ fn every_run_ends_with_the_true_grades_or_with_a_question() {
     if count >= DEFAULT_SESSION_COUNT {
         let other_questions = counts.questions - counts.doubts;
         assert!(other_questions * 4 < counts.grades, "{counts:?}");
-        assert!(counts.doubts * 10 < counts.grades, "{counts:?}");
+        assert!(counts.doubts * 8 < counts.grades, "{counts:?}");
         assert!(counts.caught_mistakes > 0, "{counts:?}");
     }
 }

@@ -128,7 +128,8 @@ fn a_maximum_that_is_not_full_marks_fails_the_run_until_a_scale_is_chosen() {
     class.submit("anna/raft.rs", 8);
     assert_contains(&class.run(&[]).unwrap_err(), "pass --full-marks 100");
     class.run(&["--full-marks", "200"]).unwrap_err();
-    class.run(&["--full-marks", "80"]).unwrap();
+    class.run(&["--full-marks", "80"]).unwrap_err();
+    class.run(&["--full-marks", "100"]).unwrap();
 }
 
 #[test]
@@ -278,7 +279,7 @@ fn newer_code_that_the_grader_cannot_use_is_a_question() {
 }
 
 #[test]
-fn a_student_without_an_upload_is_a_question_if_the_group_has_just_one() {
+fn a_student_without_an_upload_is_a_question_if_the_group_has_one() {
     let roster = "Name,Group\nanna,Red\nben,Red\ncara,Red\n";
     let class = TestClass::with_files(roster, &["anna/raft.rs"]);
     assert_contains(
@@ -286,7 +287,7 @@ fn a_student_without_an_upload_is_a_question_if_the_group_has_just_one() {
         "group is graded on anna",
     );
     class.submit("ben/raft.rs", 5);
-    class.run(&[]).unwrap();
+    class.run_confirming(&[], "cara: no submission");
 }
 
 #[test]
@@ -301,7 +302,7 @@ fn an_extension_reopens_the_choice_of_an_upload() {
     ];
     class.append_correction(&choice);
     class.append_correction(&[("student", "abell"), ("extension", "8")]);
-    assert_contains(&class.run_expecting_question(&[]), "ruled out before");
+    assert_contains(&class.run_expecting_question(&[]), "got more time");
     class.append_correction(&choice);
     class.run(&[]).unwrap();
 }

@@ -260,3 +260,26 @@ fn the_only_file_to_import_has_the_grades_that_the_grade_book_lacks() {
     // The roster may be older than the import of the 5.
     assert_imports("4-grades.csv", "ben,2,A,2\n");
 }
+
+#[test]
+fn a_grade_book_that_does_not_fit_the_options_fails_the_run() {
+    let worksheet =
+        "Identifier,Full name,Status,Grade,Maximum grade\nParticipant 1,anna,Submitted,,20";
+    for (roster, error) in [
+        (worksheet, "pass --full-marks 20"),
+        (
+            "Name,Lab 2A [Total Pts: 200 Score] |4\nanna,",
+            "pass --full-marks 200",
+        ),
+        ("Name,Lab 2A: Elections (77)\nanna,EX", "Pass --column"),
+        (
+            "Name,Lab 2A\nanna,Needs Grading(9.00)",
+            "Corrections needed",
+        ),
+        ("Name,Login,Group\nanna,a,Red\nanna,a,Blue", "in two groups"),
+    ] {
+        let class = TestClass::new(roster);
+        class.submit("anna/raft.rs", 5);
+        assert_contains(&class.run(&["--full-marks", "100"]).unwrap_err(), error);
+    }
+}

@@ -13,7 +13,9 @@ fn each_late_day_costs_a_tenth_and_the_fourth_costs_everything() {
         class.submit_to_blackboard("abell", &format!("2026-12-0{day}-23-59-59"), 10);
         class.run(&LATE_RULE_ARGS[..2]).unwrap();
         assert_eq!(class.points(), ["10", ""]);
-        class.confirm("abell", "0");
+        if points == "0" {
+            class.run_confirming(&LATE_RULE_ARGS, "would earn 10");
+        }
         class.run(&LATE_RULE_ARGS).unwrap();
         assert_eq!(class.points(), [points, ""]);
     }
@@ -157,10 +159,11 @@ fn the_instructor_sets_the_percentage_the_last_day_and_a_grace_period() {
     ] {
         let class = TestClass::new(TWO_STUDENT_ROSTER);
         class.submit_to_blackboard("abell", &format!("2026-12-{time}"), 10);
-        class.write_corrections("student,confirmed\nabell,0\n");
-        class
-            .run(&[&LATE_RULE_ARGS[..2], &policy].concat())
-            .unwrap();
+        let args = [&LATE_RULE_ARGS[..2], &policy].concat();
+        if points == "0" {
+            class.run_confirming(&args, "would earn 10");
+        }
+        class.run(&args).unwrap();
         assert_eq!(class.points(), [points, ""], "{time}");
     }
     for (duration, days) in [

@@ -118,8 +118,7 @@ fn an_earlier_releases_results_and_assignments_survive() {
         &class.read_result("corrections.csv"),
         "Anna Bell + Ben Cole,x,",
     );
-    class.run(&["--is", "x=bcole"]).unwrap();
-    class.run(&[]).unwrap();
+    class.run_confirming(&["--is", "x=bcole"], "an earlier run gave 7");
     assert_eq!(class.points(), ["", "7"]);
 }
 

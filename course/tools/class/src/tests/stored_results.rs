@@ -63,7 +63,16 @@ fn new_points_are_applied_without_testing_again() {
         submit_outcomes(&class, student, &[]);
         class.write(&format!("{student}.log"), feedback + "\n{\"scores\":{}}\n");
     }
-    class.write_corrections("student,confirmed\ncara,0\n");
+    let args = [
+        "--out",
+        "@results",
+        "--",
+        "--workspace",
+        "@.",
+        "--part",
+        "2A",
+    ];
+    class.confirm_doubts(&class.run_capturing_output(&args).0);
     grade(&class, "", "--part 2A");
     assert_eq!(class.points(), ["5", "0", "0"]);
     grade(
@@ -126,8 +135,9 @@ fn an_update_is_tested_only_on_request() {
     );
     assert_eq!(class.points(), ["10"]);
     assert_contains(&class.read_result("report.html"), "Release<td>old");
-    class.confirm("anna", "5");
-    assert_contains(&grade(&class, "--retest", "--part 2A"), "anna: 10 -> 5");
+    let (output, _) = class.run_capturing_output(&["--out", "@results", "--retest"]);
+    assert_contains(&output, "anna: 5 points, but an earlier run gave 10");
+    class.confirm_doubts(&output);
     // Repeating the command resumes, like any other.
     assert!(!grade(&class, "--retest", "--part 2A").contains("pass --retest"));
     assert_eq!(grader_runs(&class).len(), 2);

@@ -1,7 +1,7 @@
 //! Every upload is a row of the ledger, and the run asks if it is unclear which one counts.
 
 use super::{
-    LATE_RULE_ARGS, TWO_STUDENT_ROSTER, TestClass, assert_contains, create_git_history,
+    LATE_RULE_ARGS, TWO_STUDENT_ROSTER, TestClass, assert_contains, create_git_history, pack,
     pack_raft_source,
 };
 use crate::results::folder::KEPT_UPLOADS_DIR;
@@ -93,7 +93,7 @@ fn a_clone_whose_history_does_not_settle_the_lateness_raises_a_question() {
     class.submit("abell/raft/src/raft.rs", 9);
     assert_contains(
         &class.run_expecting_question(&LATE_RULE_ARGS),
-        "the changes were not committed",
+        "changes that were not committed",
     );
 
     let class = TestClass::new(TWO_STUDENT_ROSTER);
@@ -130,6 +130,9 @@ fn commits_on_two_branches_have_no_order() {
     );
     class.submit("abell/raft/src/raft.rs", 9);
     git(&class, clone, "commit -q -a -m Merge");
+    let question = "it was committed on time, and rebased, amended or merged 9 days late";
+    assert_contains(&class.run_expecting_question(&LATE_RULE_ARGS), question);
+    class.append_correction(&[("student", "abell"), ("days late", "9")]);
     assert_contains(
         &class.run_expecting_question(&LATE_RULE_ARGS),
         "may be newer",
@@ -194,13 +197,14 @@ fn two_versions_in_one_folder_are_two_rows() {
 fn an_archive_without_a_solution_does_not_replace_one() {
     let class = TestClass::new(&moodle_worksheet("Submitted", "2026-12-01 20:00"));
     class.submit_solution(&format!("{MOODLE_FOLDER}/a.tar"), 7);
-    class.submit(&format!("{MOODLE_FOLDER}/logs.zip"), 1);
+    let logs = pack(&[("log.txt", "")]);
+    class.write(&format!("handins/{MOODLE_FOLDER}/logs.tar"), &logs);
     class.run(&LATE_RULE_ARGS).unwrap();
     assert_eq!(class.points(), ["7"]);
 
     let class = TestClass::new(TWO_STUDENT_ROSTER);
     class.submit_solution("coleben_2_100_a.tar", 7);
-    class.submit("coleben_2_101_logs.zip", 1);
+    class.write("handins/coleben_2_101_logs.tar", &logs);
     class.run(&[]).unwrap();
     assert_eq!(class.points(), ["", "7"]);
 }
@@ -213,7 +217,10 @@ fn a_draft_counts_only_if_the_instructor_says_so() {
             "2026-12-01 20:00",
         ));
         class.submit(&format!("{MOODLE_FOLDER}/raft.rs"), 7);
-        assert_contains(&class.run_expecting_question(&LATE_RULE_ARGS), "is a draft");
+        assert_contains(
+            &class.run_expecting_question(&LATE_RULE_ARGS),
+            "is not submitted",
+        );
         class.append_correction(&[("file", MOODLE_FOLDER), ("counts", counts)]);
         class.run(&[]).unwrap();
         assert_eq!(class.points(), [points]);
@@ -339,7 +346,7 @@ fn a_rebased_commit_is_late_only_if_the_instructor_says_so() {
     git(&class, "handins/abell", "reset -q");
     git(&class, "handins/abell", "rebase -q --force-rebase HEAD~1");
     let args = [&LATE_RULE_ARGS[..], &["--attempt", "on-time"]].concat();
-    let question = "it was committed on time, and rebased or amended 9 days late";
+    let question = "it was committed on time, and rebased, amended or merged 9 days late";
     assert_contains(&class.run_expecting_question(&args), question);
     class.append_correction(&[("student", "abell"), ("days late", "0")]);
     class.run(&[]).unwrap();

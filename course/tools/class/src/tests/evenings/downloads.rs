@@ -2,7 +2,7 @@
 
 use super::world::{DAY, DEADLINE_UNIX_SECONDS, HOUR, Person, Team, Upload, UploadKind};
 use crate::model::lms::{self, CourseSystem};
-use crate::tests::{TestClass, create_git_history, pack_raft_source};
+use crate::tests::{TestClass, create_git_history, pack, pack_raft_source};
 use grade::lab::Part;
 use jiff::Timestamp;
 use rand::RngExt;
@@ -121,7 +121,7 @@ impl Downloader {
         let is_late = upload.time > 0;
         let is_by_hand = *self.system == lms::COLLECTED_BY_HAND;
         let (stem, extension, content) = if upload.kind == UploadKind::WriteUp {
-            ("write-up", "pdf", b"%PDF".to_vec())
+            ("write-up", "pdf", pack(&[("write-up.pdf", "%PDF")]))
         } else if self.has_loose_files && !is_by_hand {
             ("raft", "rs", upload.source().into_bytes())
         } else {
@@ -292,7 +292,7 @@ fn write_clone(class: &TestClass, team: &mut Team, count: usize, now: i64) {
     for (upload, source) in team.uploads.iter().zip(&sources) {
         let time = DEADLINE_UNIX_SECONDS + upload.time;
         let path = match upload.kind {
-            UploadKind::WriteUp => "write-up.zip",
+            UploadKind::WriteUp => "write-up.pdf",
             _ => "raft/src/raft.rs",
         };
         commits.push((&**login, time, path, &**source));

@@ -28,11 +28,13 @@ pub fn find_question<'a>(output: &'a str, person: &Person) -> Option<&'a str> {
     lines.nth(1)
 }
 
-/// Returns the points that a run withheld from a student because it doubts them, if it did.
+/// Returns the points that a run withheld from a student because it doubts them, if it did. They
+/// are empty if the run doubts that the student gets no grade.
 pub fn find_doubted_points<'a>(output: &'a str, person: &Person) -> Option<&'a str> {
     let (_, doubts) = output.split_once("These grades are doubtful:")?;
     let (_, doubt) = doubts.split_once(&format!("  {}: ", person.name()))?;
-    doubt.split(' ').next()
+    let (state, _) = doubt.split_once(", but ")?;
+    Some(state.strip_suffix(" points").unwrap_or_default())
 }
 
 impl Instructor {
@@ -160,7 +162,7 @@ impl Instructor {
         for team in teams {
             for person in &team.members {
                 if let Some(points) = find_doubted_points(output, person) {
-                    class.confirm(&person.name(), points);
+                    class.confirm(&person.name(), if points.is_empty() { "0" } else { points });
                     has_answered = true;
                 }
             }

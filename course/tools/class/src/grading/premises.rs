@@ -1,0 +1,353 @@
+//! Remembers what the instructor knew when writing each correction.
+//!
+//! A correction answers the facts that the last run showed. If those facts change, the correction
+//! may no longer be what the instructor wants, so it becomes evidence against the grade.
+
+use crate::grading::given_grades::GivenGrades;
+use crate::grading::grades::Findings;
+use crate::ledger::attempt::{Attempt, Decision};
+use crate::ledger::attempt_rule::is_more;
+use crate::ledger::correction_values::Extension;
+use crate::ledger::records::StudentRecord;
+use crate::ledger::repeats::is_new_since;
+use crate::model::lateness::TimeLimits;
+use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet};
+use std::mem::discriminant;
+
+/// A correction that affects a student, in a form that can be compared between runs. Uploads are
+/// identified by their serial numbers.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum Correction {
+    Owner {
+        serial: u32,
+    },
+    Counts {
+        serial: u32,
+        counts: bool,
+        written_after_run: u32,
+    },
+    DaysLate {
+        serial: u32,
+        days: u32,
+    },
+    Extension(String),
+    Excused(bool),
+    Adjustment {
+        first_run: u32,
+    },
+    Confirmed {
+        first_run: u32,
+    },
+}
+
+impl Correction {
+    /// Lists the corrections that apply to a student.
+    pub fn list(record: &StudentRecord) -> BTreeSet<Correction> {
+        let mut all = BTreeSet::new();
+        for attempt in &record.attempts {
+            let serial = attempt.serial();
+            if attempt.is_assigned_by_instructor() {
+                all.insert(Correction::Owner { serial });
+            }
+            if let Some(verdict) = &attempt.verdict {
+                all.insert(Correction::Counts {
+                    serial,
+                    counts: verdict.counts,
+                    written_after_run: verdict.file.written_after_run,
+                });
+            }
+            if let Some(days) = &attempt.corrected_days_late {
+                all.insert(Correction::DaysLate {
+                    serial,
+                    days: days.value,
+                });
+            }
+        }
+        let own = &record.corrections;
+        if let Some(extension) = &own.extension {
+            all.insert(Correction::Extension(format!("{:?}", extension.value)));
+        }
+        if let Some(excused) = &own.excused {
+            all.insert(Correction::Excused(excused.value));
+        }
+        if own.adjustment.is_some() {
+            all.insert(Correction::Adjustment {
+                first_run: own.adjustment_record.first_run,
+            });
+        }
+        if own.confirmed.is_some() {
+            all.insert(Correction::Confirmed {
+                first_run: own.confirmed_record.first_run,
+            });
+        }
+        all
+    }
+
+    /// Returns the serial number of the upload that the correction is about, if any.
+    pub fn upload(&self) -> Option<u32> {
+        match *self {
+            Correction::Owner { serial }
+            | Correction::Counts { serial, .. }
+            | Correction::DaysLate { serial, .. } => Some(serial),
+            _ => None,
+        }
+    }
+
+    fn column(&self) -> &'static str {
+        match self {
+            Correction::Owner { .. } => "owner",
+            Correction::Counts { .. } => "counts",
+            Correction::DaysLate { .. } => "days late",
+            Correction::Extension(_) => "extension",
+            Correction::Excused(_) => "excused",
+            Correction::Adjustment { .. } => "adjustment",
+            Correction::Confirmed { .. } => "confirmed",
+        }
+    }
+}
+
+/// What a run showed about one student.
+#[derive(Clone, Serialize, Deserialize)]
+struct Facts {
+    run: u32,
+    group: String,
+    time_limits: TimeLimits,
+    /// How many days late the roster counted the student's last upload.
+    stated_days_late: Option<u32>,
+    uploads: BTreeMap<u32, UploadFacts>,
+    /// The result of the last review, if there was one.
+    findings: Option<Findings>,
+}
+
+#[derive(Clone, Serialize, Deserialize)]
+struct UploadFacts {
+    kept_fraction: f64,
+    is_extended: bool,
+    is_marked_late: bool,
+}
+
+/// One student's corrections, each with the facts that it was written for.
+#[derive(Serialize, Deserialize)]
+pub struct Premises {
+    current: Facts,
+    /// The facts of the student's first review.
+    first_review: Option<Facts>,
+    corrections: Vec<(Correction, Facts)>,
+}
+
+impl Premises {
+    /// Updates the premises of a student at the start of `run`. A new correction was written for
+    /// the facts of the `previous` run, if there was one.
+    pub fn update(
+        previous: Option<Premises>,
+        student: usize,
+        record: &StudentRecord,
+        given: &GivenGrades<'_>,
+        run: u32,
+    ) -> Premises {
+        let describe_upload = |attempt: &Attempt| {
+            let facts = UploadFacts {
+                kept_fraction: given.policy.kept_fraction(attempt.late_finding.lateness),
+                is_extended: attempt.is_extended,
+                is_marked_late: attempt.submission.is_marked_late(),
+            };
+            (attempt.serial(), facts)
+        };
+        let mut findings = previous
+            .as_ref()
+            .and_then(|one| one.current.findings.clone());
+        if !record.has_submission() {
+            findings.get_or_insert_default();
+        }
+        let roster = given.grade_book.map(|book| book.roster);
+        let current = Facts {
+            run,
+            group: roster.map_or_else(String::new, |one| one.students[student].group.clone()),
+            time_limits: given.policy.time_limits(),
+            stated_days_late: given.stated_lateness(student).map(|stated| stated.days),
+            uploads: record.attempts.iter().map(describe_upload).collect(),
+            findings,
+        };
+        let mut premises = previous.unwrap_or_else(|| Premises {
+            current: current.clone(),
+            first_review: None,
+            corrections: Vec::new(),
+        });
+        let all = Correction::list(record);
+        for new in &all {
+            let known = &mut premises.corrections;
+            if known.iter().all(|(old, _)| old != new) {
+                known
+                    .retain(|(old, _)| all.contains(old) || discriminant(old) != discriminant(new));
+                known.push((new.clone(), premises.current.clone()));
+            }
+        }
+        // The first deadline that the instructor passes was the deadline all along.
+        for (_, facts) in &mut premises.corrections {
+            if !facts.time_limits.has_deadline() && current.time_limits.has_deadline() {
+                facts.time_limits = current.time_limits;
+            }
+        }
+        premises.current = current;
+        premises
+    }
+
+    /// Records what this run's review showed. If it accepted the grade, the corrections that are
+    /// gone are forgotten.
+    pub fn record_review(
+        &mut self,
+        record: &StudentRecord,
+        findings: &Findings,
+        is_accepted: bool,
+    ) {
+        self.current.findings = Some(findings.clone());
+        self.first_review.get_or_insert(self.current.clone());
+        let all = Correction::list(record);
+        self.corrections
+            .retain(|(one, _)| !is_accepted || all.contains(one));
+        // A correction that predates the first review was written without any evidence.
+        for (_, facts) in &mut self.corrections {
+            let evidence = Vec::new();
+            facts.findings.get_or_insert(Findings {
+                evidence,
+                ..*findings
+            });
+        }
+    }
+
+    /// Returns what the review showed when the instructor filled a student's cell in `column`.
+    pub fn findings_before(&self, column: &str) -> Option<&Findings> {
+        let (_, facts) = self
+            .corrections
+            .iter()
+            .find(|(one, _)| one.column() == column)?;
+        facts.findings.as_ref()
+    }
+
+    /// Finds an old upload that became the student's when the roster changed the student's group.
+    pub fn find_other_group(&self, record: &StudentRecord) -> Option<String> {
+        let graded = record.graded_attempt()?;
+        let then = self.first_review.as_ref()?;
+        let is_gained = graded.submission.identity.first_run <= then.run
+            && !then.uploads.contains_key(&graded.serial());
+        (is_gained && then.group != self.current.group)
+            .then(|| format!("the student joined the group after {} arrived", graded.file))
+    }
+
+    /// Finds an upload that the course system still counts as late, although the class has been
+    /// given more time. The student's grade is based on `points`.
+    pub fn find_unmoved_deadline(
+        &self,
+        record: &StudentRecord,
+        points: f64,
+        max_points: f64,
+    ) -> Option<String> {
+        let now = &self.current;
+        let then = self.first_review.as_ref()?;
+        let is_unmoved = |attempt: &&Attempt| {
+            let kept_fraction =
+                |facts: &Facts| Some(facts.uploads.get(&attempt.serial())?.kept_fraction);
+            attempt.late_finding.lateness.is_late()
+                && attempt.submission.time.is_none()
+                && attempt.corrected_days_late.is_none()
+                && (kept_fraction(then) == kept_fraction(now)
+                    || attempt.submission.is_marked_late())
+        };
+        let source = &record.attempts.iter().find(is_unmoved)?.late_finding.source;
+        (now.time_limits.has_later_deadline_than(then.time_limits) && is_more(max_points, points))
+            .then(|| format!("{source} may count from an earlier deadline"))
+    }
+
+    /// Returns a phrase for each correction that is gone, or whose facts have changed. The student
+    /// earns `unadjusted_points` before any adjustment.
+    pub fn find_outdated_corrections(
+        &self,
+        record: &StudentRecord,
+        unadjusted_points: f64,
+        given: &GivenGrades<'_>,
+    ) -> Vec<String> {
+        let all = Correction::list(record);
+        let mut phrases = Vec::new();
+        for (correction, then) in &self.corrections {
+            let column = correction.column();
+            let is_about_own_upload = |serial| self.current.uploads.contains_key(&serial);
+            if all.contains(correction) {
+                let change = self.find_change(correction, then, record, unadjusted_points, given);
+                phrases.extend(change.map(|one| format!("\"{column}\" was written before {one}")));
+            } else if column != "confirmed" && correction.upload().is_none_or(is_about_own_upload) {
+                phrases.push(format!("a correction with \"{column}\" is gone"));
+            }
+        }
+        phrases.dedup();
+        phrases
+    }
+
+    /// Returns a phrase that says what has changed since `then`, if it matters to `correction`.
+    fn find_change(
+        &self,
+        correction: &Correction,
+        then: &Facts,
+        record: &StudentRecord,
+        unadjusted_points: f64,
+        given: &GivenGrades<'_>,
+    ) -> Option<String> {
+        let now = &self.current;
+        let has_deadline_moved = now.time_limits.has_later_deadline_than(then.time_limits)
+            || then.time_limits.has_later_deadline_than(now.time_limits);
+        let describe_move = |has_moved: bool| {
+            (has_moved && given.policy.has_late_penalty).then(|| "the deadline moved".to_string())
+        };
+        let mut attempts = record.attempts.iter();
+        match correction {
+            Correction::DaysLate { serial, .. } => {
+                let is_marked = |facts: &Facts| Some(facts.uploads.get(serial)?.is_marked_late);
+                let has_lost_mark = is_marked(then) == Some(true) && is_marked(now) == Some(false);
+                let has_fewer_days =
+                    now.stated_days_late.is_some() && now.stated_days_late < then.stated_days_late;
+                describe_move(has_deadline_moved || has_lost_mark || has_fewer_days)
+            }
+            Correction::Extension(_) => {
+                let extension = &record.corrections.extension.as_ref()?.value;
+                let counts_from_deadline = matches!(extension, Extension::Days(_))
+                    && attempts.any(|attempt| attempt.is_extended);
+                describe_move(has_deadline_moved && counts_from_deadline)
+            }
+            Correction::Counts { .. } => {
+                let max_points = given.scheme.points_with_extra_credit;
+                let has_more_time = |attempt: &&Attempt| {
+                    let new = &now.uploads[&attempt.serial()];
+                    let has_improved = |old: &UploadFacts| {
+                        new.kept_fraction > old.kept_fraction || new.is_extended && !old.is_extended
+                    };
+                    attempt.decision != Decision::Counts
+                        && is_more(max_points * new.kept_fraction, unadjusted_points)
+                        && then
+                            .uploads
+                            .get(&attempt.serial())
+                            .is_some_and(has_improved)
+                };
+                Some(format!(
+                    "{} got more time",
+                    attempts.find(has_more_time)?.file
+                ))
+            }
+            Correction::Excused(true) => {
+                let is_new = |attempt: &&Attempt| {
+                    attempt.has_solution(given.lab)
+                        && is_new_since(&record.attempts, attempt, then.run, given.lab)
+                };
+                Some(format!("{} arrived", attempts.find(is_new)?.file))
+            }
+            Correction::Adjustment { .. } => {
+                let old = then.findings.as_ref()?.unadjusted_points;
+                let has_effect = record.corrections.adjustment.as_ref()?.value != 0.0;
+                (has_effect && old != unadjusted_points)
+                    .then(|| format!("the other points changed from {old} to {unadjusted_points}"))
+            }
+            Correction::Owner { .. }
+            | Correction::Excused(false)
+            | Correction::Confirmed { .. } => None,
+        }
+    }
+}

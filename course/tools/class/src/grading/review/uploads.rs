@@ -1,0 +1,240 @@
+//! Compares a grade with what the student's other uploads earn or could earn.
+
+use super::Case;
+use crate::ledger::attempt::{Attempt, Decision};
+use crate::ledger::attempt_rule::{AttemptRule, is_more};
+use crate::ledger::records::{Ledger, StudentRecord};
+use crate::model::lateness::Lateness;
+use crate::model::lms;
+use crate::model::submission::{Contents, file_name};
+
+impl Case<'_> {
+    pub(super) fn find_better_upload(&self) -> Option<String> {
+        let graded = self.record.graded_attempt()?;
+        let earned = self.unadjusted_points();
+        for other in &self.record.attempts {
+            let limit = self.after_penalty(self.max_points(), other);
+            let is_graded = other.upload_id == graded.upload_id;
+            if !is_more(limit, earned) || !is_graded && self.is_ruled_out(other, graded) {
+                continue;
+            }
+            // A commit has most of the files of those before it.
+            if (other.submission.commit.is_none() || !graded.is_newer_than(other))
+                && graded.has_solution(self.lab)
+                && let Some(name) = other.unused_code(self.lab)
+            {
+                let file = &other.file;
+                let own_name = file_name(other.submission.main_path());
+                let name = name.strip_prefix(&format!("{own_name}/")).unwrap_or(name);
+                return Some(format!("{file} has code that was not tested, {name:?}"));
+            }
+            let results = match other.contents(self.lab) {
+                _ if is_graded => continue,
+                Contents::Solution(solution) => self.reviewer.stored.read(solution),
+                Contents::NoSolution => continue,
+                Contents::Unknown => None,
+            };
+            let (verb, test_points) = match results.and_then(|results| results.scores) {
+                Some(scores) => ("earns", scores.total_points()),
+                None if self.scored_no_more_in_export(other, graded) => {
+                    ("could earn", self.tests.points)
+                }
+                None if other.submission.is_missing() => {
+                    ("is missing, and could earn", self.max_points())
+                }
+                None => ("could earn", self.max_points()),
+            };
+            let points = self.after_penalty(test_points, other);
+            if is_more(points, earned) {
+                let place = match other.decision {
+                    Decision::OtherBranch => " on another branch",
+                    _ => "",
+                };
+                return Some(format!("{}{place} {verb} {points}", other.file));
+            }
+        }
+        None
+    }
+
+    /// Finds a time in the roster that is later than that of every upload.
+    pub(super) fn find_upload_only_in_roster(&self) -> Option<String> {
+        let stated = self.stated_lateness()?.time?;
+        let mut attempts = self.record.attempts.iter();
+        let is_earlier = |attempt: &Attempt| {
+            let time = attempt.submission.timestamp();
+            time.is_some_and(|time| time.as_second() < stated.as_second())
+        };
+        attempts
+            .all(is_earlier)
+            .then(|| format!("the roster shows an upload of {stated}, which the download lacks"))
+    }
+
+    /// Finds a student who shares the graded upload, but is graded on one that this student lacks.
+    pub(super) fn find_partners_upload(&self, ledger: &Ledger) -> Option<String> {
+        let graded = self.record.graded_attempt()?;
+        let has_upload = |record: &StudentRecord, attempt: &Attempt| {
+            let mut attempts = record.attempts.iter();
+            attempts.any(|own| own.upload_id == attempt.upload_id)
+        };
+        for partner in ledger.records.iter().filter(|one| has_upload(one, graded)) {
+            if let Some(other) = partner.graded_attempt()
+                && !has_upload(self.record, other)
+                && self.could_earn_more(graded)
+            {
+                let name = &partner.name;
+                return Some(format!("partner {name} is graded on {}", other.file));
+            }
+        }
+        None
+    }
+
+    /// Finds a sign of a missing upload that could count. Canvas exports only a student's last
+    /// upload, which leaves a gap in the copy numbers, and a shallow clone lacks the first commits.
+    pub(super) fn find_gap_in_uploads(&self) -> Option<String> {
+        let graded = self.record.graded_attempt()?;
+        let attempts = &self.record.attempts;
+        let earned = self.unadjusted_points();
+        let max_points = self.max_points();
+        for next in attempts.iter().filter(|_| self.could_earn_more(graded)) {
+            let number = canvas_copy_number(next).unwrap_or(0);
+            let sign = match &next.submission.commit {
+                Some(commit) if commit.is_shallow_boundary => "the shallow history of".to_string(),
+                _ if number > 0 => format!("the -{number} in"),
+                _ => continue,
+            };
+            // The missing upload is at least as late as the ones before it.
+            let rules_out_gap = |older: &Attempt| {
+                next.is_newer_than(older)
+                    && (number > 0 && canvas_copy_number(older) == Some(number - 1)
+                        || !is_more(self.after_penalty(max_points, older), earned))
+            };
+            let lateness = next.late_finding.lateness;
+            let could_count = match self.record.rule {
+                None | Some(AttemptRule::Best) => true,
+                Some(AttemptRule::OnTime) => {
+                    lateness.is_late() || !self.tests.passes_first_test && !self.tests.is_broken
+                }
+                Some(AttemptRule::Latest) => {
+                    !graded.is_newer_than(next)
+                        && (self.reviewer.policy.is_too_late(lateness)
+                            || !next.has_solution(self.lab))
+                }
+            };
+            if could_count && !attempts.iter().any(rules_out_gap) {
+                let file = &next.file;
+                return Some(format!(
+                    "{sign} {file} suggests an earlier upload, which is missing"
+                ));
+            }
+        }
+        None
+    }
+
+    /// Returns whether an upload that the student lacks could replace `graded` and earn more.
+    fn could_earn_more(&self, graded: &Attempt) -> bool {
+        choice_line(graded).is_none() && is_more(self.max_points(), self.unadjusted_points())
+    }
+
+    fn is_ruled_out(&self, other: &Attempt, graded: &Attempt) -> bool {
+        if is_withdrawn(other) || self.is_later_copy(other) {
+            return true;
+        }
+        let is_less_late = self.after_penalty(1.0, other) > self.after_penalty(1.0, graded);
+        let has_known_days = matches!(other.late_finding.lateness, Lateness::Days(_));
+        if is_less_late
+            && other.has_same_code(graded, self.lab)
+            && (has_known_days || choice_line(graded).is_none())
+        {
+            return false;
+        }
+        let is_lost = other.submission.is_missing()
+            && other.submission.identity.fingerprint.is_some()
+            && *other.contents(self.lab) == Contents::Unknown;
+        match (choice_line(graded), choice_line(other)) {
+            (None, None) => !(is_less_late && is_lost) && self.is_ruled_out_by_rule(other, graded),
+            (graded_line, other_line) => graded_line > other_line,
+        }
+    }
+
+    /// Returns whether the days late of `attempt` are unknown, but it repeats an earlier upload.
+    fn is_later_copy(&self, attempt: &Attempt) -> bool {
+        let is_original = |one: &Attempt| {
+            attempt.is_newer_than(one) && !is_withdrawn(one) && one.has_same_code(attempt, self.lab)
+        };
+        !matches!(attempt.late_finding.lateness, Lateness::Days(_))
+            && self.record.attempts.iter().any(is_original)
+    }
+
+    fn is_ruled_out_by_rule(&self, other: &Attempt, graded: &Attempt) -> bool {
+        let lab = self.lab;
+        let policy = self.reviewer.policy;
+        let is_late = |attempt: &Attempt| attempt.late_finding.lateness.is_late();
+        // A commit that leaves the solution as it was does not replace the work on another branch.
+        let is_repeat = |newer: &Attempt, older: &Attempt| {
+            let is_original =
+                |one: &Attempt| older.is_newer_than(one) && one.has_same_code(newer, lab);
+            older.decision == Decision::OtherBranch && self.record.attempts.iter().any(is_original)
+        };
+        let replaces = |newer: &Attempt, older: &Attempt| {
+            newer.is_newer_than(older)
+                && !is_withdrawn(newer)
+                && !policy.is_too_late(newer.late_finding.lateness)
+                && (*newer.contents(lab) != Contents::NoSolution
+                    || newer.unused_code(lab).is_some())
+                && !is_repeat(newer, older)
+        };
+        let mut attempts = self.record.attempts.iter();
+        match self.record.rule {
+            None | Some(AttemptRule::Best) => false,
+            Some(AttemptRule::OnTime)
+                if other.decision == Decision::OtherBranch && !is_late(other) =>
+            {
+                attempts.any(|newer| !is_late(newer) && replaces(newer, other))
+            }
+            Some(AttemptRule::Latest) => attempts.any(|newer| replaces(newer, other)),
+            Some(AttemptRule::OnTime) => {
+                let is_later_on_time = |newer: &Attempt| {
+                    !is_late(newer) && replaces(newer, graded) && !newer.has_same_code(graded, lab)
+                };
+                let commit = graded.submission.commit.as_ref();
+                !is_late(graded)
+                    && self.tests.passes_first_test
+                    && !commit.is_some_and(|commit| commit.was_merged)
+                    && !attempts.any(is_later_on_time)
+            }
+        }
+    }
+
+    fn scored_no_more_in_export(&self, other: &Attempt, graded: &Attempt) -> bool {
+        let scheme = self.reviewer.given.scheme;
+        let points = |one: &Attempt| scheme.test_points(&one.submission.exported_score);
+        let scores = points(other).zip(points(graded));
+        scores.is_some_and(|(other, graded)| other <= graded)
+    }
+}
+
+/// Returns the number that Canvas added to a file whose name was used before, as in `raft-2.rs`, or
+/// 0 if it added none. Returns `None` if the upload is not a file from Canvas.
+fn canvas_copy_number(attempt: &Attempt) -> Option<u8> {
+    let upload = &attempt.submission;
+    let name = file_name(upload.main_path());
+    let (_, name) = lms::split_canvas_name(&name).filter(|_| *upload.system == lms::CANVAS)?;
+    let mut numbers = name
+        .split('.')
+        .filter_map(|part| part.rsplit_once('-')?.1.parse().ok());
+    Some(numbers.next().unwrap_or(0))
+}
+
+/// Returns the line of `corrections.csv` that chooses `attempt` for grading, if any.
+fn choice_line(attempt: &Attempt) -> Option<usize> {
+    let verdict = attempt
+        .verdict
+        .as_ref()
+        .filter(|one| one.counts && !one.is_implied)?;
+    Some(verdict.line)
+}
+
+/// Returns whether the instructor or the student said that `attempt` must not be graded.
+fn is_withdrawn(attempt: &Attempt) -> bool {
+    attempt.verdict.as_ref().is_some_and(|one| !one.counts) || attempt.submission.is_inactive
+}
