@@ -294,11 +294,7 @@ impl ClassRun<'_> {
         if let Some(roster) = self.data.class.roster {
             premises = journal.update_names(premises, roster);
         }
-        for (student, record) in ledger.records.iter().enumerate() {
-            let previous = premises.remove(&record.name);
-            let updated = Premises::update(previous, student, record, &given, journal.run);
-            premises.insert(record.name.clone(), updated);
-        }
+        Premises::update_all(&mut premises, ledger, &given, journal.run);
         results.save_premises(&premises)
     }
 

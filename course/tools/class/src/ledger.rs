@@ -9,7 +9,6 @@ pub mod corrections;
 pub mod corrections_table;
 pub mod journal;
 pub mod late_findings;
-pub mod outdated_facts;
 pub mod ownership;
 pub mod question;
 pub mod records;

@@ -8,12 +8,11 @@ use crate::grading::grades::Findings;
 use crate::ledger::attempt::{Attempt, Decision};
 use crate::ledger::attempt_rule::is_more;
 use crate::ledger::correction_values::Extension;
-use crate::ledger::records::StudentRecord;
+use crate::ledger::records::{Ledger, StudentRecord};
 use crate::ledger::repeats::is_new_since;
 use crate::model::lateness::TimeLimits;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
-use std::mem::discriminant;
 
 /// A correction that affects a student, in a form that can be compared between runs. Uploads are
 /// identified by their serial numbers.
@@ -120,6 +119,29 @@ struct Facts {
     findings: Option<Findings>,
 }
 
+impl Facts {
+    fn new(student: usize, record: &StudentRecord, given: &GivenGrades<'_>, run: u32) -> Facts {
+        let describe_upload = |attempt: &Attempt| {
+            let facts = UploadFacts {
+                kept_fraction: given.policy.kept_fraction(attempt.late_finding.lateness),
+                is_extended: attempt.is_extended,
+                is_marked_late: attempt.submission.is_marked_late(),
+            };
+            (attempt.serial(), facts)
+        };
+        let roster = given.grade_book.map(|book| book.roster);
+        Facts {
+            run,
+            group: roster.map_or_else(String::new, |one| one.students[student].group.clone()),
+            time_limits: given.policy.time_limits(),
+            stated_days_late: given.stated_lateness(student).map(|stated| stated.days),
+            uploads: record.attempts.iter().map(describe_upload).collect(),
+            // Without a submission, the points are known before any review.
+            findings: (!record.has_submission()).then(Findings::default),
+        }
+    }
+}
+
 #[derive(Clone, Serialize, Deserialize)]
 struct UploadFacts {
     kept_fraction: f64,
@@ -130,6 +152,8 @@ struct UploadFacts {
 /// One student's corrections, each with the facts that it was written for.
 #[derive(Serialize, Deserialize)]
 pub struct Premises {
+    /// The run since which every roster has listed the student, or 0 if all have.
+    joined_run: u32,
     current: Facts,
     /// The facts of the student's first review.
     first_review: Option<Facts>,
@@ -137,60 +161,47 @@ pub struct Premises {
 }
 
 impl Premises {
-    /// Updates the premises of a student at the start of `run`. A new correction was written for
-    /// the facts of the `previous` run, if there was one.
-    pub fn update(
-        previous: Option<Premises>,
-        student: usize,
-        record: &StudentRecord,
+    /// Updates `all` premises, which are by student name, at the start of `run`. A new correction
+    /// was written for the facts of the previous run, if there was one.
+    pub fn update_all(
+        all: &mut BTreeMap<String, Premises>,
+        ledger: &Ledger,
         given: &GivenGrades<'_>,
         run: u32,
-    ) -> Premises {
-        let describe_upload = |attempt: &Attempt| {
-            let facts = UploadFacts {
-                kept_fraction: given.policy.kept_fraction(attempt.late_finding.lateness),
-                is_extended: attempt.is_extended,
-                is_marked_late: attempt.submission.is_marked_late(),
-            };
-            (attempt.serial(), facts)
-        };
-        let mut findings = previous
-            .as_ref()
-            .and_then(|one| one.current.findings.clone());
-        if !record.has_submission() {
-            findings.get_or_insert_default();
+    ) {
+        let is_first_run = all.is_empty();
+        for (student, record) in ledger.records.iter().enumerate() {
+            let current = Facts::new(student, record, given, run);
+            let premises = all.entry(record.name.clone()).or_insert_with(|| Premises {
+                joined_run: 0,
+                current: current.clone(),
+                first_review: None,
+                corrections: Vec::new(),
+            });
+            if !is_first_run && premises.current.run + 1 != run {
+                premises.joined_run = run;
+            }
+            premises.update(record, current);
         }
-        let roster = given.grade_book.map(|book| book.roster);
-        let current = Facts {
-            run,
-            group: roster.map_or_else(String::new, |one| one.students[student].group.clone()),
-            time_limits: given.policy.time_limits(),
-            stated_days_late: given.stated_lateness(student).map(|stated| stated.days),
-            uploads: record.attempts.iter().map(describe_upload).collect(),
-            findings,
-        };
-        let mut premises = previous.unwrap_or_else(|| Premises {
-            current: current.clone(),
-            first_review: None,
-            corrections: Vec::new(),
-        });
+    }
+
+    fn update(&mut self, record: &StudentRecord, mut current: Facts) {
         let all = Correction::list(record);
+        let known = &mut self.corrections;
         for new in &all {
-            let known = &mut premises.corrections;
             if known.iter().all(|(old, _)| old != new) {
-                known
-                    .retain(|(old, _)| all.contains(old) || discriminant(old) != discriminant(new));
-                known.push((new.clone(), premises.current.clone()));
+                known.retain(|(old, _)| all.contains(old) || old.column() != new.column());
+                known.push((new.clone(), self.current.clone()));
             }
         }
         // The first deadline that the instructor passes was the deadline all along.
-        for (_, facts) in &mut premises.corrections {
+        for (_, facts) in known {
             if !facts.time_limits.has_deadline() && current.time_limits.has_deadline() {
                 facts.time_limits = current.time_limits;
             }
         }
-        premises.current = current;
-        premises
+        current.findings = self.current.findings.take().or(current.findings);
+        self.current = current;
     }
 
     /// Records what this run's review showed. If it accepted the grade, the corrections that are
@@ -298,6 +309,10 @@ impl Premises {
         let describe_move = |has_moved: bool| {
             (has_moved && given.policy.has_late_penalty).then(|| "the deadline moved".to_string())
         };
+        let is_new = |attempt: &&Attempt| {
+            attempt.has_solution(given.lab)
+                && is_new_since(&record.attempts, attempt, then.run, given.lab)
+        };
         let mut attempts = record.attempts.iter();
         match correction {
             Correction::DaysLate { serial, .. } => {
@@ -312,6 +327,11 @@ impl Premises {
                 let counts_from_deadline = matches!(extension, Extension::Days(_))
                     && attempts.any(|attempt| attempt.is_extended);
                 describe_move(has_deadline_moved && counts_from_deadline)
+            }
+            Correction::Counts {
+                written_after_run, ..
+            } if *written_after_run < self.joined_run => {
+                Some("the student joined the roster".to_string())
             }
             Correction::Counts { .. } => {
                 let max_points = given.scheme.points_with_extra_credit;
@@ -332,18 +352,21 @@ impl Premises {
                     attempts.find(has_more_time)?.file
                 ))
             }
-            Correction::Excused(true) => {
-                let is_new = |attempt: &&Attempt| {
-                    attempt.has_solution(given.lab)
-                        && is_new_since(&record.attempts, attempt, then.run, given.lab)
-                };
-                Some(format!("{} arrived", attempts.find(is_new)?.file))
-            }
+            Correction::Excused(true) => Some(format!("{} arrived", attempts.find(is_new)?.file)),
             Correction::Adjustment { .. } => {
+                record
+                    .corrections
+                    .adjustment
+                    .as_ref()
+                    .filter(|one| one.value != 0.0)?;
                 let old = then.findings.as_ref()?.unadjusted_points;
-                let has_effect = record.corrections.adjustment.as_ref()?.value != 0.0;
-                (has_effect && old != unadjusted_points)
-                    .then(|| format!("the other points changed from {old} to {unadjusted_points}"))
+                match record.graded_attempt().filter(is_new) {
+                    Some(_) => Some("the graded solution arrived".to_string()),
+                    None if old == unadjusted_points => None,
+                    None => Some(format!(
+                        "the other points changed from {old} to {unadjusted_points}"
+                    )),
+                }
             }
             Correction::Owner { .. }
             | Correction::Excused(false)

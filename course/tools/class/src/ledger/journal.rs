@@ -58,11 +58,6 @@ pub struct Journal {
 struct RosterEntry {
     name_spellings: Vec<String>,
     identifiers: Vec<Identifier>,
-    /// The run since which every roster has listed the student, or 0 if all have.
-    #[serde(default)]
-    joined_run: u32,
-    #[serde(default)]
-    has_left: bool,
 }
 
 /// The journal's record of one line of `corrections.csv`.
@@ -305,33 +300,13 @@ impl Journal {
     pub fn record_students(&mut self, roster: &Roster) {
         let times = mem::take(&mut self.roster_times);
         self.roster_times = self.update_names(times, roster);
-        let listed = self.students.iter().filter(|(_, entry)| !entry.has_left);
-        let joined_runs = listed.map(|(name, entry)| (name.clone(), entry.joined_run));
-        let joined_runs = self.update_names(joined_runs.collect(), roster);
-        let run = if self.students.is_empty() {
-            0
-        } else {
-            self.run
-        };
-        for entry in self.students.values_mut() {
-            entry.has_left = true;
-        }
         for student in &roster.students {
             let entry = RosterEntry {
                 name_spellings: student.name_spellings.clone(),
                 identifiers: student.identifiers.clone(),
-                joined_run: joined_runs.get(&student.name).copied().unwrap_or(run),
-                has_left: false,
             };
             self.students.insert(student.name.clone(), entry);
         }
-    }
-
-    /// Returns the run since which every roster has listed the `student`, or 0 if all have.
-    pub fn joined_run(&self, student: &str) -> u32 {
-        self.students
-            .get(student)
-            .map_or(0, |entry| entry.joined_run)
     }
 
     /// Moves the entries of students whose names have changed to their names on this `roster`.

@@ -14,7 +14,6 @@ use crate::ledger::corrections::{
 };
 use crate::ledger::journal::Journal;
 use crate::ledger::late_findings::LatenessFinder;
-use crate::ledger::outdated_facts::check_adjustment_is_current;
 use crate::ledger::ownership::Ownership;
 use crate::ledger::question::Question;
 use crate::ledger::repeats::rule_out_uploads_without_solution;
@@ -261,10 +260,7 @@ impl LedgerBuilder<'_> {
             account_override,
             earlier_choices,
         };
-        let choice = self
-            .check_no_upload_was_given_away(student, journal.joined_run(&member.name))
-            .and_then(|()| chooser.choose(&mut attempts));
-        let (mut choice, mut question) = match choice {
+        let (mut choice, mut question) = match chooser.choose(&mut attempts) {
             Ok(choice) => (choice, None),
             Err(question) => (Choice::default(), Some(question)),
         };
@@ -273,12 +269,8 @@ impl LedgerBuilder<'_> {
             if let Err(about_lateness) = chooser.check_penalty_is_known(graded) {
                 attempts[index].decision = Decision::Undecided;
                 question = Some(about_lateness);
-            } else {
-                question =
-                    check_adjustment_is_current(&member.name, &corrections, &attempts, graded, lab);
-                if question.is_none() && excused_by.is_none() {
-                    choice.untested = chooser.find_untested_autolab_version(&attempts);
-                }
+            } else if excused_by.is_none() {
+                choice.untested = chooser.find_untested_autolab_version(&attempts);
             }
         }
         let verdict = instructors_choice.and_then(|index| attempts[index].verdict.as_ref());
@@ -308,41 +300,6 @@ impl LedgerBuilder<'_> {
             record.question = Some(question);
         }
         record
-    }
-
-    /// Returns a question if one of the student's uploads was discarded or given to someone else
-    /// before the student joined the roster in `joined_run`.
-    fn check_no_upload_was_given_away(
-        &self,
-        student: usize,
-        joined_run: u32,
-    ) -> Result<(), Question> {
-        for (id, claims) in self.data.claims.iter().enumerate() {
-            if !claims
-                .iter()
-                .any(|one| one.student == student && one.is_certain)
-            {
-                continue;
-            }
-            let mut verdicts = self.corrections.verdicts.iter().rev();
-            let verdict = verdicts.find(|one| one.file.existing_when_written.contains(&id));
-            let (line, named, value, column) = match (self.ownership.assignment(id), verdict) {
-                (Some(one), _) if !one.students.contains(&student) => {
-                    (one.line, &one.file, "a name", "owner")
-                }
-                (_, Some(one)) if !one.counts => (one.line, &one.file, "yes or no", "counts"),
-                _ => continue,
-            };
-            if named.written_after_run < joined_run {
-                let file = self.data.submissions[id].display_path(self.data.folder);
-                let line = describe_correction_line(line);
-                let problem =
-                    format!("{line} ruled out {file} before its author joined the roster");
-                let question = Question::about_file(problem, &file, value, column);
-                return Err(question.with_alternative("delete the old line"));
-            }
-        }
-        Ok(())
     }
 
     /// Returns the student's attempts, newest first. Their lateness is not filled in yet.

@@ -330,17 +330,21 @@ fn a_folder_without_settings_names_the_options_that_it_needs() {
 
 #[test]
 fn a_student_who_joins_the_roster_does_not_lose_an_upload_to_an_earlier_correction() {
-    for (column, answer) in [
-        ("student", ("counts", "yes")),
-        ("owner", ("owner", "bcole")),
+    for (line, answer) in [
+        (("counts", "no"), ("counts", "yes")),
+        (("student", "nobody"), ("counts", "yes")),
+        (("owner", "nobody"), ("owner", "bcole")),
     ] {
         let class = TestClass::new("Name,Login\nAnna Bell,abell\n");
         class.submit("bcole/raft.rs", 5);
         class.run_expecting_question(&[]);
-        class.append_correction(&[("file", "bcole"), (column, "nobody")]);
+        class.append_correction(&[("file", "bcole"), line]);
         class.run(&[]).unwrap();
         class.write("roster.csv", TWO_STUDENT_ROSTER);
-        assert_contains(&class.run_expecting_question(&[]), "joined the roster");
+        assert_contains(
+            &class.run_expecting_question(&[]),
+            "Ben Cole: no submission, but",
+        );
         class.append_correction(&[("file", "bcole"), answer]);
         class.run(&[]).unwrap();
         assert_eq!(class.points(), ["", "5"]);

@@ -113,7 +113,10 @@ fn an_adjustment_stays_with_the_solution_that_it_was_written_for() {
     class.run(&[]).unwrap();
     assert_eq!(class.points(), ["5", ""]);
     class.submit_to_blackboard("abell", ONE_DAY_LATE, 10);
-    assert_contains(&class.run_expecting_question(&[]), "by +5, but ");
+    assert_contains(
+        &class.run_expecting_question(&[]),
+        "written before the graded solution arrived",
+    );
     class.append_correction(&[("student", "abell"), ("adjustment", "0")]);
     class.run(&[]).unwrap();
     assert_eq!(class.points(), ["9", ""]);

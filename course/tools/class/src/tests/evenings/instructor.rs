@@ -160,11 +160,17 @@ impl Instructor {
             }
         }
         for team in teams {
+            let mut is_doubted = false;
             for person in &team.members {
                 if let Some(points) = find_doubted_points(output, person) {
                     class.confirm(&person.name(), if points.is_empty() { "0" } else { points });
-                    has_answered = true;
+                    is_doubted = true;
                 }
+            }
+            has_answered |= is_doubted;
+            // Confirming the points also confirms that the adjustment still applies.
+            if let Some(points) = team.adjustment.filter(|_| is_doubted) {
+                team.adjust(points);
             }
             let mut members = team.members.iter();
             let Some(fix) = members.find_map(|person| find_question(output, person)) else {
@@ -191,13 +197,6 @@ impl Instructor {
                 [name, "student", "extension"] => {
                     let days = team.extension_days.to_string();
                     class.append_correction(&[("student", name), ("extension", &days)]);
-                }
-                [_, "student", "adjustment"] => {
-                    let points = self.rng.random_range(0..2) * team.adjustment.unwrap();
-                    team.adjust(points);
-                    let names: Vec<String> = team.members.iter().map(Person::name).collect();
-                    let student = ("student", &*names.join(" + "));
-                    class.append_correction(&[student, ("adjustment", &points.to_string())]);
                 }
                 [_, "file", "counts"] => answer_which_upload_counts(class, team),
                 _ => panic!("unexpected question: {fix}"),
