@@ -637,15 +637,9 @@ fn print_final_report(
             .is_some_and(AutolabImport::lacks_problems),
         "The grades cannot be imported, because the assessment lacks problems. See above."
     );
-    let lab = run.lab().number().to_string();
-    let part = run.configuration.options.lab_part().to_string();
-    if let Some(name) = run
-        .grade_book
-        .and_then(|book| book.find_similar_column(&lab, &part))
-    {
-        bail!(
-            "The grade book has the column {name:?}. Pass --column with the one for these grades."
-        );
+    if let Some(book) = run.grade_book {
+        let part = run.configuration.options.lab_part();
+        book.check_column(&run.lab().number().to_string(), &part.to_string())?;
     }
     if let Some(book) = run.grade_book
         && let Some(max) = book.max_grade()

@@ -58,9 +58,11 @@ impl Settings {
         self.late_days = arguments.late_days.or(self.late_days);
         self.grace_minutes = arguments.grace_minutes.or(self.grace_minutes);
         self.attempt = arguments.attempt.or(self.attempt);
-        // Pin the zone, so that the deadline does not move with the machine.
+        // Pin a local zone, so that the deadline does not move with the machine.
         if self.due.is_some() && self.time_zone.is_none() {
-            self.time_zone = TimeZone::system().iana_name().map(str::to_string);
+            let zone = TimeZone::system();
+            let name = zone.iana_name().filter(|name| !name.ends_with("UTC"));
+            self.time_zone = name.map(str::to_string);
         }
         let needs_roster = self.column.is_some() || self.full_marks.or(self.out_of).is_some();
         ensure!(
@@ -113,6 +115,7 @@ impl Settings {
             percent_per_day: self.late_percent.unwrap_or(LATE_PENALTY_PERCENT_PER_DAY),
             max_days: self.late_days.unwrap_or(MAX_LATE_DAYS),
             grace: SignedDuration::from_mins(self.grace_minutes.unwrap_or(0).into()),
+            is_zone_assumed: self.time_zone.is_none(),
             zone,
         })
     }

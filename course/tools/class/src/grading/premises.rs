@@ -359,14 +359,12 @@ impl Premises {
                     .adjustment
                     .as_ref()
                     .filter(|one| one.value != 0.0)?;
-                let old = then.findings.as_ref()?.unadjusted_points;
-                match record.graded_attempt().filter(is_new) {
-                    Some(_) => Some("the graded solution arrived".to_string()),
-                    None if old == unadjusted_points => None,
-                    None => Some(format!(
-                        "the other points changed from {old} to {unadjusted_points}"
-                    )),
+                if record.graded_attempt().filter(is_new).is_some() {
+                    return Some("the graded solution arrived".to_string());
                 }
+                let old = then.findings.as_ref()?.unadjusted_points;
+                (old != unadjusted_points)
+                    .then(|| format!("the other points changed from {old} to {unadjusted_points}"))
             }
             Correction::Owner { .. }
             | Correction::Excused(false)

@@ -16,7 +16,7 @@ use crate::import::mentions::Mentions;
 use crate::ledger::attempt::Attempt;
 use crate::ledger::attempt_rule::{TestSummary, is_more};
 use crate::ledger::records::{Ledger, StudentRecord};
-use crate::model::lateness::{LatePolicy, StatedLateness};
+use crate::model::lateness::{LatePolicy, Lateness, StatedLateness};
 use grade::lab::Lab;
 use std::collections::BTreeMap;
 
@@ -137,13 +137,15 @@ impl Case<'_> {
         let given = self.reviewer.given;
         let phrases = [
             self.find_better_upload(),
-            self.find_partners_upload(ledger),
+            self.find_better_partner(ledger),
             self.premises.find_other_group(self.record),
             self.find_gap_in_uploads(),
             self.find_upload_only_in_roster(),
             self.find_other_participant_number(),
             self.find_other_deadline(),
             self.find_double_extension(),
+            self.find_assumed_zone(),
+            self.find_ignored_days_late(),
             self.find_grade_in_wrong_column(),
             given.find_unexplained_change(self.student, self.record, self.grade),
             self.premises.find_unmoved_deadline(
@@ -156,7 +158,7 @@ impl Case<'_> {
         phrases.into_iter().flatten().collect()
     }
 
-    /// Finds a correction that seems to give the grade that the student should get.
+    /// Finds a correction that seems to hold a grade, or points on the grade book's scale.
     fn find_grade_in_wrong_column(&self) -> Option<String> {
         let shown = self.premises.findings_before("confirmed");
         if let Some(confirmed) = &self.record.corrections.confirmed
@@ -166,9 +168,40 @@ impl Case<'_> {
             let points = confirmed.value;
             return Some(format!("the {points} under \"confirmed\" changes no grade"));
         }
+        let adjustment = self.record.corrections.adjustment.as_ref()?.value;
         let max_points = self.max_points();
-        (is_more(max_points, self.unadjusted_points()) && is_more(self.points, max_points))
-            .then(|| format!("the adjustment adds more than is missing to {max_points}"))
+        let passes_maximum =
+            is_more(max_points, self.unadjusted_points()) && is_more(self.points, max_points);
+        (passes_maximum || is_more(adjustment.abs(), max_points)).then(|| {
+            format!("the adjustment of {adjustment:+} does not fit the {max_points} points")
+        })
+    }
+
+    /// Finds a `days late` that was probably meant to change the grade, but cannot.
+    fn find_ignored_days_late(&self) -> Option<String> {
+        let graded = self.record.graded_attempt()?;
+        let attempts = self.record.attempts.iter();
+        let corrections = attempts.filter_map(|one| one.corrected_days_late.as_ref());
+        let last = corrections.max_by_key(|one| one.line)?;
+        if !self.reviewer.policy.has_late_penalty {
+            return (last.value > 0)
+                .then(|| "\"days late\" cost nothing without --late-rule".into());
+        }
+        let is_waiver =
+            matches!(graded.late_finding.lateness, Lateness::Days(days) if days > last.value);
+        (is_waiver && graded.corrected_days_late.is_none())
+            .then(|| format!("\"days late\" is about another upload than {}", graded.file))
+    }
+
+    /// Returns the members of the student's group. Moodle shares a group's uploads by itself, and
+    /// has a student's marker where the group would be.
+    fn group(&self) -> Vec<usize> {
+        match self.reviewer.given.grade_book.map(|book| book.roster) {
+            Some(roster) if roster.layout.moodle_max_grade_column.is_none() => {
+                roster.find_group(&roster.students[self.student].group)
+            }
+            _ => Vec::new(),
+        }
     }
 
     fn stated_lateness(&self) -> Option<StatedLateness> {

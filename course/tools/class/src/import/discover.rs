@@ -16,7 +16,9 @@ use crate::import::versions;
 use crate::model::identifier::{Author, Identifier, Kind, join_author_labels, to_file_name};
 use crate::model::lateness::{Lateness, LatenessFinding, parse_time};
 use crate::model::lms::{self, EXPORT_FORMATS, ExportFormat};
-use crate::model::submission::{Submission, SubmissionTime, file_name, list_folder, relative_path};
+use crate::model::submission::{
+    Submission, SubmissionTime, file_name, is_code_saved_as_text, list_folder, relative_path,
+};
 use anyhow::{Context, Result};
 use grade::is_archive;
 use grade::lab::Lab;
@@ -63,20 +65,16 @@ pub fn find_submissions(
 
     let mut found = scanner.found;
     add_section_to_ambiguous_accounts(&mut found.submissions);
-    for mut submission in mem::take(&mut found.submissions) {
+    for submission in mem::take(&mut found.submissions) {
         let is_by_hand = *submission.system == lms::COLLECTED_BY_HAND;
-        let is_outside = scanner.has_late_folder && submission.late_mark.is_none();
-        if is_by_hand
-            && is_outside
-            && !may_be_marked_late(&relative_path(&submission.paths[0], folder))
-        {
-            let mark = LatenessFinding::new(Lateness::ON_TIME, "not in the late folder");
-            submission.late_mark = Some(mark);
-        }
         let entry = submission.paths[0].clone();
         for mut upload in versions::split_into_uploads(submission, lab) {
             if is_by_hand && upload.commit.is_none() && is_in_late_subfolder(&upload, &entry) {
                 upload.late_mark = Some(late_folder_mark());
+            } else if is_by_hand && scanner.has_late_folder && !may_be_marked_late(&upload, folder)
+            {
+                let mark = LatenessFinding::new(Lateness::ON_TIME, "not in the late folder");
+                upload.late_mark.get_or_insert(mark);
             }
             found.submissions.push(upload);
         }
@@ -168,7 +166,10 @@ impl FolderScanner<'_> {
                 } else {
                     self.visit(&path, &name, is_late)?;
                 }
-            } else if is_named_after_student || path.is_dir() || versions::may_hold_solution(&path)
+            } else if is_named_after_student
+                || path.is_dir()
+                || versions::may_hold_solution(&path)
+                || is_code_saved_as_text(&path)
             {
                 submissions.extend(read_entry_named_after_student(path, section));
             } else {
@@ -540,11 +541,16 @@ fn has_lab_files(path: &Path) -> bool {
     }
 }
 
-/// Returns whether `path` has a name such as `late2` or `anna_LATE.tar`.
-fn may_be_marked_late(path: &str) -> bool {
-    let path = path.to_lowercase().replace("latest", "");
-    let mut words = path.split(|c: char| !c.is_alphabetic());
-    words.any(|word| word.starts_with("late"))
+/// Returns whether a file of the `upload` in `folder` has a path such as `late2/anna.tar` or
+/// `anna_LATE.tar`.
+fn may_be_marked_late(upload: &Submission, folder: &Path) -> bool {
+    versions::list_solution_files(&upload.paths)
+        .iter()
+        .any(|file| {
+            let path = relative_path(file, folder).to_lowercase();
+            let mut words = path.split(|c: char| !c.is_alphabetic());
+            words.any(|word| word.starts_with("late") && word != "latest")
+        })
 }
 
 fn has_late_in_name(path: &Path) -> bool {

@@ -97,14 +97,24 @@ impl<'a> GradeBook<'a> {
         Ok(self)
     }
 
-    /// If the grades go to a new column, returns the header of one that may be meant for them. It
-    /// names the `lab`, such as "2", or its `part`, such as "2A".
-    pub fn find_similar_column(&self, lab: &str, part: &str) -> Option<&str> {
-        let pattern = Regex::new(&format!(r"(?i)lab\W*0?({lab}|{part})\b")).ok()?;
-        let mut names = header(self.roster).iter().filter(|_| self.column.is_none());
-        names
-            .find(|name| pattern.is_match(name))
-            .map(String::as_str)
+    /// Fails if the column would misread the grades, or if they go to a new column although another
+    /// one names the `lab`, such as "2", or its `part`, such as "2A".
+    pub fn check_column(&self, lab: &str, part: &str) -> Result<()> {
+        let header = header(self.roster);
+        if let Some(column) = self.column {
+            ensure!(
+                !cell(header, column).contains(" Percentage]"),
+                "Let Blackboard's column display Score, and download the roster again."
+            );
+            return Ok(());
+        }
+        let pattern = Regex::new(&format!(r"(?i)lab\W*0?({lab}|{part})\b"))?;
+        if let Some(name) = header.iter().find(|name| pattern.is_match(name)) {
+            bail!(
+                "The roster has the column {name:?}. Pass --column with the one for these grades."
+            );
+        }
+        Ok(())
     }
 
     /// Returns the assignment's maximum grade, if the grade book states it.

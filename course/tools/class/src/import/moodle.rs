@@ -11,6 +11,7 @@ use crate::model::lateness::{
 use crate::model::lms::RosterColumn;
 use crate::tables::reader::{Row, cell, parse_number};
 use anyhow::{Result, ensure};
+use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
 /// The minimum length of the word "participant" in any of Moodle's languages. This limit
@@ -93,10 +94,35 @@ impl Status {
         };
         Some(StatedLateness {
             days,
-            time: (self.time.as_ref()).and_then(|time| parse_time(time, &policy.zone)),
+            time: self.time.as_ref().and_then(|text| {
+                parse_time(text, &policy.zone).or_else(|| parse_time_near_deadline(text, policy))
+            }),
             has_extension: self.text.as_ref()?.split(" - ").any(is_date),
         })
     }
+}
+
+/// Parses a time such as "Dienstag, 1. Dezember 2026, 20:00" in any language, by taking the month
+/// that brings it closest to the deadline.
+fn parse_time_near_deadline(text: &str, policy: &LatePolicy) -> Option<Timestamp> {
+    let deadline = policy.deadline.as_ref()?.timestamp();
+    let mut runs = Vec::from_iter(text.split(|c: char| !c.is_ascii_digit()));
+    runs.retain(|run| !run.is_empty());
+    let [day, year, hour, minute] = runs[..] else {
+        return None;
+    };
+    // The words for the halves of the day differ too much between languages.
+    if !text.ends_with(minute) {
+        return None;
+    }
+    let in_month = |month| {
+        parse_time(
+            &format!("{day}.{month}.{year} {hour}:{minute}"),
+            &policy.zone,
+        )
+    };
+    let times = (1..=12).filter_map(in_month);
+    times.min_by_key(|time| time.as_second().abs_diff(deadline.as_second()))
 }
 
 /// Extracts the number from "Participant 123", or from "Teilnehmer/in123" in another language.

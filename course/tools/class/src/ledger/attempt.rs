@@ -151,7 +151,8 @@ impl Attempt {
             return a.is_marked_late();
         }
         if is_same_system && *a.system == lms::ILIAS && a.sequence != b.sequence {
-            return a.sequence > b.sequence;
+            // ILIAS uses a number again if the student deletes the file that had it.
+            return (a.identity.first_run, a.sequence) > (b.identity.first_run, b.sequence);
         }
         b.is_missing() && a.identity.first_run > b.identity.last_run
     }

@@ -108,6 +108,8 @@ impl TimeLimits {
 /// The course's deadline, and whether missing it costs points.
 pub struct LatePolicy {
     pub zone: TimeZone,
+    /// Whether `zone` is only that of a machine which runs in UTC, as servers do in any country.
+    pub is_zone_assumed: bool,
     /// The last second that is on time.
     pub deadline: Option<ZonedDateTime>,
     pub has_late_penalty: bool,
@@ -135,6 +137,7 @@ impl LatePolicy {
         let deadline = seconds.and_then(|seconds| Timestamp::from_second(seconds).ok());
         LatePolicy {
             zone: self.zone.clone(),
+            is_zone_assumed: self.is_zone_assumed,
             deadline: deadline.map(|time| time.to_zoned_datetime(self.zone.clone())),
             has_late_penalty: limits.max_days.is_some(),
             percent_per_day: self.percent_per_day,

@@ -263,12 +263,8 @@ impl Submission {
             let was_searched =
                 path.is_dir() || path.is_file() && grade::is_archive(&file_name(path));
             let extension = path.extension().unwrap_or_default().to_ascii_lowercase();
-            // Some mail servers and course systems accept source code only as text.
-            let has_code = || {
-                extension == "txt"
-                    && fs::read_to_string(path).is_ok_and(|text| text.contains("fn "))
-            };
-            was_searched || !has_code() && DOCUMENT_EXTENSIONS.iter().any(|one| extension == *one)
+            let is_document = DOCUMENT_EXTENSIONS.iter().any(|one| extension == *one);
+            was_searched || is_document && !is_code_saved_as_text(path)
         };
         let unknown = self.paths.iter().find(|path| !is_harmless(path))?;
         (*contents == Contents::NoSolution).then(|| file_name(unknown))
@@ -297,6 +293,12 @@ pub fn list_folder(folder: &Path) -> io::Result<Vec<PathBuf>> {
     }
     paths.sort();
     Ok(paths)
+}
+
+/// Returns whether `path` is a text file with Rust code. Some mail servers accept code only so.
+pub fn is_code_saved_as_text(path: &Path) -> bool {
+    file_name(path).to_lowercase().ends_with(".txt")
+        && fs::read_to_string(path).is_ok_and(|text| text.contains("fn "))
 }
 
 pub fn file_name(path: &Path) -> String {

@@ -305,7 +305,7 @@ fn a_partners_later_upload_is_a_question() {
     class.confirm("Anna Bell", "5");
     class.run(&[]).unwrap();
     class.submit_to_blackboard("bcole", ON_TIME, 10);
-    let doubt = "Anna Bell: 5 points, but partner Ben Cole is graded on";
+    let doubt = "Anna Bell: 5 points, but partner Ben Cole gets 10 for";
     assert_contains(&class.run_expecting_question(&[]), doubt);
 }
 

@@ -2,6 +2,7 @@
 
 use super::uploads::{ON_TIME_UNIX_SECONDS, git, moodle_worksheet};
 use super::{LATE_RULE_ARGS, TWO_STUDENT_ROSTER, TestClass, assert_contains, create_git_history};
+use jiff::tz::TimeZone;
 use serde_json::{Map, json};
 use std::fs;
 
@@ -286,7 +287,7 @@ fn a_student_without_an_upload_is_a_question_if_the_group_has_one() {
         &class.run_expecting_question(&[]),
         "group is graded on anna",
     );
-    class.submit("ben/raft.rs", 5);
+    class.submit("ben/raft.rs", 0);
     class.run_confirming(&[], "cara: no submission");
 }
 
@@ -364,4 +365,68 @@ fn a_late_folder_can_be_inside_a_students_folder() {
     fs::create_dir(class.path("handins/late")).unwrap();
     let output = class.run_expecting_question(&["--late-rule"]);
     assert_contains(&output, "in the late folder");
+}
+
+#[test]
+fn a_partner_who_earns_more_is_a_question() {
+    let roster = "Name,Login,Group\nAnna Bell,abell,Red\nBen Cole,bcole,Red\n";
+    let class = TestClass::new(roster);
+    class.submit("abell/raft.rs", 5);
+    class.submit("bcole/raft.rs", 9);
+    class.run_confirming(&[], "Anna Bell: 5 points, but partner Ben Cole gets 9");
+
+    let class = TestClass::new(roster);
+    class.submit("Red/raft.rs", 10);
+    class.write_corrections("student,file,days late,extension\n,Red,1,\nbcole,,,1\n");
+    class.run_confirming(&["--late-rule"], "9 points, but partner Ben Cole gets 10");
+}
+
+#[test]
+fn days_late_that_cannot_change_the_grade_are_a_question() {
+    for (args, days, doubt) in [
+        (&LATE_RULE_ARGS[..4], "2", "without --late-rule"),
+        (&LATE_RULE_ARGS[..], "0", "is about another upload"),
+    ] {
+        let class = TestClass::new(TWO_STUDENT_ROSTER);
+        class.submit_to_blackboard("abell", "2026-12-02-10-00-00", 10);
+        class.submit_to_blackboard("abell", "2026-12-03-10-00-00", 5);
+        class.write_corrections(format!("student,days late\nabell,{days}\n"));
+        class.run_confirming(&[args, &["--attempt", "best"]].concat(), doubt);
+    }
+}
+
+#[test]
+fn moodles_deadline_is_compared_with_ours_in_any_language() {
+    for time in [
+        "Mittwoch, 2. Dezember 2026, 10:00",
+        "Wednesday, December 2, 2026, 10:00 AM",
+    ] {
+        let worksheet = moodle_worksheet("Submitted - 10 hours 1 min late", &format!("{time:?}"));
+        let class = TestClass::new(&worksheet);
+        class.submit("Ben Cole_2_assignsubmission_file/raft.rs", 10);
+        let args = [&LATE_RULE_ARGS[2..], &["--due", "2026-12-02"]].concat();
+        assert_contains(
+            &class.run_expecting_question(&args),
+            "a deadline of its own",
+        );
+    }
+}
+
+#[test]
+fn a_name_that_may_mark_a_file_as_late_makes_its_lateness_unknown() {
+    let files = ["abell/lab2-LATE.tar", "bcole/latest.tar", "late/x.tar"];
+    let class = TestClass::with_files(TWO_STUDENT_ROSTER, &files).after_listing(&[]);
+    assert_eq!(class.days_late()[..2], ["unknown", "0"]);
+}
+
+#[test]
+fn a_penalty_that_depends_on_a_servers_zone_is_a_question() {
+    let class = TestClass::new(TWO_STUDENT_ROSTER);
+    let commit = ("a", ON_TIME_UNIX_SECONDS, "raft.rs", "//////////");
+    create_git_history(&class.path("handins/abell"), &[commit]);
+    let zone = TimeZone::system();
+    let is_server = zone.iana_name().is_none_or(|name| name.ends_with("UTC"));
+    let result = class.run(&["--late-rule", "--due", "2026-12-01"]);
+    assert_eq!(result.is_err(), is_server);
+    class.run(&["--time-zone", "UTC"]).unwrap();
 }

@@ -271,6 +271,10 @@ fn a_grade_book_that_does_not_fit_the_options_fails_the_run() {
             "Name,Lab 2A [Total Pts: 200 Score] |4\nanna,",
             "pass --full-marks 200",
         ),
+        (
+            "Name,Lab 2A [Total Pts: 100 Percentage] |4\nanna,",
+            "display Score",
+        ),
         ("Name,Lab 2A: Elections (77)\nanna,EX", "Pass --column"),
         (
             "Name,Lab 2A\nanna,Needs Grading(9.00)",

@@ -68,7 +68,8 @@ fn a_line_that_may_mean_something_else_is_a_question() {
             ("confirmed", "8"),
             "the 8 under \"confirmed\" changes no grade",
         ),
-        (("adjustment", "8"), "adds more than is missing to 10"),
+        (("adjustment", "8"), "+8 does not fit the 10 points"),
+        (("adjustment", "-20"), "-20 does not fit the 10 points"),
     ] {
         let class = listed_class("on-time");
         class.run(&[]).unwrap();

@@ -9,7 +9,10 @@ use crate::model::identifier::Kind;
 use crate::model::lateness::Lateness;
 use crate::model::lms;
 use grade::GradingResult;
-use jiff::Timestamp;
+use jiff::{SignedDuration, Timestamp};
+
+/// The most that a time zone differs from UTC.
+const MAX_ZONE_OFFSET_HOURS: i64 = 14;
 
 /// The least fraction of its tests' scores that Gradescope's total has after rounding alone.
 const MIN_UNPENALIZED_FRACTION: f64 = 0.995;
@@ -173,6 +176,26 @@ impl Case<'_> {
         let system = upload.system.name;
         (self.reviewer.policy.has_late_penalty && is_unclear && is_new)
             .then(|| format!("the extension counts twice if {system}'s days late allow for it"))
+    }
+
+    /// Finds a penalty that depends on the time zone, if nothing says what the course's zone is.
+    pub(super) fn find_assumed_zone(&self) -> Option<String> {
+        let policy = self.reviewer.policy;
+        let depends_on_zone = |attempt: &Attempt| {
+            let upload = &attempt.submission;
+            let shift = |hours| {
+                let time = upload
+                    .timestamp()?
+                    .checked_add(SignedDuration::from_hours(hours));
+                self.lateness_by_due(time.ok())
+            };
+            !upload.system.has_local_times
+                && shift(-MAX_ZONE_OFFSET_HOURS) != shift(MAX_ZONE_OFFSET_HOURS)
+        };
+        let is_doubtful = policy.is_zone_assumed
+            && policy.has_late_penalty
+            && self.record.attempts.iter().any(depends_on_zone);
+        is_doubtful.then(|| "the deadline is in UTC unless you pass --time-zone".into())
     }
 
     fn lateness_by_due(&self, time: Option<Timestamp>) -> Option<Lateness> {

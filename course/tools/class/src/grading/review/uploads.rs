@@ -3,7 +3,7 @@
 use super::Case;
 use crate::ledger::attempt::{Attempt, Decision};
 use crate::ledger::attempt_rule::{AttemptRule, is_more};
-use crate::ledger::records::{Ledger, StudentRecord};
+use crate::ledger::records::Ledger;
 use crate::model::lateness::Lateness;
 use crate::model::lms;
 use crate::model::submission::{Contents, file_name};
@@ -28,21 +28,17 @@ impl Case<'_> {
                 let name = name.strip_prefix(&format!("{own_name}/")).unwrap_or(name);
                 return Some(format!("{file} has code that was not tested, {name:?}"));
             }
-            let results = match other.contents(self.lab) {
-                _ if is_graded => continue,
-                Contents::Solution(solution) => self.reviewer.stored.read(solution),
-                Contents::NoSolution => continue,
-                Contents::Unknown => None,
-            };
-            let (verb, test_points) = match results.and_then(|results| results.scores) {
-                Some(scores) => ("earns", scores.total_points()),
-                None if self.scored_no_more_in_export(other, graded) => {
-                    ("could earn", self.tests.points)
-                }
-                None if other.submission.is_missing() => {
+            if is_graded || *other.contents(self.lab) == Contents::NoSolution {
+                continue;
+            }
+            let exported = self.estimate_from_export(other, graded);
+            let (verb, test_points) = match (self.find_test_points(other), exported) {
+                (Some(points), _) => ("earns", points),
+                (None, Some(points)) => ("could earn", points),
+                _ if other.submission.is_missing() => {
                     ("is missing, and could earn", self.max_points())
                 }
-                None => ("could earn", self.max_points()),
+                _ => ("could earn", self.max_points()),
             };
             let points = self.after_penalty(test_points, other);
             if is_more(points, earned) {
@@ -69,23 +65,35 @@ impl Case<'_> {
             .then(|| format!("the roster shows an upload of {stated}, which the download lacks"))
     }
 
-    /// Finds a student who shares the graded upload, but is graded on one that this student lacks.
-    pub(super) fn find_partners_upload(&self, ledger: &Ledger) -> Option<String> {
+    /// Finds a student who shares an upload or a group with this one, but earns more.
+    pub(super) fn find_better_partner(&self, ledger: &Ledger) -> Option<String> {
         let graded = self.record.graded_attempt()?;
-        let has_upload = |record: &StudentRecord, attempt: &Attempt| {
-            let mut attempts = record.attempts.iter();
-            attempts.any(|own| own.upload_id == attempt.upload_id)
-        };
-        for partner in ledger.records.iter().filter(|one| has_upload(one, graded)) {
-            if let Some(other) = partner.graded_attempt()
-                && !has_upload(self.record, other)
-                && self.could_earn_more(graded)
-            {
-                let name = &partner.name;
-                return Some(format!("partner {name} is graded on {}", other.file));
+        let group = self.group();
+        for (student, partner) in ledger.records.iter().enumerate() {
+            let mut attempts = partner.attempts.iter();
+            let is_partner =
+                group.contains(&student) || attempts.any(|one| one.upload_id == graded.upload_id);
+            let Some(other) = partner.graded_attempt().filter(|_| is_partner) else {
+                continue;
+            };
+            if other.upload_id != graded.upload_id && choice_line(graded).is_some() {
+                continue;
+            }
+            let test_points = self.find_test_points(other).unwrap_or(self.max_points());
+            let points = self.after_penalty(test_points, other);
+            if partner.excused_by.is_none() && is_more(points, self.unadjusted_points()) {
+                return Some(format!(
+                    "partner {} gets {points} for {}",
+                    partner.name, other.file
+                ));
             }
         }
         None
+    }
+
+    fn find_test_points(&self, attempt: &Attempt) -> Option<f64> {
+        let results = self.reviewer.stored.read(attempt.solution(self.lab)?)?;
+        Some(results.scores?.total_points())
     }
 
     /// Finds a sign of a missing upload that could count. Canvas exports only a student's last
@@ -205,11 +213,13 @@ impl Case<'_> {
         }
     }
 
-    fn scored_no_more_in_export(&self, other: &Attempt, graded: &Attempt) -> bool {
+    /// Returns the most that the tests would give `other`, if the export scored it no higher than
+    /// the `graded` upload.
+    fn estimate_from_export(&self, other: &Attempt, graded: &Attempt) -> Option<f64> {
         let scheme = self.reviewer.given.scheme;
         let points = |one: &Attempt| scheme.test_points(&one.submission.exported_score);
-        let scores = points(other).zip(points(graded));
-        scores.is_some_and(|(other, graded)| other <= graded)
+        let shortfall = points(graded)? - points(other)?;
+        (shortfall >= 0.0).then_some(self.tests.points - shortfall)
     }
 }
 

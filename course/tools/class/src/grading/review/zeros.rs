@@ -53,7 +53,7 @@ impl Case<'_> {
                 describe_correction_line(line)
             ));
         }
-        for partner in book.roster.find_group(&student.group) {
+        for partner in self.group() {
             if let Some(graded) = ledger.records[partner].graded_attempt() {
                 signs.push(format!("the student's group is graded on {}", graded.file));
                 break;
