@@ -26,7 +26,7 @@ use crate::ledger::question::Question;
 use crate::ledger::records::{ChoiceOptions, Ledger};
 use crate::ledger::view::{self, abbreviate_names};
 use crate::model::stable_hash::derive_first_seed;
-use crate::model::submission::LazyContents;
+use crate::model::submission::{LazyContents, relative_path};
 use crate::results::autolab_import::AutolabImport;
 use crate::results::console::{Console, format_changes};
 use crate::results::folder::{
@@ -80,8 +80,7 @@ pub fn run(
         remove_submissions_created_by_import(roster, imported, deadline);
     }
     let title = assignment_title(options);
-    let to_grade_book =
-        |roster| GradeBook::new(roster, settings.column.as_deref())?.with_default_title(&title);
+    let to_grade_book = |roster| GradeBook::new(roster, settings.column.as_deref(), &title);
     let grade_book = roster.as_ref().map(to_grade_book).transpose()?;
     let scheme = GradingScheme::new(options, settings, grade_book.as_ref())?;
 
@@ -116,7 +115,7 @@ pub fn run(
         policy: &policy,
     };
     shutdown.check()?;
-    let run = ClassRun {
+    let mut run = ClassRun {
         arguments,
         configuration: &configuration,
         data: &data,
@@ -152,6 +151,12 @@ pub fn run(
     };
 
     let solutions = read_solutions(&ledger, lab);
+    for attempt in ledger.records.iter().filter_map(|one| one.graded_attempt()) {
+        if let Some(solution) = attempt.solution(lab) {
+            let file = relative_path(attempt.submission.main_path(), folder);
+            run.mentions.add_header_comments(&file, solution);
+        }
+    }
     check_most_are_for_lab(&ledger, lab)?;
     let regraded = find_students_to_regrade(&arguments.again, &class, &ledger)?;
     let history = results.read_history();
@@ -639,16 +644,24 @@ fn print_final_report(
     );
     if let Some(book) = run.grade_book {
         let part = run.configuration.options.lab_part();
-        book.check_column(&run.lab().number().to_string(), &part.to_string())?;
+        let is_named = run.configuration.settings.column.is_some();
+        book.check_column(&run.lab().number().to_string(), &part.to_string(), is_named)?;
     }
     if let Some(book) = run.grade_book
         && let Some(max) = book.max_grade()
     {
         let is_rejected = book.rejects_grades_above_maximum()
             && grades.iter().any(|grade| grade.scaled_grade > Some(max));
+        // A lower scale leaves room for points that are given by hand. A remembered one may predate
+        // the grade book's maximum.
+        let leaves_room = arguments
+            .full_marks
+            .or(arguments.out_of)
+            .is_some_and(|scale| scale < max);
         ensure!(
-            run.scheme.suits_maximum(max) && !is_rejected,
-            "The grades do not fit the grade book. To scale them, pass --full-marks {max}."
+            (run.scheme.suits_maximum(max) || leaves_room) && !is_rejected,
+            "The grades do not fit the grade book. To scale them, pass --full-marks {max}. \
+             To leave room for other points, pass a lower scale on each run."
         );
     }
     Ok(())

@@ -1,7 +1,7 @@
 //! The last grade that each student was given, and the decisions that it was based on.
 //!
-//! A run that has a question about a student leaves that student's entry alone. A drop is therefore still
-//! noticed after any number of runs with open questions.
+//! A run that has a question about a student leaves that student's entry alone. A drop is therefore
+//! still noticed after any number of runs with open questions.
 
 use crate::grading::grades::{Grade, GradingScheme, Status};
 use crate::grading::premises::Correction;

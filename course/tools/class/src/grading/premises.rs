@@ -169,7 +169,7 @@ impl Premises {
         given: &GivenGrades<'_>,
         run: u32,
     ) {
-        let is_first_run = all.is_empty();
+        let last_run = all.values().map(|one| one.current.run).max();
         for (student, record) in ledger.records.iter().enumerate() {
             let current = Facts::new(student, record, given, run);
             let premises = all.entry(record.name.clone()).or_insert_with(|| Premises {
@@ -178,7 +178,7 @@ impl Premises {
                 first_review: None,
                 corrections: Vec::new(),
             });
-            if !is_first_run && premises.current.run + 1 != run {
+            if last_run.is_some_and(|last_run| premises.current.run != last_run) {
                 premises.joined_run = run;
             }
             premises.update(record, current);
@@ -227,12 +227,17 @@ impl Premises {
         }
     }
 
-    /// Returns what the review showed when the instructor filled a student's cell in `column`.
-    pub fn findings_before(&self, column: &str) -> Option<&Findings> {
-        let (_, facts) = self
-            .corrections
-            .iter()
-            .find(|(one, _)| one.column() == column)?;
+    /// Returns what the review showed when the instructor last confirmed the student's points.
+    pub fn findings_before_confirmation(&self) -> Option<&Findings> {
+        self.findings_before(|one| matches!(one, Correction::Confirmed { .. }))
+    }
+
+    pub fn findings_before_adjustment(&self) -> Option<&Findings> {
+        self.findings_before(|one| matches!(one, Correction::Adjustment { .. }))
+    }
+
+    fn findings_before(&self, is_match: fn(&Correction) -> bool) -> Option<&Findings> {
+        let (_, facts) = self.corrections.iter().find(|(one, _)| is_match(one))?;
         facts.findings.as_ref()
     }
 
@@ -285,8 +290,12 @@ impl Premises {
             let is_about_own_upload = |serial| self.current.uploads.contains_key(&serial);
             if all.contains(correction) {
                 let change = self.find_change(correction, then, record, unadjusted_points, given);
-                phrases.extend(change.map(|one| format!("\"{column}\" was written before {one}")));
-            } else if column != "confirmed" && correction.upload().is_none_or(is_about_own_upload) {
+                phrases.extend(
+                    change.map(|one| format!("\"{column}\" may be outdated, because {one}")),
+                );
+            } else if !matches!(correction, Correction::Confirmed { .. })
+                && correction.upload().is_none_or(is_about_own_upload)
+            {
                 phrases.push(format!("a correction with \"{column}\" is gone"));
             }
         }
@@ -352,7 +361,7 @@ impl Premises {
                     attempts.find(has_more_time)?.file
                 ))
             }
-            Correction::Excused(true) => Some(format!("{} arrived", attempts.find(is_new)?.file)),
+            Correction::Excused(true) => Some(format!("{} is new", attempts.find(is_new)?.file)),
             Correction::Adjustment { .. } => {
                 record
                     .corrections
@@ -360,7 +369,7 @@ impl Premises {
                     .as_ref()
                     .filter(|one| one.value != 0.0)?;
                 if record.graded_attempt().filter(is_new).is_some() {
-                    return Some("the graded solution arrived".to_string());
+                    return Some("the graded solution is new".to_string());
                 }
                 let old = then.findings.as_ref()?.unadjusted_points;
                 (old != unadjusted_points)

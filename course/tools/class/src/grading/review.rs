@@ -70,6 +70,7 @@ impl Reviewer<'_> {
                 .find_outdated_corrections(record, unadjusted_points, given),
         );
         if grade.points.is_some() {
+            evidence.extend(case.find_better_uploads());
             evidence.extend(case.compare_with_other_evidence(ledger));
         }
 
@@ -98,7 +99,7 @@ impl Reviewer<'_> {
     }
 }
 
-/// The review of one student's grade. Each `find_` method returns a phrase with its evidence.
+/// The review of one student's grade. A piece of evidence is a phrase such as "x.tar earns 10".
 struct Case<'a> {
     reviewer: &'a Reviewer<'a>,
     lab: Lab,
@@ -116,14 +117,14 @@ impl Case<'_> {
     /// Returns whether the instructor confirmed the points after a run had shown `evidence`.
     fn is_confirmed(&self, evidence: &String) -> bool {
         let confirmed = self.record.corrections.confirmed.as_ref();
-        let shown = self.premises.findings_before("confirmed");
+        let shown = self.premises.findings_before_confirmation();
         confirmed.is_some_and(|one| one.value == self.points)
             && shown.is_some_and(|shown| shown.evidence.contains(evidence))
     }
 
     /// Returns whether the instructor adjusted the points after a run had shown `evidence`.
     fn was_adjusted_for(&self, evidence: &String) -> bool {
-        let shown = self.premises.findings_before("adjustment");
+        let shown = self.premises.findings_before_adjustment();
         self.record.corrections.adjustment.is_some()
             && shown.is_some_and(|shown| shown.evidence.contains(evidence))
     }
@@ -136,7 +137,7 @@ impl Case<'_> {
     fn compare_with_other_evidence(&self, ledger: &Ledger) -> Vec<String> {
         let given = self.reviewer.given;
         let phrases = [
-            self.find_better_upload(),
+            self.find_unintended_upload(),
             self.find_better_partner(ledger),
             self.premises.find_other_group(self.record),
             self.find_gap_in_uploads(),
@@ -160,7 +161,7 @@ impl Case<'_> {
 
     /// Finds a correction that seems to hold a grade, or points on the grade book's scale.
     fn find_grade_in_wrong_column(&self) -> Option<String> {
-        let shown = self.premises.findings_before("confirmed");
+        let shown = self.premises.findings_before_confirmation();
         if let Some(confirmed) = &self.record.corrections.confirmed
             && confirmed.value != self.points
             && shown.is_none_or(|shown| shown.points != confirmed.value)

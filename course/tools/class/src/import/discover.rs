@@ -17,7 +17,7 @@ use crate::model::identifier::{Author, Identifier, Kind, join_author_labels, to_
 use crate::model::lateness::{Lateness, LatenessFinding, parse_time};
 use crate::model::lms::{self, EXPORT_FORMATS, ExportFormat};
 use crate::model::submission::{
-    Submission, SubmissionTime, file_name, is_code_saved_as_text, list_folder, relative_path,
+    Submission, SubmissionTime, file_name, is_code_saved_as_text, list_folder,
 };
 use anyhow::{Context, Result};
 use grade::is_archive;
@@ -541,20 +541,16 @@ fn has_lab_files(path: &Path) -> bool {
     }
 }
 
-/// Returns whether a file of the `upload` in `folder` has a path such as `late2/anna.tar` or
-/// `anna_LATE.tar`.
+/// Returns whether a file of the `upload` in `folder` has a path such as `anna_LATE.tar`.
 fn may_be_marked_late(upload: &Submission, folder: &Path) -> bool {
     versions::list_solution_files(&upload.paths)
         .iter()
-        .any(|file| {
-            let path = relative_path(file, folder).to_lowercase();
-            let mut words = path.split(|c: char| !c.is_alphabetic());
-            words.any(|word| word.starts_with("late") && word != "latest")
-        })
+        .filter_map(|file| file.strip_prefix(folder).ok())
+        .any(|file| file.ancestors().any(has_late_in_name))
 }
 
 fn has_late_in_name(path: &Path) -> bool {
     file_name(path)
-        .split(|c: char| !c.is_alphanumeric())
+        .split(|c: char| !c.is_alphabetic())
         .any(|word| word.eq_ignore_ascii_case("late"))
 }

@@ -56,13 +56,19 @@ pub struct GradeBook<'a> {
 
 impl<'a> GradeBook<'a> {
     /// Selects the column whose header is `name` or starts with it. The default is Moodle's grade
-    /// column, or else a new column.
-    pub fn new(roster: &'a Roster, name: Option<&str>) -> Result<GradeBook<'a>> {
+    /// column, or the one for the assignment's `title`, or else a new column.
+    pub fn new(roster: &'a Roster, name: Option<&str>, title: &str) -> Result<GradeBook<'a>> {
+        let header = header(roster);
         let Some(name) = name else {
-            let column = roster.layout.moodle_max_grade_column.map(|index| index - 1);
+            let mut matches = (0..header.len()).filter(|&index| has_title(&header[index], title));
+            let in_moodle = roster.layout.moodle_max_grade_column.map(|index| index - 1);
+            let column = in_moodle.or_else(|| matches.next());
+            ensure!(
+                in_moodle.is_some() || matches.next().is_none(),
+                "The roster has several columns for {title}. Pass --column with one's full name."
+            );
             return Ok(GradeBook { roster, column });
         };
-        let header = header(roster);
         let find = |fold: fn(&str) -> String| -> Vec<usize> {
             let is_match = |&index: &usize| fold(cell(header, index)).starts_with(&fold(name));
             (0..header.len()).filter(is_match).collect()
@@ -77,29 +83,17 @@ impl<'a> GradeBook<'a> {
         let exact = matches.iter().find(|&&index| cell(header, index) == name);
         let column = match (exact, &matches[..]) {
             (Some(&index), _) | (None, &[index]) => Some(index),
+            (None, []) if name == title => None,
             (None, []) => bail!("--column {name}: no column of the roster starts with this name"),
             _ => bail!("--column {name}: several columns of the roster start with this name"),
         };
         Ok(GradeBook { roster, column })
     }
 
-    /// If no column is selected, selects that of any assignment called `title`.
-    pub fn with_default_title(mut self, title: &str) -> Result<GradeBook<'a>> {
-        let header = header(self.roster);
-        let mut matches = (0..header.len()).filter(|&index| has_title(&header[index], title));
-        if self.column.is_none() {
-            self.column = matches.next();
-            ensure!(
-                matches.next().is_none(),
-                "The roster has several columns for {title}. Pass --column with one's full name."
-            );
-        }
-        Ok(self)
-    }
-
     /// Fails if the column would misread the grades, or if they go to a new column although another
-    /// one names the `lab`, such as "2", or its `part`, such as "2A".
-    pub fn check_column(&self, lab: &str, part: &str) -> Result<()> {
+    /// one names the `lab`, such as "2", or its `part`, such as "2A". `is_named` says whether the
+    /// instructor passed `--column`.
+    pub fn check_column(&self, lab: &str, part: &str, is_named: bool) -> Result<()> {
         let header = header(self.roster);
         if let Some(column) = self.column {
             ensure!(
@@ -109,9 +103,13 @@ impl<'a> GradeBook<'a> {
             return Ok(());
         }
         let pattern = Regex::new(&format!(r"(?i)lab\W*0?({lab}|{part})\b"))?;
-        if let Some(name) = header.iter().find(|name| pattern.is_match(name)) {
+        if let Some(name) = header
+            .iter()
+            .find(|name| !is_named && pattern.is_match(name))
+        {
             bail!(
-                "The roster has the column {name:?}. Pass --column with the one for these grades."
+                "The roster has the column {name:?}. Pass --column with its name, or with \
+ \"Lab {part}\" for a new column."
             );
         }
         Ok(())

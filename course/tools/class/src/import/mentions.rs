@@ -4,27 +4,54 @@ use crate::import::discover::DiscoveredFiles;
 use crate::import::roster::Student;
 use crate::model::identifier::normalize_name;
 use crate::model::submission::relative_path;
+use handin::Solution;
 use std::collections::{BTreeMap, HashSet};
 use std::path::Path;
 
-/// The normalized names in each file's path and among its authors, by the file's path.
+/// The most words that a name or an email address is assumed to have.
+const MAX_WORDS_IN_NAME: usize = 5;
+
+/// How many files are reported for one student, whose login may be an ordinary word.
+const MAX_FILES_PER_STUDENT: usize = 5;
+
+/// The normalized names that each file mentions, by the file's path.
 pub struct Mentions(BTreeMap<String, HashSet<String>>);
 
 impl Mentions {
+    /// Collects the names in each file's path and among its authors.
     pub fn new(found: &DiscoveredFiles, folder: &Path) -> Mentions {
-        let mut files = BTreeMap::new();
+        let mut mentions = Mentions(BTreeMap::new());
         for path in &found.ignored_files {
             let file = relative_path(path, folder);
-            files.insert(file.clone(), list_possible_names(&file));
+            mentions.add(&file, &file);
         }
         for upload in &found.submissions {
             let file = relative_path(upload.main_path(), folder);
-            let mut names = list_possible_names(&file);
-            let identifiers = upload.authors.iter().flat_map(|author| &author.0);
-            names.extend(identifiers.map(|one| normalize_name(&one.text)));
-            files.insert(file, names);
+            mentions.add(&file, &file);
+            for identifier in upload.authors.iter().flat_map(|author| &author.0) {
+                mentions.add(&file, &identifier.text);
+            }
         }
-        Mentions(files)
+        mentions
+    }
+
+    /// Adds the names in the comments at the top of the source files in `file`.
+    pub fn add_header_comments(&mut self, file: &str, solution: &Solution) {
+        for (_, text) in &solution.files {
+            let lines = text.lines().map(str::trim);
+            for line in lines.take_while(|line| line.is_empty() || line.starts_with(['/', '*'])) {
+                self.add(file, line);
+            }
+        }
+    }
+
+    /// Records every sequence of adjacent words in `text` as a possible name.
+    fn add(&mut self, file: &str, text: &str) {
+        let mut words = Vec::from_iter(text.split(|c: char| c.is_ascii_punctuation() || c == ' '));
+        words.retain(|word| !word.is_empty());
+        let sequences = (1..=MAX_WORDS_IN_NAME).flat_map(|length| words.windows(length));
+        let names = self.0.entry(file.to_string()).or_default();
+        names.extend(sequences.map(|words| normalize_name(&words.concat())));
     }
 
     /// Returns the files that have the name, the login or the email address of `student`.
@@ -40,15 +67,9 @@ impl Mentions {
         own.retain(|name| name.contains(char::is_alphabetic));
         let files = self.0.iter();
         let matches = files.filter(|(_, names)| own.iter().any(|name| names.contains(name)));
-        matches.map(|(file, _)| file.as_str()).collect()
+        matches
+            .map(|(file, _)| file.as_str())
+            .take(MAX_FILES_PER_STUDENT)
+            .collect()
     }
-}
-
-/// Returns every sequence of adjacent words in `text`, normalized.
-fn list_possible_names(text: &str) -> HashSet<String> {
-    let words = Vec::from_iter(text.split(|c: char| c.is_ascii_punctuation() || c == ' '));
-    let sequences = (1..=words.len()).flat_map(|length| words.windows(length));
-    sequences
-        .map(|words| normalize_name(&words.concat()))
-        .collect()
 }

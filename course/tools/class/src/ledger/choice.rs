@@ -7,7 +7,7 @@ use crate::ledger::question::Question;
 use crate::ledger::repeats::{find_original, is_new_since};
 use crate::model::lateness::{LatePolicy, Lateness, LatenessFinding};
 use crate::model::lms;
-use crate::model::submission::{Contents, UNCOMMITTED_VERSION};
+use crate::model::submission::Contents;
 use grade::lab::Lab;
 
 /// Chooses which of one student's uploads is graded.
@@ -111,7 +111,12 @@ impl UploadChooser<'_> {
         Err(if attempt.needs_extension_in_days {
             Question::about_student(problem, self.student, "a number of days", "extension")
         } else {
-            Question::about_file(problem, &attempt.file, "a number", "days late")
+            Question::about_file(
+                problem,
+                &attempt.file,
+                "a number, before any extension,",
+                "days late",
+            )
         })
     }
 
@@ -197,7 +202,7 @@ impl UploadChooser<'_> {
         };
         let choice = self.keep_better_earlier_choice(attempts, &accepted, choice)?;
         if let (Some(index), None) = (choice.graded, choice.untested) {
-            self.check_was_meant_to_be_graded(attempts, index, accepted.len() > 1)?;
+            self.check_was_meant_to_be_graded(&attempts[index])?;
         }
         Ok(choice)
     }
@@ -383,21 +388,7 @@ impl UploadChooser<'_> {
     }
 
     /// Returns a question if the student or the instructor may not want `attempt` to be graded.
-    fn check_was_meant_to_be_graded(
-        &self,
-        attempts: &[Attempt],
-        index: usize,
-        has_alternative: bool,
-    ) -> Result<(), Question> {
-        let attempt = &attempts[index];
-        let is_discarded_copy = |other: &&Attempt| {
-            other.decision == Decision::Discarded && other.has_same_code(attempt, self.lab)
-        };
-        let is_late_staff_commit = |other: &&Attempt| {
-            other.may_be_staff_commit
-                && other.late_finding.lateness.is_late()
-                && (other.upload_id == attempt.upload_id || attempt.is_newer_than(other))
-        };
+    fn check_was_meant_to_be_graded(&self, attempt: &Attempt) -> Result<(), Question> {
         let uncertainty = if let Some(line) = attempt.outdated_verdict_line {
             format!(
                 "has changed since {} was written",
@@ -405,18 +396,6 @@ impl UploadChooser<'_> {
             )
         } else if attempt.is_unsubmitted {
             "is not submitted, according to Moodle's worksheet".to_string()
-        } else if attempt.submission.version.as_deref() == Some(UNCOMMITTED_VERSION) {
-            "has changes that were not committed".to_string()
-        } else if has_alternative && let Some(copy) = attempts.iter().find(is_discarded_copy) {
-            format!("has the same solution as the discarded {}", copy.file)
-        } else if has_alternative
-            && let Some(staff) = attempts.iter().find(is_late_staff_commit)
-            && let Some(commit) = &staff.submission.commit
-        {
-            format!(
-                "has a late commit by {}, who also commits to other clones",
-                commit.author
-            )
         } else {
             return Ok(());
         };

@@ -30,7 +30,7 @@ pub struct Journal {
     pub listed_part: Option<String>,
     /// How often the instructor has changed a setting that can lower grades.
     pub rules_revision: u32,
-    /// The limits with which the class has been graded.
+    /// The limits with which the class has been graded, including the current ones.
     pub earlier_time_limits: BTreeSet<TimeLimits>,
     /// The deadlines of earlier runs, in seconds since the Unix epoch.
     pub earlier_deadlines: BTreeSet<i64>,

@@ -233,7 +233,7 @@ impl LatenessFinder<'_> {
                     _ => Lateness::LateByUnknownDays,
                 };
                 let source = format!(
-                    "it was committed {}, and rebased, amended or merged {}",
+                    "it was committed {}, and rebased or amended {}",
                     Lateness::Days(author_days),
                     Lateness::Days(days)
                 );

@@ -39,9 +39,9 @@ const SHA256_HEX_DIGITS: usize = 64;
 pub struct Commit {
     git_dir: PathBuf,
     pub hash: String,
-    /// When it was committed, according to the committer's machine, but not before its parents.
+    /// When it was committed, according to the committer's machine.
     pub time: Timestamp,
-    /// When its changes were first committed. Rebasing, amending or merging changes only `time`.
+    /// When it was first committed. Rebasing or amending a commit changes only `time`.
     pub author_time: Timestamp,
     /// The author's name and email address.
     pub author: String,
@@ -55,8 +55,9 @@ pub struct Commit {
     pub is_checked_out: bool,
     /// Whether the commit is missing from the history of the clone's current branch.
     pub is_on_other_branch: bool,
-    /// Whether the current branch got the commit through a merge, which may have been much later.
-    pub was_merged: bool,
+    pub is_merge: bool,
+    /// If the current branch got the commit through a merge, the earliest time of that merge.
+    pub merge_time: Option<Timestamp>,
 }
 
 impl Commit {
@@ -77,7 +78,11 @@ impl Commit {
             Some(String::from_utf8_lossy(&output).into_owned())
         };
         let current_log = read_log(&[])?;
-        let unmerged_log = read_log(&["--first-parent"])?;
+        let main_line = read_log(&["--first-parent"])?;
+        let merges = read_log(&["--first-parent", "--merges"])?;
+        let read_time =
+            |line: &str| Timestamp::from_second(line.split('\t').nth(1)?.parse().ok()?).ok();
+        let merge_times = Vec::from_iter(merges.lines().filter_map(read_time));
         let full_log = read_log(&["--branches", "--remotes=origin", "--tags"]);
         let shallow = fs::read_to_string(git_dir.join("shallow")).unwrap_or_default();
         let mut commits: Vec<Commit> = Vec::new();
@@ -87,31 +92,29 @@ impl Commit {
                 return None;
             };
             let mut ancestor_flags = vec![false; commits.len()];
-            let mut time = Timestamp::from_second(seconds.parse().ok()?).ok()?;
-            let mut author_time = Timestamp::from_second(author_seconds.parse().ok()?).ok()?;
-            let parents = Vec::from_iter(commits.iter().filter(|one| parents.contains(&one.hash)));
-            if let [first, second] = parents[..] {
-                author_time = first.author_time.max(second.author_time);
-            }
-            for parent in parents {
-                time = time.max(parent.time);
+            for parent in commits.iter().filter(|one| parents.contains(&one.hash)) {
                 ancestor_flags[parent.index_in_list()] = true;
                 for (own, inherited) in ancestor_flags.iter_mut().zip(&parent.ancestor_flags) {
                     *own |= inherited;
                 }
             }
+            let time = Timestamp::from_second(seconds.parse().ok()?).ok()?;
+            let is_on_other_branch = !current_log.contains(hash);
+            let was_merged =
+                !is_on_other_branch && !main_line.lines().any(|one| one.starts_with(hash));
+            let merge_time = merge_times.iter().find(|merge_time| **merge_time >= time);
             commits.push(Commit {
                 git_dir: git_dir.clone(),
                 hash: hash.to_string(),
                 time,
-                author_time,
+                author_time: Timestamp::from_second(author_seconds.parse().ok()?).ok()?,
                 author: author.to_string(),
                 ancestor_flags,
                 is_shallow_boundary: shallow.contains(hash),
                 is_checked_out: false,
-                is_on_other_branch: !current_log.contains(hash),
-                was_merged: current_log.contains(hash)
-                    && !unmerged_log.lines().any(|line| line.starts_with(hash)),
+                is_on_other_branch,
+                is_merge: parents.contains(' '),
+                merge_time: merge_time.copied().filter(|_| was_merged),
             });
         }
         Some(commits)
@@ -140,8 +143,14 @@ impl Commit {
         Ok(submission.ok().map(|submission| submission.solution))
     }
 
+    /// Returns the path of a file that may have a solution, but that the grader does not use.
+    pub fn find_unused_code(&self, lab: Lab) -> Result<Option<String>> {
+        let path = self.read_with(|paths| grade::find_unused_code(paths, lab))?;
+        Ok(path.map(|path| path.trim_start_matches("commit.tar/").to_string()))
+    }
+
     /// Calls `read` with the path of a temporary archive of the commit's files.
-    pub fn read_with<T>(&self, read: impl Fn(&[PathBuf]) -> Result<T>) -> Result<T> {
+    fn read_with<T>(&self, read: impl Fn(&[PathBuf]) -> Result<T>) -> Result<T> {
         let folder = tempfile::tempdir()?;
         let path = folder.path().join("commit.tar");
         fs::write(&path, self.to_archive()?)?;

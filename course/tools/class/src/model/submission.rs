@@ -253,7 +253,7 @@ impl Submission {
     pub fn find_unused_code(&self, contents: &Contents, lab: Lab) -> Option<String> {
         let found = match self.commit_to_extract() {
             _ if self.is_missing() => Ok(None),
-            Some(commit) => commit.read_with(|paths| grade::find_unused_code(paths, lab)),
+            Some(commit) => commit.find_unused_code(lab),
             None => grade::find_unused_code(&self.paths, lab),
         };
         if let Ok(Some(name)) = found {

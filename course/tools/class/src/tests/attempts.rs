@@ -115,7 +115,7 @@ fn an_adjustment_stays_with_the_solution_that_it_was_written_for() {
     class.submit_to_blackboard("abell", ONE_DAY_LATE, 10);
     assert_contains(
         &class.run_expecting_question(&[]),
-        "written before the graded solution arrived",
+        "the graded solution is new",
     );
     class.append_correction(&[("student", "abell"), ("adjustment", "0")]);
     class.run(&[]).unwrap();

@@ -287,7 +287,7 @@ fn a_correction_is_asked_about_again_if_what_it_corrected_has_changed() {
     class.write("points", "5");
     let output = class.run_expecting_question(&["--again", "abell", "--due", "2026-12-03"]);
     assert_contains(&output, "the other points changed from 0 to 5");
-    assert_contains(&output, "9 points, but \"days late\" was written before");
+    assert_contains(&output, "9 points, but \"days late\" may be outdated");
     class.confirm("abell", "6");
     class.append_correction(&[("student", "abell"), ("adjustment", "1")]);
     class.append_correction(&[("student", "bcole"), ("days late", "0")]);

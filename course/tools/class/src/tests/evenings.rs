@@ -283,9 +283,9 @@ impl GradingSession<'_> {
             if let Some(expected) = expected {
                 // Autolab applies the late penalty of the new upload to the old one's scores.
                 let is_about_import = row.last().unwrap().contains("Autolab");
-                // A copy may be less late than a correction made its original.
-                let is_about_copy =
-                    row.last().unwrap().contains(" earns ") && has_days_late(person);
+                // A copy may be less late than a correction made its original, or be the original.
+                let is_about_copy = row.last().unwrap().contains(" earns ")
+                    && (has_days_late(person) || downloads.hides_upload_order());
                 let doubted = find_doubted_points(&output, person)
                     .filter(|_| is_about_import || is_about_copy);
                 assert_eq!(doubted.unwrap_or(&row[1]), expected);

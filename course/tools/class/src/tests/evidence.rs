@@ -129,7 +129,8 @@ fn a_maximum_that_is_not_full_marks_fails_the_run_until_a_scale_is_chosen() {
     class.submit("anna/raft.rs", 8);
     assert_contains(&class.run(&[]).unwrap_err(), "pass --full-marks 100");
     class.run(&["--full-marks", "200"]).unwrap_err();
-    class.run(&["--full-marks", "80"]).unwrap_err();
+    class.run(&["--full-marks", "80"]).unwrap();
+    class.run(&[]).unwrap_err();
     class.run(&["--full-marks", "100"]).unwrap();
 }
 
@@ -428,5 +429,6 @@ fn a_penalty_that_depends_on_a_servers_zone_is_a_question() {
     let is_server = zone.iana_name().is_none_or(|name| name.ends_with("UTC"));
     let result = class.run(&["--late-rule", "--due", "2026-12-01"]);
     assert_eq!(result.is_err(), is_server);
-    class.run(&["--time-zone", "UTC"]).unwrap();
+    class.run(&["--due", "2026-12-01T23:59:00-05:00"]).unwrap();
+    class.run(&LATE_RULE_ARGS).unwrap();
 }

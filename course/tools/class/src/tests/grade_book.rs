@@ -19,13 +19,15 @@ fn names(bytes: impl AsRef<[u8]>) -> Vec<String> {
 
 fn fill(roster: &str, column: Option<&str>, grades: &[Option<f64>]) -> String {
     let roster = Roster::parse(roster.as_bytes()).unwrap();
-    let book = GradeBook::new(&roster, column).unwrap();
+    let book = GradeBook::new(&roster, column, "Lab 9").unwrap();
     String::from_utf8(book.to_csv("Lab 3A", 60.0, grades).unwrap()).unwrap()
 }
 
 fn max_grade(roster: &str, column: Option<&str>) -> Option<f64> {
     let roster = Roster::parse(roster.as_bytes()).unwrap();
-    GradeBook::new(&roster, column).unwrap().max_grade()
+    GradeBook::new(&roster, column, "Lab 9")
+        .unwrap()
+        .max_grade()
 }
 
 #[test]
@@ -100,7 +102,7 @@ fn grades_go_into_the_column_that_the_system_expects() {
     assert_eq!(max_grade(CANVAS_ROSTER, Some("LAB 3")), Some(60.0));
     let roster = Roster::parse(CANVAS_ROSTER.as_bytes()).unwrap();
     for unclear in ["Lab 4", "S"] {
-        assert!(GradeBook::new(&roster, Some(unclear)).is_err());
+        assert!(GradeBook::new(&roster, Some(unclear), "Lab 9").is_err());
     }
 
     let by_hand = fill("\u{feff}Name;Grade\nAnna;12\n", None, &grades);
@@ -268,10 +270,6 @@ fn a_grade_book_that_does_not_fit_the_options_fails_the_run() {
     for (roster, error) in [
         (worksheet, "pass --full-marks 20"),
         (
-            "Name,Lab 2A [Total Pts: 200 Score] |4\nanna,",
-            "pass --full-marks 200",
-        ),
-        (
             "Name,Lab 2A [Total Pts: 100 Percentage] |4\nanna,",
             "display Score",
         ),
@@ -286,4 +284,12 @@ fn a_grade_book_that_does_not_fit_the_options_fails_the_run() {
         class.submit("anna/raft.rs", 5);
         assert_contains(&class.run(&["--full-marks", "100"]).unwrap_err(), error);
     }
+}
+
+#[test]
+fn the_assignments_title_selects_a_new_column() {
+    let class = TestClass::with_files("Name,Lab 2 report\nanna,7\n", &["anna/raft.rs"]);
+    assert_contains(&class.run(&[]).unwrap_err(), "\"Lab 2A\" for a new column");
+    class.run(&["--column", "Lab 2A"]).unwrap();
+    assert_eq!(class.read_result("grades.csv"), "Name,Lab 2A\nanna,0\n");
 }

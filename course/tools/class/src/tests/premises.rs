@@ -24,7 +24,7 @@ fn a_correction_from_before_the_deadline_moved_is_a_question() {
         let class = listed_class("latest");
         class.append_correction(&line);
         let class = class.after_listing(&[]);
-        let doubt = format!("{:?} was written before", line[1].0);
+        let doubt = format!("{:?} may be outdated", line[1].0);
         class.run_confirming(&["--due", "2026-12-02"], &doubt);
     }
 }
@@ -35,7 +35,7 @@ fn an_excuse_or_a_grade_by_hand_does_not_cover_an_upload_that_arrives_later() {
         let class = listed_class("latest");
         class.append_correction(&[("student", "bcole"), cell]);
         class.submit_to_blackboard("bcole", "2026-12-01-10-00-00", 5);
-        let doubt = format!("{:?} was written before", cell.0);
+        let doubt = format!("{:?} may be outdated", cell.0);
         assert_contains(&class.run_expecting_question(&[]), &doubt);
     }
 }

@@ -90,3 +90,47 @@ fn a_branch_that_was_merged_after_the_deadline_does_not_replace_finished_work() 
     let args = [&LATE_RULE_ARGS[..], &["--attempt", "on-time"]].concat();
     class.run_confirming(&args, "5 points, but abell@");
 }
+
+#[test]
+fn a_partner_whom_only_the_source_names_is_a_question() {
+    let class = TestClass::new(TWO_STUDENT_ROSTER);
+    class.write(
+        "handins/abell/raft.rs",
+        "// With Ben Cole\n// sh: points=5\n",
+    );
+    class.run_confirming(&[], "Ben Cole: no submission, but abell names the student");
+}
+
+#[test]
+fn a_stray_file_does_not_hide_a_better_upload() {
+    let class = TestClass::new(TWO_STUDENT_ROSTER);
+    class.submit_solution("abell.tar", 10);
+    class.submit("x/raft.rs", 5);
+    class.submit("x/scratch.rs", 1);
+    let output = class.run_expecting_question(&["--is", "x=abell"]);
+    assert_contains(
+        &output,
+        "\"scratch.rs\" was not tested, and abell.tar could earn 10\n",
+    );
+}
+
+#[test]
+fn an_adjustment_settles_an_upload_without_a_solution() {
+    let class = TestClass::with_files(TWO_STUDENT_ROSTER, &["abell.pdf"]);
+    class.run_expecting_question(&[]);
+    class.append_correction(&[("student", "abell"), ("adjustment", "0")]);
+    class.run(&[]).unwrap();
+}
+
+#[test]
+fn a_copy_of_a_discarded_upload_is_a_question() {
+    let class = TestClass::new(TWO_STUDENT_ROSTER);
+    for (hour, points) in [(10, 10), (11, 3), (12, 3)] {
+        class.submit_to_blackboard("abell", &format!("2026-12-01-{hour}-00-00"), points);
+    }
+    class.write_corrections("file,counts\nLab_abell_attempt_2026-12-01-12-00-00_raft.rs,no\n");
+    class.run_confirming(
+        &["--attempt", "latest"],
+        "the same solution as the discarded",
+    );
+}

@@ -93,7 +93,7 @@ fn a_clone_whose_history_does_not_settle_the_lateness_raises_a_question() {
     class.submit("abell/raft/src/raft.rs", 9);
     assert_contains(
         &class.run_expecting_question(&LATE_RULE_ARGS),
-        "changes that were not committed",
+        "the changes were not committed",
     );
 
     let class = TestClass::new(TWO_STUDENT_ROSTER);
@@ -130,13 +130,12 @@ fn commits_on_two_branches_have_no_order() {
     );
     class.submit("abell/raft/src/raft.rs", 9);
     git(&class, clone, "commit -q -a -m Merge");
-    let question = "it was committed on time, and rebased, amended or merged 9 days late";
-    assert_contains(&class.run_expecting_question(&LATE_RULE_ARGS), question);
-    class.append_correction(&[("student", "abell"), ("days late", "9")]);
     assert_contains(
         &class.run_expecting_question(&LATE_RULE_ARGS),
         "may be newer",
     );
+    let output = class.run_expecting_question(&["--late-days", "9", "--attempt", "latest"]);
+    assert_contains(&output, "is a late merge");
 }
 
 #[test]
@@ -346,7 +345,7 @@ fn a_rebased_commit_is_late_only_if_the_instructor_says_so() {
     git(&class, "handins/abell", "reset -q");
     git(&class, "handins/abell", "rebase -q --force-rebase HEAD~1");
     let args = [&LATE_RULE_ARGS[..], &["--attempt", "on-time"]].concat();
-    let question = "it was committed on time, and rebased, amended or merged 9 days late";
+    let question = "it was committed on time, and rebased or amended 9 days late";
     assert_contains(&class.run_expecting_question(&args), question);
     class.append_correction(&[("student", "abell"), ("days late", "0")]);
     class.run(&[]).unwrap();

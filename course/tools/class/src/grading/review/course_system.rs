@@ -198,7 +198,7 @@ impl Case<'_> {
         is_doubtful.then(|| "the deadline is in UTC unless you pass --time-zone".into())
     }
 
-    fn lateness_by_due(&self, time: Option<Timestamp>) -> Option<Lateness> {
+    pub(super) fn lateness_by_due(&self, time: Option<Timestamp>) -> Option<Lateness> {
         let policy = self.reviewer.policy;
         let days = policy.days_late(time?, policy.deadline.as_ref()?);
         Some(Lateness::Days(days))

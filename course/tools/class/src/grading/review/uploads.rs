@@ -6,27 +6,27 @@ use crate::ledger::attempt_rule::{AttemptRule, is_more};
 use crate::ledger::records::Ledger;
 use crate::model::lateness::Lateness;
 use crate::model::lms;
-use crate::model::submission::{Contents, file_name};
+use crate::model::submission::{Contents, UNCOMMITTED_VERSION, file_name};
+use std::collections::BTreeMap;
 
 impl Case<'_> {
-    pub(super) fn find_better_upload(&self) -> Option<String> {
-        let graded = self.record.graded_attempt()?;
+    /// Finds the uploads that earn more than the graded one or could, and code that was not tested.
+    /// It names only the newest upload of each kind, because a repository can have very many.
+    pub(super) fn find_better_uploads(&self) -> Vec<String> {
+        let Some(graded) = self.record.graded_attempt() else {
+            return Vec::new();
+        };
         let earned = self.unadjusted_points();
+        let mut phrases = BTreeMap::new();
         for other in &self.record.attempts {
-            let limit = self.after_penalty(self.max_points(), other);
             let is_graded = other.upload_id == graded.upload_id;
-            if !is_more(limit, earned) || !is_graded && self.is_ruled_out(other, graded) {
+            if !is_more(self.after_penalty(self.max_points(), other), earned)
+                || !is_graded && self.is_ruled_out(other, graded)
+            {
                 continue;
             }
-            // A commit has most of the files of those before it.
-            if (other.submission.commit.is_none() || !graded.is_newer_than(other))
-                && graded.has_solution(self.lab)
-                && let Some(name) = other.unused_code(self.lab)
-            {
-                let file = &other.file;
-                let own_name = file_name(other.submission.main_path());
-                let name = name.strip_prefix(&format!("{own_name}/")).unwrap_or(name);
-                return Some(format!("{file} has code that was not tested, {name:?}"));
+            if let Some(phrase) = self.find_unused_code(other, graded) {
+                phrases.insert(phrase.clone(), phrase);
             }
             if is_graded || *other.contents(self.lab) == Contents::NoSolution {
                 continue;
@@ -40,16 +40,62 @@ impl Case<'_> {
                 }
                 _ => ("could earn", self.max_points()),
             };
+            let kind = match other.decision {
+                Decision::OtherBranch => format!("on another branch {verb}"),
+                _ => verb.to_string(),
+            };
             let points = self.after_penalty(test_points, other);
             if is_more(points, earned) {
-                let place = match other.decision {
-                    Decision::OtherBranch => " on another branch",
-                    _ => "",
-                };
-                return Some(format!("{}{place} {verb} {points}", other.file));
+                let phrase = format!("{} {kind} {points}", other.file);
+                phrases.entry(kind).or_insert(phrase);
             }
         }
-        None
+        phrases.into_values().collect()
+    }
+
+    fn find_unused_code(&self, attempt: &Attempt, graded: &Attempt) -> Option<String> {
+        // A commit has most of the files of those before it.
+        let is_old_commit = attempt.submission.commit.is_some() && graded.is_newer_than(attempt);
+        if is_old_commit || !graded.has_solution(self.lab) {
+            return None;
+        }
+        let name = attempt.unused_code(self.lab)?;
+        Some(format!("{name:?} was not tested"))
+    }
+
+    /// Finds a sign that the graded upload is not what the student submitted, or not as late.
+    pub(super) fn find_unintended_upload(&self) -> Option<String> {
+        let graded = self
+            .record
+            .graded_attempt()
+            .filter(|one| choice_line(one).is_none())?;
+        let mut attempts = self.record.attempts.iter();
+        let has_alternative = attempts.clone().filter(|one| !is_withdrawn(one)).count() > 1;
+        let is_discarded_copy = |other: &&Attempt| {
+            other.decision == Decision::Discarded && other.has_same_code(graded, self.lab)
+        };
+        let is_late = graded.late_finding.lateness.is_late() && has_alternative;
+        let sign = match &graded.submission.commit {
+            _ if graded.submission.version.as_deref() == Some(UNCOMMITTED_VERSION) => {
+                "has changes that were not committed".to_string()
+            }
+            Some(commit) if is_late && graded.may_be_staff_commit => {
+                format!(
+                    "is late, and {} also commits to other clones",
+                    commit.author
+                )
+            }
+            Some(commit) if is_late && commit.is_merge && self.reviewer.policy.has_late_penalty => {
+                "is a late merge, whose changes may have been on time".to_string()
+            }
+            _ => {
+                let copy = attempts
+                    .find(is_discarded_copy)
+                    .filter(|_| has_alternative)?;
+                format!("has the same solution as the discarded {}", copy.file)
+            }
+        };
+        Some(format!("{} {sign}", graded.file))
     }
 
     /// Finds a time in the roster that is later than that of every upload.
@@ -71,15 +117,16 @@ impl Case<'_> {
         let group = self.group();
         for (student, partner) in ledger.records.iter().enumerate() {
             let mut attempts = partner.attempts.iter();
-            let is_partner =
-                group.contains(&student) || attempts.any(|one| one.upload_id == graded.upload_id);
+            let is_partner = student != self.student
+                && (group.contains(&student)
+                    || attempts.any(|one| one.upload_id == graded.upload_id));
             let Some(other) = partner.graded_attempt().filter(|_| is_partner) else {
                 continue;
             };
             if other.upload_id != graded.upload_id && choice_line(graded).is_some() {
                 continue;
             }
-            let test_points = self.find_test_points(other).unwrap_or(self.max_points());
+            let test_points = self.find_test_points(other).unwrap_or_default();
             let points = self.after_penalty(test_points, other);
             if partner.excused_by.is_none() && is_more(points, self.unadjusted_points()) {
                 return Some(format!(
@@ -169,7 +216,8 @@ impl Case<'_> {
         let is_original = |one: &Attempt| {
             attempt.is_newer_than(one) && !is_withdrawn(one) && one.has_same_code(attempt, self.lab)
         };
-        !matches!(attempt.late_finding.lateness, Lateness::Days(_))
+        self.reviewer.policy.has_late_penalty
+            && !matches!(attempt.late_finding.lateness, Lateness::Days(_))
             && self.record.attempts.iter().any(is_original)
     }
 
@@ -204,10 +252,17 @@ impl Case<'_> {
                 let is_later_on_time = |newer: &Attempt| {
                     !is_late(newer) && replaces(newer, graded) && !newer.has_same_code(graded, lab)
                 };
-                let commit = graded.submission.commit.as_ref();
+                let merge_time = graded
+                    .submission
+                    .commit
+                    .as_ref()
+                    .and_then(|one| one.merge_time);
+                let was_merged_late = self
+                    .lateness_by_due(merge_time)
+                    .is_some_and(Lateness::is_late);
                 !is_late(graded)
+                    && !was_merged_late
                     && self.tests.passes_first_test
-                    && !commit.is_some_and(|commit| commit.was_merged)
                     && !attempts.any(is_later_on_time)
             }
         }

@@ -23,7 +23,7 @@ impl Case<'_> {
         let cause = if self.tests.points > 0.0 {
             let lateness = graded.late_finding.lateness;
             let points = round(self.tests.points);
-            let phrase = format!("{file} would earn {points} if it were not {lateness}");
+            let phrase = format!("the upload would earn {points} if it were not {lateness}");
             return graded.corrected_days_late.is_none().then_some(phrase);
         } else if !graded.has_solution(self.lab) {
             format!("no solution was found in {file}")
