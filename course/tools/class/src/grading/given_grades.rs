@@ -255,10 +255,17 @@ impl GivenGrades<'_> {
             return Some(format!("{phrase}, when the same code passed {test}"));
         }
         let added = Vec::from_iter(new.corrections.difference(&old.corrections));
-        if added.iter().any(|one| one.upload().is_some()) {
+        let is_about_graded =
+            |one: &Correction| one.upload().is_some() && one.upload() == old.graded_serial;
+        if added
+            .iter()
+            .any(|one| one.selects_upload() || is_about_graded(one))
+        {
             return None;
         }
-        let is_extension = |one: &&Correction| matches!(one, Correction::Extension(_));
+        let is_about_lateness = |one: &&Correction| {
+            matches!(one, Correction::Extension(_) | Correction::DaysLate { .. })
+        };
         let was_graded = |one: &Attempt| Some(one.serial()) == old.graded_serial;
         if old.graded_serial.is_some() && !record.attempts.iter().any(was_graded) {
             return Some(format!(
@@ -268,8 +275,8 @@ impl GivenGrades<'_> {
         if !is_more(previous.points + new.adjustment - old.adjustment, points) {
             return None;
         }
-        let is_explained = if added.iter().any(is_extension) {
-            // An extension can make a worse upload count, which is never its purpose.
+        let is_explained = if added.iter().any(is_about_lateness) {
+            // Changing the lateness can make a worse upload count, which is rarely its purpose.
             has_same_solution
         } else {
             let is_replaced = !has_same_solution

@@ -83,6 +83,11 @@ impl Correction {
         all
     }
 
+    /// Returns whether the correction is meant to change which upload is graded.
+    pub fn selects_upload(&self) -> bool {
+        matches!(self, Correction::Owner { .. } | Correction::Counts { .. })
+    }
+
     /// Returns the serial number of the upload that the correction is about, if any.
     pub fn upload(&self) -> Option<u32> {
         match *self {
@@ -188,11 +193,19 @@ impl Premises {
     fn update(&mut self, record: &StudentRecord, mut current: Facts) {
         let all = Correction::list(record);
         let known = &mut self.corrections;
-        for new in &all {
-            if known.iter().all(|(old, _)| old != new) {
-                known.retain(|(old, _)| all.contains(old) || old.column() != new.column());
-                known.push((new.clone(), self.current.clone()));
-            }
+        let mut added = all.clone();
+        added.retain(|new| known.iter().all(|(old, _)| old != new));
+        for new in &added {
+            known.retain(|(old, _)| all.contains(old) || old.column() != new.column());
+            // An adjustment that comes with the choice of an upload is meant for that upload.
+            let is_for_choice = matches!(new, Correction::Adjustment { .. })
+                && added.iter().any(Correction::selects_upload);
+            let facts = if is_for_choice {
+                &current
+            } else {
+                &self.current
+            };
+            known.push((new.clone(), facts.clone()));
         }
         // The first deadline that the instructor passes was the deadline all along.
         for (_, facts) in known {

@@ -138,7 +138,7 @@ impl Case<'_> {
         let given = self.reviewer.given;
         let phrases = [
             self.find_unintended_upload(),
-            self.find_better_partner(ledger),
+            self.compare_with_partners(ledger),
             self.premises.find_other_group(self.record),
             self.find_gap_in_uploads(),
             self.find_upload_only_in_roster(),

@@ -369,7 +369,7 @@ fn a_late_folder_can_be_inside_a_students_folder() {
 }
 
 #[test]
-fn a_partner_who_earns_more_is_a_question() {
+fn a_partner_who_is_graded_differently_is_a_question() {
     let roster = "Name,Login,Group\nAnna Bell,abell,Red\nBen Cole,bcole,Red\n";
     let class = TestClass::new(roster);
     class.submit("abell/raft.rs", 5);
@@ -380,6 +380,8 @@ fn a_partner_who_earns_more_is_a_question() {
     class.submit("Red/raft.rs", 10);
     class.write_corrections("student,file,days late,extension\n,Red,1,\nbcole,,,1\n");
     class.run_confirming(&["--late-rule"], "9 points, but partner Ben Cole gets 10");
+    class.append_correction(&[("student", "bcole"), ("adjustment", "-2")]);
+    class.run_confirming(&[], "only partner Ben Cole has an adjustment");
 }
 
 #[test]

@@ -221,7 +221,7 @@ fn a_groups_feedback_does_not_reveal_one_members_grade() {
     class.run(&[]).unwrap();
     assert_contains(&moodle_feedback(&class, 7), "Grade: 5\n");
     class.write_corrections("student,adjustment,comment\nBen Cole,-1,private\n");
-    class.run(&[]).unwrap();
+    class.run_confirming(&[], "only partner Ben Cole");
     let feedback = moodle_feedback(&class, 7);
     assert!(!feedback.contains("Grade:") && !feedback.contains("private"));
 }

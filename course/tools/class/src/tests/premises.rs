@@ -128,3 +128,26 @@ fn a_changed_grade_needs_a_new_worksheet() {
     class.write("roster.csv", worksheet);
     class.run(&[]).unwrap();
 }
+
+#[test]
+fn a_waiver_that_makes_a_worse_upload_count_is_a_question() {
+    let class = listed_class("latest");
+    class.submit_to_blackboard("abell", "2026-12-09-10-00-00", 3);
+    class.run(&[]).unwrap();
+    class.append_correction(&[("student", "abell"), ("days late", "0")]);
+    class.run_confirming(&[], "3 points, but an earlier run gave 8");
+}
+
+#[test]
+fn an_adjustment_that_comes_with_a_choice_is_meant_for_that_upload() {
+    let class = listed_class("on-time");
+    class.run(&[]).unwrap();
+    class.append_correction(&[
+        ("student", "abell"),
+        ("file", LATE_FILE),
+        ("counts", "yes"),
+        ("adjustment", "-1"),
+    ]);
+    class.run(&[]).unwrap();
+    assert_eq!(class.points(), ["7", ""]);
+}

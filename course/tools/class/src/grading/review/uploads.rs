@@ -111,8 +111,8 @@ impl Case<'_> {
             .then(|| format!("the roster shows an upload of {stated}, which the download lacks"))
     }
 
-    /// Finds a student who shares an upload or a group with this one, but earns more.
-    pub(super) fn find_better_partner(&self, ledger: &Ledger) -> Option<String> {
+    /// Finds a student who shares an upload or a group with this one, but is graded differently.
+    pub(super) fn compare_with_partners(&self, ledger: &Ledger) -> Option<String> {
         let graded = self.record.graded_attempt()?;
         let group = self.group();
         for (student, partner) in ledger.records.iter().enumerate() {
@@ -123,6 +123,12 @@ impl Case<'_> {
             let Some(other) = partner.graded_attempt().filter(|_| is_partner) else {
                 continue;
             };
+            if let Some(adjustment) = &partner.corrections.adjustment
+                && self.record.corrections.adjustment.is_none()
+                && adjustment.value != 0.0
+            {
+                return Some(format!("only partner {} has an adjustment", partner.name));
+            }
             if other.upload_id != graded.upload_id && choice_line(graded).is_some() {
                 continue;
             }
