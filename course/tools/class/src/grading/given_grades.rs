@@ -81,6 +81,11 @@ impl GivenGrade {
         }
     }
 
+    /// Returns the serial number of the upload that was graded, if it is known.
+    pub fn graded_serial(&self) -> Option<u32> {
+        self.basis.as_ref()?.graded_serial
+    }
+
     /// Returns whether a release that did not review grades gave these same `points`.
     pub fn is_unreviewed(&self, points: f64) -> bool {
         self.basis.is_none() && self.points == points

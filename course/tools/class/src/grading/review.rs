@@ -8,12 +8,12 @@ mod course_system;
 mod uploads;
 mod zeros;
 
-use crate::grading::given_grades::GivenGrades;
+use crate::grading::given_grades::{GivenGrade, GivenGrades};
 use crate::grading::grades::{Doubt, Findings, Grade, Status, round};
 use crate::grading::premises::Premises;
 use crate::grading::test_runs::StoredTestResults;
 use crate::import::mentions::Mentions;
-use crate::ledger::attempt::Attempt;
+use crate::ledger::attempt::{Attempt, Decision};
 use crate::ledger::attempt_rule::{TestSummary, is_more};
 use crate::ledger::records::{Ledger, StudentRecord};
 use crate::model::lateness::{LatePolicy, Lateness, StatedLateness};
@@ -146,7 +146,7 @@ impl Case<'_> {
             self.find_other_deadline(),
             self.find_double_extension(),
             self.find_assumed_zone(),
-            self.find_ignored_days_late(),
+            self.find_misplaced_days_late(),
             self.find_grade_in_wrong_column(),
             given.find_unexplained_change(self.student, self.record, self.grade),
             self.premises.find_unmoved_deadline(
@@ -178,20 +178,31 @@ impl Case<'_> {
         })
     }
 
-    /// Finds a `days late` that was probably meant to change the grade, but cannot.
-    fn find_ignored_days_late(&self) -> Option<String> {
-        let graded = self.record.graded_attempt()?;
+    /// Finds a `days late` that costs nothing, or that may be meant for another upload. That is an
+    /// upload which counts or did, and which is later by more days.
+    fn find_misplaced_days_late(&self) -> Option<String> {
         let attempts = self.record.attempts.iter();
-        let corrections = attempts.filter_map(|one| one.corrected_days_late.as_ref());
+        let corrections = attempts
+            .clone()
+            .filter_map(|one| one.corrected_days_late.as_ref());
         let last = corrections.max_by_key(|one| one.line)?;
         if !self.reviewer.policy.has_late_penalty {
             return (last.value > 0)
                 .then(|| "\"days late\" cost nothing without --late-rule".into());
         }
-        let is_waiver =
-            matches!(graded.late_finding.lateness, Lateness::Days(days) if days > last.value);
-        (is_waiver && graded.corrected_days_late.is_none())
-            .then(|| format!("\"days late\" is about another upload than {}", graded.file))
+        let previous = self.reviewer.given.find(&self.record.name);
+        let previous_serial = previous.and_then(GivenGrade::graded_serial);
+        let mut graded = attempts.filter(|one| {
+            one.decision == Decision::Counts || Some(one.serial()) == previous_serial
+        });
+        let meant = graded.find(|one| {
+            one.corrected_days_late.is_none()
+                && matches!(one.late_finding.lateness, Lateness::Days(days) if days > last.value)
+        })?;
+        Some(format!(
+            "\"days late\" is about another upload than {}",
+            meant.file
+        ))
     }
 
     /// Returns the members of the student's group. Moodle shares a group's uploads by itself, and

@@ -101,7 +101,7 @@ impl Roster {
         while let [first, .., last] = &students[..]
             && first.identifying_value_count() > 1
             && last.identifying_value_count() == 1
-            && !last.name.contains(|c: char| c.is_ascii_digit())
+            && !last.name.contains(|c: char| c.is_ascii_digit() || c == ' ')
         {
             students.pop();
         }

@@ -372,8 +372,8 @@ impl UploadChooser<'_> {
         }
     }
 
-    /// Returns a question if the attempt at `index` is missing, unless another upload has replaced
-    /// it and the results folder has kept its contents.
+    /// Returns a question if the attempt at `index` is missing, unless the results folder has kept
+    /// its solution, and it was chosen or another upload has replaced it.
     fn check_is_available(&self, attempts: &[Attempt], index: usize) -> Result<(), Question> {
         let attempt = &attempts[index];
         let Some(cause) = &attempt.submission.missing_because else {
@@ -381,10 +381,17 @@ impl UploadChooser<'_> {
         };
         let is_replacement =
             |other: &Attempt| !other.submission.is_missing() && other.is_newer_than(attempt);
-        if attempt.has_solution(self.lab) && attempts.iter().any(is_replacement) {
+        if !attempt.has_solution(self.lab) {
+            return Err(Question::about_missing_upload(&attempt.file, cause));
+        }
+        if self.instructors_choice == Some(index) || attempts.iter().any(is_replacement) {
             return Ok(());
         }
-        Err(Question::about_missing_upload(&attempt.file, cause))
+        let problem = format!(
+            "{} may count, but only a copy is left: {cause}",
+            attempt.file
+        );
+        Err(Question::about_whether_to_grade(problem, &attempt.file))
     }
 
     /// Returns a question if the student or the instructor may not want `attempt` to be graded.

@@ -249,8 +249,9 @@ fn explain_how_to_resolve_doubts(grades: &[Grade], ledger: &Ledger) -> Vec<Strin
         format!("If the points are right, add a line to {CORRECTIONS_FILE} with the student under"),
         "\"student\" and the points under \"confirmed\", or 0 for no submission or an excuse."
             .into(),
-        "Otherwise, or if the course system must change, see \"Doubtful grades\" in class.md."
+        "Otherwise, add an \"adjustment\" or another correction, or change the course system."
             .into(),
+        "See \"Doubtful grades\" in course/docs/class.md.".into(),
     ];
     let may_need_rule = |(grade, record): (&Grade, &StudentRecord)| {
         grade.doubt.is_some() && record.rule.is_none() && record.attempts.len() > 1

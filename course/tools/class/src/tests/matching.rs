@@ -128,3 +128,10 @@ fn a_hyphenated_name_is_not_a_group_prefix() {
     let class = list("Name\nMarie Bell\nBen Ek\n", &files);
     assert_eq!(class.counted_files(), ["", files[1]]);
 }
+
+#[test]
+fn a_last_row_with_only_a_full_name_is_a_student() {
+    let roster = "Name,Login\nAnna Bell,abell\nBen Cole,\nTotal,\n";
+    let class = TestClass::with_files(roster, &["abell.tar"]).after_listing(&[]);
+    assert_eq!(class.students(), ["Anna Bell", "Ben Cole"]);
+}

@@ -130,12 +130,14 @@ fn a_changed_grade_needs_a_new_worksheet() {
 }
 
 #[test]
-fn a_waiver_that_makes_a_worse_upload_count_is_a_question() {
-    let class = listed_class("latest");
-    class.submit_to_blackboard("abell", "2026-12-09-10-00-00", 3);
-    class.run(&[]).unwrap();
-    class.append_correction(&[("student", "abell"), ("days late", "0")]);
-    class.run_confirming(&[], "3 points, but an earlier run gave 8");
+fn a_waiver_that_makes_another_upload_count_is_a_question() {
+    for points in [3, 9] {
+        let class = listed_class("latest");
+        class.submit_to_blackboard("abell", "2026-12-09-10-00-00", points);
+        class.run(&[]).unwrap();
+        class.append_correction(&[("student", "abell"), ("days late", "0")]);
+        class.run_confirming(&[], &format!("is about another upload than {LATE_FILE}"));
+    }
 }
 
 #[test]
