@@ -257,7 +257,7 @@ impl ClassRun<'_> {
         options: ChoiceOptions<'_>,
         journal: &mut Journal,
     ) -> Result<Vec<usize>> {
-        let mut all_limits = journal.earlier_time_limits.clone();
+        let mut all_limits = journal.graded_time_limits.clone();
         all_limits.retain(|limits| self.data.policy.time_limits().allows_more_than(*limits));
         if all_limits.is_empty() || matches!(options.rule, None | Some(AttemptRule::Best)) {
             return Ok(Vec::new());
@@ -347,7 +347,7 @@ impl ClassRun<'_> {
         let mut given = self.read_given_grades(results, journal)?;
         let mut premises = results.read_premises()?;
         journal
-            .earlier_time_limits
+            .graded_time_limits
             .insert(self.data.policy.time_limits());
         results.save_journal(journal)?;
         results.save_given_grades(&given)?;
@@ -645,7 +645,7 @@ fn print_final_report(
     if let Some(book) = run.grade_book {
         let part = run.configuration.options.lab_part();
         let is_named = run.configuration.settings.column.is_some();
-        book.check_column(&run.lab().number().to_string(), &part.to_string(), is_named)?;
+        book.check_column(run.lab().number(), &part.to_string(), is_named)?;
     }
     if let Some(book) = run.grade_book
         && let Some(max) = book.max_grade()

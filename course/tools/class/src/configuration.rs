@@ -155,7 +155,7 @@ fn record_changed_rules(
     let policy = settings.late_policy()?;
     // An invalid stored deadline or zone is being replaced in this run.
     let old_policy = previous.late_policy().or_else(|_| settings.late_policy())?;
-    let graded_limits = &mut journal.earlier_time_limits;
+    let graded_limits = &mut journal.graded_time_limits;
     // Releases up to c48ba3b0 did not record the limits with which they graded.
     if graded_limits.is_empty() {
         graded_limits.insert(old_policy.time_limits());

@@ -4,7 +4,7 @@
 //! still noticed after any number of runs with open questions.
 
 use crate::grading::grades::{Grade, GradingScheme, Status};
-use crate::grading::premises::Correction;
+use crate::grading::premises::{Column, Correction};
 use crate::import::autolab_export::AutolabGradeExport;
 use crate::import::grade_book::GradeBook;
 use crate::ledger::attempt::Attempt;
@@ -159,11 +159,15 @@ impl GivenGrades<'_> {
         grade: &Grade,
         score: Option<f64>,
     ) {
-        let Some(points) = grade.points else {
-            if grade.status == Status::NoSubmission {
+        let points = match (grade.points, grade.status) {
+            (Some(points), _) => points,
+            // A zero for missing work may be replaced once the work arrives.
+            (None, Status::NoSubmission) if self.existing_score(student) == Some(0.0) => 0.0,
+            (None, Status::NoSubmission) => {
                 self.students.remove(&record.name);
+                return;
             }
-            return;
+            (None, _) => return,
         };
         let previous = self.students.remove(&record.name).unwrap_or_default();
         let mut expected_scores = match self.existing_score(student) {
@@ -261,16 +265,15 @@ impl GivenGrades<'_> {
         }
         let added = Vec::from_iter(new.corrections.difference(&old.corrections));
         let is_about_graded =
-            |one: &Correction| one.upload().is_some() && one.upload() == old.graded_serial;
+            |one: &Correction| one.upload.is_some() && one.upload == old.graded_serial;
         if added
             .iter()
-            .any(|one| one.selects_upload() || is_about_graded(one))
+            .any(|one| one.column.selects_upload() || is_about_graded(one))
         {
             return None;
         }
-        let is_about_lateness = |one: &&Correction| {
-            matches!(one, Correction::Extension(_) | Correction::DaysLate { .. })
-        };
+        let is_about_lateness =
+            |one: &&Correction| matches!(one.column, Column::Extension | Column::DaysLate);
         let was_graded = |one: &Attempt| Some(one.serial()) == old.graded_serial;
         if old.graded_serial.is_some() && !record.attempts.iter().any(was_graded) {
             return Some(format!(

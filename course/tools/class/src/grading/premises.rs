@@ -6,109 +6,92 @@
 use crate::grading::given_grades::GivenGrades;
 use crate::grading::grades::Findings;
 use crate::ledger::attempt::{Attempt, Decision};
-use crate::ledger::attempt_rule::is_more;
+use crate::ledger::attempt_rule::{AttemptRule, is_more};
 use crate::ledger::correction_values::Extension;
+use crate::ledger::corrections::Corrected;
 use crate::ledger::records::{Ledger, StudentRecord};
 use crate::ledger::repeats::is_new_since;
 use crate::model::lateness::TimeLimits;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// A correction that affects a student, in a form that can be compared between runs. Uploads are
-/// identified by their serial numbers.
-#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub enum Correction {
-    Owner {
-        serial: u32,
-    },
-    Counts {
-        serial: u32,
-        counts: bool,
-        written_after_run: u32,
-    },
-    DaysLate {
-        serial: u32,
-        days: u32,
-    },
-    Extension(String),
-    Excused(bool),
-    Adjustment {
-        first_run: u32,
-    },
-    Confirmed {
-        first_run: u32,
-    },
+/// A correction that affects a student, in a form that can be compared between runs.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct Correction {
+    pub column: Column,
+    /// The serial number of the upload that the correction is about, if any.
+    pub upload: Option<u32>,
+    /// A run's number, which tells the correction from a later line that repeats it.
+    run: u32,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum Column {
+    Owner,
+    Counts,
+    DaysLate,
+    Extension,
+    Excused,
+    Adjustment,
+    Confirmed,
+}
+
+impl Column {
+    /// Returns whether the column is meant to change which upload is graded.
+    pub fn selects_upload(self) -> bool {
+        matches!(self, Column::Owner | Column::Counts)
+    }
+
+    fn name(self) -> &'static str {
+        match self {
+            Column::Owner => "owner",
+            Column::Counts => "counts",
+            Column::DaysLate => "days late",
+            Column::Extension => "extension",
+            Column::Excused => "excused",
+            Column::Adjustment => "adjustment",
+            Column::Confirmed => "confirmed",
+        }
+    }
 }
 
 impl Correction {
     /// Lists the corrections that apply to a student.
     pub fn list(record: &StudentRecord) -> BTreeSet<Correction> {
         let mut all = BTreeSet::new();
+        let mut add = |column, upload, run: Option<u32>| {
+            all.extend(run.map(|run| Correction {
+                column,
+                upload,
+                run,
+            }));
+        };
         for attempt in &record.attempts {
-            let serial = attempt.serial();
-            if attempt.is_assigned_by_instructor() {
-                all.insert(Correction::Owner { serial });
-            }
-            if let Some(verdict) = &attempt.verdict {
-                all.insert(Correction::Counts {
-                    serial,
-                    counts: verdict.counts,
-                    written_after_run: verdict.file.written_after_run,
-                });
-            }
-            if let Some(days) = &attempt.corrected_days_late {
-                all.insert(Correction::DaysLate {
-                    serial,
-                    days: days.value,
-                });
-            }
+            let upload = Some(attempt.serial());
+            let verdict = attempt.verdict.as_ref();
+            add(Column::Owner, upload, attempt.assigned_on_line.map(|_| 0));
+            add(
+                Column::Counts,
+                upload,
+                verdict.map(|one| one.file.written_after_run),
+            );
+            add(
+                Column::DaysLate,
+                upload,
+                first_run(&attempt.corrected_days_late),
+            );
         }
         let own = &record.corrections;
-        if let Some(extension) = &own.extension {
-            all.insert(Correction::Extension(format!("{:?}", extension.value)));
-        }
-        if let Some(excused) = &own.excused {
-            all.insert(Correction::Excused(excused.value));
-        }
-        if own.adjustment.is_some() {
-            all.insert(Correction::Adjustment {
-                first_run: own.adjustment_record.first_run,
-            });
-        }
-        if own.confirmed.is_some() {
-            all.insert(Correction::Confirmed {
-                first_run: own.confirmed_record.first_run,
-            });
-        }
+        add(Column::Extension, None, first_run(&own.extension));
+        add(Column::Excused, None, first_run(&own.excused));
+        add(Column::Adjustment, None, first_run(&own.adjustment));
+        add(Column::Confirmed, None, first_run(&own.confirmed));
         all
     }
+}
 
-    /// Returns whether the correction is meant to change which upload is graded.
-    pub fn selects_upload(&self) -> bool {
-        matches!(self, Correction::Owner { .. } | Correction::Counts { .. })
-    }
-
-    /// Returns the serial number of the upload that the correction is about, if any.
-    pub fn upload(&self) -> Option<u32> {
-        match *self {
-            Correction::Owner { serial }
-            | Correction::Counts { serial, .. }
-            | Correction::DaysLate { serial, .. } => Some(serial),
-            _ => None,
-        }
-    }
-
-    fn column(&self) -> &'static str {
-        match self {
-            Correction::Owner { .. } => "owner",
-            Correction::Counts { .. } => "counts",
-            Correction::DaysLate { .. } => "days late",
-            Correction::Extension(_) => "extension",
-            Correction::Excused(_) => "excused",
-            Correction::Adjustment { .. } => "adjustment",
-            Correction::Confirmed { .. } => "confirmed",
-        }
-    }
+fn first_run<T>(cell: &Option<Corrected<T>>) -> Option<u32> {
+    cell.as_ref().map(|cell| cell.first_run)
 }
 
 /// What a run showed about one student.
@@ -119,6 +102,7 @@ struct Facts {
     time_limits: TimeLimits,
     /// How many days late the roster counted the student's last upload.
     stated_days_late: Option<u32>,
+    has_submission: bool,
     uploads: BTreeMap<u32, UploadFacts>,
     /// The result of the last review, if there was one.
     findings: Option<Findings>,
@@ -140,6 +124,7 @@ impl Facts {
             group: roster.map_or_else(String::new, |one| one.students[student].group.clone()),
             time_limits: given.policy.time_limits(),
             stated_days_late: given.stated_lateness(student).map(|stated| stated.days),
+            has_submission: record.has_submission(),
             uploads: record.attempts.iter().map(describe_upload).collect(),
             // Without a submission, the points are known before any review.
             findings: (!record.has_submission()).then(Findings::default),
@@ -196,16 +181,16 @@ impl Premises {
         let mut added = all.clone();
         added.retain(|new| known.iter().all(|(old, _)| old != new));
         for new in &added {
-            known.retain(|(old, _)| all.contains(old) || old.column() != new.column());
+            known.retain(|(old, _)| all.contains(old) || old.column != new.column);
             // An adjustment that comes with the choice of an upload is meant for that upload.
-            let is_for_choice = matches!(new, Correction::Adjustment { .. })
-                && added.iter().any(Correction::selects_upload);
+            let is_for_choice = new.column == Column::Adjustment
+                && added.iter().any(|one| one.column.selects_upload());
             let facts = if is_for_choice {
                 &current
             } else {
                 &self.current
             };
-            known.push((new.clone(), facts.clone()));
+            known.push((*new, facts.clone()));
         }
         // The first deadline that the instructor passes was the deadline all along.
         for (_, facts) in known {
@@ -213,7 +198,9 @@ impl Premises {
                 facts.time_limits = current.time_limits;
             }
         }
-        current.findings = self.current.findings.take().or(current.findings);
+        if current.has_submission == self.current.has_submission {
+            current.findings = self.current.findings.take();
+        }
         self.current = current;
     }
 
@@ -240,17 +227,12 @@ impl Premises {
         }
     }
 
-    /// Returns what the review showed when the instructor last confirmed the student's points.
-    pub fn findings_before_confirmation(&self) -> Option<&Findings> {
-        self.findings_before(|one| matches!(one, Correction::Confirmed { .. }))
-    }
-
-    pub fn findings_before_adjustment(&self) -> Option<&Findings> {
-        self.findings_before(|one| matches!(one, Correction::Adjustment { .. }))
-    }
-
-    fn findings_before(&self, is_match: fn(&Correction) -> bool) -> Option<&Findings> {
-        let (_, facts) = self.corrections.iter().find(|(one, _)| is_match(one))?;
+    /// Returns what the review showed when the instructor last filled a student's cell in `column`.
+    pub fn findings_before(&self, column: Column) -> Option<&Findings> {
+        let (_, facts) = self
+            .corrections
+            .iter()
+            .find(|(one, _)| one.column == column)?;
         facts.findings.as_ref()
     }
 
@@ -270,8 +252,13 @@ impl Premises {
         &self,
         record: &StudentRecord,
         points: f64,
-        max_points: f64,
+        given: &GivenGrades<'_>,
     ) -> Option<String> {
+        let lateness_matters =
+            given.policy.has_late_penalty || record.rule == Some(AttemptRule::OnTime);
+        if !lateness_matters || !is_more(given.scheme.points_with_extra_credit, points) {
+            return None;
+        }
         let now = &self.current;
         let then = self.first_review.as_ref()?;
         let is_unmoved = |attempt: &&Attempt| {
@@ -284,8 +271,9 @@ impl Premises {
                     || attempt.submission.is_marked_late())
         };
         let source = &record.attempts.iter().find(is_unmoved)?.late_finding.source;
-        (now.time_limits.has_later_deadline_than(then.time_limits) && is_more(max_points, points))
-            .then(|| format!("{source} may count from an earlier deadline"))
+        now.time_limits
+            .has_later_deadline_than(then.time_limits)
+            .then(|| format!("the lateness ({source}) may count from an earlier deadline"))
     }
 
     /// Returns a phrase for each correction that is gone, or whose facts have changed. The student
@@ -299,15 +287,15 @@ impl Premises {
         let all = Correction::list(record);
         let mut phrases = Vec::new();
         for (correction, then) in &self.corrections {
-            let column = correction.column();
+            let column = correction.column.name();
             let is_about_own_upload = |serial| self.current.uploads.contains_key(&serial);
             if all.contains(correction) {
                 let change = self.find_change(correction, then, record, unadjusted_points, given);
                 phrases.extend(
                     change.map(|one| format!("\"{column}\" may be outdated, because {one}")),
                 );
-            } else if !matches!(correction, Correction::Confirmed { .. })
-                && correction.upload().is_none_or(is_about_own_upload)
+            } else if correction.column != Column::Confirmed
+                && correction.upload.is_none_or(is_about_own_upload)
             {
                 phrases.push(format!("a correction with \"{column}\" is gone"));
             }
@@ -336,26 +324,26 @@ impl Premises {
                 && is_new_since(&record.attempts, attempt, then.run, given.lab)
         };
         let mut attempts = record.attempts.iter();
-        match correction {
-            Correction::DaysLate { serial, .. } => {
+        let own = &record.corrections;
+        match correction.column {
+            Column::DaysLate => {
+                let serial = correction.upload.as_ref()?;
                 let is_marked = |facts: &Facts| Some(facts.uploads.get(serial)?.is_marked_late);
                 let has_lost_mark = is_marked(then) == Some(true) && is_marked(now) == Some(false);
                 let has_fewer_days =
                     now.stated_days_late.is_some() && now.stated_days_late < then.stated_days_late;
                 describe_move(has_deadline_moved || has_lost_mark || has_fewer_days)
             }
-            Correction::Extension(_) => {
-                let extension = &record.corrections.extension.as_ref()?.value;
+            Column::Extension => {
+                let extension = &own.extension.as_ref()?.value;
                 let counts_from_deadline = matches!(extension, Extension::Days(_))
                     && attempts.any(|attempt| attempt.is_extended);
                 describe_move(has_deadline_moved && counts_from_deadline)
             }
-            Correction::Counts {
-                written_after_run, ..
-            } if *written_after_run < self.joined_run => {
+            Column::Counts if correction.run < self.joined_run => {
                 Some("the student joined the roster".to_string())
             }
-            Correction::Counts { .. } => {
+            Column::Counts => {
                 let max_points = given.scheme.points_with_extra_credit;
                 let has_more_time = |attempt: &&Attempt| {
                     let new = &now.uploads[&attempt.serial()];
@@ -374,13 +362,10 @@ impl Premises {
                     attempts.find(has_more_time)?.file
                 ))
             }
-            Correction::Excused(true) => Some(format!("{} is new", attempts.find(is_new)?.file)),
-            Correction::Adjustment { .. } => {
-                record
-                    .corrections
-                    .adjustment
-                    .as_ref()
-                    .filter(|one| one.value != 0.0)?;
+            Column::Excused if own.excused.as_ref()?.value => {
+                Some(format!("{} is new", attempts.find(is_new)?.file))
+            }
+            Column::Adjustment if own.adjustment.as_ref()?.value != 0.0 => {
                 if record.graded_attempt().filter(is_new).is_some() {
                     return Some("the graded solution is new".to_string());
                 }
@@ -388,9 +373,7 @@ impl Premises {
                 (old != unadjusted_points)
                     .then(|| format!("the other points changed from {old} to {unadjusted_points}"))
             }
-            Correction::Owner { .. }
-            | Correction::Excused(false)
-            | Correction::Confirmed { .. } => None,
+            Column::Owner | Column::Excused | Column::Adjustment | Column::Confirmed => None,
         }
     }
 }

@@ -10,7 +10,7 @@ mod zeros;
 
 use crate::grading::given_grades::{GivenGrade, GivenGrades};
 use crate::grading::grades::{Doubt, Findings, Grade, Status, round};
-use crate::grading::premises::Premises;
+use crate::grading::premises::{Column, Premises};
 use crate::grading::test_runs::StoredTestResults;
 use crate::import::mentions::Mentions;
 use crate::ledger::attempt::{Attempt, Decision};
@@ -117,14 +117,14 @@ impl Case<'_> {
     /// Returns whether the instructor confirmed the points after a run had shown `evidence`.
     fn is_confirmed(&self, evidence: &String) -> bool {
         let confirmed = self.record.corrections.confirmed.as_ref();
-        let shown = self.premises.findings_before_confirmation();
+        let shown = self.premises.findings_before(Column::Confirmed);
         confirmed.is_some_and(|one| one.value == self.points)
             && shown.is_some_and(|shown| shown.evidence.contains(evidence))
     }
 
     /// Returns whether the instructor adjusted the points after a run had shown `evidence`.
     fn was_adjusted_for(&self, evidence: &String) -> bool {
-        let shown = self.premises.findings_before_adjustment();
+        let shown = self.premises.findings_before(Column::Adjustment);
         self.record.corrections.adjustment.is_some()
             && shown.is_some_and(|shown| shown.evidence.contains(evidence))
     }
@@ -148,12 +148,10 @@ impl Case<'_> {
             self.find_assumed_zone(),
             self.find_misplaced_days_late(),
             self.find_grade_in_wrong_column(),
+            self.find_replaced_adjustment(),
             given.find_unexplained_change(self.student, self.record, self.grade),
-            self.premises.find_unmoved_deadline(
-                self.record,
-                self.unadjusted_points(),
-                self.max_points(),
-            ),
+            self.premises
+                .find_unmoved_deadline(self.record, self.unadjusted_points(), given),
             given.find_new_attempt(self.student, self.record),
         ];
         phrases.into_iter().flatten().collect()
@@ -161,7 +159,7 @@ impl Case<'_> {
 
     /// Finds a correction that seems to hold a grade, or points on the grade book's scale.
     fn find_grade_in_wrong_column(&self) -> Option<String> {
-        let shown = self.premises.findings_before_confirmation();
+        let shown = self.premises.findings_before(Column::Confirmed);
         if let Some(confirmed) = &self.record.corrections.confirmed
             && confirmed.value != self.points
             && shown.is_none_or(|shown| shown.points != confirmed.value)
@@ -178,8 +176,19 @@ impl Case<'_> {
         })
     }
 
-    /// Finds a `days late` that costs nothing, or that may be meant for another upload. That is an
-    /// upload which counts or did, and which is later by more days.
+    /// Finds an adjustment that replaces another one, although no run had doubted that one.
+    fn find_replaced_adjustment(&self) -> Option<String> {
+        let corrections = &self.record.corrections;
+        let old = corrections.replaced_adjustment.as_ref()?.value;
+        let new = corrections.adjustment.as_ref()?.value;
+        let shown = self.premises.findings_before(Column::Adjustment);
+        let is_answer = shown.is_some_and(|shown| !shown.evidence.is_empty());
+        (old != 0.0 && new != 0.0 && old != new && !is_answer)
+            .then(|| format!("the adjustment of {new:+} replaces {old:+} instead of adding to it"))
+    }
+
+    /// Finds a `days late` that costs nothing, or that seems meant for the upload which is graded or
+    /// was graded last.
     fn find_misplaced_days_late(&self) -> Option<String> {
         let attempts = self.record.attempts.iter();
         let corrections = attempts
@@ -188,7 +197,7 @@ impl Case<'_> {
         let last = corrections.max_by_key(|one| one.line)?;
         if !self.reviewer.policy.has_late_penalty {
             return (last.value > 0)
-                .then(|| "\"days late\" cost nothing without --late-rule".into());
+                .then(|| "\"days late\" costs nothing without --late-rule".into());
         }
         let previous = self.reviewer.given.find(&self.record.name);
         let previous_serial = previous.and_then(GivenGrade::graded_serial);

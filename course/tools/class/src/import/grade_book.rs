@@ -98,11 +98,12 @@ impl<'a> GradeBook<'a> {
         if let Some(column) = self.column {
             ensure!(
                 !cell(header, column).contains(" Percentage]"),
-                "Let Blackboard's column display Score, and download the roster again."
+                "Blackboard's column shows percentages, but the grades are points. Change its \
+                 display to Score, and download the roster again."
             );
             return Ok(());
         }
-        let pattern = Regex::new(&format!(r"(?i)lab\W*0?({lab}|{part})\b"))?;
+        let pattern = Regex::new(&format!(r"(?i)\blab\W*0?({lab}|{part})\b"))?;
         if let Some(name) = header
             .iter()
             .find(|name| !is_named && pattern.is_match(name))
@@ -121,7 +122,9 @@ impl<'a> GradeBook<'a> {
         let rows = &self.roster.table.rows;
         // Brightspace writes "<Numeric MaxPoints:60>", and Blackboard "[Total Pts: 60 Score]".
         let pattern = Regex::new(r"(?:MaxPoints:|\[[^\]]*: )\D*(\d+(\.\d+)?)").ok()?;
-        if let Some(groups) = pattern.captures(cell(header(self.roster), column)) {
+        let name = cell(header(self.roster), column);
+        let is_from_system = name.contains(['<', '|']) || name.contains("[Total");
+        if let Some(groups) = pattern.captures(name).filter(|_| is_from_system) {
             return parse_number(&groups[1]);
         }
         if self.rejects_grades_above_maximum() {

@@ -95,10 +95,10 @@ impl Attempt {
         contents.get_or_init(|| self.submission.read_contents(lab))
     }
 
-    /// Returns the name of a file that may have a solution, but that the grader does not use.
-    pub fn unused_code(&self, lab: Lab) -> Option<&str> {
+    /// Returns the names of the files that may have a solution, but that the grader does not use.
+    pub fn unused_code(&self, lab: Lab) -> &[String] {
         let find = || self.submission.find_unused_code(self.contents(lab), lab);
-        self.lazy_contents.unused_code.get_or_init(find).as_deref()
+        self.lazy_contents.unused_code.get_or_init(find)
     }
 
     pub fn solution(&self, lab: Lab) -> Option<&Solution> {

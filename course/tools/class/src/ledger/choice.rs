@@ -424,7 +424,11 @@ impl UploadChooser<'_> {
             return Ok(());
         };
         let is_by_another_person = |other: &&&Attempt| {
-            other.claim.account != first.claim.account && !first.has_same_code(other, self.lab)
+            // A file that was collected by hand has no account to compare.
+            let is_by_hand = |one: &Attempt| *one.submission.system == lms::COLLECTED_BY_HAND;
+            is_by_hand(first) == is_by_hand(other)
+                && other.claim.account != first.claim.account
+                && !first.has_same_code(other, self.lab)
         };
         match unassigned.iter().find(is_by_another_person) {
             Some(other) => {

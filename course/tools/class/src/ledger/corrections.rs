@@ -22,6 +22,8 @@ use unicode_normalization::UnicodeNormalization;
 pub struct Corrected<T> {
     pub value: T,
     pub line: usize,
+    /// The first run that read the value.
+    pub first_run: u32,
 }
 
 impl<T> Corrected<T> {
@@ -42,12 +44,10 @@ pub struct StudentCorrections {
     pub excused: Option<Corrected<bool>>,
     /// The points to add after the late penalty and before scaling.
     pub adjustment: Option<Corrected<f64>>,
-    /// When the line with the adjustment was written.
-    pub adjustment_record: CorrectionLineRecord,
+    /// The adjustment of an earlier line, which `adjustment` replaces.
+    pub replaced_adjustment: Option<Corrected<f64>>,
     /// The points that the instructor has checked, so that they raise no doubt.
     pub confirmed: Option<Corrected<f64>>,
-    /// When the line that confirms the points was written.
-    pub confirmed_record: CorrectionLineRecord,
     pub comment: Option<Corrected<String>>,
 }
 
@@ -98,8 +98,7 @@ pub struct UploadVerdict {
 #[derive(Clone, Debug)]
 pub struct DaysLateCorrection {
     pub subject: DaysLateTarget,
-    pub days: u32,
-    pub line: usize,
+    pub days: Corrected<u32>,
 }
 
 /// The upload that a `days late` cell in `corrections.csv` refers to.
@@ -237,15 +236,14 @@ impl Corrections {
                 "\"counts\" and \"owner\" need a file from the ledger in the file column. Put \
                  quotes around cells that contain commas."
             );
-            if let Some((days, key)) = cells.days_late.zip(line.key.as_ref()) {
+            if let Some((days, key)) = cells.days_late.as_ref().zip(line.key.as_ref()) {
                 self.days_late
                     .extend(students.iter().map(|&student| DaysLateCorrection {
                         subject: DaysLateTarget::Student {
                             student,
                             key: key.clone(),
                         },
-                        days,
-                        line: line.number,
+                        days: days.clone(),
                     }));
             }
         }
@@ -274,13 +272,9 @@ impl Corrections {
             let old = self.students.remove(&student).unwrap_or_default();
             let new = new.clone();
             let merged = StudentCorrections {
-                adjustment_record: match new.adjustment {
-                    Some(_) => new.adjustment_record,
-                    None => old.adjustment_record,
-                },
-                confirmed_record: match new.confirmed {
-                    Some(_) => new.confirmed_record,
-                    None => old.confirmed_record,
+                replaced_adjustment: match new.adjustment {
+                    Some(_) => old.adjustment.clone(),
+                    None => old.replaced_adjustment,
                 },
                 confirmed: new.confirmed.or(old.confirmed),
                 extension: self.merge_cell("extension", old.extension, new.extension),
@@ -350,13 +344,9 @@ impl Corrections {
                 line,
             });
         }
-        if let Some(days) = cells.days_late {
+        if let Some(days) = cells.days_late.clone() {
             let subject = DaysLateTarget::File(file.clone());
-            self.days_late.push(DaysLateCorrection {
-                subject,
-                days,
-                line,
-            });
+            self.days_late.push(DaysLateCorrection { subject, days });
         }
         Ok(())
     }
@@ -389,7 +379,7 @@ struct ParsedLine {
     file: Option<MatchingUploads>,
     owners: Option<Vec<usize>>,
     counts: Option<bool>,
-    days_late: Option<u32>,
+    days_late: Option<Corrected<u32>>,
     student_corrections: StudentCorrections,
     /// Whether the line has a comment or notes.
     has_remark: bool,
@@ -404,10 +394,6 @@ impl ParsedLine {
     ) -> Result<ParsedLine> {
         line.check_cells_have_headers()?;
         let find_students = |text: &str| find_students(text, data.class, journal);
-        let find_record = |key: &Option<String>| {
-            let record = key.as_ref().and_then(|key| journal.lines.get(key));
-            record.cloned().unwrap_or_default()
-        };
         let parse_points =
             |text: &str| parse_number(text).context("expected a number of points, such as -2.5");
         Ok(ParsedLine {
@@ -415,18 +401,17 @@ impl ParsedLine {
             file: parse_cell(line, "file", |text| find_uploads(text, data, seen))?,
             owners: parse_cell(line, "owner", find_students)?,
             counts: parse_cell(line, "counts", parse_yes_or_no)?,
-            days_late: parse_cell(line, "days late", parse_days)?,
+            days_late: parse_corrected(line, journal, "days late", parse_days)?,
             has_remark: line.get("comment").or(line.get("notes")).is_some(),
             student_corrections: StudentCorrections {
-                extension: parse_corrected(line, "extension", |text| {
+                extension: parse_corrected(line, journal, "extension", |text| {
                     parse_extension(text, data.policy, journal)
                 })?,
-                excused: parse_corrected(line, "excused", parse_yes_or_no)?,
-                adjustment: parse_corrected(line, "adjustment", parse_points)?,
-                adjustment_record: find_record(&line.adjustment_key),
-                confirmed: parse_corrected(line, "confirmed", parse_points)?,
-                confirmed_record: find_record(&line.confirmed_key),
-                comment: parse_corrected(line, "comment", |text| Ok(text.to_string()))?,
+                excused: parse_corrected(line, journal, "excused", parse_yes_or_no)?,
+                adjustment: parse_corrected(line, journal, "adjustment", parse_points)?,
+                replaced_adjustment: None,
+                confirmed: parse_corrected(line, journal, "confirmed", parse_points)?,
+                comment: parse_corrected(line, journal, "comment", |text| Ok(text.to_string()))?,
             },
         })
     }
@@ -456,13 +441,20 @@ fn parse_cell<T>(
 
 fn parse_corrected<T>(
     line: &Line<'_>,
+    journal: &Journal,
     column: &str,
     parse: impl Fn(&str) -> Result<T>,
 ) -> Result<Option<Corrected<T>>> {
     let value = parse_cell(line, column, parse)?;
+    let seen = line
+        .cell_keys
+        .get(column)
+        .or(line.key.as_ref())
+        .and_then(|key| journal.lines.get(key));
     Ok(value.map(|value| Corrected {
         value,
         line: line.number,
+        first_run: seen.map_or(0, |seen| seen.first_run),
     }))
 }
 

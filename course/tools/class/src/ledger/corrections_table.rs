@@ -35,11 +35,8 @@ const COLUMN_NAMES: [&str; 11] = [
 /// the journal, which records when each line was written.
 const UPLOAD_COLUMNS: [&str; 5] = ["student", "file", "days late", "counts", "owner"];
 
-/// The columns that identify an adjustment in the journal.
-const ADJUSTMENT_COLUMNS: [&str; 3] = ["student", "owner", "adjustment"];
-
-/// The columns that identify a confirmed grade in the journal.
-const CONFIRMED_COLUMNS: [&str; 2] = ["student", "confirmed"];
+/// The columns whose cells are about a student, and which the journal records one by one.
+const STUDENT_COLUMNS: [&str; 4] = ["extension", "excused", "adjustment", "confirmed"];
 
 /// The corrections file as the instructor saved it.
 pub struct CorrectionsTable {
@@ -185,22 +182,26 @@ impl CorrectionsTable {
             if line.get("file").or(line.get("days late")).is_some() {
                 line.key = Some(to_unique_key(line.join_upload_cells()));
             }
-            if line.get("adjustment").is_some() {
-                line.adjustment_key = Some(to_unique_key(line.join_cells(&ADJUSTMENT_COLUMNS)));
-            }
-            if line.get("confirmed").is_some() {
-                line.confirmed_key = Some(to_unique_key(line.join_cells(&CONFIRMED_COLUMNS)));
+            for column in STUDENT_COLUMNS {
+                if line.get(column).is_some() {
+                    let mut cells = line.join_cells(&["student", "owner", column]);
+                    // Release c48ba3b0 recorded only adjustments, and without the column's name.
+                    if column != "adjustment" {
+                        cells += column;
+                    }
+                    line.cell_keys.insert(column, to_unique_key(cells));
+                }
             }
             lines.push(line);
         }
         lines
     }
 
-    /// Returns every [`Line::key`], [`Line::adjustment_key`] and [`Line::confirmed_key`].
+    /// Returns every [`Line::key`], and all [`Line::cell_keys`].
     pub fn keys(&self) -> Vec<String> {
         let lines = self.lines().into_iter();
-        let keys = lines.flat_map(|line| [line.key, line.adjustment_key, line.confirmed_key]);
-        keys.flatten().collect()
+        let keys = lines.flat_map(|line| line.key.into_iter().chain(line.cell_keys.into_values()));
+        keys.collect()
     }
 
     fn line<'a>(&'a self, row: &'a Row, number: usize) -> Line<'a> {
@@ -209,8 +210,7 @@ impl CorrectionsTable {
             row,
             number,
             key: None,
-            adjustment_key: None,
-            confirmed_key: None,
+            cell_keys: HashMap::new(),
         }
     }
 }
@@ -232,10 +232,8 @@ pub struct Line<'a> {
     /// A text that identifies this line across runs, even if the line moves or its comment changes.
     /// It is `None` unless the line is about an upload.
     pub key: Option<String>,
-    /// Like `key`, but for the line's adjustment. It is `None` if there is no adjustment.
-    pub adjustment_key: Option<String>,
-    /// Like `key`, but for the points that the line confirms, if any.
-    pub confirmed_key: Option<String>,
+    /// Like `key`, but for each of the line's cells about a student, by the column's name.
+    pub cell_keys: HashMap<&'static str, String>,
 }
 
 impl Line<'_> {

@@ -31,7 +31,7 @@ pub struct Journal {
     /// How often the instructor has changed a setting that can lower grades.
     pub rules_revision: u32,
     /// The limits with which the class has been graded, including the current ones.
-    pub earlier_time_limits: BTreeSet<TimeLimits>,
+    pub graded_time_limits: BTreeSet<TimeLimits>,
     /// The deadlines of earlier runs, in seconds since the Unix epoch.
     pub earlier_deadlines: BTreeSet<i64>,
     /// The highest serial number that any upload has been given.
@@ -39,7 +39,7 @@ pub struct Journal {
     uploads: Vec<UploadRecord>,
     /// The names of the placeholders for missing uploads that a later download made obsolete.
     pub obsolete_placeholders: BTreeSet<String>,
-    /// When each line of `corrections.csv` that is about an upload or the points first
+    /// When each line of `corrections.csv` that is about an upload or a student first
     /// appeared. The keys are derived from the lines' contents.
     pub lines: BTreeMap<String, CorrectionLineRecord>,
     /// The time of each student's last upload according to the roster, by the student's name.
@@ -222,9 +222,15 @@ impl Journal {
                 if let Some(index) = gone.iter().position(is_match) {
                     let old = gone.remove(index);
                     upload.identity = old.identity;
-                    // Autolab's grade export loses a version's time when the next version arrives.
-                    if *upload.system == lms::AUTOLAB {
+                    // Autolab's grade export and Gradescope's metadata describe only a student's
+                    // current upload.
+                    if *upload.system == lms::AUTOLAB || upload.authors.is_empty() {
                         upload.time = old.time;
+                    }
+                    if upload.authors.is_empty() {
+                        upload.authors = old.authors;
+                        upload.account = old.account;
+                        upload.section = old.section;
                     }
                 }
             }

@@ -56,13 +56,10 @@ impl LatenessFinder<'_> {
                 DaysLateTarget::Student { .. } => continue,
             };
             for index in targets {
-                attempts[index].corrected_days_late = Some(Corrected {
-                    value: line.days,
-                    line: line.line,
-                });
+                attempts[index].corrected_days_late = Some(line.days.clone());
             }
             for index in possible_targets {
-                outdated_lines[index] = Some(line.line);
+                outdated_lines[index] = Some(line.days.line);
             }
         }
 
@@ -141,7 +138,10 @@ impl LatenessFinder<'_> {
         let written_after_run = seen.written_after_run(attempts.iter().map(|one| &one.submission));
         let known = indexes_where(attempts, |attempt| {
             let is_discarded_later = attempt.decision == Decision::Discarded
-                && attempt.verdict.as_ref().is_some_and(|v| v.line > line.line);
+                && attempt
+                    .verdict
+                    .as_ref()
+                    .is_some_and(|v| v.line > line.days.line);
             attempt.submission.identity.first_run <= written_after_run
                 && (matches!(attempt.decision, Decision::Undecided | Decision::NoSolution)
                     || is_discarded_later)

@@ -463,19 +463,20 @@ impl LedgerBuilder<'_> {
                     Decision::Counts | Decision::TooLate | Decision::Undecided
                 );
                 matters
-                    && attempt.corrected_days_late.as_ref().map(|one| one.line) == Some(line.line)
+                    && attempt.corrected_days_late.as_ref().map(|one| one.line)
+                        == Some(line.days.line)
             };
             let is_waiting = matches!(line.subject, DaysLateTarget::Student { student, .. }
                 if records[student].question.is_some());
             if !has_late_penalty {
                 add_notice(
-                    line.line,
+                    line.days.line,
                     "its \"days late\" costs nothing without --late-rule",
                 );
             } else if !is_waiting && !attempts().any(is_applied) {
                 let text = "its \"days late\" is ignored, because its upload does not count or a \
                             later line replaces it";
-                add_notice(line.line, text);
+                add_notice(line.days.line, text);
             }
         }
         for verdict in &self.corrections.verdicts {

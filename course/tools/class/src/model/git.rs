@@ -79,10 +79,14 @@ impl Commit {
         };
         let current_log = read_log(&[])?;
         let main_line = read_log(&["--first-parent"])?;
-        let merges = read_log(&["--first-parent", "--merges"])?;
-        let read_time =
-            |line: &str| Timestamp::from_second(line.split('\t').nth(1)?.parse().ok()?).ok();
-        let merge_times = Vec::from_iter(merges.lines().filter_map(read_time));
+        let read_merge_time = |line: &str| {
+            let fields = Vec::from_iter(line.split('\t'));
+            let seconds = fields
+                .get(1)
+                .filter(|_| fields.get(3).is_some_and(|parents| parents.contains(' ')))?;
+            Timestamp::from_second(seconds.parse().ok()?).ok()
+        };
+        let merge_times = Vec::from_iter(main_line.lines().filter_map(read_merge_time));
         let full_log = read_log(&["--branches", "--remotes=origin", "--tags"]);
         let shallow = fs::read_to_string(git_dir.join("shallow")).unwrap_or_default();
         let mut commits: Vec<Commit> = Vec::new();
@@ -143,10 +147,11 @@ impl Commit {
         Ok(submission.ok().map(|submission| submission.solution))
     }
 
-    /// Returns the path of a file that may have a solution, but that the grader does not use.
-    pub fn find_unused_code(&self, lab: Lab) -> Result<Option<String>> {
-        let path = self.read_with(|paths| grade::find_unused_code(paths, lab))?;
-        Ok(path.map(|path| path.trim_start_matches("commit.tar/").to_string()))
+    /// Returns the paths of the files that may have a solution, but that the grader does not use.
+    pub fn find_unused_code(&self, lab: Lab) -> Result<Vec<String>> {
+        let paths = self.read_with(|paths| grade::find_unused_code(paths, lab))?;
+        let in_commit = |path: &String| path.trim_start_matches("commit.tar/").to_string();
+        Ok(paths.iter().map(in_commit).collect())
     }
 
     /// Calls `read` with the path of a temporary archive of the commit's files.

@@ -108,7 +108,7 @@ impl TimeLimits {
 /// The course's deadline, and whether missing it costs points.
 pub struct LatePolicy {
     pub zone: TimeZone,
-    /// Whether `zone` is only that of a machine which runs in UTC, as servers do in any country.
+    /// Whether `zone` is only the machine's, and is UTC or has no name. Servers use UTC anywhere.
     pub is_zone_assumed: bool,
     /// The last second that is on time.
     pub deadline: Option<ZonedDateTime>,

@@ -98,7 +98,7 @@ pub enum Contents {
 pub struct LazyContents {
     pub contents: Arc<OnceLock<Contents>>,
     /// The result of [`Submission::find_unused_code`].
-    pub unused_code: Arc<OnceLock<Option<String>>>,
+    pub unused_code: Arc<OnceLock<Vec<String>>>,
 }
 
 impl Contents {
@@ -248,16 +248,17 @@ impl Submission {
         }
     }
 
-    /// Returns the name of a file in the upload that may have a solution, but that the grader does
-    /// not use. If the upload has no solution, that is any file that is not known to be harmless.
-    pub fn find_unused_code(&self, contents: &Contents, lab: Lab) -> Option<String> {
+    /// Returns the names of the upload's files that may have a solution, but that the grader does
+    /// not use. If the upload has no solution, that includes any file that is not known to be harmless.
+    pub fn find_unused_code(&self, contents: &Contents, lab: Lab) -> Vec<String> {
         let found = match self.commit_to_extract() {
-            _ if self.is_missing() => Ok(None),
+            _ if self.is_missing() => Ok(Vec::new()),
             Some(commit) => commit.find_unused_code(lab),
             None => grade::find_unused_code(&self.paths, lab),
         };
-        if let Ok(Some(name)) = found {
-            return Some(name);
+        let names = found.unwrap_or_default();
+        if !names.is_empty() || *contents != Contents::NoSolution {
+            return names;
         }
         let is_harmless = |path: &PathBuf| {
             let was_searched =
@@ -266,8 +267,8 @@ impl Submission {
             let is_document = DOCUMENT_EXTENSIONS.iter().any(|one| extension == *one);
             was_searched || is_document && !is_code_saved_as_text(path)
         };
-        let unknown = self.paths.iter().find(|path| !is_harmless(path))?;
-        (*contents == Contents::NoSolution).then(|| file_name(unknown))
+        let unknown = self.paths.iter().filter(|path| !is_harmless(path));
+        unknown.map(|path| file_name(path)).collect()
     }
 }
 

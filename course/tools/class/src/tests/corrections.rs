@@ -65,7 +65,7 @@ fn corrections_change_grades_without_regrading() {
         ("bcole,,,yes,,", ""),
         ("bcole,,,yes,,\nbcole,,,no,,", "4"),
         ("bcole,,,,-9,", "0"),
-        ("bcole,,2,,9,\nBen Cole,,,,1.5,Well argued", "6.5"),
+        ("bcole,,2,,0,\nBen Cole,,,,1.5,Well argued", "6.5"),
     ] {
         let header = "student,days late,extension,excused,adjustment,comment";
         class.write_corrections(format!("{header}\n{lines}\n"));

@@ -146,3 +146,18 @@ fn gradescopes_metadata_is_read_as_yaml() {
     class.write("handins/submission_metadata.yml", "submission_1: [");
     assert_contains(&class.run(&[]).unwrap_err(), "is damaged");
 }
+
+#[test]
+fn an_upload_keeps_its_author_after_gradescopes_metadata_drops_it() {
+    let class = TestClass::new("Name,Email\nAnna Bell,a@x.edu\n");
+    for (number, points) in [(1, 5), (2, 10)] {
+        class.submit(&format!("submission_{number}/raft.rs"), points);
+        let metadata = format!(
+            "submission_{number}: {{':submitters': [{{':email': a@x.edu}}], \
+             ':created_at': 2026-12-01 1{number}:00:00 Z}}"
+        );
+        class.write("handins/submission_metadata.yml", metadata);
+        class.run(&[]).unwrap();
+        assert_eq!(class.points(), [points.to_string()]);
+    }
+}

@@ -271,7 +271,7 @@ fn a_grade_book_that_does_not_fit_the_options_fails_the_run() {
         (worksheet, "pass --full-marks 20"),
         (
             "Name,Lab 2A [Total Pts: 100 Percentage] |4\nanna,",
-            "display Score",
+            "display to Score",
         ),
         ("Name,Lab 2A: Elections (77)\nanna,EX", "Pass --column"),
         (

@@ -25,7 +25,12 @@ fn a_correction_from_before_the_deadline_moved_is_a_question() {
         class.append_correction(&line);
         let class = class.after_listing(&[]);
         let doubt = format!("{:?} may be outdated", line[1].0);
-        class.run_confirming(&["--due", "2026-12-02"], &doubt);
+        assert_contains(
+            &class.run_expecting_question(&["--due", "2026-12-02"]),
+            &doubt,
+        );
+        class.append_correction(&line);
+        class.run(&[]).unwrap();
     }
 }
 
@@ -101,7 +106,7 @@ fn a_late_mark_from_before_the_deadline_moved_is_a_question() {
         .unwrap();
     class.run_confirming(
         &["--due", "2026-12-02"],
-        "late mark may count from an earlier",
+        "late mark) may count from an earlier",
     );
 }
 
@@ -152,4 +157,27 @@ fn an_adjustment_that_comes_with_a_choice_is_meant_for_that_upload() {
     ]);
     class.run(&[]).unwrap();
     assert_eq!(class.points(), ["7", ""]);
+}
+
+#[test]
+fn a_second_adjustment_is_a_question_unless_it_answers_one() {
+    let class = listed_class("on-time");
+    class.append_correction(&[("student", "abell"), ("adjustment", "-1")]);
+    class.run(&[]).unwrap();
+    class.append_correction(&[("student", "abell"), ("adjustment", "2")]);
+    assert_contains(&class.run_expecting_question(&[]), "+2 replaces -1");
+    class.append_correction(&[("student", "abell"), ("adjustment", "1")]);
+    class.run(&[]).unwrap();
+    assert_eq!(class.points(), ["6", ""]);
+}
+
+#[test]
+fn work_that_arrives_replaces_the_zero_for_missing_work() {
+    let class = TestClass::with_files("Name,Lab 2A\nanna,\nben,0\n", &["anna/raft.rs"]);
+    class.run(&[]).unwrap();
+    class.submit("ben/raft.rs", 5);
+    let class = class.after_listing(&[]);
+    class.append_correction(&[("student", "ben"), ("adjustment", "1")]);
+    class.run(&[]).unwrap();
+    assert_eq!(class.points(), ["0", "6"]);
 }

@@ -107,10 +107,11 @@ fn a_stray_file_does_not_hide_a_better_upload() {
     class.submit_solution("abell.tar", 10);
     class.submit("x/raft.rs", 5);
     class.submit("x/scratch.rs", 1);
+    class.submit("x/a.rs", 2);
     let output = class.run_expecting_question(&["--is", "x=abell"]);
     assert_contains(
         &output,
-        "\"scratch.rs\" was not tested, and abell.tar could earn 10\n",
+        "abell.tar could earn 10, and some code was not tested (a.rs; scratch.rs)\n",
     );
 }
 

@@ -22,12 +22,12 @@ const PROVIDED_NAMES: [&str; 10] = [
     "util.rs",
 ];
 
-/// Returns the name of a source file in a submission that is not part of its solution for `lab`, or
-/// of an archive that cannot be opened. The `paths` are those of [`super::read_submission`].
+/// Returns the names of the source files in a submission that are not part of its solution for
+/// `lab`, and of the archives that cannot be opened. The `paths` are those of [`super::read_submission`].
 ///
 /// # Errors
 /// Fails if a path cannot be read from disk.
-pub fn find_unused_code(paths: &[PathBuf], lab: Lab) -> Result<Option<String>> {
+pub fn find_unused_code(paths: &[PathBuf], lab: Lab) -> Result<Vec<String>> {
     let entries = list_entries(paths)?;
     let mut used_files = Vec::new();
     if let Ok(found) = find_solution(&entries, paths, lab) {
@@ -40,26 +40,28 @@ pub fn find_unused_code(paths: &[PathBuf], lab: Lab) -> Result<Option<String>> {
 }
 
 /// Searches `entries`, which are inside `depth` archives.
-fn search(entries: &[Entry], used_files: &[Vec<u8>], lab: Lab, depth: usize) -> Option<String> {
+fn search(entries: &[Entry], used_files: &[Vec<u8>], lab: Lab, depth: usize) -> Vec<String> {
     let is_unused = |entry: &Entry| {
         !entry
             .read_source()
             .is_ok_and(|bytes| used_files.contains(&bytes))
     };
+    let mut names = Vec::new();
     for entry in entries.iter().filter(|entry| may_be_solution(entry, lab)) {
         if is_source_file(&entry.name) && is_unused(entry) {
-            return Some(entry.name.clone());
-        }
-        if is_archive(&entry.name) && depth < MAX_ARCHIVE_NESTING_DEPTH {
+            names.push(entry.name.clone());
+        } else if is_archive(&entry.name) && depth < MAX_ARCHIVE_NESTING_DEPTH {
             let Ok(inner) = entry.list_archive() else {
-                return Some(entry.name.clone());
+                names.push(entry.name.clone());
+                continue;
             };
-            if let Some(name) = search(&inner, used_files, lab, depth + 1) {
-                return Some(format!("{}/{name}", entry.name));
+            for name in search(&inner, used_files, lab, depth + 1) {
+                names.push(format!("{}/{name}", entry.name));
             }
         }
     }
-    None
+    names.sort();
+    names
 }
 
 fn may_be_solution(entry: &Entry, lab: Lab) -> bool {

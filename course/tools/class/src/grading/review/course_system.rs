@@ -195,7 +195,8 @@ impl Case<'_> {
         let is_doubtful = policy.is_zone_assumed
             && policy.has_late_penalty
             && self.record.attempts.iter().any(depends_on_zone);
-        is_doubtful.then(|| "the deadline is in UTC unless you pass --time-zone".into())
+        is_doubtful
+            .then(|| "the deadline is in this machine's zone unless you pass --time-zone".into())
     }
 
     pub(super) fn lateness_by_due(&self, time: Option<Timestamp>) -> Option<Lateness> {

@@ -4,6 +4,7 @@ use super::Case;
 use crate::ledger::attempt::{Attempt, Decision};
 use crate::ledger::attempt_rule::{AttemptRule, is_more};
 use crate::ledger::records::Ledger;
+use crate::ledger::view::abbreviate_names;
 use crate::model::lateness::Lateness;
 use crate::model::lms;
 use crate::model::submission::{Contents, UNCOMMITTED_VERSION, file_name};
@@ -59,8 +60,9 @@ impl Case<'_> {
         if is_old_commit || !graded.has_solution(self.lab) {
             return None;
         }
-        let name = attempt.unused_code(self.lab)?;
-        Some(format!("{name:?} was not tested"))
+        let names = attempt.unused_code(self.lab);
+        (!names.is_empty())
+            .then(|| format!("some code was not tested ({})", abbreviate_names(names)))
     }
 
     /// Finds a sign that the graded upload is not what the student submitted, or not as late.
@@ -242,7 +244,7 @@ impl Case<'_> {
                 && !is_withdrawn(newer)
                 && !policy.is_too_late(newer.late_finding.lateness)
                 && (*newer.contents(lab) != Contents::NoSolution
-                    || newer.unused_code(lab).is_some())
+                    || !newer.unused_code(lab).is_empty())
                 && !is_repeat(newer, older)
         };
         let mut attempts = self.record.attempts.iter();
