@@ -25,6 +25,7 @@ use crate::ledger::journal::Journal;
 use crate::ledger::question::Question;
 use crate::ledger::records::{ChoiceOptions, Ledger};
 use crate::ledger::view::{self, abbreviate_names};
+use crate::model::lms::RosterColumn;
 use crate::model::stable_hash::derive_first_seed;
 use crate::model::submission::{LazyContents, relative_path};
 use crate::results::autolab_import::AutolabImport;
@@ -298,6 +299,11 @@ impl ClassRun<'_> {
         let mut premises = results.read_premises()?;
         if let Some(roster) = self.data.class.roster {
             premises = journal.update_names(premises, roster);
+            ensure!(
+                roster.layout.position(RosterColumn::Group).is_some()
+                    || !premises.values().any(Premises::was_graded_in_group),
+                "The roster no longer has its Group column. Add it again, even if it is empty."
+            );
         }
         Premises::update_all(&mut premises, ledger, &given, journal.run);
         results.save_premises(&premises)

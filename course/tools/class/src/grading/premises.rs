@@ -175,6 +175,13 @@ impl Premises {
         }
     }
 
+    /// Returns whether the student was in a group when first graded.
+    pub fn was_graded_in_group(&self) -> bool {
+        self.first_review
+            .as_ref()
+            .is_some_and(|facts| !facts.group.is_empty())
+    }
+
     fn update(&mut self, record: &StudentRecord, mut current: Facts) {
         let all = Correction::list(record);
         let known = &mut self.corrections;
@@ -182,15 +189,15 @@ impl Premises {
         added.retain(|new| known.iter().all(|(old, _)| old != new));
         for new in &added {
             known.retain(|(old, _)| all.contains(old) || old.column != new.column);
-            // An adjustment that comes with the choice of an upload is meant for that upload.
-            let is_for_choice = new.column == Column::Adjustment
-                && added.iter().any(|one| one.column.selects_upload());
-            let facts = if is_for_choice {
-                &current
-            } else {
-                &self.current
-            };
-            known.push((*new, facts.clone()));
+            let mut facts = self.current.clone();
+            // An adjustment that comes with the choice of an upload is meant for that upload's
+            // points, which the next review will show.
+            if new.column == Column::Adjustment
+                && added.iter().any(|one| one.column.selects_upload())
+            {
+                facts.findings = None;
+            }
+            known.push((*new, facts));
         }
         // The first deadline that the instructor passes was the deadline all along.
         for (_, facts) in known {
@@ -366,7 +373,11 @@ impl Premises {
                 Some(format!("{} is new", attempts.find(is_new)?.file))
             }
             Column::Adjustment if own.adjustment.as_ref()?.value != 0.0 => {
-                if record.graded_attempt().filter(is_new).is_some() {
+                let new = record.graded_attempt().filter(is_new).map(Attempt::serial);
+                let came_with_choice = self.corrections.iter().any(|(one, facts)| {
+                    one.column.selects_upload() && one.upload == new && facts.run == then.run
+                });
+                if new.is_some() && !came_with_choice {
                     return Some("the graded solution is new".to_string());
                 }
                 let old = then.findings.as_ref()?.unadjusted_points;

@@ -13,7 +13,7 @@ use crate::grading::grades::{Doubt, Findings, Grade, Status, round};
 use crate::grading::premises::{Column, Premises};
 use crate::grading::test_runs::StoredTestResults;
 use crate::import::mentions::Mentions;
-use crate::ledger::attempt::{Attempt, Decision};
+use crate::ledger::attempt::Attempt;
 use crate::ledger::attempt_rule::{TestSummary, is_more};
 use crate::ledger::records::{Ledger, StudentRecord};
 use crate::model::lateness::{LatePolicy, Lateness, StatedLateness};
@@ -187,9 +187,10 @@ impl Case<'_> {
             .then(|| format!("the adjustment of {new:+} replaces {old:+} instead of adding to it"))
     }
 
-    /// Finds a `days late` that costs nothing, or that seems meant for the upload which is graded or
-    /// was graded last.
+    /// Finds a `days late` that costs nothing, or that seems meant for the upload which is graded
+    /// or was graded last.
     fn find_misplaced_days_late(&self) -> Option<String> {
+        let graded = self.record.graded_attempt()?;
         let attempts = self.record.attempts.iter();
         let corrections = attempts
             .clone()
@@ -200,11 +201,11 @@ impl Case<'_> {
                 .then(|| "\"days late\" costs nothing without --late-rule".into());
         }
         let previous = self.reviewer.given.find(&self.record.name);
-        let previous_serial = previous.and_then(GivenGrade::graded_serial);
-        let mut graded = attempts.filter(|one| {
-            one.decision == Decision::Counts || Some(one.serial()) == previous_serial
-        });
-        let meant = graded.find(|one| {
+        let serials = [
+            Some(graded.serial()),
+            previous.and_then(GivenGrade::graded_serial),
+        ];
+        let meant = attempts.filter(|one| serials.contains(&Some(one.serial()))).find(|one| {
             one.corrected_days_late.is_none()
                 && matches!(one.late_finding.lateness, Lateness::Days(days) if days > last.value)
         })?;

@@ -117,6 +117,11 @@ fn a_student_who_joins_a_group_after_its_upload_is_a_question() {
     class.run(&[]).unwrap();
     class.write("roster.csv", "Name,Group\nanna,Red\nben,Red\n");
     class.run_confirming(&[], "anna: 5 points, but the student joined the group");
+    class.write("roster.csv", "Name\nanna\nben\n");
+    assert_contains(
+        &class.run(&[]).unwrap_err(),
+        "no longer has its Group column",
+    );
 }
 
 #[test]
@@ -180,4 +185,11 @@ fn work_that_arrives_replaces_the_zero_for_missing_work() {
     class.append_correction(&[("student", "ben"), ("adjustment", "1")]);
     class.run(&[]).unwrap();
     assert_eq!(class.points(), ["0", "6"]);
+}
+
+#[test]
+fn days_late_for_an_upload_that_the_rule_skips_are_a_question() {
+    let class = listed_class("on-time");
+    class.append_correction(&[("file", LATE_FILE), ("days late", "2")]);
+    class.run_confirming(&[], &format!("5 points, but {LATE_FILE} could earn 8"));
 }
