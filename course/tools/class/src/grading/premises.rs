@@ -42,7 +42,7 @@ impl Column {
         matches!(self, Column::Owner | Column::Counts)
     }
 
-    fn name(self) -> &'static str {
+    pub fn name(self) -> &'static str {
         match self {
             Column::Owner => "owner",
             Column::Counts => "counts",

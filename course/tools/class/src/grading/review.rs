@@ -14,7 +14,9 @@ use crate::grading::premises::{Column, Premises};
 use crate::grading::test_runs::StoredTestResults;
 use crate::import::mentions::Mentions;
 use crate::ledger::attempt::Attempt;
-use crate::ledger::attempt_rule::{TestSummary, is_more};
+use crate::ledger::attempt_rule::{AttemptRule, TestSummary, is_more};
+use crate::ledger::correction_values::Extension;
+use crate::ledger::corrections::Corrected;
 use crate::ledger::records::{Ledger, StudentRecord};
 use crate::model::lateness::{LatePolicy, Lateness, StatedLateness};
 use grade::lab::Lab;
@@ -146,9 +148,9 @@ impl Case<'_> {
             self.find_other_deadline(),
             self.find_double_extension(),
             self.find_assumed_zone(),
-            self.find_misplaced_days_late(),
+            self.find_misplaced_lateness(),
             self.find_grade_in_wrong_column(),
-            self.find_replaced_adjustment(),
+            self.find_replaced_amount(),
             given.find_unexplained_change(self.student, self.record, self.grade),
             self.premises
                 .find_unmoved_deadline(self.record, self.unadjusted_points(), given),
@@ -176,30 +178,54 @@ impl Case<'_> {
         })
     }
 
-    /// Finds an adjustment that replaces another one, although no run had doubted that one.
-    fn find_replaced_adjustment(&self) -> Option<String> {
-        let corrections = &self.record.corrections;
-        let old = corrections.replaced_adjustment.as_ref()?.value;
-        let new = corrections.adjustment.as_ref()?.value;
-        let shown = self.premises.findings_before(Column::Adjustment);
-        let is_answer = shown.is_some_and(|shown| !shown.evidence.is_empty());
-        (old != 0.0 && new != 0.0 && old != new && !is_answer)
-            .then(|| format!("the adjustment of {new:+} replaces {old:+} instead of adding to it"))
+    /// Finds an adjustment or a number of days that replaces another, although no run had a doubt.
+    fn find_replaced_amount(&self) -> Option<String> {
+        let own = &self.record.corrections;
+        let points = |cell: &Option<Corrected<f64>>| Some(cell.as_ref()?.value);
+        let days = |cell: &Option<Corrected<Extension>>| match cell.as_ref()?.value {
+            Extension::Days(days) => Some(f64::from(days)),
+            Extension::Until(_) => None,
+        };
+        for (column, old, new) in [
+            (
+                Column::Adjustment,
+                points(&own.replaced_adjustment),
+                points(&own.adjustment),
+            ),
+            (
+                Column::Extension,
+                days(&own.replaced_extension),
+                days(&own.extension),
+            ),
+        ] {
+            let shown = self.premises.findings_before(column);
+            if let Some((old, new)) = old.zip(new).filter(|&(old, new)| old != 0.0 && new != 0.0)
+                && shown.is_none_or(|shown| shown.evidence.is_empty())
+            {
+                let name = column.name();
+                return Some(format!(
+                    "the {name} of {new} replaces {old} instead of adding to it"
+                ));
+            }
+        }
+        None
     }
 
-    /// Finds a `days late` that costs nothing, or that seems meant for the upload which is graded
-    /// or was graded last.
-    fn find_misplaced_days_late(&self) -> Option<String> {
+    /// Finds a correction about lateness that has no effect, or a `days late` that seems meant for
+    /// the upload which is graded or was graded last.
+    fn find_misplaced_lateness(&self) -> Option<String> {
         let graded = self.record.graded_attempt()?;
         let attempts = self.record.attempts.iter();
         let corrections = attempts
             .clone()
             .filter_map(|one| one.corrected_days_late.as_ref());
-        let last = corrections.max_by_key(|one| one.line)?;
+        let last = corrections.max_by_key(|one| one.line);
         if !self.reviewer.policy.has_late_penalty {
-            return (last.value > 0)
-                .then(|| "\"days late\" costs nothing without --late-rule".into());
+            let is_useless = last.is_some_and(|last| last.value > 0)
+                || graded.is_extended && self.record.rule != Some(AttemptRule::OnTime);
+            return is_useless.then(|| "lateness costs nothing without --late-rule".into());
         }
+        let last = last?;
         let previous = self.reviewer.given.find(&self.record.name);
         let serials = [
             Some(graded.serial()),

@@ -41,6 +41,8 @@ pub fn describe_correction_line(number: usize) -> String {
 #[derive(Clone, Debug, Default)]
 pub struct StudentCorrections {
     pub extension: Option<Corrected<Extension>>,
+    /// The extension of an earlier line, which `extension` replaces.
+    pub replaced_extension: Option<Corrected<Extension>>,
     pub excused: Option<Corrected<bool>>,
     /// The points to add after the late penalty and before scaling.
     pub adjustment: Option<Corrected<f64>>,
@@ -272,6 +274,10 @@ impl Corrections {
             let old = self.students.remove(&student).unwrap_or_default();
             let new = new.clone();
             let merged = StudentCorrections {
+                replaced_extension: match new.extension {
+                    Some(_) => old.extension.clone(),
+                    None => old.replaced_extension,
+                },
                 replaced_adjustment: match new.adjustment {
                     Some(_) => old.adjustment.clone(),
                     None => old.replaced_adjustment,
@@ -409,6 +415,7 @@ impl ParsedLine {
                 })?,
                 excused: parse_corrected(line, journal, "excused", parse_yes_or_no)?,
                 adjustment: parse_corrected(line, journal, "adjustment", parse_points)?,
+                replaced_extension: None,
                 replaced_adjustment: None,
                 confirmed: parse_corrected(line, journal, "confirmed", parse_points)?,
                 comment: parse_corrected(line, journal, "comment", |text| Ok(text.to_string()))?,

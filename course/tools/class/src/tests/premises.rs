@@ -165,15 +165,24 @@ fn an_adjustment_that_comes_with_a_choice_is_meant_for_that_upload() {
 }
 
 #[test]
-fn a_second_adjustment_is_a_question_unless_it_answers_one() {
-    let class = listed_class("on-time");
-    class.append_correction(&[("student", "abell"), ("adjustment", "-1")]);
-    class.run(&[]).unwrap();
-    class.append_correction(&[("student", "abell"), ("adjustment", "2")]);
-    assert_contains(&class.run_expecting_question(&[]), "+2 replaces -1");
-    class.append_correction(&[("student", "abell"), ("adjustment", "1")]);
-    class.run(&[]).unwrap();
-    assert_eq!(class.points(), ["6", ""]);
+fn a_second_adjustment_or_extension_is_a_question_unless_it_answers_one() {
+    for column in ["adjustment", "extension"] {
+        let class = listed_class("latest");
+        class.append_correction(&[("student", "abell"), (column, "1")]);
+        class.run(&[]).unwrap();
+        class.append_correction(&[("student", "abell"), (column, "1")]);
+        assert_contains(&class.run_expecting_question(&[]), "1 replaces 1");
+        class.append_correction(&[("student", "abell"), (column, "2")]);
+        class.run(&[]).unwrap();
+        assert_eq!(class.points(), ["10", ""]);
+    }
+}
+
+#[test]
+fn an_extension_without_a_late_rule_is_a_question() {
+    let class = listed_class("latest");
+    class.append_correction(&[("student", "abell"), ("extension", "1")]);
+    class.run_confirming(&["--forget", "late-rule"], "without --late-rule");
 }
 
 #[test]

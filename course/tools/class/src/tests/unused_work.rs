@@ -92,13 +92,16 @@ fn a_branch_that_was_merged_after_the_deadline_does_not_replace_finished_work() 
 }
 
 #[test]
-fn a_partner_whom_only_the_source_names_is_a_question() {
-    let class = TestClass::new(TWO_STUDENT_ROSTER);
-    class.write(
-        "handins/abell/raft.rs",
-        "// With Ben Cole\n// sh: points=5\n",
-    );
-    class.run_confirming(&[], "Ben Cole: no submission, but abell names the student");
+fn a_partner_whom_only_the_source_or_a_note_names_is_a_question() {
+    for file in ["raft.rs", "README.md"] {
+        let class = TestClass::new(TWO_STUDENT_ROSTER);
+        class.submit("abell/raft.rs", 5);
+        class.write(
+            &format!("handins/abell/{file}"),
+            "// With Ben Cole\n// sh: points=5\n",
+        );
+        class.run_confirming(&[], "Ben Cole: no submission, but abell names the student");
+    }
 }
 
 #[test]
@@ -134,4 +137,12 @@ fn a_copy_of_a_discarded_upload_is_a_question() {
         &["--attempt", "latest"],
         "the same solution as the discarded",
     );
+}
+
+#[test]
+fn a_commits_author_without_a_submission_is_a_question() {
+    let class = TestClass::new(TWO_STUDENT_ROSTER);
+    let commit = ("Ben Cole", ON_TIME_UNIX_SECONDS, "raft.rs", "/////");
+    create_git_history(&class.path("handins/abell"), &[commit]);
+    class.run_confirming(&[], "Ben Cole: no submission, but abell names the student");
 }
