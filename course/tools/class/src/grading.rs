@@ -1,5 +1,6 @@
 //! Runs the tests, stores their results, and computes and reviews the grades.
 
+pub mod applied_corrections;
 pub mod failure_summary;
 pub mod given_grades;
 pub mod grader_process;

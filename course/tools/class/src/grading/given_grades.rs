@@ -3,8 +3,8 @@
 //! A run that has a question about a student leaves that student's entry alone. A drop is therefore
 //! still noticed after any number of runs with open questions.
 
+use crate::grading::applied_corrections::{Column, Correction};
 use crate::grading::grades::{Grade, GradingScheme, Status};
-use crate::grading::premises::{Column, Correction};
 use crate::import::autolab_export::AutolabGradeExport;
 use crate::import::grade_book::GradeBook;
 use crate::ledger::attempt::Attempt;

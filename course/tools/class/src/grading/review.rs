@@ -8,9 +8,10 @@ mod course_system;
 mod uploads;
 mod zeros;
 
+use crate::grading::applied_corrections::Column;
 use crate::grading::given_grades::{GivenGrade, GivenGrades};
 use crate::grading::grades::{Doubt, Findings, Grade, Status, round};
-use crate::grading::premises::{Column, Premises};
+use crate::grading::premises::Premises;
 use crate::grading::test_runs::StoredTestResults;
 use crate::import::mentions::Mentions;
 use crate::ledger::attempt::Attempt;

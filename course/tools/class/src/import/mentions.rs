@@ -43,7 +43,7 @@ impl Mentions {
                 mentions.add(&file, &commit.author);
             }
             if notes_read.insert(&upload.paths) {
-                mentions.add(&file, &read_notes(&upload.paths));
+                mentions.add_prose(&file, &read_notes(&upload.paths));
             }
         }
         mentions
@@ -54,17 +54,26 @@ impl Mentions {
         for (_, text) in &solution.files {
             let lines = text.lines().map(str::trim);
             for line in lines.take_while(|line| line.is_empty() || line.starts_with(['/', '*'])) {
-                self.add(file, line);
+                self.add_prose(file, line);
             }
         }
     }
 
-    /// Records every sequence of adjacent words in `text` as a possible name.
     fn add(&mut self, file: &str, text: &str) {
+        self.add_sequences(file, text, 1);
+    }
+
+    /// Like [`Self::add`], but skips single words, because a login can be an ordinary word.
+    fn add_prose(&mut self, file: &str, text: &str) {
+        self.add_sequences(file, text, 2);
+    }
+
+    /// Records every sequence of at least `min_words` adjacent words in `text` as a possible name.
+    fn add_sequences(&mut self, file: &str, text: &str, min_words: usize) {
         let mut words =
             Vec::from_iter(text.split(|c: char| c.is_ascii_punctuation() || c.is_whitespace()));
         words.retain(|word| !word.is_empty());
-        let sequences = (1..=MAX_WORDS_IN_NAME).flat_map(|length| words.windows(length));
+        let sequences = (min_words..=MAX_WORDS_IN_NAME).flat_map(|length| words.windows(length));
         let names = self.0.entry(file.to_string()).or_default();
         names.extend(sequences.map(|words| normalize_name(&words.concat())));
     }

@@ -55,8 +55,10 @@ pub struct Commit {
     pub is_checked_out: bool,
     /// Whether the commit is missing from the history of the clone's current branch.
     pub is_on_other_branch: bool,
+    /// Whether the commit has several parents.
     pub is_merge: bool,
-    /// If the current branch got the commit through a merge, the earliest time of that merge.
+    /// If the current branch got the commit through a merge, the time of its next merge. The one
+    /// that brought this commit can be no earlier.
     pub merge_time: Option<Timestamp>,
 }
 

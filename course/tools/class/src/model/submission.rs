@@ -249,7 +249,8 @@ impl Submission {
     }
 
     /// Returns the names of the upload's files that may have a solution, but that the grader does
-    /// not use. If the upload has no solution, that includes any file that is not known to be harmless.
+    /// not use. If the upload has no solution, that includes any file that is not known to be
+    /// harmless.
     pub fn find_unused_code(&self, contents: &Contents, lab: Lab) -> Vec<String> {
         let found = match self.commit_to_extract() {
             _ if self.is_missing() => Ok(Vec::new()),

@@ -464,7 +464,7 @@ fn late_submissions(ledger: &Ledger) -> Section {
     let mut rows = Vec::new();
     for record in &ledger.records {
         let mut texts = Vec::new();
-        // Students often go on with the next part in the same repository.
+        // Later commits are usually work on the next part, not late submissions.
         let is_graded_on_time = record.graded_attempt().is_some_and(|graded| {
             graded.submission.commit.is_some() && !graded.late_finding.lateness.is_late()
         });

@@ -94,13 +94,18 @@ fn a_branch_that_was_merged_after_the_deadline_does_not_replace_finished_work() 
 #[test]
 fn a_partner_whom_only_the_source_or_a_note_names_is_a_question() {
     for file in ["raft.rs", "README.md"] {
-        let class = TestClass::new(TWO_STUDENT_ROSTER);
+        let class = TestClass::new(&format!("{TWO_STUDENT_ROSTER}Cara With,with\n"));
         class.submit("abell/raft.rs", 5);
         class.write(
             &format!("handins/abell/{file}"),
             "// With Ben Cole\n// sh: points=5\n",
         );
-        class.run_confirming(&[], "Ben Cole: no submission, but abell names the student");
+        let output = class.run_expecting_question(&[]);
+        assert_contains(
+            &output,
+            "Ben Cole: no submission, but abell names the student",
+        );
+        assert!(!output.contains("Cara With: no submission, but"));
     }
 }
 

@@ -23,7 +23,8 @@ const PROVIDED_NAMES: [&str; 10] = [
 ];
 
 /// Returns the names of the source files in a submission that are not part of its solution for
-/// `lab`, and of the archives that cannot be opened. The `paths` are those of [`super::read_submission`].
+/// `lab`, and of the archives that cannot be opened. The `paths` are those of
+/// [`super::read_submission`].
 ///
 /// # Errors
 /// Fails if a path cannot be read from disk.
