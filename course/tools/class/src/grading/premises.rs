@@ -11,7 +11,8 @@ use crate::ledger::attempt_rule::{AttemptRule, is_more};
 use crate::ledger::correction_values::Extension;
 use crate::ledger::records::{Ledger, StudentRecord};
 use crate::ledger::repeats::is_new_since;
-use crate::model::lateness::TimeLimits;
+use crate::model::lateness::{Lateness, TimeLimits};
+use crate::model::lms;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -232,6 +233,17 @@ impl Premises {
         phrases
     }
 
+    /// Returns whether the instructor chose `attempt` right after `run`. An `owner` chooses only a
+    /// file that was collected by hand, because it also covers an account's future uploads.
+    fn was_chosen_after(&self, attempt: &Attempt, run: u32) -> bool {
+        let is_by_hand = *attempt.submission.system == lms::COLLECTED_BY_HAND;
+        self.corrections.iter().any(|(one, facts)| {
+            (one.column == Column::Counts || one.column == Column::Owner && is_by_hand)
+                && one.upload == Some(attempt.serial())
+                && facts.run == run
+        })
+    }
+
     /// Returns a phrase that says what has changed since `then`, if it matters to `correction`.
     fn find_change(
         &self,
@@ -273,10 +285,12 @@ impl Premises {
             }
             Column::Counts => {
                 let max_points = given.scheme.points_with_extra_credit;
-                let has_more_time = |attempt: &&Attempt| {
+                let has_more_time = |attempt: &Attempt| {
                     let new = &now.uploads[&attempt.serial()];
+                    let has_known_days = matches!(attempt.late_finding.lateness, Lateness::Days(_));
                     let has_improved = |old: &UploadFacts| {
-                        new.kept_fraction > old.kept_fraction || new.is_extended && !old.is_extended
+                        has_known_days && new.kept_fraction > old.kept_fraction
+                            || new.is_extended && !old.is_extended
                     };
                     attempt.decision != Decision::Counts
                         && is_more(max_points * new.kept_fraction, unadjusted_points)
@@ -285,20 +299,17 @@ impl Premises {
                             .get(&attempt.serial())
                             .is_some_and(has_improved)
                 };
-                Some(format!(
-                    "{} got more time",
-                    attempts.find(has_more_time)?.file
-                ))
+                attempts
+                    .any(has_more_time)
+                    .then(|| "another upload got more time".to_string())
             }
             Column::Excused if own.excused.as_ref()?.value => {
                 Some(format!("{} is new", attempts.find(is_new)?.file))
             }
             Column::Adjustment if own.adjustment.as_ref()?.value != 0.0 => {
-                let new = record.graded_attempt().filter(is_new).map(Attempt::serial);
-                let came_with_choice = self.corrections.iter().any(|(one, facts)| {
-                    one.column.selects_upload() && one.upload == new && facts.run == then.run
-                });
-                if new.is_some() && !came_with_choice {
+                if let Some(graded) = record.graded_attempt().filter(is_new)
+                    && !self.was_chosen_after(graded, then.run)
+                {
                     return Some("the graded solution is new".to_string());
                 }
                 let old = then.findings.as_ref()?.unadjusted_points;

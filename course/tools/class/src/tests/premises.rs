@@ -195,10 +195,3 @@ fn work_that_arrives_replaces_the_zero_for_missing_work() {
     class.run(&[]).unwrap();
     assert_eq!(class.points(), ["0", "6"]);
 }
-
-#[test]
-fn days_late_for_an_upload_that_the_rule_skips_are_a_question() {
-    let class = listed_class("on-time");
-    class.append_correction(&[("file", LATE_FILE), ("days late", "2")]);
-    class.run_confirming(&[], &format!("5 points, but {LATE_FILE} could earn 8"));
-}

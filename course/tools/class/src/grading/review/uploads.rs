@@ -250,10 +250,6 @@ impl Case<'_> {
         let mut attempts = self.record.attempts.iter();
         match self.record.rule {
             None | Some(AttemptRule::Best) => false,
-            // The instructor would not count the days of an upload that the rule skips anyway.
-            Some(AttemptRule::OnTime) if other.corrected_days_late.is_some() && is_late(other) => {
-                false
-            }
             Some(AttemptRule::OnTime)
                 if other.decision == Decision::OtherBranch && !is_late(other) =>
             {
