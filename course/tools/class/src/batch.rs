@@ -302,7 +302,8 @@ impl ClassRun<'_> {
             ensure!(
                 roster.layout.position(RosterColumn::Group).is_some()
                     || !premises.values().any(Premises::was_graded_in_group),
-                "The roster no longer has its Group column. Add it again, even if it is empty."
+                "The roster no longer has its Group column. Add it again. If nobody works in a \
+                 group, leave it empty."
             );
         }
         Premises::update_all(&mut premises, ledger, &given, journal.run);

@@ -25,6 +25,7 @@ struct Facts {
     /// How many days late the roster counted the student's last upload.
     stated_days_late: Option<u32>,
     has_submission: bool,
+    /// The student's uploads, by serial number.
     uploads: BTreeMap<u32, UploadFacts>,
     /// The result of the last review, if there was one.
     findings: Option<Findings>,
@@ -56,6 +57,7 @@ impl Facts {
 
 #[derive(Clone, Serialize, Deserialize)]
 struct UploadFacts {
+    /// The fraction of its points that the upload keeps after the late penalty.
     kept_fraction: f64,
     is_extended: bool,
     is_marked_late: bool,
@@ -121,7 +123,7 @@ impl Premises {
             }
             known.push((*new, facts));
         }
-        // The first deadline that the instructor passes was the deadline all along.
+        // Passing `--due` for the first time does not move the deadline.
         for (_, facts) in known {
             if !facts.time_limits.has_deadline() && current.time_limits.has_deadline() {
                 facts.time_limits = current.time_limits;
@@ -313,8 +315,9 @@ impl Premises {
                     return Some("the graded solution is new".to_string());
                 }
                 let old = then.findings.as_ref()?.unadjusted_points;
-                (old != unadjusted_points)
-                    .then(|| format!("the other points changed from {old} to {unadjusted_points}"))
+                (old != unadjusted_points).then(|| {
+                    format!("the unadjusted points changed from {old} to {unadjusted_points}")
+                })
             }
             Column::Owner | Column::Excused | Column::Adjustment | Column::Confirmed => None,
         }

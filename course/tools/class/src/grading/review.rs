@@ -150,7 +150,7 @@ impl Case<'_> {
             self.find_double_extension(),
             self.find_assumed_zone(),
             self.find_misplaced_lateness(),
-            self.find_grade_in_wrong_column(),
+            self.find_implausible_points(),
             self.find_replaced_amount(),
             given.find_unexplained_change(self.student, self.record, self.grade),
             self.premises
@@ -160,8 +160,9 @@ impl Case<'_> {
         phrases.into_iter().flatten().collect()
     }
 
-    /// Finds a correction that seems to hold a grade, or points on the grade book's scale.
-    fn find_grade_in_wrong_column(&self) -> Option<String> {
+    /// Finds a `confirmed` or an `adjustment` whose number seems to be a new grade, or to be on the
+    /// grade book's scale.
+    fn find_implausible_points(&self) -> Option<String> {
         let shown = self.premises.findings_before(Column::Confirmed);
         if let Some(confirmed) = &self.record.corrections.confirmed
             && confirmed.value != self.points
@@ -179,7 +180,7 @@ impl Case<'_> {
         })
     }
 
-    /// Finds an adjustment or a number of days that replaces another, although no run had a doubt.
+    /// Finds an adjustment or a number of days that replaces another, unless it answers a doubt.
     fn find_replaced_amount(&self) -> Option<String> {
         let own = &self.record.corrections;
         let points = |cell: &Option<Corrected<f64>>| Some(cell.as_ref()?.value);
@@ -224,7 +225,7 @@ impl Case<'_> {
         if !self.reviewer.policy.has_late_penalty {
             let is_useless = last.is_some_and(|last| last.value > 0)
                 || graded.is_extended && self.record.rule != Some(AttemptRule::OnTime);
-            return is_useless.then(|| "lateness costs nothing without --late-rule".into());
+            return is_useless.then(|| "a correction about lateness needs --late-rule".into());
         }
         let last = last?;
         let previous = self.reviewer.given.find(&self.record.name);
@@ -237,13 +238,13 @@ impl Case<'_> {
                 && matches!(one.late_finding.lateness, Lateness::Days(days) if days > last.value)
         })?;
         Some(format!(
-            "\"days late\" is about another upload than {}",
+            "\"days late\" may be meant for {}, but applies to another upload",
             meant.file
         ))
     }
 
     /// Returns the members of the student's group. Moodle shares a group's uploads by itself, and
-    /// has a student's marker where the group would be.
+    /// its worksheet may have a teaching assistant's name where the group would be.
     fn group(&self) -> Vec<usize> {
         match self.reviewer.given.grade_book.map(|book| book.roster) {
             Some(roster) if roster.layout.moodle_max_grade_column.is_none() => {

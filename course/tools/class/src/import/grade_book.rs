@@ -110,7 +110,7 @@ impl<'a> GradeBook<'a> {
         {
             bail!(
                 "The roster has the column {name:?}. Pass --column with its name, or with \
- \"Lab {part}\" for a new column."
+                 \"Lab {part}\" for a new column."
             );
         }
         Ok(())

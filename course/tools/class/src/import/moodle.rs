@@ -102,8 +102,8 @@ impl Status {
     }
 }
 
-/// Parses a time such as "Dienstag, 1. Dezember 2026, 20:00" in any language, by taking the month
-/// that brings it closest to the deadline.
+/// Parses a time such as "Dienstag, 1. Dezember 2026, 20:00" without knowing the months' names.
+/// It takes the month that brings the time closest to the deadline.
 fn parse_time_near_deadline(text: &str, policy: &LatePolicy) -> Option<Timestamp> {
     let deadline = policy.deadline.as_ref()?.timestamp();
     let mut runs = Vec::from_iter(text.split(|c: char| !c.is_ascii_digit()));
@@ -111,7 +111,7 @@ fn parse_time_near_deadline(text: &str, policy: &LatePolicy) -> Option<Timestamp
     let [day, year, hour, minute] = runs[..] else {
         return None;
     };
-    // The words for the halves of the day differ too much between languages.
+    // Text after the minutes may mean AM or PM, which differs between languages.
     if !text.ends_with(minute) {
         return None;
     }

@@ -286,7 +286,7 @@ fn a_correction_is_asked_about_again_if_what_it_corrected_has_changed() {
     class.run(&LATE_RULE_ARGS).unwrap();
     class.write("points", "5");
     let output = class.run_expecting_question(&["--again", "abell", "--due", "2026-12-03"]);
-    assert_contains(&output, "the other points changed from 0 to 5");
+    assert_contains(&output, "the unadjusted points changed from 0 to 5");
     assert_contains(&output, "9 points, but \"days late\" may be outdated");
     class.confirm("abell", "6");
     class.append_correction(&[("student", "abell"), ("adjustment", "1")]);
@@ -356,7 +356,7 @@ fn a_correction_that_is_lost_or_overtaken_is_a_question() {
         (
             "abell,,1",
             "abell,,1\nabell,1",
-            "the other points changed from 9 to 10",
+            "the unadjusted points changed from 9 to 10",
         ),
     ] {
         let class = TestClass::new(TWO_STUDENT_ROSTER);

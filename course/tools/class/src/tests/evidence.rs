@@ -387,8 +387,8 @@ fn a_partner_who_is_graded_differently_is_a_question() {
 #[test]
 fn days_late_that_cannot_change_the_grade_are_a_question() {
     for (args, days, doubt) in [
-        (&LATE_RULE_ARGS[..4], "2", "without --late-rule"),
-        (&LATE_RULE_ARGS[..], "0", "is about another upload"),
+        (&LATE_RULE_ARGS[..4], "2", "needs --late-rule"),
+        (&LATE_RULE_ARGS[..], "0", "applies to another upload"),
     ] {
         let class = TestClass::new(TWO_STUDENT_ROSTER);
         class.submit_to_blackboard("abell", "2026-12-02-10-00-00", 10);
@@ -399,7 +399,7 @@ fn days_late_that_cannot_change_the_grade_are_a_question() {
 }
 
 #[test]
-fn moodles_deadline_is_compared_with_ours_in_any_language() {
+fn moodles_deadline_is_compared_with_ours_in_german_and_us_dates() {
     for time in [
         "Mittwoch, 2. Dezember 2026, 10:00",
         "Wednesday, December 2, 2026, 10:00 AM",

@@ -146,7 +146,7 @@ fn a_waiver_that_makes_another_upload_count_is_a_question() {
         class.submit_to_blackboard("abell", "2026-12-09-10-00-00", points);
         class.run(&[]).unwrap();
         class.append_correction(&[("student", "abell"), ("days late", "0")]);
-        class.run_confirming(&[], &format!("is about another upload than {LATE_FILE}"));
+        class.run_confirming(&[], &format!("may be meant for {LATE_FILE}"));
     }
 }
 
@@ -182,7 +182,7 @@ fn a_second_adjustment_or_extension_is_a_question_unless_it_answers_one() {
 fn an_extension_without_a_late_rule_is_a_question() {
     let class = listed_class("latest");
     class.append_correction(&[("student", "abell"), ("extension", "1")]);
-    class.run_confirming(&["--forget", "late-rule"], "without --late-rule");
+    class.run_confirming(&["--forget", "late-rule"], "needs --late-rule");
 }
 
 #[test]
