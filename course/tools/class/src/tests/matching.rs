@@ -131,7 +131,7 @@ fn a_hyphenated_name_is_not_a_group_prefix() {
 
 #[test]
 fn a_last_row_with_only_a_full_name_is_a_student() {
-    let roster = "Name,Login\nAnna Bell,abell\nBen Cole,\nTotal,\n";
+    let roster = "identifier,github_username\nAnna Bell,abell\nBen Cole,\nTotal,\n";
     let class = TestClass::with_files(roster, &["abell.tar"]).after_listing(&[]);
     assert_eq!(class.students(), ["Anna Bell", "Ben Cole"]);
 }
