@@ -28,11 +28,11 @@ pub use launcher::{Launcher, TrustLevel};
 pub use ordered_runner::{OrderedResults, OrderedRunner};
 pub use outcome::{FailureSummary, TestOutcome, TestWarning};
 pub use run_options::RunOptions;
-pub use runner::{TestRun, run_test};
+pub use runner::{TestRun, run_test, run_test_with_details};
 pub use seed_runner::random_seed;
 pub use skipped::skip_tests;
 pub use test_binary::{SimulationResults, TestBinary};
-pub use test_result::{TestFailure, TestPass};
+pub use test_result::{FinishedTest, TestFailure, TestPass};
 
 use crate::environment::read_settings;
 use crate::protocol::RunRequest;

@@ -407,3 +407,23 @@ fn safe_code_cannot_read_the_token() {
     let mut words = output.split(|c: char| !c.is_ascii_alphanumeric());
     assert!(!words.any(is_token), "{output}");
 }
+
+#[test]
+fn a_busy_loop_is_a_limit_of_the_simulator_but_a_deadlock_is_not() {
+    if !harness::CAN_SIMULATE {
+        return;
+    }
+    for (test, is_limit) in [
+        ("spins", true),
+        ("waits_without_end", false),
+        ("breaks_a_history", false),
+    ] {
+        let run = TestRun {
+            simulation: Some(simulation_with_seed(1)),
+            ..graded_run_of_sample(test)
+        };
+        let finished = harness::run_test_with_details(run, &mut |_| ());
+        assert!(finished.result.is_err(), "{test}");
+        assert_eq!(finished.is_simulator_limit, is_limit, "{test}");
+    }
+}

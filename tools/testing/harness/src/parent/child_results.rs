@@ -30,6 +30,7 @@ pub(super) struct ChildResults {
     /// The result to use if the child dies before sending a final one. Once this is a failure,
     /// later provisional results are ignored.
     pub(super) provisional_result: Option<ReportedResult>,
+    pub(super) is_simulator_limit: bool,
     pub(super) warnings: Vec<String>,
     /// The warning about the first thread that panicked after the test passed.
     pub(super) late_panic: Option<String>,
@@ -84,6 +85,7 @@ impl ChildResults {
                 };
                 self.store_result(failure, is_final);
             }
+            ChildMessage::SimulatorLimit => self.is_simulator_limit = true,
             ChildMessage::Warning { text } => {
                 if self.warnings.len() < MAX_WARNINGS {
                     self.warnings.push(text);

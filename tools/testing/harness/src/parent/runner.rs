@@ -9,7 +9,7 @@ use super::child_process::ChildProcess;
 use super::child_results::{ChildResults, ReportedResult};
 use super::launcher::{Launcher, TrustLevel};
 use super::printed_output::PrintedOutput;
-use super::test_result::{TestFailure, TestPass};
+use super::test_result::{FinishedTest, TestFailure, TestPass};
 use crate::protocol::{LeakPolicy, ReportPolicy, RunRequest, TestOptions};
 use crate::terminal::{FAILED_LINE_PREFIX, wrap_message};
 use report::{Artifacts, SimulatedRun};
@@ -69,6 +69,11 @@ pub fn run_test(
     run: TestRun<'_>,
     on_output: &mut dyn FnMut(&[u8]),
 ) -> Result<TestPass, TestFailure> {
+    run_test_with_details(run, on_output).result
+}
+
+/// Like [`run_test`], but also tells whether a failure is a limit of the simulator.
+pub fn run_test_with_details(run: TestRun<'_>, on_output: &mut dyn FnMut(&[u8])) -> FinishedTest {
     let TestRun {
         launch: mut launcher,
         test,
@@ -101,7 +106,7 @@ pub fn run_test(
     if report_policy == ReportPolicy::Never {
         simulate_and_record_failure(&mut launcher, trust, request, limit, on_output)
     } else {
-        run_once(&mut launcher, trust, request, limit, on_output)
+        run_once_watching(&mut launcher, trust, request, limit, on_output, &|_| ())
     }
 }
 
@@ -113,7 +118,7 @@ fn simulate_and_record_failure(
     request: RunRequest,
     limit: Duration,
     on_output: &mut dyn FnMut(&[u8]),
-) -> Result<TestPass, TestFailure> {
+) -> FinishedTest {
     let started = Instant::now();
     // The checkers need a recording, so a run that uses them is recorded the first time.
     let is_recorded = request.simulation.as_ref().is_some_and(|run| run.judged);
@@ -123,27 +128,31 @@ fn simulate_and_record_failure(
     };
     let mut output = Vec::new();
     let mut has_forwarded_output = false;
-    let mut result = run_once(launcher, trust, first_request, limit, &mut |bytes| {
+    let buffer = &mut |bytes: &[u8]| {
         output.extend_from_slice(bytes);
         if output.len() > MAX_BUFFERED_OUTPUT_BYTES {
             on_output(&std::mem::take(&mut output));
             has_forwarded_output = true;
         }
-    });
+    };
+    let mut finished = run_once_watching(launcher, trust, first_request, limit, buffer, &|_| ());
 
-    let is_reported_failure = result
+    // The grader needs its time to repeat such a test in real time.
+    let is_left_to_grader = finished.is_simulator_limit && trust == TrustLevel::Foreign;
+    let is_reported_failure = finished
+        .result
         .as_ref()
         .is_err_and(TestFailure::was_reported_by_child);
-    if !has_forwarded_output && !is_recorded && is_reported_failure {
+    if !has_forwarded_output && !is_recorded && is_reported_failure && !is_left_to_grader {
         let remaining = limit.saturating_sub(started.elapsed());
         if let Some(recorded) =
             rerun_with_recording(launcher, trust, request, remaining, &mut output)
         {
-            result = Err(recorded);
+            finished.result = Err(recorded);
         }
     }
     on_output(&output);
-    result
+    finished
 }
 
 /// Reruns a simulation that failed without recording. `output` holds the output of that first run.
@@ -183,7 +192,7 @@ pub(super) fn run_once(
     limit: Duration,
     on_output: &mut dyn FnMut(&[u8]),
 ) -> Result<TestPass, TestFailure> {
-    run_once_watching(launcher, trust, request, limit, on_output, &|_| ())
+    run_once_watching(launcher, trust, request, limit, on_output, &|_| ()).result
 }
 
 /// Like [`run_once`], but calls `on_stuck` as soon as a simulation warns about stuck threads,
@@ -195,7 +204,7 @@ pub(super) fn run_once_watching(
     limit: Duration,
     on_output: &mut dyn FnMut(&[u8]),
     on_stuck: &dyn Fn(&str),
-) -> Result<TestPass, TestFailure> {
+) -> FinishedTest {
     let deadline = Instant::now() + limit;
     // The code under test could find the token in its own process's memory, but nowhere else.
     request.token = format!("{:032x}", rand::random::<u128>());
@@ -210,8 +219,10 @@ pub(super) fn run_once_watching(
         command.env_remove("LD_PRELOAD");
     }
 
-    let mut child =
-        ChildProcess::spawn(launcher, trust, &request).map_err(TestFailure::NotStarted)?;
+    let mut child = match ChildProcess::spawn(launcher, trust, &request) {
+        Ok(child) => child,
+        Err(error) => return TestFailure::NotStarted(error).into(),
+    };
     let mut printed = request.wants_report().then(PrintedOutput::default);
     let forward = &mut |bytes: &[u8]| {
         if let Some(printed) = &mut printed {
@@ -241,10 +252,11 @@ pub(super) fn run_once_watching(
     // A simulation that runs out of real time is inconclusive anyway.
     let is_slow_simulation =
         request.simulation.is_some() && !has_exited && !results.has_final_result();
-    if request.is_untrusted && !results.has_started && !is_slow_simulation {
+    let is_simulator_limit = results.is_simulator_limit;
+    if request.is_untrusted && !results.has_started && !is_slow_simulation && !is_simulator_limit {
         let status = status.map_or("status unknown".to_string(), |status| status.to_string());
         let error = std::io::Error::other(format!("it ended before the test began ({status})"));
-        return Err(TestFailure::NotStarted(error));
+        return TestFailure::NotStarted(error).into();
     }
     let result = if let Some(result) = results.final_result.take() {
         result
@@ -271,11 +283,14 @@ pub(super) fn run_once_watching(
         }
         result
     } else if has_exited {
-        return Err(TestFailure::Ended { status });
+        return TestFailure::Ended { status }.into();
     } else {
-        return Err(TestFailure::Hung(limit));
+        return TestFailure::Hung(limit).into();
     };
-    build_test_result(result, results, &request)
+    FinishedTest {
+        result: build_test_result(result, results, &request),
+        is_simulator_limit,
+    }
 }
 
 /// Gives a child that has sent its final result some time to exit by itself.
