@@ -84,16 +84,26 @@ impl StubLabWorkspace {
         self.path("submission")
     }
 
+    /// Returns a command that runs in the stub workspace, for a user who keeps cargo's files in
+    /// the subdirectory `output`.
+    fn command(&self, program: &str) -> Command {
+        let mut command = Command::new(program);
+        command
+            .current_dir(self.path("lab"))
+            .env("CARGO_TARGET_DIR", self.path("output/target"))
+            .env("CARGO_BUILD_BUILD_DIR", self.path("output/build"));
+        command
+    }
+
     /// Returns a command that runs `subcommand` in the stub workspace, with `--work parent/work`.
     fn grade_command(&self, subcommand: &str) -> Command {
-        let mut command = Command::new(env!("CARGO_BIN_EXE_grade"));
+        let mut command = self.command(env!("CARGO_BIN_EXE_grade"));
         command
             .arg(subcommand)
             .arg("--workspace")
             .arg(self.path("lab"))
             .arg("--work")
-            .arg(self.path("parent/work"))
-            .current_dir(self.path("lab"));
+            .arg(self.path("parent/work"));
         command
     }
 }
@@ -209,6 +219,9 @@ fn with_signal_option(option: &str, command: &Command) -> Command {
     env.arg(option)
         .arg(command.get_program())
         .args(command.get_args());
+    for (name, value) in command.get_envs() {
+        env.env(name, value.unwrap_or_default());
+    }
     env
 }
 
@@ -334,13 +347,18 @@ fn uses_the_users_crate_sources_but_no_other_cargo_settings() {
     );
 }
 
-/// Returns the files with the given extension that cargo has built in `target_dir`.
-fn find_artifacts(target_dir: &Path, extension: &str) -> Vec<PathBuf> {
-    fs::read_dir(target_dir.join("debug/deps"))
-        .expect("cannot list the build directory")
-        .map(|entry| entry.expect("cannot list the build directory").path())
-        .filter(|path| path.extension().is_some_and(|found| found == extension))
-        .collect()
+/// Returns the files with the given extension anywhere under `dir`.
+fn find_artifacts(dir: &Path, extension: &str) -> Vec<PathBuf> {
+    let mut artifacts = Vec::new();
+    for entry in fs::read_dir(dir).expect("cannot list the build directory") {
+        let path = entry.expect("cannot list the build directory").path();
+        if path.is_dir() {
+            artifacts.extend(find_artifacts(&path, extension));
+        } else if path.extension().is_some_and(|found| found == extension) {
+            artifacts.push(path);
+        }
+    }
+    artifacts
 }
 
 #[test]
@@ -348,19 +366,15 @@ fn reuses_the_workspaces_artifacts_only_if_their_settings_match() {
     const REUSE_MARKER: &[u8] = b"built in the workspace";
     let read_file = |path: &Path| fs::read(path).expect("cannot read an artifact");
     let lab = StubLabWorkspace::new();
-    let workspace_target = lab.path("lab/target");
+    let workspace_target = lab.path("output");
     let grader_target = lab.path("parent/work/target");
-    for (extra_setting, expected_reused) in [("", LAB_CRATE_COUNT), ("opt-level = 1", 0)] {
+    for (extra_setting, should_reuse) in [("", true), ("opt-level = 1", false)] {
         // The grader never builds incrementally, and neither does the real workspace's profile.
         lab.write_file(
             "lab/.cargo/config.toml",
             &format!("[profile.dev]\nincremental = false\n{extra_setting}\n"),
         );
-        assert_succeeds(
-            Command::new(env!("CARGO"))
-                .args(["build", "--workspace"])
-                .current_dir(lab.path("lab")),
-        );
+        assert_succeeds(lab.command(env!("CARGO")).args(["build", "--workspace"]));
         for library in find_artifacts(&workspace_target, "rlib") {
             let marked = [&read_file(&library), REUSE_MARKER].concat();
             fs::write(&library, marked).expect("cannot write an artifact");
@@ -368,11 +382,11 @@ fn reuses_the_workspaces_artifacts_only_if_their_settings_match() {
 
         assert_succeeds(&mut lab.grade_command("prepare"));
         let libraries = find_artifacts(&grader_target, "rlib");
-        assert_eq!(libraries.len(), LAB_CRATE_COUNT, "{extra_setting}");
-        let reused = libraries
-            .iter()
-            .filter(|library| read_file(library).ends_with(REUSE_MARKER));
-        assert_eq!(reused.count(), expected_reused, "{extra_setting}");
+        assert!(libraries.len() >= LAB_CRATE_COUNT, "{libraries:?}");
+        for library in libraries {
+            let is_reused = read_file(&library).ends_with(REUSE_MARKER);
+            assert_eq!(is_reused, should_reuse, "{}", library.display());
+        }
 
         // If dep-info files pointed into the workspace's build, a change there would force a
         // rebuild.
@@ -391,10 +405,9 @@ fn reuses_the_workspaces_artifacts_only_if_their_settings_match() {
 fn never_reuses_an_artifact_from_before_an_update() {
     let lab = StubLabWorkspace::new();
     assert_succeeds(
-        Command::new(env!("CARGO"))
+        lab.command(env!("CARGO"))
             .args(["build", "--workspace"])
-            .env("CARGO_INCREMENTAL", "0")
-            .current_dir(lab.path("lab")),
+            .env("CARGO_INCREMENTAL", "0"),
     );
     lab.write_file("lab/labgob/src/lib.rs", "pub fn added_by_the_update() {}");
     assert_succeeds(lab.grade_command("prepare").env("CARGO_INCREMENTAL", "1"));
@@ -432,6 +445,6 @@ fn cache_covers_a_crate_that_includes_a_file_from_another_package() {
     };
 
     let first_build_times = prepare_in("first-work");
-    assert_eq!(first_build_times.len(), LAB_CRATE_COUNT);
+    assert!(first_build_times.len() >= LAB_CRATE_COUNT);
     assert_eq!(prepare_in("second-work"), first_build_times);
 }

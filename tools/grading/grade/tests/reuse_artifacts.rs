@@ -10,25 +10,35 @@ const SCRIPT: &str = include_str!("../src/build/rustc-reuse-artifacts.sh");
 /// for every submission.
 #[test]
 fn artifacts_of_a_moved_workspace_refer_only_to_the_new_build() {
-    let temp = tempfile::tempdir().unwrap();
-    let moved_build = temp.path().join("moved/debug");
-    let new_build = temp.path().join("new/debug");
-    let dep_info = |build: &str| format!("{build}/deps/a-1.d: a.rs {build}/build/a-2/out/b.rs\n");
-    handin::write_atomically(&moved_build.join("deps/a-1.d"), dep_info("/old/debug")).unwrap();
-    fs::create_dir_all(new_build.join("deps")).unwrap();
+    // Cargo puts its hash in the name of either the file or the folder.
+    assert_artifact_is_copied("shared", "-1");
+    assert_artifact_is_copied("a/1/out", "");
+}
+
+fn assert_artifact_is_copied(subdir: &str, name_suffix: &str) {
+    let temp = tempfile::tempdir().expect("cannot create a temporary directory");
+    let moved_build = temp.path().join("moved");
+    let new_build = temp.path().join("new");
+    let artifact = format!("{subdir}/a{name_suffix}");
+    let dep_info_path = format!("{artifact}.d");
+    let dep_info = |build: &str| format!("{build}/{dep_info_path}: a.rs {build}/generated/b.rs\n");
+    handin::write_atomically(&moved_build.join(&dep_info_path), dep_info("/old"))
+        .expect("cannot write a file");
+    fs::create_dir_all(new_build.join(subdir)).expect("cannot create a directory");
     let current_artifacts = temp.path().join("current");
-    fs::write(&current_artifacts, "liba-1.rlib").unwrap();
+    fs::write(&current_artifacts, format!("moved/{artifact}")).expect("cannot write a file");
 
     let status = Command::new("sh")
         .args(["-c", SCRIPT, "wrapper", "false", "--crate-name", "a"])
-        .args(["-C", "extra-filename=-1", "--out-dir"])
-        .arg(new_build.join("deps"))
+        .args(["-C", &format!("extra-filename={name_suffix}"), "--out-dir"])
+        .arg(new_build.join(subdir))
+        .env("CARGO_TARGET_DIR", &new_build)
         .env("GRADE_REUSABLE_BUILD", &moved_build)
         .env("GRADE_CURRENT_ARTIFACTS", current_artifacts)
         .status()
-        .unwrap();
+        .expect("cannot start sh");
 
     assert!(status.success());
-    let copy = fs::read_to_string(new_build.join("deps/a-1.d")).unwrap();
-    assert_eq!(copy, dep_info(new_build.to_str().unwrap()));
+    let copy = fs::read_to_string(new_build.join(&dep_info_path)).expect("nothing was copied");
+    assert_eq!(copy, dep_info(&new_build.to_string_lossy()));
 }

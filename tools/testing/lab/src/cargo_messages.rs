@@ -86,7 +86,9 @@ impl CargoMessages {
         Some(self.executables(target).last()?.path.to_path_buf())
     }
 
-    /// Returns the folder that contains cargo's `deps` folder, which is usually `target/debug`.
+    /// Returns the folder that contains cargo's `deps` folder, which Cargo 1.100 no longer has.
+    /// This remains only for released programs. Use `cargo metadata` instead.
+    #[doc(hidden)]
     pub fn build_dir(&self) -> Option<PathBuf> {
         for artifact in &self.artifacts {
             for file in &artifact.files {

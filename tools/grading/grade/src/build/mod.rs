@@ -28,7 +28,7 @@ use sandboxed_cargo::SandboxedCargo;
 use std::fs::{self, Permissions};
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
+use std::process::Command;
 use std::time::Duration;
 use supervise::{BuildStatus, run_build};
 use toolchain::Toolchain;
@@ -49,7 +49,7 @@ const LAB_PACKAGES: [&str; 7] = [
 ];
 
 /// A `RUSTC_WRAPPER` script that saves time by copying a crate's compiled files from the original
-/// workspace's `target` directory, if they are there.
+/// workspace's build directory, if they are there.
 ///
 /// The script also keeps the work directory's path out of cargo's fingerprints, so that the cached
 /// build stays valid in another work directory.
@@ -171,35 +171,27 @@ impl<'a> Builder<'a> {
     /// Builds the lab's own crates in the original workspace and returns that build's directory.
     ///
     /// This is usually quick, because most of these crates were built together with the grader.
-    /// Reusing them is safe, because cargo's file names include a hash of the version, features,
-    /// profile, flags and compiler. An artifact that was built differently has a different name.
+    /// Reusing them is safe, because cargo's paths include a hash of the version, features,
+    /// profile, flags and compiler. An artifact that was built differently has a different path.
     /// The directory can also hold artifacts of older sources, so this saves cargo's list of the
     /// current ones.
     ///
     /// Returns `None` if the workspace was never built, differs from the handout or fails to build.
     fn build_in_original_workspace(&self) -> Option<PathBuf> {
         let workspace = &self.options.workspace;
-        if !workspace.join("target").exists() {
-            return None;
-        }
+        let build_dir = query_build_dir(workspace).filter(|dir| dir.exists())?;
         let modified_files = handout::modified_files(workspace).ok()?;
         if !modified_files.is_empty() {
             return None;
         }
-        let mut cargo = Command::new(std::env::var_os("CARGO").unwrap_or("cargo".into()));
+        let mut cargo = unsandboxed_cargo(workspace);
         add_lab_build_args(&mut cargo);
-        let output = cargo
-            .args(["--message-format", "json"])
-            .current_dir(workspace)
-            .stdin(Stdio::null())
-            .stderr(Stdio::null())
-            .output()
-            .ok()?;
+        let output = cargo.args(["--message-format", "json"]).output().ok()?;
         if !output.status.success() {
             return None;
         }
         fs::write(self.current_artifacts_file(), &output.stdout).ok()?;
-        lab::CargoMessages::parse(&String::from_utf8_lossy(&output.stdout)).build_dir()
+        Some(build_dir)
     }
 
     fn current_artifacts_file(&self) -> PathBuf {
@@ -234,6 +226,26 @@ impl<'a> Builder<'a> {
             .with_context(|| format!("cannot make {} executable", path.display()))?;
         Ok(path)
     }
+}
+
+/// Returns a command that runs cargo in `workspace`, with the user's own settings.
+fn unsandboxed_cargo(workspace: &Path) -> Command {
+    let mut cargo = Command::new(std::env::var_os("CARGO").unwrap_or("cargo".into()));
+    cargo.current_dir(workspace);
+    cargo
+}
+
+/// Asks cargo where it keeps the compiled crates of `workspace`.
+fn query_build_dir(workspace: &Path) -> Option<PathBuf> {
+    let output = unsandboxed_cargo(workspace)
+        .args(["metadata", "--format-version=1", "--no-deps", "--offline"])
+        .output()
+        .ok()?;
+    let metadata: serde_json::Value = serde_json::from_slice(&output.stdout).ok()?;
+    // Cargo has a separate build directory only since 1.91.
+    let build_dir = metadata["build_directory"].as_str();
+    let target_dir = metadata["target_directory"].as_str();
+    build_dir.or(target_dir).map(PathBuf::from)
 }
 
 /// Adds the arguments that make `cargo` build [`LAB_PACKAGES`].

@@ -13,51 +13,41 @@ use std::fs;
 use std::path::Path;
 
 /// Returns a violation if compiling the submission read anything from outside the lab, for example
-/// with `include_str!`. The evidence comes from rustc's dep-info (`.d`) files in `target_dir`.
-pub fn find_forbidden_compile_time_read(target_dir: &Path) -> Result<Option<Reason>> {
-    let deps_dir = target_dir.join("debug/deps");
-    let mut has_dep_info = false;
-    for entry in fs::read_dir(&deps_dir).context("cannot read cargo's build directory")? {
-        let entry = entry?;
-        let file_name = entry.file_name();
-        let file_name = file_name.to_string_lossy();
-        // A dep-info file is named `<crate>-<hash>.d`.
-        let name_and_hash = file_name
-            .strip_suffix(".d")
-            .and_then(|stem| stem.rsplit_once('-'));
-        let Some((package @ ("raft" | "kvraft"), _hash)) = name_and_hash else {
-            continue;
-        };
-        has_dep_info = true;
-        let path = entry.path();
-        let bytes = fs::read(&path).with_context(|| format!("cannot read {}", path.display()))?;
-        if let Some(violation) = rules::check_dep_info(package, &String::from_utf8_lossy(&bytes)) {
+/// with `include_str!`. The evidence comes from rustc's dep-info (`.d`) files in `evidence_dir`.
+///
+/// # Errors
+/// Fails unless each submitted file is listed in its crate's dep-info file.
+pub fn find_forbidden_compile_time_read(lab: Lab, evidence_dir: &Path) -> Result<Option<Reason>> {
+    for file in lab.files() {
+        let package = file.path.split('/').next().unwrap_or_default();
+        let path = evidence_dir.join(package).with_extension("d");
+        let problem = format!("cannot check which files the compiler read for {package}");
+        let bytes = fs::read(&path).with_context(|| format!("{problem}: {}", path.display()))?;
+        let dep_info = String::from_utf8_lossy(&bytes);
+        if let Some(violation) = rules::check_dep_info(package, &dep_info) {
             return Ok(Some(violation.into()));
         }
+        let is_listed = dep_info.contains(&format!("\n{}:\n", file.path));
+        ensure!(is_listed, "{problem}: its list lacks {}", file.path);
     }
-    ensure!(
-        has_dep_info,
-        "cannot check which files the compiler read: {} has no dep-info file for the submission",
-        deps_dir.display()
-    );
     Ok(None)
 }
 
 /// Searches the submission's macro-expanded code for forbidden code, and returns the first
-/// violation. The build saved that code in `expansions_dir`.
+/// violation. The build saved that code in `evidence_dir`.
 ///
 /// # Errors
 /// Fails if an expansion is missing or cannot be searched, unless this toolchain does not support
 /// printing expansions at all.
 pub fn find_violation_in_expansions(
     lab: Lab,
-    expansions_dir: &Path,
+    evidence_dir: &Path,
     toolchain: &Toolchain,
 ) -> Result<Option<Reason>, BuildFailure> {
     for file in lab.files() {
         let name = file.name;
         let package = file.path.split('/').next().unwrap_or_default();
-        let path = expansions_dir.join(package).with_extension("rs");
+        let path = evidence_dir.join(package).with_extension("rs");
         let explain = |evidence: &str| {
             format!(
                 "Cannot check {name} for forbidden code: its crate's macro expansion failed or is \
@@ -83,4 +73,23 @@ pub fn find_violation_in_expansions(
         }
     }
     Ok(None)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn missing_evidence_of_compile_time_reads_is_never_a_pass() {
+        let dir = tempfile::tempdir().unwrap();
+        let check = || find_forbidden_compile_time_read(lab::LabPart::Lab2A.lab(), dir.path());
+        let write = |text: &str| fs::write(dir.path().join("raft.d"), text).unwrap();
+        assert!(check().is_err());
+        write("");
+        assert!(check().is_err());
+        write("raft/src/lib.rs:\nraft/src/raft.rs:\n");
+        assert!(check().unwrap().is_none());
+        write("raft/src/lib.rs:\nraft/src/raft.rs:\n/secret:\n");
+        assert!(check().unwrap().is_some());
+    }
 }

@@ -1,10 +1,10 @@
 #!/bin/sh
 # The RUSTC_WRAPPER for building the lab's own crates. Its arguments are rustc's command line.
 #
-# If $GRADE_REUSABLE_BUILD has artifacts with the same hash in their names, they were built with the
-# same settings, and this script copies them instead of running rustc. The hash does not cover the
-# sources, so cargo must also have reported the artifact as current in the file
-# $GRADE_CURRENT_ARTIFACTS. Both variables may be unset.
+# An artifact's path contains a hash of its settings, either in its name or in that of its folder.
+# So if $GRADE_REUSABLE_BUILD has an artifact at the same relative path, this script copies it
+# instead of running rustc. The hash does not cover the sources, so cargo must also have reported
+# the artifact as current in the file $GRADE_CURRENT_ARTIFACTS. Both variables may be unset.
 crate='' hash='' out_dir='' previous_arg=''
 for arg; do
   case "$previous_arg $arg" in
@@ -15,21 +15,19 @@ for arg; do
   previous_arg=$arg
 done
 
-[ -n "$hash" ] || exec "$@"
+[ -n "$out_dir" ] || exec "$@"
 artifact=$crate$hash
-
-# Use the same subdirectory in both builds: deps, or the directory of a build script.
-subdir=${out_dir#*/debug/}
+subdir=${out_dir#"$CARGO_TARGET_DIR"/}
 source_dir=$GRADE_REUSABLE_BUILD/$subdir
-build_dir=${out_dir%%/debug/*}/debug
+
 # The dep-info (.d) file lists paths in the other build, so rewrite them to point into this one.
 # That build may have been moved since. The file starts with its own path, which says where it was.
 dep_info=$source_dir/$artifact.d
 copy_artifacts() {
-  grep -qsF -e "$hash" "$GRADE_CURRENT_ARTIFACTS" &&
+  grep -qsF -e "${hash:-/$subdir/}" "$GRADE_CURRENT_ARTIFACTS" &&
     cp "$source_dir"/*"$artifact"* "$out_dir" 2>/dev/null &&
     old_dir=$(sed -n "1s|/$subdir/$artifact\.d: .*||p" "$dep_info") &&
-    sed "s|${old_dir:-$GRADE_REUSABLE_BUILD}/|$build_dir/|g" "$dep_info" >"$out_dir/$artifact.d"
+    sed "s|${old_dir:-$GRADE_REUSABLE_BUILD}/|$CARGO_TARGET_DIR/|g" "$dep_info" >"$out_dir/$artifact.d"
 }
 copy_artifacts || "$@" || exit
 

@@ -21,8 +21,8 @@ use std::path::PathBuf;
 use std::process::Command;
 use std::time::{Duration, Instant};
 
-/// The `RUSTC_WRAPPER` script for the submission. It forbids unsafe code and saves macro
-/// expansions.
+/// The `RUSTC_WRAPPER` script for the submission. It forbids unsafe code, and saves the evidence
+/// for [`rule_checks`].
 const SUBMISSION_RUSTC_WRAPPER: &str = include_str!("rustc-submission.sh");
 
 /// The rustc flags for the test binary with `--time simulated`. They turn optimization off, because
@@ -181,13 +181,14 @@ impl Builder<'_> {
             Ok(messages) => messages,
             Err(failure) => return Ok(BuildOutcome::Failed(failure)),
         };
-        let target_dir = self.work_dir.target_dir();
-        if let Some(violation) = rule_checks::find_forbidden_compile_time_read(&target_dir)? {
+        let evidence_dir = self.evidence_dir();
+        if let Some(violation) =
+            rule_checks::find_forbidden_compile_time_read(solution.lab, &evidence_dir)?
+        {
             return Ok(BuildOutcome::ForbiddenCode(violation));
         }
-        let expansions_dir = self.macro_expansions_dir();
         let toolchain = &self.cargo.toolchain;
-        match rule_checks::find_violation_in_expansions(solution.lab, &expansions_dir, toolchain) {
+        match rule_checks::find_violation_in_expansions(solution.lab, &evidence_dir, toolchain) {
             Ok(None) => {}
             Ok(Some(violation)) => return Ok(BuildOutcome::ForbiddenCode(violation)),
             Err(failure) => return Ok(BuildOutcome::Failed(failure)),
@@ -300,17 +301,17 @@ impl Builder<'_> {
     /// crates up to date, and the flags affect only the crates that contain student code.
     fn use_submission_wrapper(&self, command: &mut Command) -> Result<()> {
         let wrapper = self.write_script("rustc-submission.sh", SUBMISSION_RUSTC_WRAPPER)?;
-        let expansions_dir = self.macro_expansions_dir();
-        // An earlier attempt's expansions must not pass for those of this one.
-        if expansions_dir.exists() {
-            fs::remove_dir_all(&expansions_dir)
-                .with_context(|| format!("cannot remove {}", expansions_dir.display()))?;
+        let evidence_dir = self.evidence_dir();
+        // An earlier attempt's evidence must not pass for that of this one.
+        if evidence_dir.exists() {
+            fs::remove_dir_all(&evidence_dir)
+                .with_context(|| format!("cannot remove {}", evidence_dir.display()))?;
         }
-        fs::create_dir_all(&expansions_dir)
-            .with_context(|| format!("cannot create {}", expansions_dir.display()))?;
+        fs::create_dir_all(&evidence_dir)
+            .with_context(|| format!("cannot create {}", evidence_dir.display()))?;
         command
             .env("RUSTC_WRAPPER", wrapper)
-            .env("GRADE_EXPANSIONS_DIR", expansions_dir);
+            .env("GRADE_EVIDENCE_DIR", evidence_dir);
         // For real time, the code is built without extra flags, just as students build it.
         if self.options.time == Clock::Simulated {
             command
@@ -320,9 +321,10 @@ impl Builder<'_> {
         Ok(())
     }
 
-    /// Returns the directory where the rustc wrapper saves each student crate's macro expansion.
-    fn macro_expansions_dir(&self) -> PathBuf {
-        self.work_dir.root().join("expanded")
+    /// Returns the directory where the rustc wrapper saves each student crate's macro expansion
+    /// and dep-info file.
+    fn evidence_dir(&self) -> PathBuf {
+        self.work_dir.root().join("evidence")
     }
 }
 
