@@ -70,5 +70,8 @@ mod client;
 mod common;
 mod server;
 
+// Without this, cargo would warn about each provided crate that the solution does not use yet.
+use {crossbeam_channel as _, labgob as _, log as _, parking_lot as _, rand as _, serde as _};
+
 pub use client::{Clerk, make_clerk};
 pub use server::{KVServer, start_kv_server};

@@ -111,6 +111,9 @@ impl GradingJob {
         // If a signal interrupted the build, this blocks until the signal thread exits the process.
         let _exit_lock = stdout().lock();
         self.work_dir.remove_if_temporary();
+        if result.is_err() {
+            print_untested_rust_note();
+        }
         result
     }
 
@@ -123,7 +126,10 @@ impl GradingJob {
         // The standard library panics if the system refuses to start a thread.
         match catch_unwind(AssertUnwindSafe(|| self.run_all_stages(path))) {
             Ok(Ok(())) => self.report_and_exit(),
-            Ok(Err(error)) => self.exit_without_score(&error),
+            Ok(Err(error)) => {
+                print_untested_rust_note();
+                self.exit_without_score(&error)
+            }
             Err(_) => self.exit_without_score(&anyhow!("it panicked (see above)")),
         }
     }
@@ -425,6 +431,13 @@ impl GradingJob {
         self.work_dir.remove_if_temporary();
         print_error(&message);
         std::process::exit(1);
+    }
+}
+
+/// Says how to select the tested version of Rust, if the grader was built with a newer one.
+fn print_untested_rust_note() {
+    if let Some(note) = lab::untested_rust_note() {
+        print_line(&format!("\n{note}"));
     }
 }
 

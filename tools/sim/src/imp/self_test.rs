@@ -17,8 +17,12 @@ use std::sync::mpsc::{Sender, channel};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant, SystemTime};
 
-fn fail_self_test(hooks: Hooks, reason: &str) -> ! {
-    (hooks.fail)(&format!("simulation: {reason}"))
+/// Reports that the self-test failed, with advice if this version of Rust is untested.
+pub(crate) fn fail_self_test(hooks: Hooks, reason: &str) -> ! {
+    match lab::untested_rust_note() {
+        Some(note) => (hooks.fail)(&format!("simulation: {reason}\n{note}")),
+        None => (hooks.fail)(&format!("simulation: {reason}")),
+    }
 }
 
 /// Checks that each interposed libc symbol resolves to the simulator's definition.

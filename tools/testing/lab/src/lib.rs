@@ -8,10 +8,14 @@ mod go_names;
 mod original_part;
 mod part;
 mod rubric;
+mod rust_version;
 mod source_versions;
 mod student_files;
 mod thread_stats;
 mod workspace;
+
+// These crates are dependencies only to select their features. See Cargo.toml.
+use {indexmap as _, memchr as _, serde_core as _};
 
 pub use cargo_messages::{CargoMessages, CompilerError, Executable};
 pub use compat::*;
@@ -19,6 +23,7 @@ pub use go_names::go_test_name;
 pub use original_part::Part;
 pub use part::{Lab, LabPart, ParsePartError};
 pub use rubric::{DEFAULT_TIME_LIMIT, GradedTest, time_limit};
+pub use rust_version::untested_rust_note;
 pub use source_versions::SourceVersions;
 pub use student_files::{STUDENT_FILES, StudentFile};
 pub use thread_stats::ThreadStats;

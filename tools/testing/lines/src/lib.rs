@@ -10,6 +10,9 @@ mod compat;
 mod log_line;
 mod passed_line;
 
+// These crates are dependencies only to select their features. See Cargo.toml.
+use {memchr as _, serde_core as _};
+
 pub use compat::*;
 pub use log_line::{Level, LogLine, LogSource, ServerState, strip_continuation_prefix};
 pub use passed_line::PassedLine;
