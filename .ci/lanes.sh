@@ -11,7 +11,7 @@ lane_pids=()
 
 # Empties the folder for the lanes' files, and makes sure that no lane outlives this script.
 prepare_lanes() {
-  # Cargo must create `target`, because only then does it add the CACHEDIR.TAG that tests look for.
+  # Cargo must create `target`, because only then does it mark the folder with CACHEDIR.TAG.
   cargo build --quiet --package lab
   rm -rf "$lanes_folder"
   mkdir -p "$lanes_folder"

@@ -91,17 +91,12 @@ fn write_error_message(path: &Path) -> String {
     format!("cannot write {}", path.display())
 }
 
-/// Creates `target/pictures` and returns its path. The target directory is the closest ancestor of
-/// the test binary that cargo has marked with `CACHEDIR.TAG`.
+/// Creates the workspace's `target/pictures`, or `$CARGO_TARGET_DIR/pictures`, and returns its
+/// path. Outside a workspace, the path is relative to the current directory.
 fn create_default_output_dir() -> Result<PathBuf> {
-    let binary = std::env::current_exe().unwrap_or_default();
-    let target_dir = binary
-        .ancestors()
-        .find(|dir| dir.join("CACHEDIR.TAG").exists());
-    let dir = target_dir
-        .or(binary.parent())
-        .unwrap_or(Path::new("."))
-        .join("pictures");
+    let workspace = lab::workspace_root().unwrap_or_default();
+    let target_dir = std::env::var_os("CARGO_TARGET_DIR").unwrap_or("target".into());
+    let dir = workspace.join(target_dir).join("pictures");
     fs::create_dir_all(&dir).with_context(|| write_error_message(&dir))?;
     Ok(dir)
 }

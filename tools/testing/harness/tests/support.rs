@@ -315,7 +315,9 @@ impl SampleBinaryCopy {
     }
 
     pub fn command(&self) -> Command {
-        isolated_command(self.binary())
+        let mut command = isolated_command(self.binary());
+        command.env("CARGO_TARGET_DIR", self.dir());
+        command
     }
 
     /// Returns the sorted file names of the HTML reports that this copy has written.
