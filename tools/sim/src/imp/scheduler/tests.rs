@@ -3,17 +3,32 @@
 use super::preemption::at_atomic_operation;
 use crate::options::{Hooks, Options, Switcher};
 use crate::strategy::Strategy;
+use std::process::Command;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
+
+/// Runs `f` in a new process, because a process can run only one simulation. That process runs the
+/// current test again, and skips each call that has another `case`.
+fn run_in_new_process(case: &str, f: impl FnOnce()) {
+    const CASE_ENV_VAR: &str = "SIM_TEST_CASE";
+    if let Some(selected_case) = std::env::var_os(CASE_ENV_VAR) {
+        if selected_case == case {
+            f();
+        }
+        return;
+    }
+    let output = Command::new(std::env::current_exe().unwrap())
+        .args(["--exact", std::thread::current().name().unwrap()])
+        .env(CASE_ENV_VAR, case)
+        .output()
+        .unwrap();
+    let stdout = String::from_utf8_lossy(&output.stdout);
+    assert!(stdout.contains("ok. 1 passed"), "{case}: {stdout}");
+}
 
 /// Simulates `f` with the `priorities` strategy, and returns the virtual time that it took.
 fn simulate_with_priorities(seed: u64, f: impl FnOnce() + Send + 'static) -> Duration {
-    /// Prevents parallel tests from running two simulations at once.
-    static SIMULATION_LOCK: Mutex<()> = Mutex::new(());
-    let _guard = SIMULATION_LOCK
-        .lock()
-        .unwrap_or_else(PoisonError::into_inner);
     let hooks = Hooks {
         describe: || None,
         fail: |message| panic!("{message}"),
@@ -32,12 +47,22 @@ fn simulate_with_priorities(seed: u64, f: impl FnOnce() + Send + 'static) -> Dur
     crate::run(options, "test", f).elapsed
 }
 
+#[test]
+fn a_second_simulation_is_rejected() {
+    run_in_new_process("twice", || {
+        simulate_with_priorities(1, || ());
+        let panic = std::panic::catch_unwind(|| simulate_with_priorities(2, || ())).unwrap_err();
+        let message = panic.downcast::<String>().unwrap();
+        assert!(message.contains("only one simulation"), "{message}");
+    });
+}
+
 /// A wait for a lock is blamed on the sleeping thread at the end of the chain of lock holders.
 /// Thread a sleeps while it holds lock 0. Thread b holds lock 1 and waits for lock 0. Thread c
 /// waits for lock 1. Both waits should be attributed to a.
 #[test]
 fn lock_waits_are_attributed_to_the_sleeping_holder() {
-    simulate_with_priorities(1, || {
+    let program = || {
         let locks = [(), ()].map(|()| Arc::new(parking_lot::Mutex::new(())));
         crate::record_lock_waits();
         let started = Instant::now();
@@ -92,6 +117,9 @@ fn lock_waits_are_attributed_to_the_sleeping_holder() {
                     .any(|frame| frame.function.contains("sleep"))
             );
         }
+    };
+    run_in_new_process("seed 1", || {
+        simulate_with_priorities(1, program);
     });
 }
 
@@ -103,9 +131,10 @@ fn busy_waiting_threads_do_not_starve_a_worker() {
     fn read_clock() {
         let _ = Instant::now();
     }
-    for spin_once in [at_atomic_operation, read_clock, std::thread::yield_now] {
+    let ways_to_spin = [at_atomic_operation, read_clock, std::thread::yield_now];
+    for (way, spin_once) in ways_to_spin.into_iter().enumerate() {
         for seed in 1..=10 {
-            let elapsed = simulate_with_priorities(seed, move || {
+            let program = move || {
                 let is_done = Arc::new(AtomicBool::new(false));
                 let spawn = |index: usize| {
                     let is_done = is_done.clone();
@@ -126,11 +155,11 @@ fn busy_waiting_threads_do_not_starve_a_worker() {
                 for thread in threads {
                     thread.join().unwrap();
                 }
+            };
+            run_in_new_process(&format!("way {way}, seed {seed}"), || {
+                let elapsed = simulate_with_priorities(seed, program);
+                assert!(elapsed < Duration::from_millis(100), "{elapsed:?}");
             });
-            assert!(
-                elapsed < Duration::from_millis(100),
-                "seed {seed}: {elapsed:?}"
-            );
         }
     }
 }
