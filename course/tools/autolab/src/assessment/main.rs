@@ -12,6 +12,7 @@ mod job;
 mod options;
 mod rust_version;
 mod settings;
+mod smoke_test;
 mod writeup;
 
 use anyhow::Result;
@@ -35,6 +36,7 @@ fn main() -> ExitCode {
 
 /// Writes the tar or the zip, and tells the instructor which Rust version it records.
 fn write_package(options: &Options) -> Result<()> {
+    smoke_test::grade_one_test(options)?;
     if options.gradescope {
         gradescope::write_autograder_zip(options)?;
     } else {
