@@ -100,6 +100,12 @@ fn frame_from_symbol(symbol: &BacktraceSymbol) -> Option<sim::Frame> {
     })
 }
 
+/// Returns whether `frame` is in the lab's code, and not in a library or the test infrastructure.
+pub(super) fn is_lab_frame(frame: &sim::Frame) -> bool {
+    source_files::workspace_dir()
+        .is_some_and(|workspace| SourceLine::from_frame(workspace, frame).is_some())
+}
+
 /// Formats the frames that are in the lab's code, one per line.
 pub(super) fn format_lab_frames(frames: &[sim::Frame]) -> String {
     let lines = lab_source_lines(frames);
