@@ -233,12 +233,14 @@ fn a_compiler_cannot_read_files_outside_the_sandbox() {
     let other_dir = temp_dir();
     let secret_file = other_dir.path().join("secret");
     fs::write(&secret_file, "text").expect("cannot write a file");
-    for file in [&secret_file, Path::new("/etc/shadow")] {
-        let output = compile_with_include(own_dir.path(), file);
-        let stderr = String::from_utf8_lossy(&output.stderr);
-        assert!(!output.status.success(), "{file:?} was read");
-        assert!(stderr.contains("Permission denied"), "{file:?}: {stderr}");
-    }
+    let output = compile_with_include(own_dir.path(), &secret_file);
+    let stderr = String::from_utf8_lossy(&output.stderr);
+    assert!(!output.status.success(), "the file was read");
+    assert!(stderr.contains("Permission denied"), "{stderr}");
+
+    // The sandbox allows some files in /etc. The error varies, because a system may lack this one.
+    let output = compile_with_include(own_dir.path(), Path::new("/etc/shadow"));
+    assert!(!output.status.success(), "/etc/shadow was read");
 }
 
 #[test]

@@ -80,6 +80,12 @@ fn assert_finished_within(started: Instant, seconds: u64) {
 
 /// Returns a process's state as `ps` prints it, or an empty string if there is no such process.
 fn process_state(pid: &str) -> String {
+    // A minimal Linux system has no `ps`.
+    if cfg!(target_os = "linux") {
+        let stat = std::fs::read_to_string(format!("/proc/{pid}/stat")).unwrap_or_default();
+        let (_, after_name) = stat.rsplit_once(") ").unwrap_or_default();
+        return after_name.chars().take(1).collect();
+    }
     let output = Command::new("ps")
         .args(["-o", "state=", "-p", pid])
         .output()
