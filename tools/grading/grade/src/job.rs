@@ -12,7 +12,7 @@ use crate::cpu_contention::ContentionMonitor;
 use crate::hidden_tests::is_hidden_test;
 use crate::hunt_stage;
 use crate::options::Options;
-use crate::plan::{self, PlannedRun, RunPurpose};
+use crate::plan::{self, PlannedRun, RunPurpose, UngradableTest};
 use crate::reaper;
 use crate::report::gradescope::{self, GradescopeOptions};
 use crate::report::{reproduce, table};
@@ -424,6 +424,12 @@ impl GradingJob {
     fn exit_without_score(&self, error: &anyhow::Error) -> ! {
         let _exit_lock = stdout().lock();
         let mut message = format!("the grader failed, not the submission: {error:#}");
+        if let Some(ungradable) = error.downcast_ref::<UngradableTest>() {
+            let explanation = ungradable.to_string();
+            print_line(&harness::wrap_message(&explanation));
+            self.gradescope.explain_missing_score(&explanation);
+            message = format!("{error}, either in simulation or in real time");
+        }
         if let Some(disk_space) = self.work_dir.describe_low_disk_space() {
             message = format!("{}. {disk_space}", message.trim_end_matches('.'));
         }

@@ -119,7 +119,7 @@ pub struct Options {
     /// With --extra, include the extra tests that docs/tests.md lists as additional.
     #[arg(long, requires = "extra")]
     all_extra: bool,
-    /// The maximum number of real-time runs of each test.
+    /// The maximum number of runs of each test. If the grader has to simulate, each is one seed.
     #[arg(long, value_name = "N", default_value_t = 1, value_parser = value_parser!(u8).range(1..))]
     pub runs: u8,
     /// How many of its runs a test must pass. Default: all of them.
@@ -230,8 +230,8 @@ pub fn parse_positive_number(text: &str) -> Result<f64, &'static str> {
     }
 }
 
-/// Returns the number of seeds to simulate when `test` cannot run in real time as planned.
-pub fn fallback_seed_count(test: &GradedTest) -> u32 {
+/// Returns the number of seeds that `test` must pass if the machine may have made it fail.
+pub fn recheck_seed_count(test: &GradedTest) -> u32 {
     if test.is_long {
         DEFAULT_SEEDS_PER_SLOW_TEST
     } else {

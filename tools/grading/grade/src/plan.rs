@@ -6,11 +6,11 @@
 //!
 //! A run can also be inconclusive. In real time, that happens if there is too little time for the
 //! test or if the machine may have made it fail. In simulation, it happens if a seed takes too
-//! long. A real-time run is then repeated in simulation, and vice versa. If that run is
-//! inconclusive too, or if the machine may have made a simulation fail, the submission gets no
-//! score at all. A problem with the machine must never cost points.
+//! long or reaches a limit of the simulator. A real-time run is then repeated in simulation, and
+//! vice versa. If that run is inconclusive too, or if the machine may have made a simulation fail,
+//! the submission gets no score at all. A problem with the machine must never cost points.
 
-use crate::options::{Clock, Options, fallback_seed_count};
+use crate::options::{Clock, Options, recheck_seed_count};
 use crate::results::{PassedRun, Reason};
 use crate::time_budget;
 use anyhow::{Result, bail};
@@ -44,11 +44,11 @@ impl PlannedRun {
         self.seeds == 0
     }
 
-    /// Changes this run from real time to simulation, if its purpose is [`RunPurpose::Deciding`].
-    /// Any other run is left unchanged.
-    pub fn switch_to_simulation(&mut self, test: &GradedTest) {
+    /// Changes a deciding run from real time to simulation. It gets one seed, because more would be
+    /// stricter than the instructor's policy.
+    pub fn switch_to_simulation(&mut self) {
         if self.purpose == RunPurpose::Deciding && self.is_real_time() {
-            self.seeds = fallback_seed_count(test);
+            self.seeds = 1;
         }
     }
 
@@ -89,9 +89,14 @@ pub enum RunResult {
 pub enum Inconclusive {
     /// The test failed, but the machine may be to blame. `cause` is a phrase such as "other
     /// programs used 40% of the CPU".
-    PossibleMachineFailure { failure: Reason, cause: String },
-    /// The simulation of one seed took too long, after `seeds_passed` other seeds had passed.
-    SimulationTooSlow { seeds_passed: u32 },
+    PossibleMachineFailure {
+        failure: Reason,
+        cause: String,
+        /// Whether the only cause is the instructor's limit on memory or threads.
+        is_policy_limit: bool,
+    },
+    /// The simulator could not finish a seed. `cause` is a clause that names the line, if possible.
+    SimulatorLimit { cause: String },
     /// The run used up the time that it was given, or was given too little time to start in real
     /// time.
     OutOfTime { seeds_passed: u32 },
@@ -106,12 +111,8 @@ impl Inconclusive {
                 "it failed in real time while {cause}, but passed with {seeds} simulated seeds, so \
                  it counts as passed"
             ),
-            Inconclusive::OutOfTime { .. } => {
-                format!("it was simulated with {seeds} seeds because time was short")
-            }
-            Inconclusive::SimulationTooSlow { .. } => {
-                "it ran once in real time because it is too slow to simulate".to_string()
-            }
+            Inconclusive::OutOfTime { .. } => "it was simulated because time was short".to_string(),
+            Inconclusive::SimulatorLimit { .. } => format!("it ran in real time, because {self}"),
         }
     }
 }
@@ -120,17 +121,36 @@ impl Inconclusive {
 impl fmt::Display for Inconclusive {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Inconclusive::PossibleMachineFailure { failure, cause } => {
+            Inconclusive::PossibleMachineFailure { failure, cause, .. } => {
                 let failure = failure.single_line_text();
                 write!(f, "it failed while {cause} ({failure})")
             }
-            Inconclusive::SimulationTooSlow { seeds_passed } => {
-                write!(f, "it was too slow to simulate after {seeds_passed} seeds")
+            Inconclusive::SimulatorLimit { cause } => {
+                write!(f, "it could not be simulated ({cause})")
             }
+            Inconclusive::OutOfTime { seeds_passed: 0 } => f.write_str("time ran out"),
             Inconclusive::OutOfTime { seeds_passed } => {
                 write!(f, "time ran out after {seeds_passed} simulated seeds")
             }
         }
+    }
+}
+
+/// The error for a test that the simulator cannot run, and that has no result in real time either.
+/// Unlike the grader's other errors, it is one that the student may be able to fix.
+#[derive(Debug)]
+pub struct UngradableTest(String);
+
+impl fmt::Display for UngradableTest {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(
+            f,
+            "There is no score, because a test could run neither in simulation nor in real time.\n\
+             {}\n\
+             If a loop of yours never blocks or sleeps, fix it and submit again. Otherwise, ask \
+             the course staff to regrade on an idle machine that allows enough threads.",
+            self.0
+        )
     }
 }
 
@@ -193,9 +213,14 @@ pub fn plan_runs(options: &Options, tests: &[(&'static GradedTest, f64)]) -> Vec
 /// # Errors
 /// Fails if the run was inconclusive and cannot be replaced. The submission then gets no score.
 pub fn next_action(run: &PlannedRun, test: &GradedTest, result: RunResult) -> Result<NextAction> {
-    use Inconclusive::{OutOfTime, PossibleMachineFailure, SimulationTooSlow};
+    use Inconclusive::{OutOfTime, PossibleMachineFailure, SimulatorLimit};
     let inconclusive = match result {
-        RunResult::Failed(reason) => return Ok(NextAction::Record(Err(reason))),
+        RunResult::Failed(mut reason) => {
+            if let RunPurpose::ReplacingInconclusive(limit @ SimulatorLimit { .. }) = &run.purpose {
+                reason.output += &format!("\nnote: {limit}");
+            }
+            return Ok(NextAction::Record(Err(reason)));
+        }
         RunResult::Passed(mut pass) => {
             if let RunPurpose::ReplacingInconclusive(replaced) = &run.purpose {
                 let note = replaced.note_for_passed_rerun(run.seeds);
@@ -206,19 +231,36 @@ pub fn next_action(run: &PlannedRun, test: &GradedTest, result: RunResult) -> Re
         RunResult::Inconclusive(inconclusive) => inconclusive,
     };
 
+    let may_simulate = run.is_real_time() && CAN_SIMULATE;
     let replacement_seeds = match (&run.purpose, &inconclusive) {
-        (
-            RunPurpose::Confirming,
-            &(SimulationTooSlow { seeds_passed } | OutOfTime { seeds_passed }),
-        ) => {
+        (RunPurpose::Confirming, &OutOfTime { seeds_passed }) => {
             return Ok(NextAction::KeepPass { seeds_passed });
         }
-        (RunPurpose::Deciding, PossibleMachineFailure { .. } | OutOfTime { .. })
-            if run.is_real_time() && CAN_SIMULATE =>
-        {
-            fallback_seed_count(test)
+        (RunPurpose::Confirming, SimulatorLimit { .. }) => {
+            let notes = vec![format!("it keeps its points, although {inconclusive}").into()];
+            return Ok(NextAction::Record(Ok(PassedRun { stats: None, notes })));
         }
-        (RunPurpose::Deciding, SimulationTooSlow { .. }) if !run.is_real_time() => 0,
+        (RunPurpose::Deciding, PossibleMachineFailure { .. }) if may_simulate => {
+            recheck_seed_count(test)
+        }
+        (RunPurpose::Deciding, OutOfTime { .. }) if may_simulate => 1,
+        (RunPurpose::Deciding, SimulatorLimit { .. }) if !run.is_real_time() => 0,
+        (RunPurpose::ReplacingInconclusive(limit @ SimulatorLimit { .. }), real_time)
+        | (RunPurpose::ReplacingInconclusive(real_time), limit @ SimulatorLimit { .. }) => {
+            // An endless loop often ends like this, and would do so in every regrade.
+            if let PossibleMachineFailure {
+                failure,
+                is_policy_limit: true,
+                ..
+            } = real_time
+            {
+                return Ok(NextAction::Record(Err(failure.clone())));
+            }
+            bail!(UngradableTest(format!(
+                "  test: {}\n  {limit}\n  in real time, {real_time}",
+                test.problem
+            )))
+        }
         (RunPurpose::ReplacingInconclusive(replaced), _) => {
             bail!("{replaced}, and then {inconclusive}. {INCONCLUSIVE_REGRADE_ADVICE}")
         }
@@ -246,13 +288,19 @@ mod tests {
         first_seed: 7,
         purpose: RunPurpose::Deciding,
     };
-    const SLOW_SEED_RESULT: Inconclusive = Inconclusive::SimulationTooSlow { seeds_passed: 2 };
     const OUT_OF_TIME_RESULT: Inconclusive = Inconclusive::OutOfTime { seeds_passed: 2 };
+
+    fn simulator_limit() -> Inconclusive {
+        Inconclusive::SimulatorLimit {
+            cause: "it spins at raft.rs:7".to_string(),
+        }
+    }
 
     fn failure_on_busy_machine() -> Inconclusive {
         Inconclusive::PossibleMachineFailure {
             failure: "it hung".into(),
             cause: "the machine was busy".to_string(),
+            is_policy_limit: false,
         }
     }
 
@@ -308,7 +356,7 @@ mod tests {
         while let Some(run) = pending.pop() {
             for inconclusive in [
                 failure_on_busy_machine(),
-                SLOW_SEED_RESULT,
+                simulator_limit(),
                 OUT_OF_TIME_RESULT,
             ] {
                 match next_action_after_run(&run, RunResult::Inconclusive(inconclusive)) {
@@ -320,10 +368,12 @@ mod tests {
                     }
                     Ok(action) => panic!("{run:?} decided the test: {action:?}"),
                     Err(error) => {
-                        assert!(
-                            error.to_string().ends_with(INCONCLUSIVE_REGRADE_ADVICE),
-                            "{error}"
-                        );
+                        let advice = if error.is::<UngradableTest>() {
+                            "it spins at raft.rs:7"
+                        } else {
+                            INCONCLUSIVE_REGRADE_ADVICE
+                        };
+                        assert!(error.to_string().contains(advice), "{error}");
                         errors += 1;
                     }
                 }
@@ -351,20 +401,25 @@ mod tests {
     }
 
     #[test]
-    fn a_long_test_gets_one_seed_and_falls_back_to_real_time() {
-        let mut run = PlannedRun {
-            test_index: 0,
-            ..REAL_TIME_RUN
-        };
-        run.switch_to_simulation(&LabPart::Lab3A.tests()[0]);
-        assert_eq!(run.seeds, 1);
+    fn one_seed_stands_for_one_run_of_a_test_that_has_not_failed() {
+        let options = parse_test_command_line("--tests 14 --runs 3 --must-pass 2 --first-seed 5");
+        let mut plan = plan_runs(&options, &options.selected_tests().unwrap());
+        plan.iter_mut().for_each(PlannedRun::switch_to_simulation);
+        let seeds = Vec::from_iter(plan.iter().map(|run| (run.first_seed, run.seeds)));
+        assert_eq!(seeds, [(5, 1), (6, 1), (7, 1)]);
+        assert_eq!(expect_rerun(&REAL_TIME_RUN, OUT_OF_TIME_RESULT).seeds, 1);
+    }
 
-        let replacement = expect_rerun(&run, SLOW_SEED_RESULT);
-        assert!(replacement.is_real_time());
-        assert_eq!(
-            replacement.purpose,
-            RunPurpose::ReplacingInconclusive(SLOW_SEED_RESULT)
-        );
+    #[test]
+    fn exceeding_the_instructors_limit_counts_if_the_test_cannot_be_simulated() {
+        let at_limit = Inconclusive::PossibleMachineFailure {
+            failure: "no memory".into(),
+            cause: String::new(),
+            is_policy_limit: true,
+        };
+        let recheck = expect_rerun(&REAL_TIME_RUN, at_limit);
+        let action = next_action_after_run(&recheck, RunResult::Inconclusive(simulator_limit()));
+        assert_eq!(action.unwrap(), NextAction::Record(Err("no memory".into())));
     }
 
     #[test]
@@ -374,11 +429,14 @@ mod tests {
             purpose: RunPurpose::Confirming,
             ..REAL_TIME_RUN
         };
-        for inconclusive in [SLOW_SEED_RESULT, OUT_OF_TIME_RESULT] {
-            assert_eq!(
-                next_action_after_run(&run, RunResult::Inconclusive(inconclusive)).unwrap(),
-                NextAction::KeepPass { seeds_passed: 2 }
-            );
-        }
+        let action = |cause| next_action_after_run(&run, RunResult::Inconclusive(cause)).unwrap();
+        assert_eq!(
+            action(OUT_OF_TIME_RESULT),
+            NextAction::KeepPass { seeds_passed: 2 }
+        );
+        assert!(matches!(
+            action(simulator_limit()),
+            NextAction::Record(Ok(_))
+        ));
     }
 }

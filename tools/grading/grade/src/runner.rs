@@ -26,6 +26,8 @@ pub struct TestOutput<P> {
     pub result: Result<P, TestFailure>,
     /// The process's output. If it was very long, the middle is missing.
     pub output: String,
+    /// Whether the test failed because the simulator could not run the code.
+    pub is_simulator_limit: bool,
 }
 
 /// Runs the tests in one binary in the sandbox.
@@ -82,10 +84,15 @@ impl TestRunner<'_> {
         let leak_policy = LeakPolicy::for_test(function, false);
         let finished = self.run_sandboxed(function, timeout, simulation, leak_policy);
         reaper::kill_descendants();
-        let TestOutput { result, output } = finished?;
+        let TestOutput {
+            result,
+            output,
+            is_simulator_limit,
+        } = finished?;
         Ok(TestOutput {
             result: result.map(|pass| passed_run_with_notes(self.options.part.lab(), pass)),
             output,
+            is_simulator_limit,
         })
     }
 
@@ -135,19 +142,24 @@ impl TestRunner<'_> {
             Lab::Two => "hunt_raft",
             Lab::Three => "hunt_kvraft",
         };
-        let TestOutput { result, output } =
-            self.run_sandboxed(function, timeout, Some(simulation), LeakPolicy::Ignore)?;
-        if let Err(timed_out @ TestFailure::Hung(_)) = &result {
-            // Running out of real time proves nothing about the submission.
-            return Ok(TrialOutcome {
-                warning: Some(timed_out.to_string()),
-                ..TrialOutcome::default()
-            });
-        }
+        let TestOutput {
+            result,
+            output,
+            is_simulator_limit,
+        } = self.run_sandboxed(function, timeout, Some(simulation), LeakPolicy::Ignore)?;
         if let Err(failure) = &result
             && let Some(cause) = self.describe_machine_cause(failure, &output, Clock::Simulated)
         {
             bail!("a run failed while {cause}. Fix that, and regrade.");
+        }
+        // Neither of these proves anything about the submission.
+        if let Err(failure) = &result
+            && (is_simulator_limit || matches!(failure, TestFailure::Hung(_)))
+        {
+            return Ok(TrialOutcome {
+                warning: Some(failure.to_string()),
+                ..TrialOutcome::default()
+            });
         }
         let (outcome, _) = TrialOutcome::from_test_result(result, output.as_bytes());
         Ok(outcome)
@@ -189,16 +201,20 @@ impl TestRunner<'_> {
             left_threads: leak_policy,
         };
         let mut output = Vec::new();
-        let result = harness::run_test(run, &mut |bytes| {
+        let finished = harness::run_test_with_details(run, &mut |bytes| {
             sanitize::append_keeping_head_and_tail(&mut output, bytes)
         });
         let output = String::from_utf8_lossy(&output).into_owned();
-        match result {
+        match finished.result {
             Err(failure @ TestFailure::NotStarted(_)) => match output.lines().next() {
                 Some(line) => bail!("{failure}. It printed {line:?}"),
                 None => Err(failure.into()),
             },
-            result => Ok(TestOutput { result, output }),
+            result => Ok(TestOutput {
+                result,
+                output,
+                is_simulator_limit: finished.is_simulator_limit,
+            }),
         }
     }
 }

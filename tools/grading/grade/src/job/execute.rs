@@ -11,11 +11,11 @@ use crate::reached_limit::ReachedLimit;
 use crate::report::reproduce;
 use crate::results::{PassedRun, Reason};
 use crate::runner::{TestOutput, TestRunner};
-use crate::sanitize::{quote_failure, quote_output, truncate_failure};
+use crate::sanitize::{quote_failure, quote_output, summarize_message, truncate_failure};
 use crate::time_budget;
 use anyhow::{Context, Result};
 use harness::{CAN_SIMULATE, FAILED_LINE_PREFIX, TestFailure};
-use lab::GradedTest;
+use lab::{GradedTest, STUDENT_FILES};
 use std::collections::VecDeque;
 use std::time::{Duration, Instant};
 
@@ -45,14 +45,15 @@ impl GradingJob {
                 .or_else(|| self.describe_time_shortage(&queue));
             if let Some(obstacle) = obstacle {
                 print_line(&format!(
-                    "simulating the tests with --time simulated --first-seed {}, because \
+                    "simulating the tests with one seed for each run (--first-seed {}), because \
                      {obstacle}",
                     self.options.first_seed
                 ));
-                self.switch_queue_to_simulation(&mut queue);
+                queue.iter_mut().for_each(PlannedRun::switch_to_simulation);
             }
         }
 
+        let mut has_reached_simulator_limit = false;
         let mut current_heading = String::new();
         while let Some(run) = queue.pop_front() {
             if !self.is_run_needed(&run) {
@@ -83,9 +84,10 @@ impl GradingJob {
                 NextAction::Rerun(replacement) => {
                     // Later tests would probably have the same problem, so switch their clock too.
                     if replacement.is_real_time() {
-                        self.switch_slow_tests_to_real_time(&mut queue, test);
-                    } else {
-                        self.switch_queue_to_simulation(&mut queue);
+                        has_reached_simulator_limit = true;
+                        self.switch_queue_to_real_time(&mut queue, test);
+                    } else if !has_reached_simulator_limit {
+                        queue.iter_mut().for_each(PlannedRun::switch_to_simulation);
                     }
                     queue.push_front(replacement);
                 }
@@ -106,31 +108,13 @@ impl GradingJob {
         run.reserved_time(self.test_for_run(run))
     }
 
-    /// Changes the real-time runs in `queue` into simulated runs, except for any rerun of a test
-    /// that was too slow to simulate.
-    fn switch_queue_to_simulation(&self, queue: &mut VecDeque<PlannedRun>) {
+    /// Changes the deciding runs in `queue` to real time, after the simulator could not finish
+    /// `unfinished`. If that is a long test, the short ones stay simulated.
+    fn switch_queue_to_real_time(&self, queue: &mut VecDeque<PlannedRun>, unfinished: &GradedTest) {
         for run in queue {
-            run.switch_to_simulation(self.test_for_run(run));
-        }
-    }
-
-    /// Changes simulated runs in `queue` into real-time runs, after `slow_test` took too long to
-    /// simulate.
-    ///
-    /// This affects only tests that are expected to simulate at least as slowly as `slow_test`.
-    /// Runs that merely confirm an earlier pass stay simulated.
-    fn switch_slow_tests_to_real_time(
-        &self,
-        queue: &mut VecDeque<PlannedRun>,
-        slow_test: &GradedTest,
-    ) {
-        for run in queue {
-            let is_at_least_as_slow = self.test_for_run(run).is_long || !slow_test.is_long;
-            if run.purpose == RunPurpose::Deciding && !run.is_real_time() && is_at_least_as_slow {
+            let is_at_least_as_slow = self.test_for_run(run).is_long || !unfinished.is_long;
+            if run.purpose == RunPurpose::Deciding && is_at_least_as_slow {
                 run.seeds = 0;
-                run.purpose = RunPurpose::ReplacingInconclusive(Inconclusive::SimulationTooSlow {
-                    seeds_passed: 0,
-                });
             }
         }
     }
@@ -158,8 +142,10 @@ impl GradingJob {
     fn stage_heading_for_run(&self, run: &PlannedRun) -> String {
         let start = match (&run.purpose, self.options.time) {
             (RunPurpose::Confirming, _) => "confirming the passes in simulation with",
-            (_, Clock::Simulated) => "simulating the tests with --time simulated",
-            (_, Clock::Real) => return "running the tests".to_string(),
+            (_, Clock::Simulated) if !run.is_real_time() => {
+                "simulating the tests with --time simulated"
+            }
+            _ => return "running the tests".to_string(),
         };
         format!(
             "{start} --seeds {} --long-seeds {} --first-seed {}",
@@ -252,8 +238,11 @@ impl GradingJob {
             // A seed that starts late may overrun the budget, so it has a fair chance to finish.
             let available = budget_left.max(budget / 2).min(self.time_left());
             let timeout = time_budget::seed_timeout(test, available);
-            let TestOutput { result, output } =
-                runner.run_test(test.function, timeout, Some(seed))?;
+            let TestOutput {
+                result,
+                output,
+                is_simulator_limit,
+            } = runner.run_test(test.function, timeout, Some(seed))?;
             match result {
                 Ok(pass) => {
                     let pass = withhold_hidden_notes(&self.options, test, pass);
@@ -263,13 +252,21 @@ impl GradingJob {
                 }
                 Err(TestFailure::Hung(_)) => {
                     let seconds = started.elapsed().as_secs();
-                    print_line(&format!("seed {seed} had not finished after {seconds} s"));
-                    return Ok(RunResult::Inconclusive(Inconclusive::SimulationTooSlow {
-                        seeds_passed,
+                    let cause = format!("seed {seed} had not finished after {seconds} s");
+                    print_line(&cause);
+                    return Ok(RunResult::Inconclusive(Inconclusive::SimulatorLimit {
+                        cause,
                     }));
                 }
                 Err(failure) => {
-                    return Ok(self.report_failed_seed(runner, test, seed, &failure, &output));
+                    return Ok(self.report_failed_seed(
+                        runner,
+                        test,
+                        seed,
+                        &failure,
+                        &output,
+                        is_simulator_limit,
+                    ));
                 }
             }
         }
@@ -279,7 +276,7 @@ impl GradingJob {
     }
 
     /// Prints why the test failed when it was simulated with `seed`. Returns a failure, or an
-    /// inconclusive result if the machine may be to blame.
+    /// inconclusive result if the machine or the simulator may be to blame.
     fn report_failed_seed(
         &self,
         runner: &TestRunner<'_>,
@@ -287,18 +284,36 @@ impl GradingJob {
         seed: u64,
         failure: &TestFailure,
         output: &str,
+        is_simulator_limit: bool,
     ) -> RunResult {
-        print_line(&format!("FAILED with seed {seed}"));
         let machine_cause = runner.describe_machine_cause(failure, output, Clock::Simulated);
         let limit =
             ReachedLimit::find(failure, output, &self.options).filter(|_| machine_cause.is_none());
         let mut reason = explain_failure(&self.options, test, failure, output, limit);
+        // The simulator also gives up if its threads' stacks exceed --memory, which does count.
+        let is_simulator_limit = is_simulator_limit && limit.is_none();
+        let verdict = if is_simulator_limit {
+            "the simulator gave up"
+        } else {
+            "FAILED"
+        };
+        print_line(&format!("{verdict} with seed {seed}"));
         print_text(&quote_failure(&reason.output));
         if let Some(cause) = machine_cause {
             return RunResult::Inconclusive(Inconclusive::PossibleMachineFailure {
                 failure: reason,
                 cause,
+                is_policy_limit: false,
             });
+        }
+        if is_simulator_limit {
+            let mut cause = reason.text.lines().next().unwrap_or_default().to_string();
+            if may_show_messages(&self.options, test)
+                && let Some(line) = find_solution_line(&failure.to_string())
+            {
+                cause += &format!("; see {}", summarize_message(line));
+            }
+            return RunResult::Inconclusive(Inconclusive::SimulatorLimit { cause });
         }
         // Students cannot replay a test that they do not have.
         if !is_hidden_test(test) {
@@ -313,6 +328,17 @@ impl GradingJob {
         reason.text = format!("simulated with seed {seed}: {}", reason.text);
         RunResult::Failed(reason)
     }
+}
+
+/// Returns the first line of the solution that `message` names, such as `raft/src/raft.rs:12`.
+fn find_solution_line(message: &str) -> Option<&str> {
+    let is_in_solution = |word: &&str| {
+        let mut stems = STUDENT_FILES
+            .iter()
+            .map(|file| file.path.trim_end_matches(".rs"));
+        stems.any(|stem| word.starts_with(stem))
+    };
+    message.split_whitespace().find(is_in_solution)
 }
 
 /// Runs `test` once in real time. A failure is inconclusive if the machine may have caused it,
@@ -331,7 +357,7 @@ fn run_in_real_time(
     }
     let monitor = ContentionMonitor::start();
     let pause_monitor = PauseMonitor::start()?;
-    let TestOutput { result, output } = runner.run_test(test.function, timeout, None)?;
+    let TestOutput { result, output, .. } = runner.run_test(test.function, timeout, None)?;
     let pause = pause_monitor.finish();
     let failure = match result {
         Ok(pass) => {
@@ -349,10 +375,16 @@ fn run_in_real_time(
     let limit_cause = limit
         .filter(|_| CAN_SIMULATE)
         .map(|limit| format!("it was at {limit}"));
-    let machine_problem = machine_cause
-        .or(limit_cause)
-        .or(pause)
-        .or_else(|| monitor.describe_contention());
+    let disturbance = pause.or_else(|| monitor.describe_contention());
+    let is_policy_limit = match limit {
+        Some(ReachedLimit::Memory { .. }) => true,
+        // Threads also pile up on a busy machine.
+        Some(ReachedLimit::Threads { .. }) => {
+            disturbance.is_none() && runner.describe_low_thread_limit().is_none()
+        }
+        None => false,
+    };
+    let machine_problem = machine_cause.or(limit_cause).or(disturbance);
     let reason = explain_failure(runner.options, test, &failure, &output, limit);
     print_line("FAILED");
     print_text(&quote_failure(&reason.output));
@@ -360,6 +392,7 @@ fn run_in_real_time(
         Some(cause) => RunResult::Inconclusive(Inconclusive::PossibleMachineFailure {
             failure: reason,
             cause,
+            is_policy_limit,
         }),
         None => RunResult::Failed(reason),
     })

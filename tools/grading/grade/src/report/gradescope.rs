@@ -10,6 +10,7 @@ use crate::results::{GradingResult, points_to_json};
 use crate::sanitize::{quote_output, truncate_output};
 use anyhow::Result;
 use clap::Args;
+use handin::write_atomically;
 use serde_json::json;
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -44,6 +45,15 @@ pub(super) struct LatePenalty {
 }
 
 impl GradescopeOptions {
+    /// Leaves `message` in `no-score.json`, which `run_autograder` shows to the student.
+    pub fn explain_missing_score(&self, message: &str) {
+        if let Some(path) = &self.results_file {
+            let results = json!({ "score": 0, "output": message, "output_format": "text" });
+            // Without this file, the script shows a general message.
+            let _ = write_atomically(&path.with_file_name("no-score.json"), results.to_string());
+        }
+    }
+
     /// Returns `None` if there is no late policy, or if the submission is on time.
     fn late_penalty(&self, metadata: &Metadata) -> Result<Option<LatePenalty>> {
         if self.late_percent.is_none() && self.late_days.is_none() {

@@ -45,7 +45,12 @@ impl TableRow {
         }
         // If the build failed, tests have no reason. That failure is printed once, above the table.
         if let Some(reason) = &test.reason {
-            row.details = reason.text.clone();
+            // Scripts read a failure's `Why:` as one line.
+            row.details = if test.has_passed {
+                harness::wrap_message(&reason.text)
+            } else {
+                reason.text.clone()
+            };
         }
         row
     }
