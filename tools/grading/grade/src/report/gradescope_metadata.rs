@@ -5,7 +5,15 @@ use serde_json::Value;
 use std::fs;
 use std::path::Path;
 
-const SECONDS_PER_DAY: i64 = 24 * 60 * 60;
+const SECONDS_PER_HOUR: i64 = 60 * 60;
+const SECONDS_PER_DAY: i64 = 24 * SECONDS_PER_HOUR;
+
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Time {
+    unix_seconds: i64,
+    /// How far the local clocks were ahead of UTC.
+    offset_seconds: i64,
+}
 
 /// The contents of `submission_metadata.json`, which are empty outside a Gradescope job.
 pub struct Metadata(pub Value);
@@ -27,33 +35,46 @@ impl Metadata {
 
     /// Returns the days or parts of a day since the due date's minute ended. A student with an
     /// extension has another due date, and a group gets the latest of its members'.
+    ///
+    /// As in `grade folder`, a day on which the clocks change has 23 or 25 hours.
     pub fn days_late(&self) -> Result<u32> {
-        let read_time = |value: &Value| parse_unix_seconds(value.as_str()?);
+        let read_time = |value: &Value| parse_time(value.as_str()?);
         let due_time = |owner: &Value| read_time(&owner["assignment"]["due_date"]);
         let users = self.0["users"].as_array().into_iter().flatten();
         let due = users.filter_map(due_time).max().or(due_time(&self.0));
         let (due, submitted) = due
             .zip(read_time(&self.0["created_at"]))
             .context("submission_metadata.json lacks the due date or the submission's time")?;
-        let last_second_on_time = due - due.rem_euclid(60) + 59;
-        let seconds_late = (submitted - last_second_on_time).max(0);
-        Ok(u32::try_from(
-            (seconds_late + SECONDS_PER_DAY - 1) / SECONDS_PER_DAY,
-        )?)
+        let last_second_on_time = due.unix_seconds - due.unix_seconds.rem_euclid(60) + 59;
+        let mut seconds_late = submitted.unix_seconds - last_second_on_time;
+        if seconds_late <= 0 {
+            return Ok(0);
+        }
+        // A larger difference means that the two times are written in different zones.
+        let clock_change = submitted.offset_seconds - due.offset_seconds;
+        if clock_change.abs() <= SECONDS_PER_HOUR {
+            seconds_late += clock_change;
+        }
+        let full_days = (seconds_late - 1).max(0) / SECONDS_PER_DAY;
+        Ok(u32::try_from(full_days + 1)?)
     }
 }
 
 /// Parses a time such as `2026-12-01T23:59:00.000000-08:00`. A crate for dates would be built in
 /// every autograder's image, and in every student's first `make grade`.
-fn parse_unix_seconds(text: &str) -> Option<i64> {
+fn parse_time(text: &str) -> Option<Time> {
     let text = text.replace('Z', "+00:00");
     let (local, offset) = text.split_at_checked(text.len().checked_sub("+00:00".len())?)?;
     let [year, month, day, hour, minute, second] = parse_numbers(local.split('.').next()?)?;
     let [offset_hours, offset_minutes] = parse_numbers(offset.strip_prefix(['+', '-'])?)?;
     let sign = if offset.starts_with('-') { -1 } else { 1 };
-    let minutes = hour * 60 + minute - sign * (offset_hours * 60 + offset_minutes);
+    let offset_seconds = sign * (offset_hours * SECONDS_PER_HOUR + offset_minutes * 60);
     let days = day_number(year, month, day) - day_number(1970, 1, 1);
-    Some(days * SECONDS_PER_DAY + minutes * 60 + second)
+    let local_seconds = days * SECONDS_PER_DAY + hour * SECONDS_PER_HOUR + minute * 60 + second;
+    Some(Time {
+        unix_seconds: local_seconds - offset_seconds,
+        offset_seconds,
+    })
 }
 
 fn parse_numbers<const N: usize>(text: &str) -> Option<[i64; N]> {
@@ -85,7 +106,25 @@ mod tests {
             ("2026-12-01T23:59:00", None),
             ("", None),
         ] {
-            assert_eq!(parse_unix_seconds(text), seconds, "{text}");
+            let parsed = parse_time(text).map(|time| time.unix_seconds);
+            assert_eq!(parsed, seconds, "{text}");
+        }
+    }
+
+    #[test]
+    fn a_day_late_ends_at_the_same_time_after_the_clocks_change() {
+        for (due, submitted, days) in [
+            ("10-30T23:59:00-07:00", "11-02T23:59:59-08:00", 3),
+            ("10-30T23:59:00-07:00", "11-03T00:00:00-08:00", 4),
+            ("03-06T23:59:00-08:00", "03-09T00:00:00-07:00", 3),
+            ("11-01T01:30:00-07:00", "11-01T01:10:00-08:00", 1),
+            ("12-01T23:59:00-08:00", "12-03T07:00:00Z", 1),
+        ] {
+            let metadata = Metadata(json!({
+                "created_at": format!("2026-{submitted}"),
+                "assignment": {"due_date": format!("2026-{due}")},
+            }));
+            assert_eq!(metadata.days_late().unwrap(), days, "{submitted}");
         }
     }
 
