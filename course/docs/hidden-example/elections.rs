@@ -1,9 +1,9 @@
-//! A hidden test for Lab 2. `Config` is the one in raft/tests/config.rs.
+//! A hidden test for Lab 2. `make_config` is the one in raft/tests/config.rs.
 
-use crate::config::Config;
+use crate::config::make_config;
 
 pub fn test_two_leaders_fail_2a() {
-    let cfg = Config::new(5, false);
+    let cfg = make_config(5, false);
     cfg.begin("Test (2A): two leaders fail in a row");
 
     for _ in 0..2 {

@@ -20,18 +20,25 @@ pub fn check_hidden_tests_compile(options: &Options, scratch_dir: &Path) -> Resu
     read_starter(part.lab(), scratch_dir)?
         .with_context(|| format!("the workspace lacks {STARTER_DIR} (check --workspace)"))?
         .write_to(scratch_dir)?;
-    hidden.install(part, GRADED_TEST_TARGET, scratch_dir)?;
-    let status = Command::new(std::env::var_os("CARGO").unwrap_or("cargo".into()))
+    let hidden_dir = hidden.install(part, GRADED_TEST_TARGET, scratch_dir)?;
+    let mut cargo = Command::new(std::env::var_os("CARGO").unwrap_or("cargo".into()));
+    cargo
         .args(["check", "--quiet", "--package", part.lab().package()])
         .args(["--test", GRADED_TEST_TARGET, "--target-dir", "target"])
         .env("RUSTFLAGS", "--cap-lints=allow")
         .current_dir(scratch_dir)
-        .stdin(Stdio::null())
-        .status()
-        .context("cannot start cargo")?;
-    ensure!(
-        status.success(),
-        "--hidden: the tests for Lab {part} do not compile with the starter code (see above)"
-    );
-    Ok(())
+        .stdin(Stdio::null());
+    let mut all_errors = String::new();
+    loop {
+        let output = cargo.output().context("cannot start cargo")?;
+        if output.status.success() {
+            return Ok(());
+        }
+        let errors = String::from_utf8_lossy(&output.stderr);
+        all_errors += &errors;
+        ensure!(
+            hidden.leave_out_rejected_file(part, &hidden_dir, &errors)?,
+            "--hidden: the tests for Lab {part} do not compile with the starter code:\n{all_errors}"
+        );
+    }
 }

@@ -3,8 +3,9 @@
 //! They are the functions called `test_NAME_PART` in the `.rs` files of one folder. Each file
 //! becomes a module of the lab's test binary, so it can use the same helpers as the lab's tests.
 //!
-//! Only the files and the tests that a part needs are checked and compiled, so a test that is still
-//! being written for a later part cannot stop the grading of this one.
+//! Code that is still being written for a later part must not stop the grading of this one. So the
+//! tests for other parts are disabled, and a file without a test for this part is left out if the
+//! compiler rejects it.
 
 use anyhow::{Context, Result, bail, ensure};
 use clap::ValueEnum;
@@ -53,7 +54,7 @@ pub enum HiddenFeedback {
     Result,
     /// Also its output, its failure message and the diagnosis.
     Full,
-    /// Like `result`, but Gradescope shows nothing until the due date.
+    /// Like `result`, but Gradescope shows nothing until the due date, or the late due date.
     AfterDueDate,
 }
 
@@ -116,19 +117,25 @@ impl HiddenTests {
         tests.filter(is_in_part).collect()
     }
 
-    /// Returns the files that have tests for `part`, and the files that those mention.
-    fn modules_for(&self, part: LabPart) -> Vec<&TestModule> {
-        let mut needed = Vec::from_iter(self.modules.iter().filter(|one| one.may_test(part)));
-        let mut index = 0;
-        while let Some(&user) = needed.get(index) {
-            for module in &self.modules {
-                if user.imports(module) && needed.iter().all(|one| one.name != module.name) {
-                    needed.push(module);
+    /// Empties the first file in `hidden_dir` that the compiler's `errors` name and that has no test
+    /// for `part`. Returns whether there was one, in which case the next build may succeed.
+    pub(crate) fn leave_out_rejected_file(
+        &self,
+        part: LabPart,
+        hidden_dir: &Path,
+        errors: &str,
+    ) -> Result<bool> {
+        for after_folder in errors.split("tests/hidden/").skip(1) {
+            for module in self.modules.iter().filter(|module| !module.may_test(part)) {
+                let file = format!("{}.rs", module.name);
+                let path = hidden_dir.join(&file);
+                if after_folder.starts_with(&file) && path.metadata()?.len() > 0 {
+                    write_atomically(&path, "")?;
+                    return Ok(true);
                 }
             }
-            index += 1;
         }
-        needed
+        Ok(false)
     }
 
     /// Fails if the tests for `part` are missing or invalid, or if a handout of `workspace` could
@@ -142,9 +149,9 @@ impl HiddenTests {
                 "--hidden {folder}: students receive the files in {dir}. Move the folder out of it."
             );
         }
-        for TestModule { name, error, .. } in self.modules_for(part) {
-            if let Some(error) = error {
-                bail!("--hidden {folder}: {name}.rs: {error}");
+        for module in self.modules.iter().filter(|module| module.may_test(part)) {
+            if let Some(error) = &module.error {
+                bail!("--hidden {folder}: {}.rs: {error}", module.name);
             }
         }
         let mut problems = Vec::new();
@@ -172,7 +179,7 @@ impl HiddenTests {
         let hidden_dir = tests_dir.join("hidden");
         let mut declarations = String::new();
         let mut entries = String::new();
-        for module in self.modules_for(part) {
+        for module in self.modules.iter().filter(|one| is_module_name(&one.name)) {
             let name = &module.name;
             write_atomically(
                 &hidden_dir.join(format!("{name}.rs")),
@@ -216,27 +223,17 @@ impl TestModule {
         }
     }
 
-    fn words(&self) -> impl Iterator<Item = &str> {
-        let words = self
-            .source
-            .split(|c: char| !c.is_alphanumeric() && c != '_');
-        words.filter(|word| !word.is_empty())
-    }
-
     /// Returns whether the file has a test for `part`. An invalid file is assumed to, unless all
     /// the tests that it names are for other parts.
     fn may_test(&self, part: LabPart) -> bool {
         if self.error.is_none() {
             return self.tests.iter().any(|test| part.includes(test.lab_part()));
         }
-        let mut functions = self.words().filter(|word| word.starts_with("test_"));
+        let words = self
+            .source
+            .split(|c: char| !c.is_alphanumeric() && c != '_');
+        let mut functions = words.filter(|word| word.starts_with("test_"));
         functions.any(|name| split_test_name(name).is_none_or(|(_, own)| part.includes(own)))
-    }
-
-    /// Returns whether the file may use `other`. It can reach it only through their parent module.
-    fn imports(&self, other: &TestModule) -> bool {
-        let names_parent = self.words().any(|word| word == "super" || word == "hidden");
-        names_parent && self.words().any(|word| word == other.name)
     }
 
     /// Returns the source code, in which the tests for other parts are not compiled. Every line
@@ -258,7 +255,7 @@ impl TestModule {
 /// Returns the tests in the file whose name without `.rs` is `name`.
 fn find_tests(name: &str, bytes: &[u8]) -> Result<Vec<GradedTest>> {
     ensure!(
-        name.starts_with(|c: char| c.is_ascii_alphabetic()) && is_plain_identifier(name),
+        is_module_name(name),
         "its name must start with a letter, and have only letters, digits and underscores"
     );
     let source = std::str::from_utf8(bytes).context("cannot read it as UTF-8")?;
@@ -291,6 +288,10 @@ fn split_test_name(function: &str) -> Option<(&str, LabPart)> {
     let name = function.strip_prefix("test_")?;
     let split = |&(suffix, part): &(&str, LabPart)| Some((name.strip_suffix(suffix)?, part));
     PART_SUFFIXES.iter().find_map(split)
+}
+
+fn is_module_name(name: &str) -> bool {
+    name.starts_with(|c: char| c.is_ascii_alphabetic()) && is_plain_identifier(name)
 }
 
 fn is_plain_identifier(name: &str) -> bool {
@@ -384,24 +385,19 @@ mod tests {
     }
 
     #[test]
-    fn a_part_needs_only_its_own_tests_and_the_files_that_they_use() {
-        let elections = "use super::common;\npub fn test_a_2a() {}\npub fn test_b_2b() { x() }";
+    fn a_part_needs_only_its_own_tests() {
+        let elections = "pub fn test_a_2a() {}\npub fn test_b_2b() { x() }";
         let files = [
-            ("common.rs", "pub use crate::hidden::waits::*;"),
             ("elections.rs", elections),
             ("logs.rs", "pub fn test_c_2b() { fill_the_log() }"),
             ("unclosed.rs", "pub fn test_d_2c() {"),
             ("unused.rs", "fn helper() {"),
-            ("waits.rs", ""),
         ];
         let hidden = read(&files).unwrap();
         hidden.validate(LabPart::Lab2A, Path::new(".")).unwrap();
         assert!(hidden.validate(LabPart::Lab2C, Path::new(".")).is_err());
-        let modules = hidden.modules_for(LabPart::Lab2A);
-        let names = Vec::from_iter(modules.iter().map(|module| &module.name));
-        assert_eq!(names, ["elections", "common", "waits"]);
         let expected = elections.replace("pub fn test_b", "#[cfg(any())] pub fn test_b");
-        assert_eq!(modules[0].source_for(LabPart::Lab2A), expected);
+        assert_eq!(hidden.modules[0].source_for(LabPart::Lab2A), expected);
     }
 
     #[test]

@@ -109,7 +109,15 @@ impl Builder<'_> {
         let workspace = self.work_dir.workspace_dir();
         let sources_dir = hidden.install(part, GRADED_TEST_TARGET, &workspace)?;
         let deadline = Instant::now() + time_left;
-        let result = self.run_within_build_limit(self.submission_build_command()?, deadline);
+        let build = || self.run_within_build_limit(self.submission_build_command()?, deadline);
+        let mut result = build();
+        let mut earlier_errors = String::new();
+        while let Ok(Err(BuildFailure::Source(reason))) = &result
+            && hidden.leave_out_rejected_file(part, &sources_dir, &reason.output)?
+        {
+            earlier_errors += &quote_output(&reason.output);
+            result = build();
+        }
         fs::remove_dir_all(sources_dir).context("cannot remove the hidden tests")?;
         let may_quote_source = self.options.hidden_feedback() == HiddenFeedback::Full;
         match result? {
@@ -119,6 +127,7 @@ impl Builder<'_> {
             }
             Err(BuildFailure::Source(reason) | BuildFailure::ExceededTimeLimit(reason)) => {
                 if may_quote_source {
+                    print_text(&earlier_errors);
                     print_text(&quote_output(&reason.output));
                     bail!("the hidden tests do not compile with it (see above). Fix them.");
                 }
