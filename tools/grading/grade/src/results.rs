@@ -137,9 +137,9 @@ pub struct Reason {
 }
 
 impl Reason {
-    /// Returns `text` with its line breaks replaced by spaces.
+    /// Returns `text` as one line, in which each of its lines is a sentence.
     pub fn single_line_text(&self) -> String {
-        self.text.replace('\n', " ")
+        self.text.replace(".\n", "\n").replace('\n', ". ")
     }
 
     /// Returns a reason with this message that asks an instructor to review the code by hand.

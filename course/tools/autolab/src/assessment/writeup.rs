@@ -4,6 +4,7 @@
 use crate::files::read_text;
 use crate::options::Options;
 use anyhow::{Context, Result};
+use grade::lab::LabPart;
 use pulldown_cmark::{Event, HeadingLevel, Parser, Tag, TagEnd, html};
 
 /// The HTML that precedes the assignment's text: the doctype, the character set and the style
@@ -29,6 +30,8 @@ const POINTS_HEADING: &str = "\n## Points\n";
 pub fn render_page(options: &Options) -> Result<String> {
     let assignment = read_manual_page(options, &options.lab_name())?;
     let assignment = replace_points_section(&assignment, options)?;
+    let (title, body) = assignment.split_once('\n').unwrap_or_default();
+    let assignment = format!("{title}\n\n{}\n{body}", describe_first_steps(options));
     let submitting = read_manual_page(options, "submitting")?;
     let mut page = HTML_HEAD.to_string();
     html::push_html(&mut page, parse_without_relative_links(&assignment));
@@ -37,6 +40,29 @@ pub fn render_page(options: &Options) -> Result<String> {
         parse_without_relative_links(&submitting).map(demote_heading),
     );
     Ok(page)
+}
+
+/// Returns a Markdown list that says how to get the handout, what is graded, and what to upload.
+fn describe_first_steps(options: &Options) -> String {
+    let handout = match options.handout.as_ref().and_then(|path| path.file_name()) {
+        Some(name) => format!(
+            "Choose *Download handout* in Autolab, unpack `{}`",
+            name.display()
+        ),
+        None => "Get the handout from your course staff, unpack it".to_string(),
+    };
+    let part = options.grading.lab_part();
+    let graded = match part {
+        LabPart::Lab2 => "parts 2A, 2B and 2C".to_string(),
+        LabPart::Lab3 => "parts 3A and 3B".to_string(),
+        _ => format!("only part {part}"),
+    };
+    format!(
+        "1. {handout}, and follow its `README.md`.\n\
+         2. This assessment grades **{graded}**. Test your code with `make next LAB={part}`.\n\
+         3. Run `make handin LAB={part}`, and upload `{}`.\n",
+        part.submission_file_name()
+    )
 }
 
 /// Reads `docs/<name>.md` from the workspace.
@@ -151,6 +177,15 @@ mod tests {
                     "points are mentioned outside the Points section"
                 );
             }
+        }
+    }
+
+    #[test]
+    fn the_page_begins_with_the_handout_the_part_and_the_archive() {
+        let page = render_page(&parse_test_command_line("--part 2B --handout a/lab2.tar")).unwrap();
+        let (start, _) = page.split_once("<p>").unwrap();
+        for text in [">lab2.tar<", "only part 2B", "lab2b-handin.tar"] {
+            assert!(start.contains(text), "{start}");
         }
     }
 

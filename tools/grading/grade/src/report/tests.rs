@@ -263,7 +263,10 @@ The hunt found a bug, so 2 points were deducted from the last tests that earned 
         r#"{"scores":{"01 one client":3,"10 restarts one client":0}}"#
     );
     let feedback = autolab_feedback(&result);
-    assert_eq!(feedback["stages"], json!(["Build", "Tests", "Hunt"]));
+    assert_eq!(
+        feedback["stages"],
+        json!(["Notes", "Build", "Tests", "Hunt"])
+    );
     assert_eq!(
         feedback["Hunt"]["hunt"],
         json!({ "passed": false, "hint": "Election Safety: two leaders" })
@@ -312,7 +315,7 @@ fn autolab_output_can_be_parsed_back() {
     let passes: Vec<_> = parsed.tests.iter().map(|test| test.has_passed).collect();
     assert_eq!(passes, [true, false, false]);
     let expected_reason = Reason {
-        text: reason.single_line_text(),
+        text: "it hung. Why: it voted twice".to_string(),
         output: String::new(),
         ..reason
     };
@@ -327,14 +330,14 @@ fn a_clean_or_skipped_hunt_costs_no_points() {
         (
             scoreboard_with_hunt(90, 20, None),
             "no failures in 90 runs (20.0 s)\n",
-            3,
+            4,
         ),
         (
             scoreboard_with_hunt(90, 5, None),
             "(5.0 s); there was no time for the full 20 s\n",
-            3,
+            4,
         ),
-        (skipped, "the hunt was skipped: time ran out\n", 2),
+        (skipped, "the hunt was skipped: time ran out\n", 3),
     ] {
         let result = scoreboard.into_result(HUNT_PENALTY_POINTS);
         let table = format_score_table(&result);

@@ -3,12 +3,21 @@
 use super::{GradingResult, Reason, points_to_json};
 use serde_json::{Map, Value, json};
 
+const RAW_OUTPUT_NOTE: &str = "Open Raw Output at the top of this page. It has the full messages, \
+    and the command that replays each simulated failure.";
+
 impl GradingResult {
     /// Returns two lines of JSON: Autolab's "semantic feedback", followed by the scores.
     pub(crate) fn to_autolab_json(&self) -> String {
         let mut test_entries = Map::new();
         let mut scores = Map::new();
+        // Autolab shows a stage of strings as a plain table. It shows no hint for a passed test.
+        let mut notes = Map::new();
+        notes.insert("Details".to_string(), RAW_OUTPUT_NOTE.into());
         for test in &self.tests {
+            if let Some(note) = test.reason.as_ref().filter(|_| test.has_passed) {
+                notes.insert(test.name.clone(), note.single_line_text().into());
+            }
             let entry = feedback_entry(test.has_passed, test.reason.as_ref());
             test_entries.insert(test.name.clone(), entry);
             if let Some(score) = test.score {
@@ -19,13 +28,14 @@ impl GradingResult {
         let build_entry = feedback_entry(self.build.is_none(), self.build.as_ref());
         let mut feedback = json!({
             "_presentation": "semantic",
-            "stages": ["Build", "Tests"],
+            "stages": ["Notes", "Build", "Tests"],
+            "Notes": notes,
             "Build": { &self.files: build_entry },
             "Tests": test_entries,
         });
         if let Some(hunt) = self.completed_hunt() {
             let hunt_entry = feedback_entry(hunt.bug.is_none(), hunt.bug.as_ref());
-            feedback["stages"] = json!(["Build", "Tests", "Hunt"]);
+            feedback["stages"] = json!(["Notes", "Build", "Tests", "Hunt"]);
             feedback["Hunt"] = json!({ "hunt": hunt_entry });
         }
         format!("{feedback}\n{}", json!({ "scores": scores }))
