@@ -20,7 +20,7 @@ use anyhow::{Context, Result, anyhow, ensure};
 use entries::Entry;
 use file_names::{case_insensitive_key, is_source_file, normalized_source_file_stem};
 use handin::{Solution, inline_modules};
-use lab::{Lab, STUDENT_FILES, StudentFile};
+use lab::{Lab, StudentFile};
 use std::cell::RefCell;
 use std::cmp::Reverse;
 use std::collections::{HashMap, HashSet};
@@ -172,8 +172,13 @@ fn find_solution_in_entries(
         .filter(|entry| !lab.files().iter().any(|file| entry.is_named_like(file)))
         .collect();
 
-    if is_for_other_lab(lab, &found, &ignored) {
-        return Err(anyhow!(wrong_lab_message(lab)).into());
+    if lab == Lab::Three
+        && ignored.is_empty()
+        && found.iter().map(|one| one.file).eq(Lab::Two.files())
+    {
+        let message = "This is a submission for Lab 2, but Lab 3 is being graded. It must contain \
+                       raft.rs, server.rs, client.rs and common.rs.";
+        return Err(anyhow!(message).into());
     }
     if !missing.is_empty() {
         let mut message = format!("The submission is missing {}.", missing.join(", "));
@@ -423,37 +428,4 @@ impl<'a> ModuleFinder<'a> {
             .iter()
             .any(|found| found.entry.path == entry.path)
     }
-}
-
-/// Returns whether the submission seems to be for Lab 2 although Lab 3 is being graded, or vice
-/// versa.
-fn is_for_other_lab(graded_lab: Lab, found: &[MatchedLabFile<'_>], ignored: &[&Entry]) -> bool {
-    let raft_file = &graded_lab.files()[0];
-    let Some(raft) = found.iter().find(|found| found.file == raft_file) else {
-        return false;
-    };
-    match graded_lab {
-        // A Lab 3 submission has the key/value files in the same directory as raft.rs.
-        Lab::Two => ignored.iter().any(|entry| {
-            entry.path.parent() == raft.entry.path.parent()
-                && STUDENT_FILES
-                    .iter()
-                    .any(|file| file.name == entry.base_name())
-        }),
-        // A Lab 2 submission has nothing but raft.rs.
-        Lab::Three => found.len() == 1 && ignored.is_empty(),
-    }
-}
-
-fn wrong_lab_message(graded_lab: Lab) -> String {
-    let expected_files = match graded_lab {
-        Lab::Two => "only raft.rs",
-        Lab::Three => "raft.rs, server.rs, client.rs and common.rs",
-    };
-    format!(
-        "This is a submission for Lab {}, but Lab {} is being graded. It must contain \
-         {expected_files}.",
-        graded_lab.other().number(),
-        graded_lab.number()
-    )
 }

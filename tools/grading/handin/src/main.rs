@@ -4,6 +4,7 @@
 //! ```text
 //! handin LAB          packs 2, 2A, 2B, 2C, 2D, 3, 3A or 3B; an empty LAB means 3
 //! handin --check LAB  lists the forbidden code in that lab's files, and packs nothing
+//! handin --status LAB names the archive, and warns if the code has changed since it was packed
 //! handin --fold FILE  prints one student file as it would be packed, with its modules inlined
 //! ```
 //!
@@ -41,6 +42,7 @@ fn main() -> ExitCode {
     let first = arguments.next().unwrap_or_default();
     let result = match (first.as_str(), arguments.next()) {
         ("--check", lab_variable) => check_rules(&lab_variable.unwrap_or_default()),
+        ("--status", Some(lab_variable)) => print_archive_status(&lab_variable),
         ("--fold", Some(file)) => print_packed_file(&file),
         (lab_variable, _) => pack_submission(lab_variable)
             .map_err(|error| anyhow::anyhow!("{error:#}; nothing was packed")),
@@ -55,6 +57,32 @@ fn main() -> ExitCode {
 fn check_rules(lab_variable: &str) -> Result<()> {
     let part = LabPart::from_lab_variable(lab_variable)?.unwrap_or(LabPart::Lab3);
     read_solution_and_check_rules(part.lab()).map(drop)
+}
+
+fn print_archive_status(lab_variable: &str) -> Result<()> {
+    let part = LabPart::from_lab_variable(lab_variable)?.unwrap_or(LabPart::Lab3);
+    let name = part.submission_file_name();
+    println!("Grading {name}");
+    if !has_current_code(&name, part.lab()).unwrap_or(false) {
+        println!("warning: your code has changed since {name} was packed");
+        println!("To pack it again, run: make handin LAB={part}");
+    }
+    Ok(())
+}
+
+/// Returns whether `archive` has each of the lab's files as it would be packed now.
+fn has_current_code(archive: &str, lab: Lab) -> Result<bool> {
+    let mut packed = Vec::new();
+    for entry in tar::Archive::new(fs::File::open(archive)?).entries()? {
+        packed.push(std::io::read_to_string(entry?)?);
+    }
+    for file in lab.files() {
+        let text = read_with_inlined_modules(Path::new(WORKSPACE_ROOT), file.path)?;
+        if !packed.contains(&text) {
+            return Ok(false);
+        }
+    }
+    Ok(true)
 }
 
 fn print_packed_file(path: &str) -> Result<()> {
@@ -102,7 +130,7 @@ fn pack_submission(lab_variable: &str) -> Result<()> {
         None => String::new(),
     };
     println!("To list its contents:                  tar tvf {name}");
-    println!("To see your score before you upload:   make grade{lab_argument} HANDIN={name}");
+    println!("To see your score before you upload:   make grade{lab_argument}");
     Ok(())
 }
 

@@ -84,9 +84,9 @@ fn assert_packs(context: &Context<'_>, handin: &Handin) -> Result<Output> {
 
     output.assert_contains(&format!("tar tvf {archive}"))?;
     if lab == "3" {
-        output.assert_contains(&format!("make grade HANDIN={archive}"))?;
+        output.assert_matches("make grade$")?;
     } else {
-        output.assert_contains(&format!("make grade LAB={lab} HANDIN={archive}"))?;
+        output.assert_matches(&format!("make grade LAB={lab}$"))?;
     }
     if !handin.pattern.contains(THREAD_WARNING) {
         output.assert_lacks(THREAD_WARNING)?;

@@ -10,6 +10,9 @@ const MAX_SHOWN_ERRORS: usize = 3;
 /// The limit on the combined size of the compiler errors that a student sees.
 const MAX_SHOWN_ERROR_BYTES: usize = 6000;
 
+/// How the compiler reports a module without a file. The second form is for one with `#[path]`.
+const MISSING_MODULE_MESSAGES: [&str; 2] = ["file not found for module", "couldn't read"];
+
 /// Returns all of the compiler's errors, as it would print them.
 pub fn render_errors(stdout: &str) -> String {
     let messages = CargoMessages::parse(stdout);
@@ -33,16 +36,21 @@ pub fn describe_source_errors(stdout: &str) -> Option<Reason> {
         location = Some(format!("{file}:{line}"));
     }
     summary += message;
-    if errors.len() > 1 {
-        summary += &format!(" (the first of {} errors)", errors.len());
-    }
-
-    let rendered: String = errors
+    let mut details = String::new();
+    if MISSING_MODULE_MESSAGES
         .iter()
-        .take(MAX_SHOWN_ERRORS)
-        .map(|error| error.rendered.as_str())
-        .collect();
-    let details = truncate_middle(&rendered, MAX_SHOWN_ERROR_BYTES);
+        .any(|start| message.starts_with(start))
+    {
+        // The compiler's advice is to create the file, but the student already has it.
+        summary += ". The submission lacks this module. Pack it with `make handin`.";
+    } else {
+        if errors.len() > 1 {
+            summary += &format!(" (the first of {} errors)", errors.len());
+        }
+        let shown = errors.iter().take(MAX_SHOWN_ERRORS);
+        let rendered: String = shown.map(|error| error.rendered.as_str()).collect();
+        details = truncate_middle(&rendered, MAX_SHOWN_ERROR_BYTES);
+    }
     Some(Reason {
         rule: Some(message.to_string()),
         line: location,

@@ -1,6 +1,6 @@
 //! Tests for reading submissions in all the forms that students upload.
 
-use super::{Submission, read_submission};
+use super::{Submission, find_unused_code, read_submission};
 use handin::{MAX_FILE_BYTES, inline_modules};
 use lab::{Lab, STUDENT_FILES, StudentFile};
 use std::fs;
@@ -238,16 +238,25 @@ fn lab_2_accepts_raft_alone_or_a_whole_workspace() {
 }
 
 #[test]
-fn rejects_a_submission_for_the_other_lab() {
+fn a_submission_for_lab_3_serves_for_lab_2_but_not_the_reverse() {
     for lab_3 in [
         TarBuilder::complete_submission(),
         TarBuilder::with_paths(|file| format!("me/{}", file.name)),
     ] {
-        assert_eq!(
-            read_submission_from_bytes(&lab_3.into_bytes(), Lab::Two).unwrap_err(),
-            "This is a submission for Lab 3, but Lab 2 is being graded. It must contain only \
-             raft.rs. Create the archive with `make handin LAB=2`."
-        );
+        let archive = tempfile::Builder::new()
+            .prefix("lab3")
+            .suffix(".tar")
+            .tempfile()
+            .unwrap();
+        fs::write(&archive, lab_3.into_bytes()).unwrap();
+        let paths = [archive.path().to_path_buf()];
+        let files = read_submission(&paths, Lab::Two)
+            .unwrap()
+            .unwrap()
+            .solution
+            .files;
+        assert_eq!(files, [(&STUDENT_FILES[0], "// raft.rs\n".to_string())]);
+        assert!(find_unused_code(&paths, Lab::Two).unwrap().is_empty());
     }
     let lab_2 = TarBuilder::empty().add_file("raft.rs", b"// raft.rs\n");
     assert_eq!(

@@ -5,7 +5,7 @@ use super::entries::Entry;
 use super::file_names::{is_archive, is_hidden_or_backup, is_source_file};
 use super::{MAX_ARCHIVE_NESTING_DEPTH, find_solution, list_entries};
 use anyhow::Result;
-use lab::Lab;
+use lab::{Lab, STUDENT_FILES};
 use std::path::PathBuf;
 
 /// The folders and the source files of a workspace that are not the student's work.
@@ -68,5 +68,8 @@ fn search(entries: &[Entry], used_files: &[Vec<u8>], lab: Lab, depth: usize) -> 
 fn may_be_solution(entry: &Entry, lab: Lab) -> bool {
     let mut names = entry.path.iter().filter_map(|name| name.to_str());
     let is_unrelated = |name| PROVIDED_NAMES.contains(&name) || lab == Lab::Two && name == "kvraft";
-    !is_hidden_or_backup(&entry.path) && !names.any(is_unrelated)
+    let is_for_later_lab = STUDENT_FILES
+        .iter()
+        .any(|file| !lab.files().contains(file) && file.name == entry.base_name());
+    !is_hidden_or_backup(&entry.path) && !is_for_later_lab && !names.any(is_unrelated)
 }
