@@ -55,6 +55,21 @@ impl AddressBuffer {
         }
     }
 
+    /// Moves the address at which a signal arrived one byte ahead. The symbolizer expects return
+    /// addresses and looks one byte back, which would leave a loop at its first instruction.
+    fn adjust_interrupted_frame(&self, registers: &libc::mcontext_t) {
+        #[cfg(target_arch = "x86_64")]
+        let interrupted = registers.gregs[libc::REG_RIP as usize] as usize;
+        #[cfg(target_arch = "aarch64")]
+        let interrupted = registers.pc as usize;
+        for address in &self.0 {
+            if address.load(Ordering::Relaxed) == interrupted {
+                address.store(interrupted + 1, Ordering::Relaxed);
+                return;
+            }
+        }
+    }
+
     /// Returns the frames of the backtrace that was captured last.
     pub(crate) fn frames(&self) -> Vec<Frame> {
         let addresses = self.0.iter().map(|address| address.load(Ordering::Relaxed));
@@ -70,12 +85,18 @@ fn advance_request(from: i32, to: i32) -> bool {
         .is_ok()
 }
 
-extern "C" fn handle_backtrace_signal(_signal: c_int) {
+extern "C" fn handle_backtrace_signal(
+    _signal: c_int,
+    _info: *mut libc::siginfo_t,
+    context: *const libc::ucontext_t,
+) {
     // SAFETY: the system call takes no arguments. The sender of the signal has already looked up
     // the function.
     let own_id = unsafe { real_libc::syscall()(libc::SYS_gettid) } as libc::pid_t;
     if advance_request(own_id, CAPTURING) {
         RESPONSE_BACKTRACE.capture();
+        // SAFETY: the kernel passes a valid context to a handler that has `SA_SIGINFO`.
+        RESPONSE_BACKTRACE.adjust_interrupted_frame(unsafe { &(*context).uc_mcontext });
         REQUEST_STATE.store(CAPTURED, Ordering::Release);
     }
 }
@@ -128,7 +149,7 @@ fn request_backtrace(kernel_id: libc::pid_t, sigaction_flags: c_int) -> Option<V
     let was_sent = unsafe {
         let mut action: libc::sigaction = std::mem::zeroed();
         action.sa_sigaction = handle_backtrace_signal as *const () as usize;
-        action.sa_flags = sigaction_flags | libc::SA_RESTART;
+        action.sa_flags = sigaction_flags | libc::SA_RESTART | libc::SA_SIGINFO;
         libc::sigaction(libc::SIGUSR2, &action, std::ptr::null_mut());
         real_libc::syscall()(libc::SYS_tgkill, libc::getpid(), kernel_id, libc::SIGUSR2) == 0
     };
