@@ -291,7 +291,8 @@ impl GradingJob {
             ReachedLimit::find(failure, output, &self.options).filter(|_| machine_cause.is_none());
         let mut reason = explain_failure(&self.options, test, failure, output, limit);
         // The simulator also gives up if its threads' stacks exceed --memory, which does count.
-        let is_simulator_limit = is_simulator_limit && limit.is_none();
+        let is_out_of_memory = matches!(limit, Some(ReachedLimit::Memory { .. }));
+        let is_simulator_limit = is_simulator_limit && !is_out_of_memory;
         let verdict = if is_simulator_limit {
             "the simulator gave up"
         } else {
