@@ -13,6 +13,7 @@ mod source_versions;
 mod student_files;
 mod thread_stats;
 mod workspace;
+mod written_parts;
 
 // These crates are dependencies only to select their features. See Cargo.toml.
 use {indexmap as _, memchr as _, serde_core as _};
@@ -28,6 +29,7 @@ pub use source_versions::SourceVersions;
 pub use student_files::{STUDENT_FILES, StudentFile};
 pub use thread_stats::ThreadStats;
 pub use workspace::{WorkspaceNotFound, workspace_root};
+pub use written_parts::written_parts;
 
 /// The message for a user who asks for a simulated run on a system that the simulator does not
 /// support. It has several lines and no final newline.

@@ -58,7 +58,7 @@ fn answer_query(query: &str, argument: &str) -> Result<String, Box<dyn Error>> {
         "name" => format!("lab{}", part.unwrap_or(LabPart::Lab3)).to_lowercase(),
         "handin" => part.unwrap_or(LabPart::Lab3).submission_file_name(),
         "tests" => cargo_test_arguments(part),
-        "hunts" => hunt_command_arguments(part)?.to_string(),
+        "hunts" => list_hunts(part)?,
         "costs" => cost_tool_arguments(part)?.to_string(),
         _ => return Err(USAGE.into()),
     };
@@ -91,15 +91,23 @@ fn cargo_test_arguments(part: Option<LabPart>) -> String {
 
 /// Returns the arguments for each hunt that `make hunt` runs for `part`, one hunt per line. A line
 /// has the package to test, followed by any options.
-fn hunt_command_arguments(part: Option<LabPart>) -> Result<&'static str, &'static str> {
+fn list_hunts(part: Option<LabPart>) -> Result<String, Box<dyn Error>> {
+    let parts = match part {
+        Some(part) => vec![part],
+        None => lab::written_parts(&lab::workspace_root()?),
+    };
+    let lines: Result<Vec<_>, _> = parts.into_iter().map(hunt_command_arguments).collect();
+    Ok(lines?.join("\n"))
+}
+
+fn hunt_command_arguments(part: LabPart) -> Result<&'static str, &'static str> {
     match part {
-        None => Ok("raft\nkvraft --snapshots"),
-        Some(LabPart::Lab2A | LabPart::Lab2B) => Err("`make hunt` restarts servers, so it needs \
+        LabPart::Lab2A | LabPart::Lab2B => Err("`make hunt` restarts servers, so it needs \
             persistence. Finish 2C, then run `make hunt LAB=2`."),
-        Some(LabPart::Lab2 | LabPart::Lab2C) => Ok("raft"),
-        Some(LabPart::Lab3A) => Ok("kvraft"),
-        Some(LabPart::Lab2D) => Ok("raft --snapshots"),
-        Some(_) => Ok("kvraft --snapshots"),
+        LabPart::Lab2 | LabPart::Lab2C => Ok("raft"),
+        LabPart::Lab3A => Ok("kvraft"),
+        LabPart::Lab2D => Ok("raft --snapshots"),
+        _ => Ok("kvraft --snapshots"),
     }
 }
 
