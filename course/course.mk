@@ -35,9 +35,9 @@ help-course: help-students
 .PHONY: starter-check handin-check page-check systems-check arm-check e2e gradescope-check
 .PHONY: gallery mutants right full-check bench memory bench-porcupine
 
-LINT = $(CARGO) clippy --workspace --all-targets -- -D warnings && \
+LINT = $(CARGO) clippy --workspace --all-targets -- -D warnings -D missing_docs && \
   $(CARGO) clippy --package hunt-raft --package hunt-kvraft --features races \
-    --bins --test play -- -D warnings
+    --bins --test play -- -D warnings -D missing_docs
 DOCUMENTED = --workspace
 
 PACK_HANDOUT = course/starter/pack$(if $(call IS_ON,WITH_RAFT), --with-raft)

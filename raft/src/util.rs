@@ -6,5 +6,34 @@
 /// lines from the `raft` crate are printed.
 #[macro_export]
 macro_rules! dprintf {
-    ($($arg:tt)+) => { ::log::debug!($($arg)+) };
+    ($($arg:tt)+) => {{
+        #[cfg(test)]
+        $crate::util::install_unit_test_logger();
+        ::log::debug!($($arg)+)
+    }};
+}
+
+/// Makes `dprintf!` print in a unit test if `RUST_LOG` is set. The lab's tests have their own logger.
+#[doc(hidden)]
+pub fn install_unit_test_logger() {
+    if log::max_level() == log::LevelFilter::Off
+        && std::env::var_os("RUST_LOG").is_some()
+        && log::set_logger(&UnitTestLogger).is_ok()
+    {
+        log::set_max_level(log::LevelFilter::Debug);
+    }
+}
+
+struct UnitTestLogger;
+
+impl log::Log for UnitTestLogger {
+    fn enabled(&self, _: &log::Metadata<'_>) -> bool {
+        true
+    }
+
+    fn log(&self, record: &log::Record<'_>) {
+        eprintln!("{}", record.args());
+    }
+
+    fn flush(&self) {}
 }

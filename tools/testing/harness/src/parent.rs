@@ -46,7 +46,6 @@ use leak_warning::LeakWarningLimit;
 use libtest::{FailureMessage, TestCase};
 use runner::HANG_REPORT_TIMEOUT;
 use seed_runner::SeedRunner;
-use std::path::PathBuf;
 use std::process::{Command, ExitCode};
 use std::sync::Arc;
 use std::time::Duration;
@@ -86,8 +85,9 @@ pub(crate) fn run(
     // `make sim` reads the outcomes, and chooses which failures to print.
     let defers_failures = arguments.outcomes_file.is_some();
     let student_lab = lab_under_test().filter(|_| !defers_failures);
-    if let Some(lab) = student_lab
-        && !run_preliminary_tests(lab, &arguments)?
+    if student_lab == Some(Lab::Three)
+        && CargoCommand::from_parent_process().is_some_and(|cargo| cargo.is_plain())
+        && !first_task::check_raft_elects_a_leader()?
     {
         return Ok(libtest::exit_code(true));
     }
@@ -133,7 +133,7 @@ pub(crate) fn run(
     let cases = skipped::mark_ignored(cases);
 
     let run_cases = || libtest::run(&arguments.libtest, cases, &selected, workers);
-    let has_failed = seed_runner.progress.show_while(is_simulated, run_cases);
+    let mut has_failed = seed_runner.progress.show_while(is_simulated, run_cases);
     // `make sim` has a summary of its own, and a list must contain only tests.
     if !defers_failures && !arguments.libtest.list {
         skipped::print_reason(&selected);
@@ -145,6 +145,9 @@ pub(crate) fn run(
     }
     if student_lab.is_some() && has_failed && arguments.filters.is_empty() {
         eprintln!("note: to see only the first graded test that fails, run: make next");
+    }
+    if let Some(lab) = student_lab {
+        has_failed |= !own_tests::run_unit_tests(lab, &arguments)?;
     }
 
     // A run with scripted steps is used like a standalone program, so it fails with exit code 1.
@@ -164,20 +167,6 @@ fn lab_under_test() -> Option<Lab> {
         .find(|lab| lab.package() == package)
 }
 
-/// Runs the tests that come before those of `lab`, and returns whether they passed.
-fn run_preliminary_tests(lab: Lab, arguments: &Arguments) -> Result<bool> {
-    if lab == Lab::Three
-        && CargoCommand::from_parent_process().is_some_and(|cargo| cargo.is_plain())
-        && !first_task::check_raft_elects_a_leader()?
-    {
-        return Ok(false);
-    }
-    match std::env::var_os("CARGO_MANIFEST_DIR") {
-        Some(dir) => own_tests::run(lab.package(), &PathBuf::from(dir), arguments),
-        None => Ok(true),
-    }
-}
-
 fn print_replay_instructions(outcomes: &[TestOutcome]) {
     for outcome in outcomes {
         if let Some(failure) = &outcome.failure {
@@ -193,7 +182,9 @@ fn unmatched_filter_errors(arguments: &Arguments, names: &[&str]) -> String {
     let package = report::package_name().unwrap_or_else(|| "PACKAGE".to_string());
     let mut errors = String::new();
     for filter in arguments.unmatched_filters(names) {
-        match workspace_tests::find_match(filter, arguments.libtest.exact) {
+        let exact = arguments.libtest.exact;
+        let matches_own_test = |lab| own_tests::may_match(lab, filter, exact);
+        match workspace_tests::find_match(filter, exact, matches_own_test) {
             Some(FilterMatch::InSelectedPackage) => {}
             Some(FilterMatch::InOtherPackage {
                 package: other,

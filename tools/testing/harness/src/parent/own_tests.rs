@@ -1,29 +1,23 @@
-//! Runs the unit tests that a student wrote, and rejects a `#[test]` that cannot run.
+//! Asks cargo to run or list the `#[test]` functions that a student wrote.
 //!
-//! Cargo itself runs a student's new files in `tests`. It leaves out the unit tests, because the
-//! manifests of `raft` and `kvraft` turn them off. Otherwise each `cargo test` would compile the
-//! student's code twice, even without any unit test, and libtest would reject options like `-run`.
+//! The manifests of `raft` and `kvraft` turn unit tests off. Otherwise libtest would reject options
+//! like `-run`, and a failing unit test would stop the lab's tests.
 
 use super::arguments::Arguments;
-use super::cargo_command::cargo_test;
-use super::workspace_tests::{TestFunction, find_test_functions};
+use super::cargo_command::{CargoCommand, cargo_test};
+use super::workspace_tests::has_libtest_function;
 use anyhow::{Context, Result};
-use std::path::Path;
+use lab::Lab;
 
-/// Runs or lists the selected unit tests of `package`, whose folder is `dir`. Returns false if one
-/// of them fails or if a selected `#[test]` cannot run, in which case the reason has been printed.
-pub(super) fn run(package: &str, dir: &Path, arguments: &Arguments) -> Result<bool> {
-    let mut tests = find_test_functions(dir);
-    tests.retain(|test| test.needs_libtest && is_selected(test, arguments));
-    // The check lists the tests of this binary too, so a listing must not start another check.
-    if !arguments.libtest.list && !tests.is_empty() && !check_all_can_run(package, &tests)? {
-        return Ok(false);
-    }
-    let source_dir = dir.join("src");
-    if !tests.iter().any(|test| test.file.starts_with(&source_dir)) {
+/// Runs the unit tests of `lab` if cargo left them out only because of the manifest. Returns false
+/// if one of them fails.
+pub(super) fn run_unit_tests(lab: Lab, arguments: &Arguments) -> Result<bool> {
+    let is_left_out = CargoCommand::from_parent_process()
+        .is_some_and(|cargo| cargo.uses_default_targets(std::env::args_os().len() - 1));
+    if !is_left_out || !has_libtest_function(&format!("{}/src", lab.package())) {
         return Ok(true);
     }
-    let status = cargo_test(package)
+    let status = cargo_test(lab.package())
         .args(["--lib", "--"])
         .args(&arguments.for_libtest)
         .status()
@@ -31,44 +25,18 @@ pub(super) fn run(package: &str, dir: &Path, arguments: &Arguments) -> Result<bo
     Ok(status.success())
 }
 
-fn is_selected(test: &TestFunction, arguments: &Arguments) -> bool {
-    let matches = |filter: &String| test.matches(filter, arguments.libtest.exact);
-    arguments.filters.is_empty() || arguments.filters.iter().any(matches)
-}
-
-/// Asks cargo for the tests that it can run, and prints an error for each of `tests` that is not
-/// among them. Returns false if there is one, or if the package's tests do not compile.
-fn check_all_can_run(package: &str, tests: &[TestFunction]) -> Result<bool> {
-    let output = cargo_test(package)
-        .args(["--quiet", "--tests", "--", "--list"])
-        .output()
-        .context("cannot start cargo")?;
-    if !output.status.success() {
-        eprint!("{}", String::from_utf8_lossy(&output.stderr));
-        return Ok(false);
+/// Returns whether `filter` selects one of the student's tests in `lab`. If those do not compile,
+/// it may, and cargo reports the error when their turn comes.
+pub(super) fn may_match(lab: Lab, filter: &str, exact: bool) -> bool {
+    if !has_libtest_function(lab.package()) {
+        return false;
     }
+    let mut cargo = cargo_test(lab.package());
+    let Ok(output) = cargo.args(["--lib", "--tests", "--", "--list"]).output() else {
+        return false;
+    };
     let list = String::from_utf8_lossy(&output.stdout);
-    let listed_names: Vec<&str> = list
-        .lines()
-        .filter_map(|line| line.strip_suffix(": test")?.rsplit("::").next())
-        .collect();
-
-    let workspace = lab::workspace_root()?;
-    let mut can_all_run = true;
-    for TestFunction { file, name, .. } in tests {
-        // The name of a test that a macro defines is not known.
-        if !listed_names.contains(&name.as_str()) && !name.starts_with('$') {
-            let file = file.strip_prefix(&workspace).unwrap_or(file).display();
-            eprintln!(
-                "error: `#[test] fn {name}` in {file} cannot run\n  \
-                 Cargo does not compile it as a test, because it is in one of the lab's test \
-                 files,\n  or in a module that is not declared or is turned off.\n  \
-                 help: move it to a new file in {package}/tests, or to a `mod tests` in your \
-                 code\n  \
-                 help: for a test of a cluster, see \"Your own tests\" in docs/tests.md\n"
-            );
-            can_all_run = false;
-        }
-    }
-    Ok(can_all_run)
+    let mut names = list.lines().filter_map(|line| line.strip_suffix(": test"));
+    !output.status.success()
+        || names.any(|name| name == filter || (!exact && name.contains(filter)))
 }

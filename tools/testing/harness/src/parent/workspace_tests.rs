@@ -6,6 +6,7 @@
 
 use super::cargo_command::CargoCommand;
 use super::filter;
+use lab::Lab;
 use std::path::{Path, PathBuf};
 
 const LIBTEST_ATTRIBUTE: &str = "#[test]";
@@ -24,7 +25,12 @@ pub(super) enum FilterMatch {
 /// Looks for a test that matches `filter` in all packages of the workspace.
 ///
 /// Returns `None` if there is no such test, or if this binary was not started by cargo.
-pub(super) fn find_match(filter: &str, exact: bool) -> Option<FilterMatch> {
+/// `matches_own_test` decides for the `#[test]` functions of a lab, because cargo knows their names.
+pub(super) fn find_match(
+    filter: &str,
+    exact: bool,
+    matches_own_test: impl Fn(Lab) -> bool,
+) -> Option<FilterMatch> {
     let own_package_dir = canonical_path_from_env("CARGO_MANIFEST_DIR")?;
     let workspace = lab::workspace_root().ok()?.canonicalize().ok()?;
     let user_dir = canonical_path_from_env("PWD").unwrap_or_default();
@@ -36,29 +42,34 @@ pub(super) fn find_match(filter: &str, exact: bool) -> Option<FilterMatch> {
     let manifest = std::fs::read_to_string(workspace.join("Cargo.toml")).ok()?;
     let default_folders = parse_default_members(&manifest);
 
+    let labs = [Lab::Two, Lab::Three];
+    let mut tests = find_test_functions(&workspace);
+    tests.retain(|test| {
+        let is_in_lab = |lab: &Lab| test.file.starts_with(workspace.join(lab.package()));
+        let is_own = test.needs_libtest && labs.iter().any(is_in_lab);
+        !is_own && test.matches(filter, exact)
+    });
+    let own_matches = labs.into_iter().filter(|lab| matches_own_test(*lab));
+    let own_matches = own_matches.map(|lab| (workspace.join(lab.package()), filter.to_string()));
+
     let mut first_match = None;
-    for test in find_test_functions(&workspace) {
-        if !test.matches(filter, exact) {
-            continue;
-        }
+    let matches = tests.into_iter().map(|test| (test.file, test.name));
+    for (path, test) in matches.chain(own_matches) {
         // Cargo cannot run a test that is outside every package.
-        let Some(package) = package_containing(&test.file) else {
+        let Some(package) = package_containing(&path) else {
             continue;
         };
         // Inside a package's folder, cargo tests only that package by default.
-        let is_in_folder = |folder: &&str| test.file.starts_with(workspace.join(folder));
+        let is_in_folder = |folder: &&str| path.starts_with(workspace.join(folder));
         let is_default = !runs_in_package && default_folders.iter().any(is_in_folder);
         // If the cargo command is unknown, assume that it tests all packages.
         let is_selected = cargo
             .as_ref()
             .is_none_or(|cargo| cargo.selects_package(&package, is_default));
-        if is_selected || test.file.starts_with(&own_package_dir) {
+        if is_selected || path.starts_with(&own_package_dir) {
             return Some(FilterMatch::InSelectedPackage);
         }
-        first_match.get_or_insert(FilterMatch::InOtherPackage {
-            package,
-            test: test.name,
-        });
+        first_match.get_or_insert(FilterMatch::InOtherPackage { package, test });
     }
     first_match
 }
@@ -105,18 +116,18 @@ fn parse_default_members(manifest: &str) -> Vec<&str> {
 }
 
 /// A test function that was found in a source file.
-pub(super) struct TestFunction {
-    pub(super) file: PathBuf,
-    pub(super) name: String,
+struct TestFunction {
+    file: PathBuf,
+    name: String,
     /// Whether it has the attribute `#[test]`, unlike the tests that this harness runs.
-    pub(super) needs_libtest: bool,
+    needs_libtest: bool,
 }
 
 impl TestFunction {
     /// Returns whether libtest would select this test with `filter`. The filter may also name a
     /// module or a file, because libtest prefixes a unit test's name with its module path, and a
     /// doctest's name with its file's path.
-    pub(super) fn matches(&self, filter: &str, exact: bool) -> bool {
+    fn matches(&self, filter: &str, exact: bool) -> bool {
         let path = self.file.with_extension("");
         let matches_module = match path.to_string_lossy().rsplit_once("/src/") {
             Some((_, module)) if !exact => {
@@ -132,8 +143,15 @@ impl TestFunction {
     }
 }
 
+/// Returns whether a file in this folder of the workspace has a `#[test]`. If not, there is no need
+/// to make cargo compile its code a second time.
+pub(super) fn has_libtest_function(folder: &str) -> bool {
+    let tests = lab::workspace_root().map(|root| find_test_functions(&root.join(folder)));
+    tests.is_ok_and(|tests| tests.iter().any(|test| test.needs_libtest))
+}
+
 /// Recursively finds the test functions in `dir`, skipping anything that cannot be read.
-pub(super) fn find_test_functions(dir: &Path) -> Vec<TestFunction> {
+fn find_test_functions(dir: &Path) -> Vec<TestFunction> {
     let Ok(entries) = std::fs::read_dir(dir) else {
         return Vec::new();
     };

@@ -1,0 +1,3 @@
+//! The placeholder for the target `config` in Cargo.toml.
+
+fn main() {}
