@@ -27,6 +27,8 @@ pub struct Diagnosis {
     pub(crate) proof: Vec<Citation>,
     /// Entries that help to understand the proof, such as a restart.
     context: Vec<Citation>,
+    /// When the bug was last seen, if the proof shows only how it began.
+    last_seen: Option<Duration>,
     /// The lines that the deprecated [`event`](Self::event) added.
     supplied_lines: Vec<String>,
     /// Facts that have no particular time.
@@ -70,6 +72,7 @@ impl Diagnosis {
             summary,
             proof: Vec::new(),
             context: Vec::new(),
+            last_seen: None,
             supplied_lines: Vec::new(),
             notes: Vec::new(),
             rule,
@@ -162,6 +165,19 @@ impl Diagnosis {
     pub(crate) fn with_relevance(mut self, relevance: Relevance) -> Diagnosis {
         self.relevance = relevance;
         self
+    }
+
+    /// Records that the bug went on, or happened again, until `time`.
+    #[allow(dead_code, reason = "the `judge` crate has no liveness checkers")]
+    pub(crate) fn lasting_until(mut self, time: Duration) -> Diagnosis {
+        self.last_seen = Some(time);
+        self
+    }
+
+    /// Returns when the bug was last seen.
+    #[allow(dead_code, reason = "the `judge` crate has no liveness checkers")]
+    pub(crate) fn ended_at(&self) -> Option<Duration> {
+        self.last_seen.max(self.proved_at())
     }
 
     /// Returns the time of the last entry of the proof.

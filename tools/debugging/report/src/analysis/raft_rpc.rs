@@ -39,6 +39,8 @@ pub(crate) struct RaftRpc {
     pub(crate) term: Option<u64>,
     /// `lastLogIndex`, `prevLogIndex` or `lastIncludedIndex`, depending on the kind of RPC.
     pub(crate) index: Option<u64>,
+    /// Whether `index` or `commit` differs from the number that was sent.
+    pub(crate) is_renumbered: bool,
     /// The term of the entry at `index`.
     pub(crate) index_term: Option<u64>,
     /// The number of entries in an AppendEntries request.

@@ -2,7 +2,7 @@
 
 use super::EventHistory;
 use super::event::{Anchor, Event};
-use super::wording::{describe_last_persist, describe_wakeup, rpc_id};
+use super::wording::{describe_first_decode, describe_last_persist, describe_wakeup, rpc_id};
 use record::{CallSite, Focus};
 
 /// The number of callers that are shown for an RPC or a send on the apply channel.
@@ -54,7 +54,7 @@ impl EventHistory {
         }
     }
 
-    /// Returns the saves and wakeups that led to the evidence, or to a server's panic.
+    /// Returns the saves, reads and wakeups that led to the evidence, or to a server's panic.
     fn earlier_calls(&self, describe: CallSiteFormatter) -> Vec<Event> {
         let mut calls = Vec::new();
         for event in self.evidence() {
@@ -62,6 +62,7 @@ impl EventHistory {
                 (Anchor::Start(server), _) => {
                     let persist = record::last_persist_before_restart(server, event.at);
                     calls.extend(persist.map(|persist| describe_last_persist(server, persist)));
+                    calls.extend(describe_first_decode(server, event.at));
                 }
                 (Anchor::Focus(Focus::Mark(id)), Some(server)) if event.is_cause => {
                     // The reader may have been woken by one of the test's threads instead.
@@ -100,10 +101,6 @@ fn describe_place(event: &Event, describe: CallSiteFormatter) -> Option<String> 
         (Anchor::Focus(Focus::Mark(id)), None) if event.called_function.is_none() => {
             let location = describe(record::apply_wakeups(id)?.wakeup.site, MAX_SEND_CALLERS)?;
             Some(format!("this or an earlier entry was sent at {location}"))
-        }
-        (Anchor::Start(_), site) => {
-            let location = describe(site?, MAX_SEND_CALLERS)?;
-            Some(format!("it began to decode at {location}"))
         }
         (Anchor::Message(_), site) => describe(site?, MAX_HELPER_CALLERS),
         (_, site) => describe(site?, MAX_SEND_CALLERS),

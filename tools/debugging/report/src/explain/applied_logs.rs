@@ -128,13 +128,33 @@ pub(crate) fn has_snapshot_by(recording: &Recording, time: Duration) -> bool {
             || recording.rpcs.iter().any(is_sent))
 }
 
-/// Returns the last event before `restored` in which a server encoded the same snapshot.
+/// Returns the event in which the `restored` snapshot was encoded. Several servers may encode the
+/// same bytes, so this follows the snapshot back through the InstallSnapshot RPCs.
 pub(crate) fn find_snapshot_source<'a>(
     recording: &'a Recording,
     restored: &ServiceEvent,
 ) -> Option<&'a ServiceEvent> {
-    let mut events = recording.servers.service_events.iter();
-    events.rfind(|event| {
-        event.is_encoding && event.digest == restored.digest && event.at < restored.at
-    })
+    let events = recording.servers.service_events.iter();
+    let encodings: Vec<&ServiceEvent> = events
+        .filter(|event| {
+            event.is_encoding && event.digest == restored.digest && event.at < restored.at
+        })
+        .collect();
+    let last = encodings.last()?;
+    if encodings.iter().all(|event| event.server == last.server) {
+        return Some(last);
+    }
+    let mut holder = restored.server;
+    let mut time = restored.at;
+    loop {
+        let mut earlier = encodings.iter().filter(|event| event.at < time);
+        if let Some(own) = earlier.rfind(|event| event.server == holder) {
+            return Some(own);
+        }
+        let mut earlier = recording.rpcs.iter().filter(|rpc| rpc.sent < time);
+        let install =
+            earlier.rfind(|rpc| rpc.is_snapshot_for(holder) && rpc.has_arrived_by(time))?;
+        holder = install.from;
+        time = install.sent;
+    }
 }

@@ -31,7 +31,7 @@ mod thresholds;
 mod write_effects;
 
 use super::service_analysis::ServiceAnalysis;
-use super::unrelated::is_unrelated;
+use super::unrelated::{ended_before_failed_wait, is_unrelated};
 use crate::analysis::checker::{Checker, CheckerResult, best_result, checkers};
 use crate::analysis::diagnosis::{Diagnosis, Layer};
 use crate::analysis::inference::Analysis;
@@ -178,21 +178,24 @@ pub(crate) fn diagnose_failure(analysis: &Analysis<'_>, server_thread_failed: bo
     } else {
         LIVENESS_CHECKERS
     };
-    // The liveness checkers look at the end of the test, so they concern any pending operation.
     let is_about_server = matches!(analysis.focus, Some(Focus::Server(_)));
     let mut other_explanation = || {
         let mut service_results = KEY_VALUE_CHECKERS
             .iter()
             .filter_map(|checker| checker.run(&service));
         service_results.next().or_else(|| {
-            let result = liveness_checkers
+            for result in liveness_checkers
                 .iter()
-                .find_map(|checker| checker.run(&input))?;
-            if is_about_server && is_unrelated(&service, &result.diagnosis, false) {
+                .filter_map(|checker| checker.run(&input))
+            {
+                let is_over = ended_before_failed_wait(&service, &result.diagnosis)
+                    || (is_about_server && is_unrelated(&service, &result.diagnosis, false));
+                if !is_over {
+                    return Some(blame_raft(result));
+                }
                 unrelated.push(result.diagnosis);
-                return None;
             }
-            Some(blame_raft(result))
+            None
         })
     };
     let cause = match best_result(violations.into_iter()) {

@@ -9,6 +9,22 @@ use crate::analysis::safety::relevance::Relevance;
 use record::Focus;
 use std::time::Duration;
 
+/// How long Raft may take to recover from a problem. The lab allows this long for an election.
+const MAX_RECOVERY_TIME: Duration = Duration::from_secs(5);
+
+/// Whether `finding` ended long before the operation that failed began.
+pub(super) fn ended_before_failed_wait(
+    analysis: &ServiceAnalysis<'_, '_>,
+    finding: &Diagnosis,
+) -> bool {
+    let mut operations = analysis.operations.iter();
+    let failed =
+        operations.find(|operation| analysis.focus == Some(Focus::Operation(operation.id)));
+    failed
+        .zip(finding.ended_at())
+        .is_some_and(|(failed, ended_at)| ended_at + MAX_RECOVERY_TIME < failed.call.at)
+}
+
 /// Whether the recording shows that `violation` is not what the test's failure is about.
 pub(super) fn is_unrelated(
     analysis: &ServiceAnalysis<'_, '_>,

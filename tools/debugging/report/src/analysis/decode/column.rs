@@ -56,6 +56,18 @@ impl FieldCandidates {
         self.read_index(schema, message, None)
     }
 
+    /// Whether `value`, which was read from `message`, differs from the number in that message.
+    pub(super) fn differs_from(
+        &self,
+        value: Option<u64>,
+        schema: &Schema,
+        message: &Message,
+    ) -> bool {
+        value.zip(self.0.first()).is_some_and(|(value, source)| {
+            schema.value(message, source.slot) != Some(IntegerValue::Number(value as i64))
+        })
+    }
+
     /// Like [`read`](Self::read), but for a log index whose entry has the term `index_term`.
     ///
     /// If a solution counts from 0, index 0 could mean either the first entry or an empty log. No

@@ -4,7 +4,7 @@
 use super::column::FieldCandidates;
 use super::request_type::RequestType;
 use crate::analysis::raft_rpc::{RaftRpc, RpcKind};
-use record::Rpc;
+use record::{RecordedRpcs, Rpc};
 use std::fmt;
 
 /// A part of a solution's RPCs whose meaning could not be inferred, so that some checks cannot run.
@@ -33,6 +33,7 @@ impl fmt::Display for DecodingGap {
 /// Lists everything that could not be decoded in `rpcs`. `raw_rpcs` has the same RPCs as they were
 /// recorded.
 pub(super) fn find_gaps(
+    recorded: &RecordedRpcs,
     types: &[RequestType],
     raw_rpcs: &[&Rpc],
     rpcs: &[RaftRpc],
@@ -42,6 +43,10 @@ pub(super) fn find_gaps(
         .iter()
         .filter(|t| !t.is_forwarded && t.kind != RpcKind::PreVote)
     {
+        // The fields of a request are known only from its handler.
+        if recorded.outlines(request_type.method).is_none() {
+            continue;
+        }
         // A truncated request lacks values whatever its format is.
         let calls = request_type
             .calls

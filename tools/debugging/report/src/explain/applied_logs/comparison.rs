@@ -2,7 +2,7 @@
 //! entries.
 
 use super::sent_log::SentLog;
-use super::steps::{AppliedStep, PriorState, SnapshotSource};
+use super::steps::{AppliedStep, PriorState};
 use record::ServiceEvent;
 use std::collections::{HashMap, HashSet};
 
@@ -38,12 +38,8 @@ pub(crate) enum Origin<'a> {
     Start,
     /// It had applied this command.
     Command(&'a ServiceEvent),
-    /// It had restored a snapshot.
-    Snapshot {
-        restored: &'a ServiceEvent,
-        /// The event in which some server had encoded that snapshot.
-        taken: &'a ServiceEvent,
-    },
+    /// It had restored this snapshot.
+    Snapshot(&'a ServiceEvent),
 }
 
 /// Two different commands that were applied at one index.
@@ -162,17 +158,13 @@ impl<'a, 's> ApplyOrderCheck<'a, 's> {
         successors.filter(move |other| self.steps[*other].command.server != server)
     }
 
-    /// Of the `sources` that encoded the same snapshot, picks the one that had applied the most
-    /// entries. Returns its event and its last step, or `None` if the last step of any source is
-    /// unknown.
-    fn newest_source(&self, sources: &[SnapshotSource<'a>]) -> Option<(&'a ServiceEvent, usize)> {
-        let known: Option<Vec<_>> = sources
-            .iter()
-            .map(|source| Some((source.taken, source.last_step?)))
-            .collect();
+    /// Of the `sources` that encoded the same snapshot, returns the last step of the one that had
+    /// applied the most entries, or `None` if the last step of any source is unknown.
+    fn newest_source(&self, sources: &[Option<usize>]) -> Option<usize> {
+        let known: Option<Vec<usize>> = sources.iter().copied().collect();
         known?
             .into_iter()
-            .max_by_key(|(_, last)| self.indexes[*last].last().copied().unwrap_or(u64::MAX))
+            .max_by_key(|last| self.indexes[*last].last().copied().unwrap_or(u64::MAX))
     }
 
     /// Iterates over the steps that are not known to be in order.
@@ -188,7 +180,7 @@ impl<'a, 's> ApplyOrderCheck<'a, 's> {
             // A snapshot may be encoded some time after the state was copied, so it may include
             // fewer commands than its server had applied.
             PriorState::Snapshot { sources, .. } => {
-                self.newest_source(sources).is_some_and(|(_, last)| {
+                self.newest_source(sources).is_some_and(|last| {
                     self.correctly_follows(last, step)
                         || (first_index.is_some() && first_index <= self.indexes[last].last())
                 })
@@ -241,9 +233,8 @@ impl<'a, 's> ApplyOrderCheck<'a, 's> {
                 if !self.is_in_same_incarnation(step, restored) {
                     return None;
                 }
-                let (taken, last) = self.newest_source(sources)?;
-                let origin = Origin::Snapshot { restored, taken };
-                (origin, self.indexes[last].clone())
+                let last = self.newest_source(sources)?;
+                (Origin::Snapshot(restored), self.indexes[last].clone())
             }
             PriorState::Unknown => return None,
         };

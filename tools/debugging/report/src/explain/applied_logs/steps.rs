@@ -28,18 +28,11 @@ pub(super) enum PriorState<'a> {
     /// A snapshot. Several servers may have encoded the same bytes, at different times.
     Snapshot {
         restored: &'a ServiceEvent,
-        sources: Vec<SnapshotSource<'a>>,
+        /// For each encoding, the last step that the snapshot can include, if it is known.
+        sources: Vec<Option<usize>>,
     },
     /// The state is unknown, for example because several threads of the server apply commands.
     Unknown,
-}
-
-/// An event in which a server encoded a snapshot.
-#[derive(Clone, Copy)]
-pub(super) struct SnapshotSource<'a> {
-    pub(super) taken: &'a ServiceEvent,
-    /// The last step that the snapshot can include, if it is known.
-    pub(super) last_step: Option<usize>,
 }
 
 /// Returns a step for each command that a running server applied, in chronological order.
@@ -51,7 +44,7 @@ pub(super) fn collect_steps<'a>(
     // The current state of each `(server, incarnation)`.
     let mut states: HashMap<(usize, usize), PriorState<'_>> = HashMap::new();
     let mut last_step_by_thread = HashMap::new();
-    let mut sources_by_digest: HashMap<u64, Vec<SnapshotSource<'_>>> = HashMap::new();
+    let mut sources_by_digest: HashMap<u64, Vec<Option<usize>>> = HashMap::new();
     let mut steps: Vec<AppliedStep<'_>> = Vec::new();
     let mut restoring_threads = HashSet::new();
     for event in events
@@ -74,10 +67,7 @@ pub(super) fn collect_steps<'a>(
             let own_step = last_step_by_thread.get(&(event.server, event.thread));
             let is_interrupted =
                 matches!(state, PriorState::Step(last) if own_step.is_some_and(|own| own != last));
-            let source = SnapshotSource {
-                taken: event,
-                last_step: state.last_step().filter(|_| !is_interrupted),
-            };
+            let source = state.last_step().filter(|_| !is_interrupted);
             sources_by_digest
                 .entry(event.digest)
                 .or_default()
@@ -123,7 +113,7 @@ impl PriorState<'_> {
     fn last_step(&self) -> Option<usize> {
         match self {
             PriorState::Step(step) => Some(*step),
-            PriorState::Snapshot { sources, .. } if sources.len() == 1 => sources[0].last_step,
+            PriorState::Snapshot { sources, .. } if sources.len() == 1 => sources[0],
             PriorState::Snapshot { .. } | PriorState::Empty | PriorState::Unknown => None,
         }
     }

@@ -60,9 +60,7 @@ pub(super) fn find_skipped_or_repeated_entry(
     Some(match jump.origin {
         Origin::Start => diagnose_skip_at_start(analysis, jump),
         Origin::Command(previous) => diagnose_out_of_order_apply(analysis, jump, previous),
-        Origin::Snapshot { restored, taken } => {
-            diagnose_skip_after_snapshot(analysis, jump, restored, taken)
-        }
+        Origin::Snapshot(restored) => diagnose_skip_after_snapshot(analysis, jump, restored),
     })
 }
 
@@ -244,7 +242,6 @@ fn diagnose_skip_after_snapshot(
     analysis: &ServiceAnalysis<'_, '_>,
     jump: OutOfOrderApply<'_>,
     restored: &ServiceEvent,
-    taken: &ServiceEvent,
 ) -> Diagnosis {
     let OutOfOrderApply {
         last_applied,
@@ -253,6 +250,8 @@ fn diagnose_skip_after_snapshot(
         ..
     } = jump;
     let server = command.server;
+    // If it is unknown which server encoded the snapshot, the evidence starts with the restore.
+    let taken = find_snapshot_source(analysis, restored).unwrap_or(restored);
     let restart = analysis
         .last_restart(server, taken.at, restored.at)
         .or_else(|| analysis.last_restart(taken.server, taken.at, restored.at));
@@ -264,7 +263,7 @@ fn diagnose_skip_after_snapshot(
         .with_evidence(Citation::of_conversion(restored))
         .with_evidence(Citation::of_conversion(jump.command).with_index(jump.index))
         .note(format!(
-            "the server that encoded the snapshot had applied up to entry {last_applied}"
+            "the server that encoded the snapshot had applied nothing after entry {last_applied}"
         ))
         .help(
             "give Raft the index of the last entry that the service has applied, and read it under \

@@ -29,7 +29,7 @@ pub(super) fn find_hasty_elections(analysis: &Analysis<'_>) -> Option<Diagnosis>
         }
         let streak = elections
             .chunk_by(|one, next| next.sent <= one.sent + MAX_HASTY_ELECTION_INTERVAL)
-            .find(|streak| streak.len() >= MIN_REPEATED_RPCS)?;
+            .rfind(|streak| streak.len() >= MIN_REPEATED_RPCS)?;
         let first = streak[0];
         let second = streak[1];
         let summary = format!(
@@ -40,6 +40,7 @@ pub(super) fn find_hasty_elections(analysis: &Analysis<'_>) -> Option<Diagnosis>
         let diagnosis = Diagnosis::new(summary, rule)
             .with_cause(second.cite_request())
             .with_evidence(first.cite_request())
+            .lasting_until(streak.last()?.sent)
             .note(format!(
                 "it started {} elections at this pace",
                 streak.len()
@@ -104,6 +105,7 @@ pub(super) fn find_silent_leaders(analysis: &Analysis<'_>) -> Option<Diagnosis> 
     let diagnosis = Diagnosis::new(summary, rule)
         .with_cause(own_request.map_or(last.cite_request(), RaftRpc::cite_reply))
         .with_evidence(vote.cite_request())
+        .lasting_until(silences.values().last()?.1.sent)
         .note(format!(
             "{} terms ended this way, and no leader sent regular heartbeats",
             silences.len()

@@ -50,7 +50,8 @@ pub(super) fn find_leader_ignoring_newer_term(analysis: &Analysis<'_>) -> Option
             earliest.rpc = rpc;
         }
     }
-    for request in leader_requests() {
+    // The latest case is the most likely to explain the failure.
+    for request in leader_requests().rev() {
         let leader = request.from;
         let Some(term) = request.term else {
             continue;
@@ -73,6 +74,7 @@ pub(super) fn find_leader_ignoring_newer_term(analysis: &Analysis<'_>) -> Option
             let rule = "a server that sees a newer term adopts it and becomes a follower (Figure \
                         2, All Servers)";
             let diagnosis = Diagnosis::new(summary, rule)
+                .lasting_until(last_request_in_term(analysis, request))
                 .with_cause(ignored.rpc.cite_result())
                 .with_evidence(request.cite_request())
                 .help("check the term of every reply, as well as of every request");
@@ -80,6 +82,13 @@ pub(super) fn find_leader_ignoring_newer_term(analysis: &Analysis<'_>) -> Option
         }
     }
     None
+}
+
+/// Returns when the sender of `request` last sent a request with the same term.
+pub(super) fn last_request_in_term(analysis: &Analysis<'_>, request: &RaftRpc) -> Duration {
+    let mut rpcs = analysis.rpcs.iter();
+    let last = rpcs.rfind(|rpc| (rpc.from, rpc.term) == (request.from, request.term));
+    last.unwrap_or(request).sent
 }
 
 /// Finds a candidate that keeps requesting votes without incrementing its term.
@@ -127,6 +136,7 @@ pub(super) fn find_candidate_stuck_in_term(analysis: &Analysis<'_>) -> Option<Di
                     Candidates)";
         let diagnosis = Diagnosis::new(summary, rule)
             .with_cause(first.cite_request())
+            .lasting_until(last_request_in_term(analysis, rpc))
             .with_evidence(rpc.cite_request())
             .help("increment currentTerm at the start of every election, also as a candidate");
         return Some(diagnosis);
@@ -578,6 +588,7 @@ pub(super) fn find_missing_timer_reset(analysis: &Analysis<'_>) -> Option<Diagno
     let diagnosis = Diagnosis::new(summary, rule)
         .with_cause(vote.cite_request())
         .with_evidence(append.cite_reply())
+        .lasting_until(early_elections.last()?.0.sent)
         .note(format!(
             "{} elections started this soon after AppendEntries",
             early_elections.len()

@@ -23,7 +23,9 @@ pub(super) fn find_server_without_timeout(analysis: &Analysis<'_>) -> Option<Dia
     if !has_elections || may_have_had_leader_since(analysis, since) {
         return None;
     }
-    (0..analysis.servers.count).find_map(|server| diagnose_idle_server(analysis, server))
+    (0..analysis.servers.count)
+        .find_map(|server| diagnose_idle_server(analysis, server))
+        .map(|diagnosis| diagnosis.lasting_until(analysis.end))
 }
 
 /// Returns a diagnosis if `server` should have started an election by the end of the test.

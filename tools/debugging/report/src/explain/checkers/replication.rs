@@ -1,6 +1,7 @@
 //! Checkers for liveness bugs that keep entries from being replicated, committed or applied.
 
 use super::catch_up::{BACK_UP_RULE, diagnose_wrong_rejection, may_have_prev_entry};
+use super::elections::last_request_in_term;
 use super::thresholds::{
     MAX_HEARTBEAT_INTERVAL, MAX_REACTION_TIME, MIN_REPEATED_REJECTIONS, MIN_REPEATED_ROUNDS,
 };
@@ -346,7 +347,7 @@ pub(super) fn find_missing_commit(analysis: &Analysis<'_>) -> Option<Diagnosis> 
             AppendPhase::ReplyProcessed => progress.track_reply(analysis, rpc),
             AppendPhase::RequestSent => {
                 if let Some(diagnosis) = progress.track_sent_commit_index(analysis, rpc) {
-                    return Some(diagnosis);
+                    return Some(diagnosis.lasting_until(last_request_in_term(analysis, rpc)));
                 }
             }
         }
@@ -453,7 +454,9 @@ pub(super) fn find_missing_apply(analysis: &Analysis<'_>) -> Option<Diagnosis> {
     if !analysis.indexes_match_tests() {
         return None;
     }
-    (0..analysis.servers.count).find_map(|server| check_server_applies(analysis, server))
+    (0..analysis.servers.count)
+        .find_map(|server| check_server_applies(analysis, server))
+        .map(|diagnosis| diagnosis.lasting_until(analysis.end))
 }
 
 /// Returns a diagnosis if the last incarnation of `server` should have applied another command.

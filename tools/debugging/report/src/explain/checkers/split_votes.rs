@@ -57,7 +57,7 @@ pub(super) fn find_repeated_split_votes(analysis: &Analysis<'_>) -> Option<Diagn
         })?;
 
     let (first_term, first_round) = streak.first()?;
-    let (last_term, _) = streak.last()?;
+    let (last_term, last_round) = streak.last()?;
     let requests = first_round.simultaneous_requests();
     let candidates: Vec<String> = requests.iter().map(|rpc| rpc.from.to_string()).collect();
     let summary = format!(
@@ -67,6 +67,7 @@ pub(super) fn find_repeated_split_votes(analysis: &Analysis<'_>) -> Option<Diagn
     let diagnosis = Diagnosis::new(summary, rule)
         .with_cause(requests[0].cite_request())
         .with_evidence(requests[1].cite_request())
+        .lasting_until(last_round.simultaneous_requests().last()?.sent)
         .note(format!(
             "servers {} did so in term {first_term}, and no candidate won up to term {last_term}",
             candidates.join(", ")

@@ -80,6 +80,9 @@ function selectServer(server) {
 // Returns the time at which an item is best seen. For a message, that is during its flight. For a
 // call, it is the return, when the call has taken effect.
 function clusterTimeFor(item) {
+  // An event inside a server has no item of its own, and the nearest message has another time.
+  const cause = data.story[data.cause];
+  if (cause?.place.kind === "message" && item === failureCauseItem()) return cause.t;
   const flight = item.kind === "message" && flightOf(item.key);
   if (flight) return Math.min(flightViewTime(flight), flight.start + MAX_VIEW_DELAY_MICROS);
   return isCall(item) && !item.pending ? item.end : item.t;
