@@ -3,7 +3,7 @@
 use crate::analysis::diagnosis::DIAGNOSIS_PREFIX;
 use crate::analysis::inference::Analysis;
 use crate::analysis::text::{format_seconds, format_time, wrap_line};
-use crate::event_history::event::Anchor;
+use crate::event_history::event::{Anchor, Event};
 use crate::event_history::{EventHistory, ExecutedCode, has_diagnosis};
 use crate::explain::client_requests::return_time;
 use record::Invocation;
@@ -30,6 +30,9 @@ const MAX_IDLE_TIME_OF_SLOW_TEST: Duration = Duration::from_secs(10);
 
 /// The number of pending operations that are listed individually.
 const MAX_LISTED_PENDING_OPERATIONS: usize = 12;
+
+/// The number of events besides the evidence that are shown for a hang or a panic.
+const MAX_EVENTS_IN_SHORT_LIST: usize = 3;
 
 /// Lists the current test's pending operations, oldest first, followed by those that completed most
 /// recently. This shows where a hanging test is stuck.
@@ -163,25 +166,7 @@ pub fn format_event_history(
     if history.events.is_empty() {
         return String::new();
     }
-    let mut text = format_heading(history);
-    let time_width = history
-        .events
-        .iter()
-        .map(|event| format_time(event.at).len());
-    let time_width = time_width.max().unwrap_or(0);
-    let mut shown_locations = HashSet::new();
-    for event in &history.events {
-        let mark = if event.is_evidence { '*' } else { ' ' };
-        let prefix = format!("{mark} {:>time_width$}  ", format_time(event.at));
-        let mut line = event.description.clone();
-        for location in &event.source_locations {
-            if shown_locations.insert(location) {
-                line += &format!(" [{location}]");
-            }
-        }
-        text += "\n";
-        text += &wrap_line(&prefix, &line);
-    }
+    let mut text = format_events(history, &select_events(history));
     if history.needs_naming_hints {
         text += "\nSome RPCs could not be read, so fewer bugs can be diagnosed. See \
                  docs/reference/diagnoses.md.";
@@ -195,14 +180,54 @@ pub fn format_event_history(
     if let Some(event) = on_servers.max_by_key(|event| event.is_cause)
         && let (Some(server), Some(command)) = (event.server, debug_command)
     {
-        let time = format_seconds(event.at);
-        text += &format!("\n  debugger: {command} AT={time} SERVER={server}");
+        text += &format!("\n  debugger: {command}");
+        if event.is_cause || !history.are_events_hidden {
+            text += &format!(" AT={} SERVER={server}", format_seconds(event.at));
+        }
+    }
+    text
+}
+
+/// Returns the events for the terminal. The oldest are left out first, but never the evidence.
+fn select_events(history: &EventHistory) -> Vec<&Event> {
+    if history.are_events_hidden {
+        return Vec::new();
+    }
+    let mut events = Vec::from_iter(&history.events);
+    let max_events = history.evidence().count() + MAX_EVENTS_IN_SHORT_LIST;
+    while let Some(max_lines) = history.max_event_lines
+        && (events.len() > max_events
+            || format_events(history, &events).matches('\n').count() > max_lines)
+        && let Some(oldest) = events.iter().position(|event| !event.is_evidence)
+    {
+        events.remove(oldest);
+    }
+    events
+}
+
+fn format_events(history: &EventHistory, events: &[&Event]) -> String {
+    let Some(time_width) = events.iter().map(|event| format_time(event.at).len()).max() else {
+        return String::new();
+    };
+    let mut text = format_heading(history, events);
+    let mut shown_locations = HashSet::new();
+    for event in events {
+        let mark = if event.is_evidence { '*' } else { ' ' };
+        let prefix = format!("{mark} {:>time_width$}  ", format_time(event.at));
+        let mut line = event.description.clone();
+        for location in &event.source_locations {
+            if shown_locations.insert(location) {
+                line += &format!(" [{location}]");
+            }
+        }
+        text += "\n";
+        text += &wrap_line(&prefix, &line);
     }
     text
 }
 
 /// Returns the line above the events, which explains the notation that they use.
-fn format_heading(history: &EventHistory) -> String {
+fn format_heading(history: &EventHistory, events: &[&Event]) -> String {
     let mut heading = "\nWhat happened before".to_string();
     if let Some(server) = history.suspect_server {
         heading += &format!(" on server {server}");
@@ -211,12 +236,13 @@ fn format_heading(history: &EventHistory) -> String {
     if history.evidence().next().is_some() {
         remarks.push("* is evidence".to_string());
     }
-    let mut anchors = history.events.iter().map(|event| event.anchor);
+    let mut anchors = events.iter().map(|event| event.anchor);
     if anchors.any(|anchor| matches!(anchor, Anchor::Rpc { .. })) {
         remarks.push("entries are index/term".to_string());
     }
-    if history.omitted_events > 0 {
-        remarks.push(format!("{} left out", history.omitted_events));
+    let omitted_count = history.omitted_events as usize + history.events.len() - events.len();
+    if omitted_count > 0 {
+        remarks.push(format!("{omitted_count} left out"));
     }
     if !remarks.is_empty() {
         heading += &format!(" ({})", remarks.join("; "));

@@ -63,6 +63,10 @@ impl InterceptMode {
         }
     }
 
+    pub(crate) fn is_unsimulated(&self) -> bool {
+        self.intercepted == 0 && self.clock_only == 0
+    }
+
     #[inline]
     pub(crate) fn store(&self) {
         INTERCEPTED_THREAD_POINTER.store(self.intercepted, Ordering::Relaxed);

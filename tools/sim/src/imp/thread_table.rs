@@ -124,6 +124,8 @@ pub(crate) struct ThreadTable {
     deadline_count: usize,
     /// The number of threads that have not exited.
     live_count: usize,
+    /// The threads of the first deadlock on locks. Each waits for the next.
+    pub(crate) first_lock_cycle: Vec<usize>,
 }
 
 /// The largest number of threads that were alive at the same time. It is a static so that it can be
@@ -225,7 +227,10 @@ impl ThreadTable {
         let chain: Vec<usize> = successors(next_holder(&id), next_holder)
             .take(holders.len())
             .collect();
-        if chain.contains(&id) {
+        if let Some(position) = chain.iter().position(|member| *member == id) {
+            if self.first_lock_cycle.is_empty() {
+                self.first_lock_cycle = chain[..=position].to_vec();
+            }
             for member in chain {
                 self.entries[member].is_deadlocked = true;
             }
@@ -436,7 +441,8 @@ impl ThreadTable {
     }
 }
 
-const FUTEX_BUCKET_COUNT: usize = 64;
+/// A prime, because the futexes in thread-local storage have addresses with the same low bits.
+const FUTEX_BUCKET_COUNT: usize = 127;
 
 /// The threads that are waiting on futexes, in a hash table keyed by the futex's address.
 struct FutexQueues([Vec<FutexWaiter>; FUTEX_BUCKET_COUNT]);
@@ -456,8 +462,7 @@ impl Default for FutexQueues {
 impl FutexQueues {
     /// Returns the hash bucket for `address`. Its waiters are in FIFO order.
     fn bucket(&mut self, address: usize) -> &mut Vec<FutexWaiter> {
-        // Futex addresses are multiples of 4, and one allocation often contains several futexes.
-        &mut self.0[(address >> 2 ^ address >> 8) % FUTEX_BUCKET_COUNT]
+        &mut self.0[address % FUTEX_BUCKET_COUNT]
     }
 
     fn add(&mut self, address: usize, thread: usize) {

@@ -1,5 +1,6 @@
 //! Detects a hung simulation, in which the running thread has stopped calling the scheduler.
 
+use super::thread::InterceptMode;
 use super::{progress, signal_backtraces};
 use crate::options::Frame;
 use crate::os::process_cpu_time;
@@ -7,9 +8,11 @@ use std::ffi::c_int;
 use std::time::Duration;
 
 /// How often [`Watchdog::poll`] should be called.
-pub(crate) const POLL_INTERVAL: Duration = Duration::from_millis(500);
+pub(crate) const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// A simulation is considered hung after this long without progress.
-pub(crate) const HANG_TIMEOUT: Duration = Duration::from_secs(10);
+pub(crate) const HANG_TIMEOUT: Duration = Duration::from_secs(2);
+/// Unsimulated code gets this many times as long, because the lab's own analyses run that way.
+const UNSIMULATED_TIMEOUT_FACTOR: u32 = 5;
 
 /// Monitors a simulation's progress from a thread that is not simulated.
 #[derive(Default)]
@@ -47,6 +50,11 @@ impl Watchdog {
             interval
         };
         self.last_cpu_time = cpu_time;
+        let timeout = if InterceptMode::load().is_unsimulated() {
+            timeout * UNSIMULATED_TIMEOUT_FACTOR
+        } else {
+            timeout
+        };
         if self.time_without_progress < timeout {
             return None;
         }
@@ -144,8 +152,8 @@ mod tests {
             ..Watchdog::default()
         };
         let interval = Duration::from_secs(5);
-        let timeout = Duration::from_secs(10);
-        // The spinning thread cannot use 10 seconds of CPU time during three back-to-back polls.
+        let timeout = HANG_TIMEOUT;
+        // The spinning thread cannot use that much CPU time during three back-to-back polls.
         for _ in 0..3 {
             assert!(watchdog.poll(interval, timeout).is_none());
         }

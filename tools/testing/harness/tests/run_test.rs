@@ -263,6 +263,10 @@ fn processes_started_by_the_test_are_killed() {
         assert_finished_within(started, 10);
         let (_, rest) = output.split_once("left: ").unwrap();
         let (pid, _) = rest.split_once('.').unwrap();
+        // A killed process still needs a turn on the CPU to exit.
+        while !is_dead_or_zombie(pid) && started.elapsed() < Duration::from_secs(10) {
+            std::thread::sleep(Duration::from_millis(10));
+        }
         assert!(is_dead_or_zombie(pid), "{}", process_state(pid));
     }
 }
@@ -421,6 +425,8 @@ fn a_busy_loop_is_a_limit_of_the_simulator_but_a_deadlock_is_not() {
     }
     for (test, is_limit) in [
         ("spins", true),
+        ("loops_through_a_channel", true),
+        ("locks_twice_with_a_bystander", false),
         ("waits_without_end", false),
         ("breaks_a_history", false),
     ] {

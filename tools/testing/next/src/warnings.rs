@@ -29,6 +29,19 @@ pub fn format_warnings(warnings: &[TestWarning]) -> String {
     text
 }
 
+/// Returns the start of the first warning, or "" if there is none. More would bury a failure.
+pub fn format_first_warning(warnings: &[TestWarning]) -> String {
+    let Some(first) = warnings.first() else {
+        return String::new();
+    };
+    let headline = first.text.lines().next().unwrap_or_default();
+    let mut text = wrap_message(&format!("warning: in {}, {headline}\n", first.test));
+    if !first.replay_command.is_empty() {
+        text += &format!("  {}\n", first.replay_command);
+    }
+    text
+}
+
 /// Returns a line for the summary that points to the warnings, or "" if there are none.
 pub fn warning_reminder(warnings: &[TestWarning]) -> String {
     let mut tests: Vec<&str> = warnings

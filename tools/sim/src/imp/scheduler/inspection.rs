@@ -4,7 +4,7 @@ use super::simulation::with_simulation;
 use crate::imp::lock_owners::{self, PROBE_LOCK_COUNT};
 use crate::imp::stacks::Stack;
 use crate::imp::symbolize::symbolize_backtrace;
-use crate::imp::thread::{CapturedBacktrace, Thread, unsimulated};
+use crate::imp::thread::{CapturedBacktrace, Thread, is_simulated, unsimulated};
 use crate::imp::thread_table::ThreadState;
 use crate::imp::{backtraces, progress};
 use crate::options::{BlockedThread, Frame};
@@ -26,8 +26,8 @@ pub(crate) fn thread_stack(id: usize) -> Option<Stack> {
     with_simulation(|sim| sim.threads.get(id).stack)
 }
 
-/// Returns the backtrace of each thread in `ids`. It is empty for `me` and for threads that have
-/// not started or have exited.
+/// Returns the backtrace of each thread in `ids`. It is empty for threads that have not started or
+/// have exited.
 pub(crate) fn thread_backtraces(me: &'static Thread, ids: &[usize]) -> Vec<Vec<Frame>> {
     let mut frames: Vec<Vec<Frame>> = ids.iter().map(|_| Vec::new()).collect();
     unsimulated(|| {
@@ -40,7 +40,7 @@ pub(crate) fn thread_backtraces(me: &'static Thread, ids: &[usize]) -> Vec<Vec<F
     frames
 }
 
-/// Returns the description of thread `id`, unless it is `me`, has not started or has exited.
+/// Returns the description of thread `id`, unless it has not started or has exited.
 pub(crate) fn describe_thread(me: &'static Thread, id: usize) -> Option<String> {
     unsimulated(|| capture_backtrace(me, id)?.description)
 }
@@ -49,7 +49,7 @@ pub(crate) fn describe_thread(me: &'static Thread, id: usize) -> Option<String> 
 fn capture_backtrace(me: &'static Thread, id: usize) -> Option<CapturedBacktrace> {
     let (thread, describe) = with_simulation(|sim| {
         let entry = sim.threads.get(id);
-        if !entry.is_alive() || !entry.thread.has_started() || id == me.id {
+        if !entry.is_alive() || !entry.thread.has_started() {
             return None;
         }
         sim.backtrace_collector = Some(me);
@@ -64,6 +64,15 @@ fn capture_backtrace(me: &'static Thread, id: usize) -> Option<CapturedBacktrace
 /// Lists the threads that are sleeping or blocked.
 pub(crate) fn blocked_threads() -> Vec<BlockedThread> {
     with_simulation(|sim| sim.threads.blocked_threads(sim.clock.now()))
+}
+
+/// Returns the IDs of the first threads that came to wait for each other's parking_lot locks. Each
+/// waits for the next, and the last for the first. The list is empty outside a simulation.
+pub fn lock_cycle() -> Vec<usize> {
+    if !is_simulated() {
+        return Vec::new();
+    }
+    with_simulation(|sim| sim.threads.first_lock_cycle.clone())
 }
 
 /// If thread `id` is waiting for a lock, returns the ID of the thread that holds that lock.

@@ -16,6 +16,7 @@ pub(super) mod pausing;
 pub(super) mod preemption;
 mod simulation;
 pub(super) mod stall_hook;
+pub(super) mod step_limit;
 mod switching;
 pub(super) mod syscalls;
 #[cfg(test)]

@@ -18,9 +18,8 @@ use std::cmp::Reverse;
 use std::time::Duration;
 use wait_graph::{Node, WaitGraph, wait_reason};
 
-/// The maximum number of diagnoses to show for one hang. More would be repetitive, because every
-/// server usually has the same bug.
-const MAX_DIAGNOSES: usize = 2;
+/// The number of thread groups that the terminal shows for a hang without a diagnosis.
+const MAX_SHOWN_GROUPS: usize = 4;
 
 /// A simulated thread that has waited this long for a lock counts as stuck. The hunt's stalls and
 /// message delays are shorter.
@@ -29,12 +28,12 @@ const MIN_STUCK_TIME: Duration = Duration::from_secs(3);
 /// The maximum number of thread groups in the dump.
 const MAX_GROUPS_IN_THREAD_DUMP: usize = 18;
 
-/// The parts of the failure message for a test that timed out. Each consists of whole lines.
+/// The description of a hang.
 pub(super) struct HangReport {
-    /// The likely cause, which is empty if none was found.
-    pub(super) diagnosis: String,
-    /// The locations of the threads in labrpc's pool, and of the test's own thread.
-    pub(super) thread_dump: String,
+    /// The diagnosis, or else the most relevant operation and threads.
+    pub(super) shown: String,
+    /// The other operations and threads.
+    pub(super) appendix: String,
 }
 
 /// The order of the groups in a thread dump, with the most relevant first.
@@ -57,41 +56,32 @@ enum ThreadDumpPriority {
 
 /// Inspects the threads to explain a timeout, and adds the suspicious events to the recording.
 pub(super) fn analyze_hang() -> HangReport {
+    // List the operations first, because collecting the threads' backtraces takes a while.
+    let operations = report::format_operations();
     // Without a simulator, the dump's threads are all that is known.
     let stuck =
         sim::is_simulated().then(|| sim::unsimulated(|| snapshot::stuck_threads(Duration::ZERO)));
     let groups = list_thread_groups();
     let graph = WaitGraph::new(stuck.as_ref().unwrap_or(&groups), oldest_pending_rpc);
 
-    let mut diagnosis = String::new();
-    for finding in findings::diagnose(&graph).iter().take(MAX_DIAGNOSES) {
-        diagnosis += &format!("{finding}\n");
+    findings::record_calls_under_locks(&graph);
+    let progress = report::format_progress();
+    let dump = format_thread_dump(&WaitGraph::new(&groups, |_| None));
+    if let Some(diagnosis) = findings::diagnose(&graph) {
+        return HangReport {
+            shown: diagnosis.to_string(),
+            appendix: format!("{progress}{dump}{operations}"),
+        };
     }
-    if !diagnosis.is_empty() {
-        diagnosis += &format!("{}\n", report::DETAILS_HEADING);
-    }
-    for event in findings::suspicious_events(&graph) {
-        record::add_hang_suspect(event.time, event.server, event.description);
-    }
-    if let Some((server, since)) = record::unresponsive_server() {
-        let seconds = (record::elapsed() - since).as_secs_f64();
-        diagnosis +=
-            &format!("  server {server} has not answered get_state() for {seconds:.1} s\n");
-    }
+    let mut operations = operations.split_inclusive('\n');
+    let mut threads = dump.split_inclusive('\n');
+    let mut shown = progress;
+    shown.extend(operations.next());
+    shown.extend(threads.by_ref().take(MAX_SHOWN_GROUPS));
     HangReport {
-        diagnosis,
-        thread_dump: format_thread_dump(&WaitGraph::new(&groups, |_| None)),
+        shown,
+        appendix: threads.chain(operations).collect(),
     }
-}
-
-/// Returns whether a server's lock has held up the test for at least `duration`. In real time, the
-/// only wait that is observed is that of the thread which polls `get_state`.
-pub(super) fn has_lock_wait_of(duration: Duration) -> bool {
-    if sim::is_simulated() {
-        return snapshot::has_stuck_server(duration);
-    }
-    record::unresponsive_server()
-        .is_some_and(|(_, since)| record::elapsed().saturating_sub(since) >= duration)
 }
 
 /// Explains why threads are stuck waiting for a lock, if any are. This does not affect a simulated
@@ -104,7 +94,7 @@ pub fn diagnose_stuck_threads() -> Option<Diagnosis> {
             list_thread_groups()
         };
         let graph = WaitGraph::new(&groups, oldest_pending_rpc);
-        findings::diagnose(&graph).into_iter().next()
+        findings::diagnose(&graph)
     })
 }
 

@@ -96,6 +96,15 @@ impl ThreadStatus {
             .take(MAX_DISPLAYED_CALLERS)
     }
 
+    /// Formats the current line and its callers, as in "FILE:LINE, called from FILE:LINE".
+    pub(super) fn describe_place(&self) -> String {
+        let mut text = self.current_line.to_string();
+        for caller in self.displayed_callers() {
+            text += &format!(", called from {caller}");
+        }
+        text
+    }
+
     /// Returns the frames in files that students write, innermost first.
     pub(super) fn solution_lines(&self) -> Vec<&SourceLine> {
         self.lines()
@@ -121,11 +130,7 @@ fn is_frame_of_merged_closure(
 
 impl fmt::Display for ThreadStatus {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} at {}", self.wait_reason, self.current_line)?;
-        for caller in self.displayed_callers() {
-            write!(f, ", called from {caller}")?;
-        }
-        Ok(())
+        write!(f, "{} at {}", self.wait_reason, self.describe_place())
     }
 }
 

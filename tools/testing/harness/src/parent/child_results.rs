@@ -34,8 +34,6 @@ pub(super) struct ChildResults {
     pub(super) warnings: Vec<String>,
     /// The warning about the first thread that panicked after the test passed.
     pub(super) late_panic: Option<String>,
-    /// The warning of a simulation about stuck threads.
-    pub(super) stuck_warning: Option<String>,
     pub(super) metrics: Option<String>,
     pub(super) actions: Steps,
     pub(super) artifacts: Option<Artifacts>,
@@ -94,7 +92,6 @@ impl ChildResults {
             ChildMessage::LatePanic { text } => {
                 self.late_panic.get_or_insert(text);
             }
-            ChildMessage::Stuck { text } => self.stuck_warning = Some(text),
             ChildMessage::Metrics { metrics } => self.metrics = Some(metrics),
             ChildMessage::Actions(actions) => self.actions = actions,
             ChildMessage::Artifacts(artifacts) => self.artifacts = Some(artifacts),

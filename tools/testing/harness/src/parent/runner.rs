@@ -106,7 +106,7 @@ pub fn run_test_with_details(run: TestRun<'_>, on_output: &mut dyn FnMut(&[u8]))
     if report_policy == ReportPolicy::Never {
         simulate_and_record_failure(&mut launcher, trust, request, limit, on_output)
     } else {
-        run_once_watching(&mut launcher, trust, request, limit, on_output, &|_| ())
+        run_once_with_details(&mut launcher, trust, request, limit, on_output)
     }
 }
 
@@ -135,7 +135,7 @@ fn simulate_and_record_failure(
             has_forwarded_output = true;
         }
     };
-    let mut finished = run_once_watching(launcher, trust, first_request, limit, buffer, &|_| ());
+    let mut finished = run_once_with_details(launcher, trust, first_request, limit, buffer);
 
     // The grader needs its time to repeat such a test in real time.
     let is_left_to_grader = finished.is_simulator_limit && trust == TrustLevel::Foreign;
@@ -192,18 +192,16 @@ pub(super) fn run_once(
     limit: Duration,
     on_output: &mut dyn FnMut(&[u8]),
 ) -> Result<TestPass, TestFailure> {
-    run_once_watching(launcher, trust, request, limit, on_output, &|_| ()).result
+    run_once_with_details(launcher, trust, request, limit, on_output).result
 }
 
-/// Like [`run_once`], but calls `on_stuck` as soon as a simulation warns about stuck threads,
-/// because callers buffer a simulation's output. In real time, that warning is part of the output.
-pub(super) fn run_once_watching(
+/// Like [`run_once`], but also tells whether a failure is a limit of the simulator.
+fn run_once_with_details(
     launcher: &mut Launcher,
     trust: TrustLevel,
     mut request: RunRequest,
     limit: Duration,
     on_output: &mut dyn FnMut(&[u8]),
-    on_stuck: &dyn Fn(&str),
 ) -> FinishedTest {
     let deadline = Instant::now() + limit;
     // The code under test could find the token in its own process's memory, but nowhere else.
@@ -230,13 +228,7 @@ pub(super) fn run_once_watching(
         }
         on_output(bytes);
     };
-    let has_news =
-        |results: &ChildResults| results.has_final_result() || results.stuck_warning.is_some();
-    let mut has_exited = child.supervise_until(deadline, has_news, forward);
-    if !has_exited && let Some(warning) = &child.results.stuck_warning {
-        on_stuck(warning);
-        has_exited = child.supervise_until(deadline, ChildResults::has_final_result, forward);
-    }
+    let has_exited = child.supervise_until(deadline, ChildResults::has_final_result, forward);
     if !has_exited && child.results.has_final_result() {
         wait_for_exit(&mut child, request.is_untrusted, forward);
     }

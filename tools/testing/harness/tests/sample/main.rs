@@ -52,7 +52,7 @@ macro_rules! sample_tests {
     ($($test:ident)*) => { [$((stringify!($test), || run_sample($test))),*] };
 }
 
-const SAMPLE_TESTS: [harness::Test; 65] = sample_tests! {
+const SAMPLE_TESTS: [harness::Test; 68] = sample_tests! {
     passes panics panics_on_a_thread panics_in_a_go_statement dies_by_exit dies_by_abort hangs
     deadlocks leaves_a_go_statement leaves_a_thread_without_a_name leaves_threads_of_some_kinds
     leaves_a_thread_that_spins leaves_a_thread_that_panics leaves_a_thread_extra
@@ -66,7 +66,8 @@ const SAMPLE_TESTS: [harness::Test; 65] = sample_tests! {
     leaves_a_thread_that_aborts holds_a_lock_across_an_rpc sends_with_the_lock_held
     panics_on_a_thread_without_a_name overflows_in_a_handler forgets_its_vote
     leads_without_votes applies_out_of_order panics_with_a_long_value
-    prints_its_addresses fails_only_if_graded recovers_from_being_stuck locks_in_a_cycle
+    prints_its_addresses fails_only_if_graded locks_in_a_cycle locks_twice_with_a_bystander
+    loops_through_a_channel loops_and_fills_memory stays_busy_with_progress
     keeps_idle_workers calls_a_locked_server_between_entries panics_in_a_call_to_a_server
     panics_after_a_wakeup panics_later_in_each_run fails_late_and_replays_slowly
 };
@@ -668,18 +669,52 @@ fn fails_only_if_graded() {
     assert!(!harness::is_graded(), "the final phase failed");
 }
 
-/// Holds a lock for 12 seconds while another thread waits for it, and then passes.
-fn recovers_from_being_stuck() {
+fn loops_through_a_channel() {
+    let (sender, receiver) = bounded(0);
+    labrpc::go(
+        "server 1: applier",
+        move || while sender.send(()).is_ok() {},
+    );
+    labrpc::go(
+        "server 1: service",
+        move || while receiver.recv().is_ok() {},
+    );
+    labrpc::go("server 1: idle", || sleep(LONG_WAIT));
+    sleep(LONG_WAIT);
+}
+
+fn loops_and_fills_memory() {
+    let mut entries = Vec::new();
+    while entries.len() < 500_000 {
+        entries.push([1_u8; 1000]);
+    }
+}
+
+/// Takes more steps than the limit allows, but completes operations in between.
+fn stays_busy_with_progress() {
+    let (sender, receiver) = bounded(0);
+    labrpc::go(
+        "server 1: service",
+        move || while receiver.recv().is_ok() {},
+    );
+    for _ in 0..10 {
+        let _operation = harness::begin_operation("client 1", "put");
+        for _ in 0..30_000 {
+            sender.send(()).expect("the service is there");
+        }
+    }
+}
+
+fn locks_twice_with_a_bystander() {
     static SHARED_LOCK: Mutex<()> = Mutex::new(());
-    let holder = harness::spawn("server 0: sleeper", || {
+    labrpc::go("server 0: ticker", || {
         let _held = SHARED_LOCK.lock();
-        sleep(Duration::from_secs(12));
+        sleep(Duration::from_millis(20));
+        drop(SHARED_LOCK.lock());
     });
-    sleep(Duration::from_secs(1));
-    drop(SHARED_LOCK.lock());
-    holder.wait();
-    // Give the parent real time in which to print the warning, even on a busy machine.
-    harness::unsimulated(|| sleep(Duration::from_secs(2)));
+    sleep(Duration::from_millis(10));
+    labrpc::go("server 0: bystander", || drop(SHARED_LOCK.lock()));
+    sleep(LONG_WAIT);
 }
 
 /// Leaves a pool of workers idle for a long time. One holds the lock of their queue and waits for a
@@ -772,6 +807,7 @@ fn shares_a_lock() {
         harness::spawn_client(format!("client {i}"), move || {
             for _ in 0..2000 {
                 work(1000);
+                sim::note_progress();
                 drop(SHARED_LOCK.lock());
             }
         })

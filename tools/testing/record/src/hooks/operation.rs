@@ -47,6 +47,7 @@ impl Operation {
 
 impl Drop for Operation {
     fn drop(&mut self) {
+        sim::note_progress();
         let result = std::mem::take(&mut self.result);
         let trace_line = with_operations(|operations| {
             let call = operations.end(self.id, result, unique_timestamp())?;

@@ -1,12 +1,10 @@
-//! Turns the wait-for graph into diagnoses.
+//! Turns the wait-for graph into a diagnosis.
 
 use super::wait_graph::{LockId, Node, WaitGraph, wait_reason};
-use crate::child::deadlock;
 use crate::child::thread_groups::{ThreadGroup, sum_by_name};
 use crate::child::thread_status::ThreadStatus;
 use crate::child::wait_reason::WaitReason;
 use report::Diagnosis;
-use std::time::Duration;
 
 const NO_BLOCKING_UNDER_LOCK_RULE: &str =
     "a thread must not wait for another thread while it holds a lock";
@@ -17,45 +15,41 @@ const RELEASE_LOCK_BEFORE_RPC_HELP: &str =
 /// The maximum number of source lines that a diagnosis lists for the waiting threads.
 const MAX_LISTED_WAIT_LOCATIONS: usize = 4;
 
-/// An event that contributed to a hang.
-pub(super) struct HangEvent {
-    pub(super) time: Duration,
-    pub(super) server: usize,
-    pub(super) description: String,
-}
-
-/// Explains each cycle and each end of a path in `graph`. The likeliest cause comes first.
-pub(super) fn diagnose(graph: &WaitGraph<'_>) -> Vec<Diagnosis> {
-    let mut diagnoses = Vec::from_iter(diagnose_lock_cycle(graph));
-    diagnoses.extend(diagnose_rpc_cycle(graph));
-    let mut held_locks = find_held_locks(graph);
-    // Raft's applier waits for the service, so a stuck service explains a stuck Raft.
-    held_locks.sort_by_key(|held| (held.server, !is_in_service(held.holder())));
-    for held in &held_locks {
-        if held.status.wait_reason == WaitReason::ChannelSend && !is_in_service(held.holder()) {
-            diagnoses.extend(diagnose_blocked_service(graph, held.server));
-        }
-        diagnoses.push(held.diagnosis());
+/// Explains the likeliest cause in `graph`, which is a cycle or else the end of a path.
+pub(super) fn diagnose(graph: &WaitGraph<'_>) -> Option<Diagnosis> {
+    if let Some(diagnosis) = diagnose_rpc_cycle(graph) {
+        return Some(diagnosis);
     }
-    diagnoses
+    // Raft's applier waits for the service, so a stuck service explains a stuck Raft.
+    let held_locks = find_held_locks(graph).into_iter();
+    let held = held_locks.min_by_key(|held| (held.server, !is_in_service(held.holder())))?;
+    if held.status.wait_reason == WaitReason::ChannelSend && !is_in_service(held.holder()) {
+        return diagnose_blocked_service(graph, held.server).or_else(|| Some(held.diagnosis()));
+    }
+    Some(held.diagnosis())
 }
 
-/// Returns the RPCs that threads sent while they held a lock, for the event history.
-pub(super) fn suspicious_events(graph: &WaitGraph<'_>) -> Vec<HangEvent> {
-    let held_locks = find_held_locks(graph);
-    held_locks.iter().flat_map(HeldLock::events).collect()
+/// Adds the RPCs that threads sent while they held a lock to the event history.
+pub(super) fn record_calls_under_locks(graph: &WaitGraph<'_>) {
+    for held in find_held_locks(graph) {
+        if let Some(rpc) = graph.rpc(held.node) {
+            let hedge = if held.is_certain { "" } else { "apparently " };
+            let description = format!(
+                "server {} sent {} to server {} and waited for the reply, {hedge}with {} held ({})",
+                held.server,
+                rpc.method,
+                rpc.target,
+                held.describe_lock(),
+                held.status.current_line.file_and_line()
+            );
+            record::add_hang_suspect(rpc.sent_at, held.server, description);
+        }
+    }
 }
 
 fn is_in_service(group: &ThreadGroup) -> bool {
     let status = group.status.as_ref();
     status.is_some_and(|status| status.current_line.file.starts_with("kvraft/src/"))
-}
-
-/// Explains threads that wait for each other's locks. parking_lot's detector misses some of those.
-fn diagnose_lock_cycle(graph: &WaitGraph<'_>) -> Option<Diagnosis> {
-    let cycle = graph.find_lock_cycle()?;
-    let links = cycle.iter().filter_map(|node| describe_link(graph, *node));
-    Some(links.fold(deadlock::diagnose_cycle(cycle.len()), Diagnosis::note))
 }
 
 /// Says where `waiter` waits for a lock, and which thread holds that lock.
@@ -76,21 +70,28 @@ fn diagnose_rpc_cycle(graph: &WaitGraph<'_>) -> Option<Diagnosis> {
     let mut calls = Vec::new();
     for node in graph.find_rpc_cycle()? {
         if let Some(rpc) = graph.rpc(node) {
-            calls.push((graph.groups[node].single_server()?, rpc));
+            let caller = &graph.groups[node];
+            calls.push((caller.single_server()?, caller, rpc));
         }
     }
-    calls.sort_by_key(|(server, _)| *server);
-    let servers: Vec<String> = calls.iter().map(|(server, _)| server.to_string()).collect();
+    calls.sort_by_key(|(server, ..)| *server);
+    let servers: Vec<String> = calls
+        .iter()
+        .map(|(server, ..)| server.to_string())
+        .collect();
     let summary = format!(
         "lock held across an RPC. Servers {} seem to be deadlocked.",
         servers.join(" and ")
     );
     let mut diagnosis =
         Diagnosis::new(summary, NO_BLOCKING_UNDER_LOCK_RULE).help(RELEASE_LOCK_BEFORE_RPC_HELP);
-    for (server, rpc) in calls {
+    for (_, caller, rpc) in calls {
         diagnosis = diagnosis.note(format!(
-            "server {server} waits for the {} handler of server {}, which waits for a lock",
-            rpc.method, rpc.target
+            "\"{}\" waits at {} for the {} handler of server {}, which waits for a lock",
+            caller.name,
+            caller.status.as_ref()?.describe_place(),
+            rpc.method,
+            rpc.target
         ));
     }
     Some(diagnosis)
@@ -240,40 +241,6 @@ impl HeldLock<'_> {
         }
         let describe = |node: &Node| describe_link(self.graph, *node);
         chain.iter().filter_map(describe).collect()
-    }
-
-    fn events(&self) -> Vec<HangEvent> {
-        let Some(rpc) = self.graph.rpc(self.node) else {
-            return Vec::new();
-        };
-        let server = self.server;
-        let describe_call = |target: usize| {
-            format!(
-                "server {server} sent {} to server {target} and waited for the reply",
-                rpc.method
-            )
-        };
-        let hedge = if self.is_certain { "" } else { "apparently " };
-        let with_lock = format!("{hedge}with {} held", self.describe_lock());
-
-        let mut events = Vec::new();
-        if let Some(first) = &rpc.first_back_to_back_rpc {
-            let call = describe_call(first.target);
-            let until = first.ended_at.as_secs_f64();
-            events.push(HangEvent {
-                time: first.sent_at,
-                server,
-                description: format!("{call} until {until:.4} s, {with_lock}"),
-            });
-        }
-        let call = describe_call(rpc.target);
-        let location = self.status.current_line.file_and_line();
-        events.push(HangEvent {
-            time: rpc.sent_at,
-            server,
-            description: format!("{call}, {with_lock} ({location})"),
-        });
-        events
     }
 }
 

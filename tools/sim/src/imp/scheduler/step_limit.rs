@@ -1,0 +1,36 @@
+//! Tells the test harness when threads keep running although the test makes no progress.
+
+use super::simulation::with_simulation;
+use crate::imp::arena;
+use crate::imp::thread::{Thread, is_simulated, unsimulated};
+use std::sync::OnceLock;
+
+static STEP_LIMIT_HOOK: OnceLock<fn(&[usize])> = OnceLock::new();
+
+/// Installs the function to call once threads have taken very many steps without a call of
+/// [`note_progress`], and without a moment at which all of them were blocked.
+///
+/// The hook gets the IDs of the busy threads, with the busiest first. It runs inside
+/// [`unsimulated`](crate::unsimulated). If it returns, the count starts again.
+pub fn set_step_limit_hook(hook: fn(&[usize])) {
+    STEP_LIMIT_HOOK.get_or_init(|| hook);
+}
+
+/// Restarts the count of steps (see [`set_step_limit_hook`]). This does not affect the run.
+pub fn note_progress() {
+    if is_simulated() {
+        with_simulation(|sim| sim.step_count.reset());
+    }
+}
+
+/// Counts a step of the running thread, and calls the hook if that reaches the limit.
+pub(super) fn count_step(me: &Thread, weight: u64) {
+    if with_simulation(|sim| sim.step_count.add(me.id, weight, arena::used_bytes())) {
+        unsimulated(|| {
+            let busy_threads = with_simulation(|sim| sim.step_count.take_busy_threads());
+            if let Some(hook) = STEP_LIMIT_HOOK.get() {
+                hook(&busy_threads);
+            }
+        });
+    }
+}
